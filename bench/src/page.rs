@@ -2,11 +2,11 @@
 
 use serde_json::Value;
 
-use super::chart::{Scale, bars, escape, line};
+use super::chart::{self, Scale, Series, bars, escape, lines, short};
 use super::figures::{Figures, Row, Run};
 use super::goals::GOALS;
 use super::machine::Machine;
-use super::report::{row, short};
+use super::report::row;
 
 /// Period of the rates that `loadtest` reports.
 const PERIOD_SECONDS: f64 = 0.1;
@@ -16,10 +16,7 @@ const THREADS_MAX: usize = 14;
 const STYLE: &str = "body{font:15px sans-serif;max-width:1340px;margin:2em auto;color:#222}\
     table{border-collapse:collapse}td,th{padding:3px 9px;border-bottom:1px solid #ddd;\
     text-align:left;vertical-align:top}td.n{text-align:right;white-space:nowrap}\
-    .met{color:#176b2c}.missed{color:#a3261b}section{margin-top:2em}svg{margin:6px 14px 6px 0}\
-    svg text{font:12px sans-serif}svg .title{font-weight:bold}svg .end{text-anchor:end}\
-    svg .grid{stroke:#ddd}svg .line{fill:none;stroke:#2b6cb0;stroke-width:1.5}\
-    svg rect{fill:#2b6cb0}";
+    .met{color:#176b2c}.missed{color:#a3261b}section{margin-top:2em}svg{margin:6px 14px 6px 0}";
 
 type Named = Vec<(String, f64)>;
 
@@ -29,7 +26,8 @@ pub fn render(figures: &Figures, commit: &str, machine: &Machine, is_quick: bool
     let title = format!("Tributary bench, {commit}");
     let mut page = format!(
         "<!DOCTYPE html><html lang=\"en\"><meta charset=\"utf-8\"><title>{title}</title>\
-         <style>{STYLE}</style><h1>{title}</h1><p>{}.{kind} Books: {books}.</p>",
+         <style>{STYLE}{}</style><h1>{title}</h1><p>{}.{kind} Books: {books}.</p>",
+        chart::STYLE,
         escape(&machine.to_string())
     );
     page.push_str(&goals(figures));
@@ -75,8 +73,9 @@ fn yardsticks(figures: &Figures) -> String {
 fn section(run: &Run) -> String {
     let result = &run.result;
     let list = result["committed_per_100_ms"].as_array();
-    let rates: Vec<f64> = list.into_iter().flatten().filter_map(Value::as_f64).collect();
-    let rates: Vec<f64> = rates.iter().map(|count| count / PERIOD_SECONDS).collect();
+    let counts = list.into_iter().flatten().filter_map(Value::as_f64);
+    let point = |(period, count)| (f64::from(period) * PERIOD_SECONDS, count / PERIOD_SECONDS);
+    let points = (1_u32..).zip(counts).map(point).collect();
     let mut latencies = percentiles("payment", &result["latency_ms"]);
     for stage in &run.stages {
         latencies.push((format!("{} p50", stage.name), stage.p50));
@@ -87,7 +86,7 @@ fn section(run: &Run) -> String {
     format!(
         "<section><h2>{}</h2>{}{}{}{}{}</section>",
         escape(&run.title),
-        line("Committed payments", "payments/s", PERIOD_SECONDS, &rates),
+        lines("Payments per second", &[Series { name: "committed", class: "main", points }]),
         bars("Latency by stage (logarithmic)", "ms", Scale::Logarithmic, &latencies),
         bars("Settlement lag", "ms", Scale::Linear, &lags),
         bars("CPU by process", "µs a payment", Scale::Linear, &processes),

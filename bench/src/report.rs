@@ -3,6 +3,7 @@
 use anyhow::Result;
 use serde_json::{Map, Value, json};
 
+use super::chart::short;
 use super::figures::{Figures, Row};
 use super::goals::{GOALS, Goal};
 use super::machine::Machine;
@@ -81,32 +82,6 @@ pub fn json(figures: &Figures, commit: &str, machine: &Machine) -> Result<String
         "books": books,
     });
     Ok(serde_json::to_string_pretty(&all)? + "\n")
-}
-
-/// A number with three significant digits, or with separated thousands.
-pub fn short(value: f64) -> String {
-    if !value.is_finite() {
-        return if value > 0.0 { "∞".to_owned() } else { "-".to_owned() };
-    }
-    match value.abs() {
-        size if size >= 1_000.0 => with_commas(&format!("{value:.0}")),
-        size if size >= 100.0 => format!("{value:.0}"),
-        size if size >= 10.0 => format!("{value:.1}"),
-        size if size >= 0.1 || size == 0.0 => format!("{value:.2}"),
-        _ => format!("{value:.4}"),
-    }
-}
-
-fn with_commas(digits: &str) -> String {
-    let mut text = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        let left = digits.len() - index;
-        if index > 0 && left.is_multiple_of(3) && !text.ends_with('-') {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
 }
 
 #[cfg(test)]
