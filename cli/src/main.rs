@@ -41,7 +41,6 @@ fn main() -> ExitCode {
     match command {
         Command::Run(role) => run::run(&role),
         Command::Loadtest(load) => {
-            let cluster = required(cluster);
             tributary_loadtest::main_of(&tributary_loadtest::Arguments { cluster, load })
         }
         Command::User(command) => run_user_command(cluster, output, command),

@@ -2,17 +2,46 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 use clap::{Args, Parser, ValueEnum};
 use serde::Serialize;
 use tributary_client::{AssetCode, ClientConfig, SigningKey};
 
-/// Most payments in one request that a router accepts.
-const BATCH_PAYMENTS_MAX: usize = 8_192;
+use crate::limits::BATCH_PAYMENTS_MAX;
+use crate::part::Part;
+use crate::schedule::Schedule;
+use crate::units;
+
 /// Requests per second of a load with `--rate`, unless a request would be too large.
 const REQUESTS_PER_SECOND: u64 = 50;
-/// Most requests under way. With `--rate`, further requests are sent late.
-pub const IN_FLIGHT_REQUESTS_MAX: usize = 16_384;
+/// The recorded arguments that name files.
+pub const FILE_SETTINGS: [&str; 2] = ["cluster", "json"];
+/// The arguments that make no sense with `--merge`.
+const SENDING: [&str; 23] = [
+    "duration_seconds",
+    "rate",
+    "max",
+    "accounts",
+    "merchants",
+    "hot_percent",
+    "hot_count",
+    "batch",
+    "connections",
+    "in_flight",
+    "signed",
+    "refund_percent",
+    "cross_chain_percent",
+    "asset",
+    "seed",
+    "setup",
+    "ready_made",
+    "once",
+    "lag_probes",
+    "probe_interval_ms",
+    "find_max",
+    "part",
+    "start_at_unix_ms",
+];
 
 /// Sends payments to a running cluster. Prints payments per second and the 99th percentile of the
 /// latency in milliseconds.
@@ -20,26 +49,28 @@ pub const IN_FLIGHT_REQUESTS_MAX: usize = 16_384;
 /// With --rate, each request has a scheduled time. Slow replies do not delay later requests, and
 /// latency counts from the scheduled time. Without --rate, a fixed number of requests is always
 /// under way.
-#[derive(Debug, Parser, Serialize)]
+#[derive(Debug, Parser)]
 #[command(name = "loadtest", version)]
 pub struct Arguments {
     /// Directory of the cluster, as given to `tributary cluster up`.
     #[arg(long, env = "TRIBUTARY_CLUSTER", value_name = "DIR")]
-    pub cluster: PathBuf,
+    pub cluster: Option<PathBuf>,
 
     #[command(flatten)]
-    #[serde(flatten)]
     pub load: Load,
 }
 
-#[derive(Debug, Args, Serialize)]
+#[derive(Debug, Clone, Args, Serialize)]
 pub struct Load {
-    /// How long to send payments, in seconds.
-    #[arg(long = "duration", default_value_t = 10, value_name = "SECONDS")]
+    /// How long to send payments: 30s, 5m, 1h. A number without a unit is seconds.
+    #[arg(long = "duration", default_value_t = 10, value_name = "TIME")]
+    #[arg(value_parser = units::seconds)]
     pub duration_seconds: u64,
 
-    /// Payments per second. Unless --batch is given, a request has the payments of 20 ms.
+    /// Payments per second: 5000, 5k, 1.5M. Unless --batch is given, a request has the payments of
+    /// 20 ms.
     #[arg(long, conflicts_with = "max", value_name = "PAYMENTS")]
+    #[arg(value_parser = units::count::<u64>)]
     pub rate: Option<u64>,
 
     /// As many payments per second as the cluster can execute. This is the default.
@@ -47,11 +78,11 @@ pub struct Load {
     pub max: bool,
 
     /// User accounts that pay.
-    #[arg(long, default_value_t = 100_000)]
+    #[arg(long, default_value_t = 100_000, value_parser = units::count::<usize>)]
     pub accounts: usize,
 
     /// Merchants that are paid.
-    #[arg(long, default_value_t = 1_000)]
+    #[arg(long, default_value_t = 1_000, value_parser = units::count::<usize>)]
     pub merchants: usize,
 
     /// Percentage of payments that go to the hot merchants.
@@ -59,11 +90,11 @@ pub struct Load {
     pub hot_percent: u32,
 
     /// Number of hot merchants.
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, default_value_t = 1, value_parser = units::count::<usize>)]
     pub hot_count: usize,
 
     /// Payments in one request. The default without --rate is 8192.
-    #[arg(long)]
+    #[arg(long, value_parser = units::count::<usize>)]
     pub batch: Option<usize>,
 
     /// Connections to the routers.
@@ -71,7 +102,7 @@ pub struct Load {
     pub connections: usize,
 
     /// Requests under way, over all connections. Has no effect with --rate.
-    #[arg(long, default_value_t = 4)]
+    #[arg(long, default_value_t = 4, value_parser = units::count::<usize>)]
     pub in_flight: usize,
 
     /// Which key signs.
@@ -100,7 +131,7 @@ pub struct Load {
 
     /// Create and sign this many payments before the measurement starts. The load ends early when
     /// they are used up.
-    #[arg(long, value_name = "PAYMENTS")]
+    #[arg(long, value_name = "PAYMENTS", value_parser = units::count::<usize>)]
     pub ready_made: Option<usize>,
 
     /// Send each request only once. Payments refused as overloaded are counted, not retried.
@@ -113,12 +144,63 @@ pub struct Load {
 
     /// During the load, send a single payment on every user chain at this interval. The file of
     /// --json has the times at which each was sent and answered.
-    #[arg(long, value_name = "MILLISECONDS")]
+    #[arg(long, value_name = "MILLISECONDS", value_parser = units::milliseconds)]
     pub probe_interval_ms: Option<u64>,
 
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub run: Box<RunOptions>,
+}
+
+// How a load is judged, divided and recorded. Clap would show a doc comment as the command's help.
+#[derive(Debug, Clone, Args, Serialize)]
+pub struct RunOptions {
+    /// Give a verdict. PASS, exit code 0: every payment that was due was accepted, the 99th
+    /// percentile of the latency is below this (50ms, 1s), and the books balance. Else FAIL, exit
+    /// code 1.
+    #[arg(long = "p99-below", value_name = "TIME", value_parser = units::latency_ms)]
+    #[arg(help_heading = "Verdict")]
+    pub p99_below_ms: Option<f64>,
+
+    /// Search the highest rate that passes. Begins at --rate or 1k, and tries each rate for
+    /// --duration.
+    #[arg(long, requires = "p99_below_ms", help_heading = "Verdict")]
+    #[arg(conflicts_with_all = ["max", "ready_made", "part", "start_at_unix_ms"])]
+    pub find_max: bool,
+
+    /// The highest rate that --find-max tries.
+    #[arg(long, value_name = "RATE", value_parser = units::count::<u64>, help_heading = "Verdict")]
+    pub up_to: Option<u64>,
+
     /// Also write all figures to this file.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = "Results")]
     pub json: Option<PathBuf>,
+
+    /// Also write one HTML page with charts. It can be read without a network.
+    #[arg(long, value_name = "FILE", help_heading = "Results")]
+    #[serde(skip)]
+    pub report: Option<PathBuf>,
+
+    /// Compare with the --json file of an earlier run, in the text and in the report.
+    #[arg(long, value_name = "FILE", help_heading = "Results")]
+    #[serde(skip)]
+    pub compare: Option<PathBuf>,
+
+    /// Send one part of the load, such as 1/3. --rate is that of all parts together.
+    #[arg(long, value_name = "K/N", requires_all = ["start_at_unix_ms", "json"])]
+    #[arg(help_heading = "Several machines")]
+    pub part: Option<Part>,
+
+    /// Begin the load at this time: 2030-01-31T12:00:00Z, or seconds since 1970.
+    #[arg(long = "start-at", value_name = "TIME", value_parser = units::time_unix_ms)]
+    #[arg(help_heading = "Several machines")]
+    pub start_at_unix_ms: Option<u64>,
+
+    /// Join the --json files of all parts into one result and one verdict. Needs no cluster.
+    #[arg(long, value_name = "FILE", num_args = 1.., conflicts_with_all = SENDING)]
+    #[arg(help_heading = "Several machines")]
+    #[serde(skip)]
+    pub merge: Vec<PathBuf>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
@@ -148,7 +230,7 @@ impl Load {
     /// Payments in one request.
     #[must_use]
     pub fn batch(&self) -> usize {
-        let default = match self.rate {
+        let default = match self.own_rate() {
             Some(rate) => usize::try_from(rate / REQUESTS_PER_SECOND).unwrap_or(BATCH_PAYMENTS_MAX),
             None => BATCH_PAYMENTS_MAX,
         };
@@ -167,43 +249,16 @@ impl Load {
         key.map(Some).context("--signed front-end needs a signing_key in the cluster's client.toml")
     }
 
-    /// Checks the limits and combinations that clap does not check.
-    ///
-    /// # Errors
-    /// One sentence that names the argument.
-    pub fn check(&self) -> Result<()> {
-        let batch = self.batch();
-        if batch == 0 || batch > BATCH_PAYMENTS_MAX {
-            bail!("--batch {batch}: must be between 1 and {BATCH_PAYMENTS_MAX}");
-        }
-        if self.in_flight == 0 || self.in_flight > IN_FLIGHT_REQUESTS_MAX {
-            bail!("--in-flight {}: must be between 1 and {IN_FLIGHT_REQUESTS_MAX}", self.in_flight);
-        }
-        if self.accounts < 2 || self.merchants == 0 {
-            bail!("at least two --accounts and one of --merchants are needed");
-        }
-        if self.signed == Signed::FrontEnd && self.ready_made.is_some() {
-            bail!("--ready-made cannot be used with --signed front-end");
-        }
-        if self.connections == 0 || self.rate == Some(0) || self.duration_seconds == 0 {
-            bail!("--connections, --rate and --duration must be above zero");
-        }
-        if self.probe_interval_ms == Some(0) || self.ready_made == Some(0) {
-            bail!("--probe-interval-ms and --ready-made must be above zero");
-        }
-        if self.hot_count == 0 || self.hot_count > self.merchants {
-            bail!("--hot-count {}: must be between 1 and --merchants", self.hot_count);
-        }
-        let shares = [self.hot_percent, self.refund_percent, self.cross_chain_percent];
-        if shares.iter().any(|share| *share > 100)
-            || self.refund_percent + self.cross_chain_percent > 100
-        {
-            bail!(
-                "percentages must be at most 100, and so must --refund-percent and \
-                 --cross-chain-percent together"
-            );
-        }
-        Ok(())
+    /// The rate of this generator: with `--part`, its share.
+    pub(crate) fn own_rate(&self) -> Option<u64> {
+        self.rate.map(|rate| self.run.part.map_or(rate, |part| part.share(rate)))
+    }
+
+    /// `None` without a rate.
+    pub(crate) fn schedule(&self) -> Option<Schedule> {
+        let rate = self.own_rate()?;
+        let available = self.ready_made.map_or(u64::MAX, |count| count as u64);
+        Some(Schedule { rate, payments: available.min(rate * self.duration_seconds) })
     }
 }
 
@@ -211,39 +266,11 @@ impl Load {
 mod tests {
     use super::*;
 
-    fn check(more: &[&str]) -> Result<()> {
-        let all = ["loadtest", "--cluster", "d"].iter().chain(more);
-        Arguments::try_parse_from(all)?.load.check()
-    }
-
-    #[test]
-    fn only_the_cluster_is_required() {
-        check(&[]).unwrap();
-    }
-
     #[test]
     fn a_low_rate_has_small_requests() {
         for (rate, batch) in [("7", 1), ("1000", 20), ("900000", BATCH_PAYMENTS_MAX)] {
             let all = ["loadtest", "--cluster", "d", "--rate", rate];
             assert_eq!(Arguments::try_parse_from(all).unwrap().load.batch(), batch);
-        }
-    }
-
-    #[test]
-    fn impossible_arguments_are_refused_by_name() {
-        for (arguments, expected) in [
-            (["--batch", "0"], "--batch 0"),
-            (["--batch", "8193"], "--batch 8193"),
-            (["--in-flight", "0"], "--in-flight 0"),
-            (["--accounts", "1"], "--accounts"),
-            (["--hot-count", "2000"], "--hot-count 2000"),
-            (["--refund-percent", "101"], "percentages"),
-            (["--rate", "0"], "--rate"),
-            (["--asset", "gbp"], "--asset"),
-            (["--probe-interval-ms", "0"], "--probe-interval-ms"),
-        ] {
-            let error = check(&arguments).unwrap_err().to_string();
-            assert!(error.contains(expected), "{arguments:?}: {error}");
         }
     }
 }

@@ -1,30 +1,32 @@
 //! Sends the payments of the load.
 //!
 //! - With a rate, payment number `k` is due at `k / rate`, and a request is sent when its first
-//!   payment is due. Latency counts from that time, even if the request is sent later. So a cluster
-//!   that stalls does not hide its latency by stopping the generator (coordinated omission).
+//!   payment is due. Latency counts from that time, even if the request is sent later or never. So
+//!   a cluster that stalls does not hide its latency by stopping the generator (coordinated
+//!   omission).
 //! - Without a rate, a fixed number of requests is always under way. Latency counts from sending.
 //!
 //! The generator creates payments while it sends, or before the clock starts (`--ready-made`).
 
 use std::ops::Range;
-use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
-use tokio::sync::Semaphore;
+use tokio::runtime::Handle;
 use tokio::task::JoinSet;
-use tokio::time::sleep_until;
-use tributary_client::{Client, ItemError, PaymentDraft, SigningKey};
+use tokio::time::{sleep_until, timeout_at};
+use tributary_client::{Client, ItemResult, PaymentDraft, SigningKey};
 
-use crate::arguments::{IN_FLIGHT_REQUESTS_MAX, Load};
+use crate::arguments::{Load, Signed};
+use crate::limits::{IN_FLIGHT_PAYMENTS_MAX, IN_FLIGHT_REQUESTS_MAX};
+use crate::measurement::Generator;
+use crate::schedule::{LATE_TOLERANCE, Schedule};
 use crate::stats::{AnsweredRequest, LoadStats};
-use crate::usage::Snapshot;
 use crate::workload::{Mix, Parties, Workload};
 
 /// Creates the requests of the load.
-struct RequestSource {
+pub struct RequestSource {
     workload: Workload,
     /// Groups of payers. All payments of a request are from one group, and the groups take turns.
     payers: Vec<Range<usize>>,
@@ -33,164 +35,176 @@ struct RequestSource {
     ready_made: Option<Vec<PaymentDraft>>,
     /// Payments in one request.
     batch: usize,
-    options: SendOptions,
-    begin: Instant,
-    end: Instant,
+    /// Payments that are left of the schedule.
+    left: u64,
 }
 
 #[derive(Clone)]
-struct SendOptions {
+struct Sender {
+    client: Client,
     /// Send each request only once, instead of until it is answered.
     once: bool,
     /// Signs each request as a batch; all its payments must be for one chain. `None` if the router
     /// signs.
     signer: Option<Arc<SigningKey>>,
+    begin: Instant,
 }
 
-/// Runs the load and returns what was measured.
+/// Runs the load that begins at `begin`.
 ///
 /// # Errors
 /// If a task of the generator fails.
 pub async fn drive(
-    clients: Vec<Client>,
-    signer: Option<SigningKey>,
-    parties: &Arc<Parties>,
-    cluster: &Path,
+    requests: RequestSource,
+    clients: &[Client],
+    signer: Option<Arc<SigningKey>>,
     load: &Load,
-) -> Result<LoadStats> {
-    let (workload, ready_made) = prepare(parties, load);
-    let before = Snapshot::take(cluster);
-    let begin = Instant::now();
-    let end = begin + Duration::from_secs(load.duration_seconds);
-    let options = SendOptions { once: load.once, signer: signer.map(Arc::new) };
-    let payers = match &options.signer {
-        Some(_) => parties.payers_by_chain(),
-        None => vec![parties.all_payers()],
+    begin: Instant,
+) -> Result<(LoadStats, Generator)> {
+    let sender = |client| Sender { client, once: load.once, signer: signer.clone(), begin };
+    let senders = clients.iter().cycle().cloned().map(sender);
+    let busy_before = busy_seconds();
+    let (stats, blocked) = match load.schedule() {
+        Some(schedule) => send_on_schedule(requests, senders, load, schedule, begin).await?,
+        None => (send_in_parallel(requests, senders, load).await?, Duration::ZERO),
     };
-    let batch = load.batch();
-    let requests =
-        RequestSource { workload, payers, turn: 0, ready_made, batch, options, begin, end };
-    let mut stats = match load.rate {
-        Some(rate) => send_at_rate(requests, &clients, rate).await?,
-        None => send_in_parallel(requests, &clients, load.in_flight).await?,
-    };
-    stats.seconds = begin.elapsed().as_secs_f64();
-    stats.usage = Snapshot::take(cluster).since(&before);
-    Ok(stats)
+    let busy_share = (busy_seconds() - busy_before) / begin.elapsed().as_secs_f64();
+    let generator = Generator::of(&stats, blocked, busy_share.min(1.0));
+    Ok((stats, generator))
 }
 
-/// Sends each request when it is due.
-async fn send_at_rate(
+/// How long the average network thread has been busy.
+fn busy_seconds() -> f64 {
+    let metrics = Handle::current().metrics();
+    let threads = (0..metrics.num_workers()).map(|index| metrics.worker_total_busy_duration(index));
+    threads.sum::<Duration>().as_secs_f64() / metrics.num_workers() as f64
+}
+
+/// Sends each request when it is due. Also returns how long it was blocked by too many requests
+/// without an answer.
+async fn send_on_schedule(
     mut requests: RequestSource,
-    clients: &[Client],
-    rate: u64,
-) -> Result<LoadStats> {
-    let (begin, options) = (requests.begin, requests.options.clone());
-    let permits = Arc::new(Semaphore::new(IN_FLIGHT_REQUESTS_MAX));
-    let mut stats = LoadStats::new()?;
-    let mut in_flight_requests = JoinSet::new();
-    let (mut sent, mut clients) = (0_u64, clients.iter().cycle());
-    while let (Some(drafts), Some(client)) = (requests.next(), clients.next()) {
-        let due = begin + offset(sent, rate);
-        sleep_until(due.into()).await;
-        let permit = Arc::clone(&permits).acquire_owned().await?;
+    senders: impl Iterator<Item = Sender>,
+    load: &Load,
+    schedule: Schedule,
+    begin: Instant,
+) -> Result<(LoadStats, Duration)> {
+    // A late generator goes on for as long as a payment can still meet the limit.
+    let limit = Duration::try_from_secs_f64(load.run.p99_below_ms.unwrap_or(0.0) / 1_000.0)?;
+    let deadline = begin + Duration::from_secs(load.duration_seconds) + limit.max(LATE_TOLERANCE);
+    let in_flight_max = IN_FLIGHT_REQUESTS_MAX.min(IN_FLIGHT_PAYMENTS_MAX / requests.batch);
+    let mut stats = LoadStats::new(load.duration_seconds);
+    let mut in_flight = JoinSet::<Result<AnsweredRequest>>::new();
+    let (mut sent, mut blocked) = (0, Duration::ZERO);
+    for sender in senders {
+        let Some(drafts) = requests.next() else { break };
+        let due = schedule.due(sent);
+        sleep_until((begin + due).into()).await;
+        if in_flight.len() >= in_flight_max {
+            let since = Instant::now();
+            let joined = timeout_at(deadline.into(), in_flight.join_next()).await;
+            blocked += since.elapsed();
+            let Ok(Some(answered)) = joined else { break };
+            stats.add(&answered??);
+        }
+        if Instant::now() >= deadline {
+            break;
+        }
         sent += drafts.len() as u64;
-        let (client, options) = (client.clone(), options.clone());
-        in_flight_requests.spawn(async move {
-            let answered = options.send(&client, &drafts, Some(due)).await;
-            drop(permit);
-            answered
-        });
-        while let Some(answered) = in_flight_requests.try_join_next() {
-            stats.add(begin, answered??)?;
+        in_flight.spawn(async move { sender.send(&drafts, Some(due)).await });
+        while let Some(answered) = in_flight.try_join_next() {
+            stats.add(&answered??);
         }
     }
-    while let Some(answered) = in_flight_requests.join_next().await {
-        stats.add(begin, answered??)?;
+    let stopped = begin.elapsed();
+    while let Some(answered) = in_flight.join_next().await {
+        stats.add(&answered??);
     }
-    Ok(stats)
+    // The last request is sent before the schedule ends. Ending with it would overstate the rate.
+    sleep_until((begin + schedule.end()).into()).await;
+    stats.add_unsent(schedule, stopped, begin.elapsed());
+    Ok((stats, blocked))
 }
 
-/// Keeps `in_flight` requests under way: each sender sends its next request when the last one is
+/// Keeps `--in-flight` requests under way: each sender sends its next request when the last one is
 /// answered.
 async fn send_in_parallel(
     requests: RequestSource,
-    clients: &[Client],
-    in_flight: usize,
+    senders: impl Iterator<Item = Sender>,
+    load: &Load,
 ) -> Result<LoadStats> {
-    let (begin, options) = (requests.begin, requests.options.clone());
+    let duration = Duration::from_secs(load.duration_seconds);
     let requests = Arc::new(Mutex::new(requests));
-    let stats = Arc::new(Mutex::new(LoadStats::new()?));
-    let mut senders = JoinSet::new();
-    for client in clients.iter().cycle().take(in_flight) {
-        let (client, options) = (client.clone(), options.clone());
+    let stats = Arc::new(Mutex::new(LoadStats::new(load.duration_seconds)));
+    let mut tasks = JoinSet::new();
+    for sender in senders.take(load.in_flight) {
         let (requests, stats) = (Arc::clone(&requests), Arc::clone(&stats));
-        senders.spawn(async move {
-            while let Some(drafts) = next(&requests) {
-                let answered = options.send(&client, &drafts, None).await?;
-                stats.lock().unwrap_or_else(PoisonError::into_inner).add(begin, answered)?;
+        tasks.spawn(async move {
+            while sender.begin.elapsed() < duration {
+                let Some(drafts) = lock(&requests).next() else { break };
+                let answered = sender.send(&drafts, None).await?;
+                lock(&stats).add(&answered);
             }
             anyhow::Ok(())
         });
     }
-    while let Some(ended) = senders.join_next().await {
+    while let Some(ended) = tasks.join_next().await {
         ended??;
     }
-    let mut stats = stats.lock().unwrap_or_else(PoisonError::into_inner);
-    Ok(std::mem::replace(&mut *stats, LoadStats::new()?))
+    Ok(std::mem::take(&mut *lock(&stats)))
 }
 
-/// The payments of the next request, for any sender.
-fn next(requests: &Mutex<RequestSource>) -> Option<Vec<PaymentDraft>> {
-    requests.lock().unwrap_or_else(PoisonError::into_inner).next()
-}
-
-/// Creates the workload, and the payments of `--ready-made`.
-fn prepare(parties: &Arc<Parties>, load: &Load) -> (Workload, Option<Vec<PaymentDraft>>) {
-    let mix = Mix {
-        hot_percent: load.hot_percent,
-        hot_count: load.hot_count,
-        refund_percent: load.refund_percent,
-        cross_chain_percent: load.cross_chain_percent,
-    };
-    let mut workload = Workload::new(Arc::clone(parties), mix, load.seed);
-    let ready_made = load.ready_made.map(|count| workload.next(&parties.all_payers(), count));
-    (workload, ready_made)
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl RequestSource {
-    /// The payments of the next request. `None` if the time is over or the payments of
-    /// `--ready-made` are used up.
+    /// Creates the workload, and the payments of `--ready-made`.
+    pub fn new(parties: &Arc<Parties>, load: &Load) -> Self {
+        let mix = Mix {
+            hot_percent: load.hot_percent,
+            hot_count: load.hot_count,
+            refund_percent: load.refund_percent,
+            cross_chain_percent: load.cross_chain_percent,
+        };
+        // Parts draw different payments, and begin with different chains.
+        let part_index = load.run.part.map_or(0, |part| part.number - 1);
+        let turn = usize::try_from(part_index).unwrap_or(0);
+        let mut workload =
+            Workload::new(Arc::clone(parties), mix, load.seed.wrapping_add(part_index));
+        let ready_made = load.ready_made.map(|count| workload.next(&parties.all_payers(), count));
+        let payers = match load.signed {
+            Signed::FrontEnd => parties.payers_by_chain(),
+            Signed::Institution | Signed::Owner => vec![parties.all_payers()],
+        };
+        let left = load.schedule().map_or(u64::MAX, |schedule| schedule.payments);
+        Self { workload, payers, turn, ready_made, batch: load.batch(), left }
+    }
+
+    /// The payments of the next request. `None` if those of the schedule or of `--ready-made` are
+    /// used up.
     fn next(&mut self) -> Option<Vec<PaymentDraft>> {
-        if Instant::now() >= self.end {
-            return None;
-        }
+        let count = self.batch.min(usize::try_from(self.left).unwrap_or(usize::MAX));
+        self.left -= count as u64;
         let drafts = match &mut self.ready_made {
-            Some(drafts) => drafts.split_off(drafts.len().saturating_sub(self.batch)),
+            Some(drafts) => drafts.split_off(drafts.len().saturating_sub(count)),
             None => {
                 self.turn = (self.turn + 1) % self.payers.len();
-                self.workload.next(&self.payers[self.turn], self.batch)
+                self.workload.next(&self.payers[self.turn], count)
             }
         };
         (!drafts.is_empty()).then_some(drafts)
     }
 }
 
-/// When payment `number` is due, counted from the begin of the load.
-fn offset(number: u64, rate: u64) -> Duration {
-    let nanoseconds = u128::from(number) * 1_000_000_000 / u128::from(rate);
-    Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX))
-}
-
-impl SendOptions {
+impl Sender {
     /// Sends a request. `due` is its scheduled time; `None` without a rate.
     async fn send(
         &self,
-        client: &Client,
         drafts: &[PaymentDraft],
-        due: Option<Instant>,
+        due: Option<Duration>,
     ) -> Result<AnsweredRequest> {
-        let sent = Instant::now();
+        let (client, sent) = (&self.client, self.begin.elapsed());
         let results = match &self.signer {
             None if self.once => client.pay_once(drafts).await,
             None => client.pay(drafts).await,
@@ -204,23 +218,9 @@ impl SendOptions {
                 }
             }
         };
-        let code = |result: Result<tributary_client::Outcome, ItemError>| {
-            result.map(|outcome| outcome.receipt.code.as_str())
-        };
+        let code = |result: ItemResult| result.map(|outcome| outcome.receipt.code);
         let codes = results.into_iter().map(code).collect();
-        let answered = Instant::now();
+        let answered = self.begin.elapsed();
         Ok(AnsweredRequest { due: due.unwrap_or(sent), sent, answered, codes })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn payments_are_due_evenly_and_rounding_errors_do_not_add_up() {
-        assert_eq!(offset(0, 3), Duration::ZERO);
-        assert_eq!(offset(3, 3), Duration::from_secs(1));
-        assert_eq!(offset(400_000 * 3_600, 400_000), Duration::from_secs(3_600));
     }
 }

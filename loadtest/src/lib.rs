@@ -1,48 +1,61 @@
 //! Layer 6: the load generator. It sends payments to a running cluster through the client crate
-//! and prints what it measured.
+//! and judges what it measured.
 //!
-//! 1. `arguments` describes the load.
-//! 2. `setup` opens the accounts and gives them money.
-//! 3. `drive` sends the payments that `workload` draws. Meanwhile `lag` measures how long
-//!    settlement takes, and `probe` sends single payments.
-//! 4. `stats` counts outcomes and latencies, `usage` processor time and memory. `result` has all
-//!    of it as text and JSON.
+//! 1. `arguments` describes the load, `limits` checks it.
+//! 2. `runner` makes a `measurement`. `setup` opens the accounts. `drive` sends the payments that
+//!    `workload` draws, and `stats` counts them. Meanwhile `lag` measures settlement, `probe` sends
+//!    single payments, and `usage` reads processor time and memory.
+//! 3. `search` repeats this at different rates. `merge` joins the measurements of several machines.
+//! 4. `result` is the summary with the `verdict`. It is written as JSON, `text` and `report`.
 //!
-//! Results go to stdout, progress to stderr. Exit code 0: the load was measured and the books
-//! balance. 1: something failed, or the books do not balance. 2: wrong arguments.
+//! Results go to stdout, progress to stderr. Exit code 0: the load was measured, the books balance,
+//! and the verdict, if any, is PASS. 1: FAIL, or something failed. 2: wrong arguments.
 
 mod arguments;
+mod chart;
+mod compare;
 mod drive;
+mod files;
 mod lag;
+mod latency;
+mod limits;
+mod measurement;
+mod merge;
+mod names;
+mod part;
 mod probe;
+mod report;
 mod result;
+mod runner;
+#[cfg(test)]
+mod samples;
+mod schedule;
+mod search;
 mod setup;
 mod stats;
+mod text;
+mod units;
 mod usage;
+mod verdict;
 mod workload;
 
-use std::io::{self, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::Arc;
-use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, ensure};
 use tracing_subscriber::EnvFilter;
-use tributary_client::{CheckBooksError, Client, ClientConfig};
 use tributary_service::runtime;
 
 pub use arguments::{Arguments, Load};
+pub use names::is_loadtest_name;
 
-use arguments::Setup;
-use drive::drive;
-use lag::SettlementProbes;
-use probe::Probes;
-use result::{LoadResult, ProbeResults};
+use arguments::{RunOptions, Setup};
+use compare::Comparison;
+use result::LoadResult;
+use runner::Runner;
 
-/// How long a request is retried, and how long the program waits for settlement after the load.
-const ANSWER_WAIT: Duration = Duration::from_secs(60);
-
+const EXIT_USAGE: u8 = 2;
 /// Exit code if the reader of stdout closes it early. Other programs end by SIGPIPE then, with the
 /// same code.
 const EXIT_CLOSED_PIPE: u8 = 128 + 13;
@@ -54,107 +67,88 @@ pub fn main_of(arguments: &Arguments) -> ExitCode {
     tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(io::stderr)
+        .with_ansi(io::stderr().is_terminal())
         .log_internal_errors(false)
         .init();
-    let runtime = runtime::builder().build().context("starting threads");
-    match runtime.and_then(|runtime| runtime.block_on(run(arguments))) {
-        Ok(code) => code,
-        Err(error) => {
-            report(&format!("error: {error:#}"));
-            ExitCode::FAILURE
-        }
+    let fail = |error: anyhow::Error, code| {
+        progress(&format!("error: {error:#}"));
+        code
+    };
+    match arguments.check() {
+        Ok(()) => run(arguments).unwrap_or_else(|error| fail(error, ExitCode::FAILURE)),
+        Err(error) => fail(error, ExitCode::from(EXIT_USAGE)),
     }
 }
 
 /// Writes a line to stderr. Unlike `eprintln!` it does not panic if stderr is closed.
-fn report(line: &str) {
+fn progress(line: &str) {
     writeln!(io::stderr(), "{line}").ok();
 }
 
-async fn run(arguments: &Arguments) -> Result<ExitCode> {
-    let Arguments { cluster, load } = arguments;
-    load.check()?;
-    let file = cluster.join("client.toml");
-    let mut clients = Vec::new();
-    let config = ClientConfig::load(&file)?;
-    let signer = load.signer(&config)?;
-    for _ in 0..load.connections {
-        let client = Client::connect(config.clone()).await?;
-        clients.push(client.with_deadline(ANSWER_WAIT));
-    }
-    let first = clients.first().context("no connection")?.clone();
-    let parties = Arc::new(setup::open(&clients, load).await?);
+fn run(Arguments { cluster, load }: &Arguments) -> Result<ExitCode> {
+    let options = &load.run;
+    options.json.iter().chain(&options.report).try_for_each(|path| files::check_writable(path))?;
+    let earlier = options.compare.as_deref().map(files::read_result).transpose()?;
+    let result = match cluster {
+        Some(cluster) if options.merge.is_empty() => {
+            let runtime = runtime::builder().build().context("starting threads")?;
+            runtime.block_on(measure(cluster, load))?
+        }
+        _ => Some(merge_parts(options)?),
+    };
+    let Some(result) = result else { return Ok(ExitCode::SUCCESS) };
+    let name = options.compare.as_deref().and_then(Path::file_name).unwrap_or_default();
+    let comparison = earlier.map(|run| Comparison::of(name.display().to_string(), run, &result));
+    publish(&result, comparison.as_ref(), options)
+}
+
+/// Runs the load or the search. `None` with `--setup only`.
+async fn measure(cluster: &Path, load: &Load) -> Result<Option<LoadResult>> {
+    let runner = Runner::prepare(cluster, load).await?;
     if load.setup == Setup::Only {
-        return Ok(ExitCode::SUCCESS);
+        return Ok(None);
     }
-    report(&format!("driving for {} s", load.duration_seconds));
-    let lag = SettlementProbes::start(&first, load.lag_probes);
-    let probes = load.probe_interval_ms.map(|interval_ms| {
-        let interval = Duration::from_millis(interval_ms);
-        Probes::start(first.clone(), interval, Arc::clone(&parties))
-    });
-    let stats = drive(clients, signer, &parties, cluster, load).await?;
-    // Whatever fails from here on, the results are printed.
-    let (mut probe_results, mut failed) = (ProbeResults::default(), Vec::new());
-    match lag.stop().await {
-        Ok(lags) => probe_results.lags_seconds = lags,
-        Err(error) => failed.push(error.context("measuring the settlement lag")),
+    if load.run.find_max {
+        progress(&format!("trying each rate for {} s", load.duration_seconds));
+        let start = load.rate.unwrap_or(search::START_RATE);
+        let ceiling = load.run.up_to.unwrap_or(limits::RATE_MAX);
+        let trial = async |rate| runner.measure(&Load { rate: Some(rate), ..load.clone() }).await;
+        return search::find_max(start, ceiling, trial, progress).await.map(Some);
     }
-    if let Some(probes) = probes {
-        match probes.stop().await {
-            Ok(probes) => probe_results.probes = probes,
-            Err(error) => failed.push(error.context("measuring single payments")),
-        }
-    }
-    report("waiting for settlement, then checking the books");
-    let (books, checked) = check_books(&first).await;
-    failed.extend(checked.err());
-    let result = LoadResult::of(arguments, &stats, &probe_results, books);
-    let is_read = print(&result.to_string())?;
-    if let Some(path) = &load.json {
-        write_json(path, &result)?;
-    }
-    if stats.latency.is_empty() {
-        failed.push(anyhow!("no payment was answered"));
-    }
-    for error in &failed {
-        report(&format!("error: {error:#}"));
-    }
-    Ok(match (failed.is_empty(), is_read) {
-        (false, _) => ExitCode::FAILURE,
-        (true, false) => ExitCode::from(EXIT_CLOSED_PIPE),
-        (true, true) => ExitCode::SUCCESS,
-    })
+    let measurement = runner.measure(load).await?;
+    let result = LoadResult::of(&measurement);
+    Ok(Some(LoadResult { measurement: load.run.part.map(|_| measurement), ..result }))
 }
 
-fn write_json(path: &Path, result: &LoadResult) -> Result<()> {
-    let text = serde_json::to_string_pretty(result)?;
-    std::fs::write(path, text + "\n").with_context(|| format!("cannot write {}", path.display()))
+fn merge_parts(options: &RunOptions) -> Result<LoadResult> {
+    let parts = options.merge.iter().map(|path| files::read_part(path));
+    let mut whole = merge::merge(parts.collect::<Result<_>>()?)?;
+    if let Some(limit) = options.p99_below_ms {
+        ensure!(whole.goal.rate.is_some(), "--p99-below needs parts that ran with --rate");
+        whole.goal.p99_below_ms = Some(limit);
+        whole.config.insert("p99_below_ms".to_owned(), limit.into());
+    }
+    Ok(LoadResult::of(&whole))
 }
 
-/// Prints the results. Returns false if the reader of stdout has closed it.
-fn print(text: &str) -> Result<bool> {
-    match io::stdout().write_all(text.as_bytes()) {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(false),
-        written => written.map(|()| true).context("cannot write to stdout"),
+/// Prints the result and writes its files. If one of these fails, the others are still done.
+fn publish(
+    result: &LoadResult,
+    comparison: Option<&Comparison>,
+    options: &RunOptions,
+) -> Result<ExitCode> {
+    let (mut code, mut failed) = (ExitCode::SUCCESS, Vec::new());
+    match io::stdout().write_all(text::render(result, comparison).as_bytes()) {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => code = EXIT_CLOSED_PIPE.into(),
+        written => failed.extend(written.context("cannot write to stdout").err()),
     }
-}
-
-/// Waits for settlement and checks the books. Returns their state for the results, and the error if
-/// they do not balance or could not be read.
-async fn check_books(client: &Client) -> (&'static str, Result<()>) {
-    const UNCHECKED: &str = "not checked";
-    if let Err(error) = client.wait_until_settled().await {
-        return (UNCHECKED, Err(error).context("waiting for settlement"));
+    if let Some(path) = &options.json {
+        failed.extend(files::write(path, &(serde_json::to_string_pretty(result)? + "\n")).err());
     }
-    match client.books().await {
-        Ok(summary) => {
-            report(&format!("the books of {} assets balance", summary.assets.len()));
-            ("balanced", Ok(()))
-        }
-        Err(CheckBooksError::Books(error)) => {
-            ("do not balance", Err(error).context("the books do not balance"))
-        }
-        Err(error) => (UNCHECKED, Err(error).context("reading the books")),
+    if let Some(path) = &options.report {
+        failed.extend(files::write(path, &report::render(result, comparison)).err());
     }
+    result.errors.iter().for_each(|error| progress(&format!("error: {error}")));
+    failed.iter().for_each(|error| progress(&format!("error: {error:#}")));
+    Ok(if result.is_success() && failed.is_empty() { code } else { ExitCode::FAILURE })
 }

@@ -5,19 +5,20 @@
 //! new leader does not delay the next one.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use anyhow::Result;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::MissedTickBehavior;
 use tributary_client::Client;
 
+use crate::units::now_unix_ms;
 use crate::workload::Parties;
 
 /// One committed payment.
-#[derive(Debug, Clone, Copy, Serialize)]
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub struct Probe {
     /// Number of the chain.
     pub chain: u16,
@@ -66,12 +67,12 @@ async fn probe(
             let Some(draft) = parties.draft_on(index) else { continue };
             let (client, chain) = (client.clone(), chain.get());
             requests.spawn(async move {
-                let sent_unix_ms = unix_ms();
+                let sent_unix_ms = now_unix_ms();
                 let results = client.pay(&[draft]).await;
                 let is_committed = results.iter().all(|result| {
                     result.as_ref().is_ok_and(|outcome| outcome.receipt.code.is_committed())
                 });
-                is_committed.then(|| Probe { chain, sent_unix_ms, answered_unix_ms: unix_ms() })
+                is_committed.then(|| Probe { chain, sent_unix_ms, answered_unix_ms: now_unix_ms() })
             });
         }
         while let Some(answered) = requests.try_join_next() {
@@ -82,9 +83,4 @@ async fn probe(
         probes.extend(answered?);
     }
     Ok(probes)
-}
-
-fn unix_ms() -> f64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    since.as_secs_f64() * 1_000.0
 }

@@ -1,156 +1,127 @@
-//! The results of a run, as text and as JSON.
+//! The summary of a run. It is the file of `--json`, and the source of the text and the report.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
-use hdrhistogram::Histogram;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
-use crate::arguments::Arguments;
+use crate::lag::Lag;
+use crate::latency::Percentiles;
+use crate::measurement::{Books, Generator, Goal, Measurement};
 use crate::probe::Probe;
-use crate::stats::{LoadStats, PERIOD_MS};
+use crate::search::Search;
+use crate::stats::{Counts, PERIOD_MS};
+use crate::units::as_ms;
 use crate::usage::Usage;
+use crate::verdict::{Bottleneck, Verdict};
 
 const _: () = assert!(PERIOD_MS == 100, "the field `committed_per_100_ms` has it in its name");
 
-/// All results of one run. The names of the fields are those of the JSON.
-#[derive(Debug, Serialize)]
-pub struct LoadResult<'a> {
-    config: &'a Arguments,
+/// The names of the fields are those of the JSON. Files of earlier versions end with `books`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct LoadResult {
+    pub config: Map<String, Value>,
     /// Committed payments per second, from first request to last answer.
-    payments_per_second: f64,
+    pub payments_per_second: f64,
     /// Latency of committed payments.
-    latency_ms: Percentiles,
+    pub latency_ms: Percentiles,
     /// Time from the commit of a payment until the merchant's total on the HF chain includes it.
-    settlement_ms: Percentiles,
-    /// Payments by outcome.
-    outcomes: &'a BTreeMap<String, u64>,
+    pub settlement_ms: Percentiles,
+    /// Sent payments by outcome.
+    pub outcomes: BTreeMap<String, u64>,
     /// Time from sending a payment to its refusal as overloaded.
-    refusal_ms: Percentiles,
-    /// Committed payments in each 100 ms.
-    committed_per_100_ms: &'a [u64],
+    pub refusal_ms: Percentiles,
+    pub committed_per_100_ms: Vec<u64>,
     /// Longest delay between the scheduled time of a request and sending it.
-    generator_late_ms_max: f64,
-    seconds: f64,
+    pub generator_late_ms_max: f64,
+    pub seconds: f64,
     /// Processor time and memory of each process during the load, by name.
-    processes: &'a BTreeMap<String, Usage>,
+    pub processes: BTreeMap<String, Usage>,
     /// The single payments of `--probe-interval-ms`.
-    probes: &'a [Probe],
-    books: &'static str,
-}
-
-/// What the probes measured during the load.
-#[derive(Debug, Default)]
-pub struct ProbeResults {
-    /// Settlement lags in seconds, ascending.
-    pub lags_seconds: Vec<f64>,
-    /// Single payments.
     pub probes: Vec<Probe>,
+    pub books: Books,
+    pub started_unix_ms: Option<u64>,
+    #[serde(default)]
+    pub goal: Goal,
+    pub verdict: Option<Verdict>,
+    #[serde(default)]
+    pub bottleneck: Bottleneck,
+    #[serde(default)]
+    pub errors: Vec<String>,
+    #[serde(default)]
+    pub payments: Counts,
+    /// Latency of all payments that were due and not refused. The verdict is about this one.
+    pub due_latency_ms: Option<Percentiles>,
+    /// From due to sent.
+    #[serde(default)]
+    pub send_delay_ms: Percentiles,
+    /// From sent to answered.
+    #[serde(default)]
+    pub response_ms: Percentiles,
+    #[serde(default)]
+    pub generators: Vec<Generator>,
+    pub search: Option<Search>,
+    #[serde(default)]
+    pub latency_over_time: Vec<IntervalLatency>,
+    #[serde(default)]
+    pub settlement_over_time: Vec<Lag>,
+    /// What `--merge` reads. Only the result of a part has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub measurement: Option<Measurement>,
 }
 
-/// A distribution, in milliseconds.
-#[derive(Debug, Serialize)]
-struct Percentiles {
-    samples: u64,
-    p50: f64,
-    p90: f64,
-    p99: f64,
-    p999: f64,
-    max: f64,
+/// Latency of the payments that were due in the interval that begins at `at_seconds`.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct IntervalLatency {
+    pub at_seconds: f64,
+    pub p50_ms: f64,
+    pub p99_ms: f64,
 }
 
-impl<'a> LoadResult<'a> {
-    #[expect(clippy::cast_precision_loss, reason = "figures for people")]
-    pub fn of(
-        config: &'a Arguments,
-        stats: &'a LoadStats,
-        probe_results: &'a ProbeResults,
-        books: &'static str,
-    ) -> Self {
+impl LoadResult {
+    pub fn of(measurement: &Measurement) -> Self {
+        let Measurement { stats, lags, .. } = measurement;
+        let intervals = stats.latency_per_interval.iter().enumerate().filter_map(|(index, one)| {
+            let Percentiles { p50, p99, .. } = one.percentiles().measured()?;
+            let at_seconds = index as f64 * stats.interval_ms as f64 / 1_000.0;
+            Some(IntervalLatency { at_seconds, p50_ms: p50, p99_ms: p99 })
+        });
         Self {
-            config,
-            payments_per_second: stats.latency.len() as f64 / stats.seconds,
-            latency_ms: Percentiles::of(&stats.latency),
-            settlement_ms: Percentiles::of_sorted(&probe_results.lags_seconds),
-            outcomes: &stats.outcomes,
-            refusal_ms: Percentiles::of(&stats.refusal),
-            committed_per_100_ms: &stats.committed_per_period,
-            generator_late_ms_max: stats.late_microseconds_max as f64 / 1_000.0,
-            seconds: stats.seconds,
-            processes: &stats.usage,
-            probes: &probe_results.probes,
-            books,
-        }
-    }
-}
-
-impl fmt::Display for LoadResult<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (rate, latency) = (self.payments_per_second, &self.latency_ms);
-        writeln!(f, "{rate:.0} payments/s, p99 {:.1} ms", latency.p99)?;
-        writeln!(f, "latency: {latency}")?;
-        writeln!(f, "settlement: {}", self.settlement_ms)?;
-        if self.refusal_ms.samples > 0 {
-            writeln!(f, "overloaded: {}", self.refusal_ms)?;
-        }
-        for (outcome, count) in self.outcomes {
-            writeln!(f, "{outcome}: {count}")?;
-        }
-        if self.config.load.rate.is_some() {
-            writeln!(f, "generator: at most {:.1} ms late", self.generator_late_ms_max)?;
-        }
-        Ok(())
-    }
-}
-
-impl fmt::Display for Percentiles {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { samples, p50, p90, p99, p999, max } = self;
-        write!(
-            f,
-            "p50 {p50:.1} ms, p90 {p90:.1}, p99 {p99:.1}, p99.9 {p999:.1}, max {max:.1}; \
-             {samples} samples"
-        )
-    }
-}
-
-impl Percentiles {
-    /// `samples` are in microseconds.
-    #[expect(clippy::cast_precision_loss, reason = "figures for people")]
-    fn of(samples: &Histogram<u64>) -> Self {
-        let ms = |quantile| samples.value_at_quantile(quantile) as f64 / 1_000.0;
-        Self {
-            samples: samples.len(),
-            p50: ms(0.5),
-            p90: ms(0.9),
-            p99: ms(0.99),
-            p999: ms(0.999),
-            max: samples.max() as f64 / 1_000.0,
+            config: measurement.config.clone(),
+            payments_per_second: stats.counts.committed as f64 / measurement.seconds,
+            latency_ms: stats.committed_latency.percentiles(),
+            settlement_ms: Percentiles::of_samples(lags.iter().map(|lag| lag.ms).collect()),
+            outcomes: stats.outcomes.clone(),
+            refusal_ms: stats.refusal.percentiles(),
+            committed_per_100_ms: stats.committed_per_period.clone(),
+            generator_late_ms_max: as_ms(stats.late_max),
+            seconds: measurement.seconds,
+            processes: measurement.processes.clone(),
+            probes: measurement.probes.clone(),
+            books: measurement.books,
+            started_unix_ms: Some(measurement.started_unix_ms),
+            goal: measurement.goal,
+            verdict: Verdict::of(measurement),
+            bottleneck: Bottleneck::of(measurement),
+            errors: measurement.errors.clone(),
+            payments: stats.counts,
+            due_latency_ms: Some(stats.latency.percentiles()),
+            send_delay_ms: stats.send_delay.percentiles(),
+            response_ms: stats.response.percentiles(),
+            generators: measurement.generators.clone(),
+            search: None,
+            latency_over_time: intervals.collect(),
+            settlement_over_time: lags.clone(),
+            measurement: None,
         }
     }
 
-    /// Percentiles by the nearest rank. `seconds` must be ascending.
-    fn of_sorted(seconds: &[f64]) -> Self {
-        let at = |permille: usize| {
-            let rank = (seconds.len() * permille).div_ceil(1_000).max(1);
-            seconds.get(rank - 1).map_or(0.0, |seconds| seconds * 1_000.0)
-        };
-        let samples = seconds.len() as u64;
-        Self { samples, p50: at(500), p90: at(900), p99: at(990), p999: at(999), max: at(1_000) }
+    /// The latency to show. Earlier versions measured only that of committed payments.
+    pub fn latency(&self) -> Percentiles {
+        self.due_latency_ms.unwrap_or(self.latency_ms)
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    #[expect(clippy::float_cmp, reason = "whole numbers are exact")]
-    fn percentiles_are_of_the_nearest_rank() {
-        let samples: Vec<_> = (1..=200).map(f64::from).collect();
-        let found = Percentiles::of_sorted(&samples);
-        assert_eq!((found.p50, found.p99, found.max), (100_000.0, 198_000.0, 200_000.0));
-        assert_eq!(Percentiles::of_sorted(&[]).p99, 0.0);
-        assert_eq!(Percentiles::of_sorted(&[0.5]).p50, 500.0);
+    pub fn is_success(&self) -> bool {
+        self.errors.is_empty() && self.verdict.as_ref().is_none_or(|verdict| verdict.passed)
     }
 }

@@ -7,12 +7,13 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use tokio::task::JoinSet;
 use tributary_client::{
-    AccountId, AccountName, Action, Amount, AssetId, Client, FloatPolicy, ItemResult, Operation,
-    OutcomeCode, PaymentDraft, PaymentKind, SetFloat, SigningKey, operation,
+    AccountId, Action, Amount, AssetId, Client, FloatPolicy, ItemResult, Operation, OutcomeCode,
+    PaymentDraft, PaymentKind, ResolveError, SetFloat, SigningKey, operation,
 };
 
 use crate::arguments::{Load, Setup, Signed};
-use crate::report;
+use crate::names::Names;
+use crate::progress;
 use crate::workload::{Parties, Payer};
 
 /// Operations or payments in one request.
@@ -32,10 +33,11 @@ pub async fn open(clients: &[Client], load: &Load) -> Result<Parties> {
     let code = load.asset;
     let entry = client.asset(code);
     let asset = entry.with_context(|| format!("the cluster has no asset {code}"))?.id;
-    let parties = parties(client, load, asset)?;
     if load.setup == Setup::Done {
-        return Ok(parties);
+        let names = existing_names(client, load).await.context("looking for the accounts")?;
+        return parties(client, load, asset, names);
     }
+    let parties = parties(client, load, asset, Names::Current)?;
     let merchants = merchants_opening(client, load, asset)?;
     announce(clients, &merchants, is_open).await.context("opening merchants")?;
     let users = users_opening(client, load, asset)?;
@@ -45,18 +47,33 @@ pub async fn open(clients: &[Client], load: &Load) -> Result<Parties> {
     fund(clients, &parties).await.context("giving opening money")?;
     let (accounts, merchants) = (load.accounts, load.merchants);
     let seconds = begin.elapsed().as_secs_f64();
-    report(&format!(
+    progress(&format!(
         "{accounts} accounts and {merchants} merchants are ready after {seconds:.1} s"
     ));
     Ok(parties)
 }
 
+/// The names under which an earlier run opened the last account and the last merchant.
+async fn existing_names(client: &Client, load: &Load) -> Result<Names> {
+    for names in [Names::Current, Names::Short] {
+        let user = names.user(load.signed, load.accounts - 1)?;
+        let merchant = names.merchant(load.merchants - 1)?;
+        match tokio::try_join!(client.resolve_user(&user), client.resolve_merchant(&merchant)) {
+            Ok(_) => return Ok(names),
+            Err(ResolveError::Unknown(_)) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    progress("warning: not all accounts and merchants are open: leave out --setup done");
+    Ok(Names::Current)
+}
+
 /// Computes the ids of all accounts, whether they are open yet or not.
-fn parties(client: &Client, load: &Load, asset: AssetId) -> Result<Parties> {
+fn parties(client: &Client, load: &Load, asset: AssetId, names: Names) -> Result<Parties> {
     let chains = client.routes().user_chains();
     let mut payers = Vec::with_capacity(load.accounts);
     for number in 0..load.accounts {
-        let account = client.place_user(&user_name(load, number)?, asset);
+        let account = client.place_user(&names.user(load.signed, number)?, asset);
         let chain = chains.iter().position(|chain| *chain == client.chain_of(account));
         let chain = chain.context("an account belongs to a user chain")?;
         let owner = owner(load, number).map(Box::new);
@@ -70,37 +87,24 @@ fn parties(client: &Client, load: &Load, asset: AssetId) -> Result<Parties> {
     );
     let merchants = 0..load.merchants;
     let merchants =
-        merchants.map(|number| Ok(client.place_merchant(&merchant_name(number)?, asset)));
+        merchants.map(|number| Ok(client.place_merchant(&names.merchant(number)?, asset)));
     let merchants = merchants.collect::<Result<_>>()?;
     Ok(Parties { cluster: *client.cluster(), asset, payers, merchants })
 }
 
 fn merchants_opening(client: &Client, load: &Load, asset: AssetId) -> Result<Vec<Operation>> {
     let float = FloatPolicy::default();
-    let open = |number| Ok(client.merchant_opening(&merchant_name(number)?, asset, float));
+    let open =
+        |number| Ok(client.merchant_opening(&Names::Current.merchant(number)?, asset, float));
     (0..load.merchants).map(open).collect()
 }
 
 fn users_opening(client: &Client, load: &Load, asset: AssetId) -> Result<Vec<Operation>> {
     let open = |number| {
         let owner = owner(load, number).map(|key| key.public());
-        Ok(client.account_opening(&user_name(load, number)?, asset, owner))
+        Ok(client.account_opening(&Names::Current.user(load.signed, number)?, asset, owner))
     };
     (0..load.accounts).map(open).collect()
-}
-
-/// Accounts with an owner have other names than those without, because an owner cannot be added to
-/// an open account.
-fn user_name(load: &Load, number: usize) -> Result<AccountName> {
-    let prefix = match load.signed {
-        Signed::Institution | Signed::FrontEnd => "lu",
-        Signed::Owner => "lo",
-    };
-    Ok(format!("{prefix}{number}").parse()?)
-}
-
-fn merchant_name(number: usize) -> Result<AccountName> {
-    Ok(format!("lm{number}").parse()?)
 }
 
 /// The key of an account's owner: the same in every run.

@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The generator's name among the processes.
-const OWN_NAME: &str = "loadtest";
+pub const OWN_NAME: &str = "loadtest";
 /// Ticks per second in `/proc/PID/stat`, the same on every Linux.
 const TICKS_PER_SECOND: f64 = 100.0;
 /// Bytes of a memory page. Kernels with another page size are not supported.
@@ -37,7 +37,7 @@ struct Process {
 }
 
 /// What one process used between two snapshots.
-#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Usage {
     /// User and system time.
     pub cpu_seconds: f64,

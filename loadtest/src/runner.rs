@@ -1,0 +1,141 @@
+//! Measures loads on a cluster: connects, opens the accounts, sends, and checks the books.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, anyhow};
+use tributary_client::{CheckBooksError, Client, ClientConfig, SigningKey, wall_clock};
+
+use crate::arguments::Load;
+use crate::drive::{RequestSource, drive};
+use crate::lag::SettlementProbes;
+use crate::measurement::{Books, Generator, Goal, Measurement};
+use crate::probe::Probes;
+use crate::units::show_time;
+use crate::usage::Snapshot;
+use crate::workload::Parties;
+use crate::{part, progress, setup};
+
+/// How long a request is retried, and how long the program waits for settlement after the load.
+pub const ANSWER_WAIT: Duration = Duration::from_secs(60);
+
+pub struct Runner {
+    cluster: PathBuf,
+    /// At least one.
+    clients: Vec<Client>,
+    signer: Option<Arc<SigningKey>>,
+    parties: Arc<Parties>,
+}
+
+impl Runner {
+    /// Connects, and does what `--setup` says.
+    pub async fn prepare(cluster: &Path, load: &Load) -> Result<Self> {
+        let config = ClientConfig::load(&cluster.join("client.toml"))?;
+        let signer = load.signer(&config)?.map(Arc::new);
+        let mut clients = Vec::new();
+        for _ in 0..load.connections {
+            clients.push(Client::connect(config.clone()).await?.with_deadline(ANSWER_WAIT));
+        }
+        let parties = Arc::new(setup::open(&clients, load).await?);
+        Ok(Self { cluster: cluster.to_owned(), clients, signer, parties })
+    }
+
+    /// Runs one load. What fails after the last answer is among the errors of the measurement.
+    pub async fn measure(&self, load: &Load) -> Result<Measurement> {
+        let Self { cluster, clients, signer, parties } = self;
+        let client = &clients[0];
+        let mut measurement = self.describe(load)?;
+        let requests = RequestSource::new(parties, load);
+        let mut clock_offset_ms = None;
+        if load.run.part.is_some() {
+            let offset = part::clock_offset(client, parties).await;
+            clock_offset_ms = Some(offset.context("reading the cluster's clock")?);
+        }
+        let start = wait_for_start(load).await?;
+        if !load.run.find_max {
+            progress(&format!("driving for {} s", load.duration_seconds));
+        }
+        let before = Snapshot::take(cluster);
+        let begin = start.unwrap_or_else(Instant::now);
+        measurement.started_unix_ms = load.run.start_at_unix_ms.unwrap_or(wall_clock().get());
+        let lags = SettlementProbes::start(client, load.lag_probes, begin);
+        let probes = load.probe_interval_ms.map(|interval_ms| {
+            Probes::start(client.clone(), Duration::from_millis(interval_ms), Arc::clone(parties))
+        });
+        let (stats, generator) = drive(requests, clients, signer.clone(), load, begin).await?;
+        measurement.seconds = begin.elapsed().as_secs_f64();
+        measurement.processes = Snapshot::take(cluster).since(&before);
+        measurement.stats = stats;
+        measurement.generators.push(Generator {
+            part: load.run.part,
+            clock_offset_ms,
+            ..generator
+        });
+
+        let mut errors = Vec::new();
+        match lags.stop().await {
+            Ok(lags) => measurement.lags = lags,
+            Err(error) => errors.push(error.context("measuring the settlement lag")),
+        }
+        if let Some(probes) = probes {
+            match probes.stop().await {
+                Ok(probes) => measurement.probes = probes,
+                Err(error) => errors.push(error.context("measuring single payments")),
+            }
+        }
+        let (books, checked) = check_books(client, load.run.find_max).await;
+        errors.extend(checked.err());
+        let counts = measurement.stats.counts;
+        if counts.answered == counts.refused {
+            let what = if counts.answered == 0 { "answered" } else { "accepted" };
+            errors.push(anyhow!("no payment was {what}"));
+        }
+        let errors = errors.iter().map(|error| format!("{error:#}")).collect();
+        Ok(Measurement { books, errors, ..measurement })
+    }
+
+    /// A measurement with what is known before the load.
+    fn describe(&self, load: &Load) -> Result<Measurement> {
+        let config = serde_json::to_value(load).and_then(serde_json::from_value);
+        let mut config: serde_json::Map<_, _> = config.context("recording the arguments")?;
+        config.insert("cluster".to_owned(), self.cluster.to_string_lossy().into());
+        let goal = Goal {
+            rate: load.own_rate(),
+            duration_seconds: load.duration_seconds,
+            p99_below_ms: load.run.p99_below_ms,
+        };
+        let cluster_id = self.parties.cluster.to_string();
+        Ok(Measurement { config, goal, cluster_id, ..Measurement::default() })
+    }
+}
+
+/// Waits for `--start-at`. Returns that moment, so that waking up late counts as latency.
+async fn wait_for_start(load: &Load) -> Result<Option<Instant>> {
+    let Some(unix_ms) = load.run.start_at_unix_ms else { return Ok(None) };
+    let start = part::start_instant(unix_ms)
+        .context("not ready in time (start later, or open the accounts first with --setup only)")?;
+    progress(&format!("waiting until {}", show_time(unix_ms)));
+    tokio::time::sleep_until(start.into()).await;
+    Ok(Some(start))
+}
+
+/// Waits for settlement and checks the books. Returns their state, and the error if they do not
+/// balance or could not be read.
+async fn check_books(client: &Client, is_quiet: bool) -> (Books, Result<()>) {
+    let progress = if is_quiet { |_: &str| {} } else { progress };
+    progress("waiting for settlement, then checking the books");
+    if let Err(error) = client.wait_until_settled().await {
+        return (Books::NotChecked, Err(error).context("waiting for settlement"));
+    }
+    match client.books().await {
+        Ok(summary) => {
+            progress(&format!("the books of {} assets balance", summary.assets.len()));
+            (Books::Balanced, Ok(()))
+        }
+        Err(CheckBooksError::Books(error)) => {
+            (Books::Unbalanced, Err(error).context("the books do not balance"))
+        }
+        Err(error) => (Books::NotChecked, Err(error).context("reading the books")),
+    }
+}
