@@ -15,6 +15,7 @@ mod chaos;
 mod deploy;
 mod import;
 mod kills;
+mod loadtest;
 mod proofs;
 mod shortcuts;
 mod upgrade;

@@ -1,0 +1,134 @@
+//! The load test's verdicts, reports and parts.
+//!
+//! A load that must pass has a limit of a minute. A load that must fail cannot pass on any machine.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use serde_json::Value;
+use tributary_client::wall_clock;
+
+use crate::cluster::{Cluster, program, text};
+
+const SMALL: &str = "--accounts 30 --merchants 3";
+/// The length of the outage, and of the load that it interrupts.
+const OUTAGE_SECONDS: u64 = 4;
+/// Time for parts to connect before they start.
+const START_SECONDS: u64 = 8;
+
+fn cluster() -> Cluster {
+    Cluster::up(&["--chains", "2", "--replicas", "1", "--relays", "1"])
+}
+
+/// Starts `loadtest` in the cluster's directory. A merge is not told of the cluster.
+fn start(cluster: &Cluster, line: &str) -> Child {
+    let mut command = Command::new(program());
+    command.arg("loadtest").args(line.split_whitespace()).env_remove("TRIBUTARY_CLUSTER");
+    if !line.starts_with("--merge") {
+        command.args(["--cluster", cluster.dir()]);
+    }
+    command.current_dir(cluster.path()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.spawn().expect("tributary starts")
+}
+
+/// Waits for the end, and checks the exit code and the output.
+fn finish(child: Child, code: i32, expected: &[&str]) {
+    let output = child.wait_with_output().expect("tributary ends");
+    let said = text(&output.stdout) + &text(&output.stderr);
+    assert_eq!(output.status.code(), Some(code), "{said}");
+    for words in expected {
+        assert!(said.contains(words), "no {words:?} in {said}");
+    }
+}
+
+fn run(cluster: &Cluster, line: &str, code: i32, expected: &[&str]) {
+    finish(start(cluster, line), code, expected);
+}
+
+fn read(cluster: &Cluster, name: &str) -> String {
+    fs::read_to_string(cluster.path().join(name)).expect("the file was written")
+}
+
+fn json(cluster: &Cluster, name: &str) -> Value {
+    serde_json::from_str(&read(cluster, name)).expect("the file is JSON")
+}
+
+#[test]
+fn a_cluster_that_holds_passes_unless_it_refuses() {
+    let cluster = cluster();
+    let load = "--rate 0.2k --duration 1s --p99-below 1m";
+    let line = format!("{SMALL} {load} --batch 7 --cross-chain-percent 30 --json a.json");
+    let counts = "200 due, 200 sent, 200 answered, 0 refused";
+    run(&cluster, &line, 0, &["PASS: 200 payments/s for 1 s", counts]);
+    assert!(cluster.run(&["merchants"]).contains("loadtest-m2"));
+
+    let files = "--json b.json --compare a.json --report b.html";
+    let line = format!("--accounts 300 --merchants 3 --setup done {load} {files}");
+    run(&cluster, &line, 1, &["FAIL", "% refused", "leave out --setup done", "accounts was 30"]);
+    let result = json(&cluster, "b.json");
+    assert!(result["payments"]["refused"].as_u64().unwrap() > 150);
+    assert!(result["payments_per_second"].as_f64().unwrap() < 50.0);
+    let page = read(&cluster, "b.html");
+    for words in ["<b>FAIL", "Compared with a.json", "Payments per second", "shard-1"] {
+        assert!(page.contains(words), "{words}");
+    }
+    assert!(!page.contains(cluster.dir()));
+
+    run(&cluster, "--p99-below 1s", 2, &["needs --rate"]);
+    run(&cluster, "--report no/b.html", 1, &["cannot write no/b.html"]);
+    run(&cluster, "--compare b.html", 1, &["not a file of `loadtest --json`"]);
+    run(&cluster, "--merge a.json", 1, &["not the result of a run with --part"]);
+}
+
+#[test]
+fn a_cluster_that_stalls_fails() {
+    let cluster = cluster();
+    let line = format!("{SMALL} --rate 100 --duration {OUTAGE_SECONDS} --p99-below 200ms");
+    let mut child = start(&cluster, &line);
+    let mut progress = BufReader::new(child.stderr.as_mut().unwrap()).lines();
+    assert!(progress.any(|line| line.unwrap().starts_with("driving")));
+    cluster.signal("shard-1", Signal::SIGSTOP);
+    std::thread::sleep(Duration::from_secs(OUTAGE_SECONDS));
+    cluster.signal("shard-1", Signal::SIGCONT);
+    finish(child, 1, &["FAIL", "400 due", "not below 200 ms", "the cluster was"]);
+}
+
+#[test]
+fn a_generator_that_is_too_slow_says_so() {
+    let cluster = cluster();
+    // One thread would have to sign a payment every 10 ns.
+    let load = "--signed owner --rate 100M --batch 500 --duration 1 --p99-below 100ms";
+    let expected = ["FAIL", "100000000 due", "were not sent", "the generator was the limit"];
+    run(&cluster, &format!("{SMALL} {load} --json a.json"), 1, &expected);
+    let latency = &json(&cluster, "a.json")["due_latency_ms"];
+    assert_eq!(latency["samples"], 100_000_000);
+    assert!(latency["p99"].as_f64().unwrap() > 1_000.0);
+}
+
+#[test]
+fn the_search_reports_the_highest_rate_or_none() {
+    let cluster = cluster();
+    let search = format!("{SMALL} --find-max --duration 1 --lag-probes 0");
+    let line = format!("{search} --rate 100 --up-to 150 --p99-below 1m");
+    run(&cluster, &line, 0, &["100/s: PASS", "highest rate that held: 150 payments/s"]);
+    run(&cluster, &format!("{search} --rate 1 --p99-below 1us"), 1, &["FAIL", "no rate held"]);
+}
+
+#[test]
+fn parts_have_one_verdict() {
+    let cluster = cluster();
+    run(&cluster, &format!("{SMALL} --setup only"), 0, &[]);
+    let time = wall_clock().get() / 1_000 + START_SECONDS;
+    let load = format!("{SMALL} --setup done --rate 201 --duration 1 --p99-below 1m");
+    let part = |n| format!("{load} --start-at {time} --part {n}/2 --json {n}.json");
+    for child in [1, 2].map(|number| start(&cluster, &part(number))) {
+        finish(child, 0, &["only part"]);
+    }
+    let expected = ["PASS: 201 payments/s", "from 2 generators", "201 answered", "201 samples"];
+    run(&cluster, "--merge 2.json 1.json", 0, &expected);
+    run(&cluster, "--merge 1.json 2.json --p99-below 1us", 1, &["FAIL"]);
+    run(&cluster, "--merge 1.json", 1, &["missing: part 2/2"]);
+}
