@@ -47,6 +47,8 @@ fn install() -> Result<PathBuf> {
     let build = tools.join("target");
     let mut cargo = command::cargo(["install", "--locked", "--force", "cargo-deny", "--version"]);
     cargo.arg(VERSION).arg("--root").arg(&tools).env("CARGO_TARGET_DIR", &build);
+    // It runs for seconds, and optimizing it takes minutes.
+    cargo.arg("--debug").env("CARGO_PROFILE_DEV_DEBUG", "false");
     command::run(&mut cargo).context("cargo-deny is needed and could not be built")?;
     std::fs::remove_dir_all(&build).with_context(|| format!("removing {}", build.display()))?;
     Ok(binary)
