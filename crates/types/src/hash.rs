@@ -182,6 +182,8 @@ domains! {
     Routes = "tributary 2026 route table v1",
     /// A page of a checkpoint.
     Page = "tributary 2026 state page v1",
+    /// The id of a payment that is derived from a caller's order.
+    Order = "tributary 2026 order v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

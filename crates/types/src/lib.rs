@@ -13,6 +13,7 @@ pub mod institution;
 pub mod key;
 pub mod name;
 pub mod payment;
+pub mod reason;
 pub mod receipt;
 pub mod verify;
 
@@ -25,5 +26,6 @@ pub use institution::{InstitutionId, InstitutionIdError};
 pub use key::{PublicKey, Signature, SigningKey};
 pub use name::{AccountName, NameError};
 pub use payment::{PaymentId, PaymentKind, PaymentRecord, Reference};
+pub use reason::Detail;
 pub use receipt::{OutcomeCode, Position, Receipt};
 pub use verify::{SignatureCheck, verify_all};

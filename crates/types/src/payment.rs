@@ -12,7 +12,7 @@ use thiserror::Error;
 use zerocopy::little_endian::{U16, U32, U128};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-use crate::account::{AccountId, AccountIdError};
+use crate::account::{AccountClass, AccountId, AccountIdError};
 use crate::amount::Amount;
 use crate::codec::{Decode, DecodeError, Encode, Reader};
 use crate::hash::{Domain, Hash};
@@ -41,6 +41,19 @@ pub enum PaymentKind {
 }
 
 impl PaymentKind {
+    /// The kind that the accounts determine. From a merchant to a user that is a refund; a
+    /// [`Payout`](Self::Payout) must be declared.
+    #[must_use]
+    pub fn between(debit: AccountId, credit: AccountId) -> Self {
+        match (debit.class(), credit.class()) {
+            (AccountClass::Issuer, _) => Self::Issue,
+            (_, AccountClass::Issuer) => Self::Redeem,
+            (AccountClass::User, AccountClass::Hf) => Self::Payment,
+            (AccountClass::Hf, AccountClass::User) => Self::Refund,
+            _ => Self::Transfer,
+        }
+    }
+
     fn from_u8(value: u8) -> Option<Self> {
         match value {
             1 => Some(Self::Payment),

@@ -55,6 +55,12 @@ impl Position {
 
 impl fmt::Debug for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.height(), self.index())
     }
 }
@@ -224,8 +230,7 @@ pub struct Receipt {
     /// those bits equal. So a replay in a block is only a reference to [`Receipt::first`], where
     /// the executed content is. A node compares both contents before it answers with a replay.
     pub replay: bool,
-    /// For `insufficient_funds` the available amount; for `moved` the version of the route table;
-    /// for a replay the [`Position`] of the first outcome; else zero.
+    /// A number whose meaning depends on the other fields. Read it with [`Receipt::detail()`].
     pub detail: Amount,
     /// Previous entry of the debit account's history.
     pub previous_debit: Position,

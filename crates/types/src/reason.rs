@@ -1,0 +1,99 @@
+//! What a receipt means: its code in words, and its detail with a type.
+
+use crate::amount::Amount;
+use crate::id::TimeMs;
+use crate::receipt::{OutcomeCode, Position, Receipt};
+
+/// What a receipt says besides its code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Detail {
+    None,
+    /// For `insufficient_funds`: the money that the payer had.
+    Available(Amount),
+    /// For `expired` and `from_future`: the chain's time.
+    BlockTime(TimeMs),
+    /// For `moved`: the version of the chain's route table.
+    RoutesVersion(u64),
+    /// For a replay, whatever its code: the position of the first outcome.
+    First(Position),
+}
+
+impl Receipt {
+    /// The field `detail`, with the type that it has for this receipt.
+    #[must_use]
+    pub fn detail(&self) -> Detail {
+        if self.replay {
+            return self.first().map_or(Detail::None, Detail::First);
+        }
+        match (self.code, u64::try_from(self.detail.get())) {
+            (OutcomeCode::InsufficientFunds, _) => Detail::Available(self.detail),
+            (OutcomeCode::Expired | OutcomeCode::FromFuture, Ok(time)) => {
+                Detail::BlockTime(TimeMs::new(time))
+            }
+            (OutcomeCode::Moved, Ok(version)) => Detail::RoutesVersion(version),
+            _ => Detail::None,
+        }
+    }
+}
+
+impl OutcomeCode {
+    /// The code in words, for people. The words may change; programs compare the code.
+    #[must_use]
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::Committed => "it was executed",
+            Self::AwaitingFunds => "it waits for the merchant's money",
+            Self::InTransit => "the money is on its way to the payee's chain",
+            Self::AmountZero => "the amount is zero",
+            Self::AmountOverflow => "the amount is too large",
+            Self::AssetMismatch => "payer, payee and amount must have the same currency",
+            Self::UnknownAsset => "the currency is not registered",
+            Self::SameAccount => "payer and payee are the same account",
+            Self::KindMismatch => "there is no such kind of payment between these accounts",
+            Self::UnknownDebitAccount => "the account does not exist",
+            Self::UnknownCreditAccount => "the payee's account does not exist",
+            Self::DebitAccountFrozen => "the payer's account is frozen",
+            Self::CreditAccountFrozen => "the payee's account is frozen",
+            Self::DebitAccountClosed => "the payer's account is closed",
+            Self::CreditAccountClosed => "the payee's account is closed",
+            Self::InsufficientFunds => "the payer has too little money",
+            Self::TooManyWaiting => "too many refunds wait for money",
+            Self::IdReused => "the id was used with other content, which may have been executed",
+            Self::Expired => "the time in the id is too long ago",
+            Self::FromFuture => "the time in the id is in the future",
+            Self::Unauthorized => "this institution has no right to do that",
+            Self::OwnerSignatureMissing => "the payer's account needs its owner's signature",
+            Self::OwnerSignatureInvalid => "the owner's signature is wrong",
+            Self::UnknownKey => "the signing key is not registered for the institution",
+            Self::Moved => "the account has moved to another chain",
+            Self::WrongChain => "another chain is responsible",
+            Self::Malformed => "a field has an impossible value",
+            Self::AccountExists => "the account exists with another currency, owner or float",
+            Self::AccountNotEmpty => "the account has money or waits for some",
+            Self::RegistryConflict => "it contradicts the registered assets, institutions or keys",
+            Self::LimitReached => "a limit of the chain is reached",
+            Self::StatusConflict => "a closed account stays closed",
+            Self::WeakKey => "signatures of this key can be forged",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::BlockHeight;
+
+    #[test]
+    fn the_same_number_is_money_a_time_a_version_or_a_position() {
+        let detail = |code| Receipt::refused(code, Amount::new(7)).detail();
+        assert_eq!(detail(OutcomeCode::InsufficientFunds), Detail::Available(Amount::new(7)));
+        assert_eq!(detail(OutcomeCode::Expired), Detail::BlockTime(TimeMs::new(7)));
+        assert_eq!(detail(OutcomeCode::Moved), Detail::RoutesVersion(7));
+        assert_eq!(detail(OutcomeCode::Committed), Detail::None);
+        let first = Position::new(BlockHeight::new(78), 0).unwrap();
+        let replay = Receipt::repeating(OutcomeCode::InsufficientFunds, first);
+        assert_eq!(replay.detail(), Detail::First(first));
+        assert_eq!(first.to_string(), "78/0");
+    }
+}
