@@ -43,7 +43,7 @@ impl RefusalLog {
         if unlogged > 0 {
             tracing::warn!(unlogged, "some refusals were not logged");
         }
-        tracing::warn!(peer, "refused: {reason}");
+        tracing::warn!(peer, "connection refused: {reason}");
     }
 
     fn note(&self, peer: &str, reason: &str, now: Instant) -> Line {
