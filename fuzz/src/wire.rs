@@ -249,6 +249,8 @@ fn queries() -> Vec<Query> {
         Query::ProveAccount(account),
         Query::ProvePayment(id),
         Query::ProveRoutes,
+        Query::Assets,
+        Query::Institutions { after: None },
     ]
 }
 

@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tributary_chain::SealedBatch;
 use tributary_routing::RouteTable;
+use tributary_service::wall_clock;
 use tributary_transport::{Handler, Identity, Role};
 use tributary_types::{ChainId, Hash};
 use tributary_wire::query::Query;
@@ -66,6 +67,7 @@ enum WholeRequest {
     Forward(SealedBatch),
     Query { chain: ChainId, query: Query },
     Cluster,
+    Clock,
 }
 
 /// For each part in a queue: the indexes of its items in the request, and the receiver of their
@@ -120,6 +122,7 @@ impl FrontEndHandler {
             RouterRequest::Forward(batch) => WholeRequest::Forward(batch.0),
             RouterRequest::Query { chain, query } => WholeRequest::Query { chain, query },
             RouterRequest::Cluster => WholeRequest::Cluster,
+            RouterRequest::Clock => WholeRequest::Clock,
         };
         Ok(DecodedRequest::Whole(Box::new(whole)))
     }
@@ -142,6 +145,7 @@ impl FrontEndHandler {
             WholeRequest::Forward(batch) => self.forward(peer, batch).await,
             WholeRequest::Query { chain, query } => self.query(chain, query).await,
             WholeRequest::Cluster => Ok(self.cluster_status().await),
+            WholeRequest::Clock => Ok(RouterReply::Clock(wall_clock())),
         }
     }
 
@@ -302,5 +306,6 @@ const fn kind(request: &RouterRequest) -> RequestKind {
         RouterRequest::Forward(_) => RequestKind::Forward,
         RouterRequest::Query { .. } => RequestKind::Query,
         RouterRequest::Cluster => RequestKind::Cluster,
+        RouterRequest::Clock => RequestKind::Clock,
     }
 }

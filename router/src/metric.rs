@@ -34,10 +34,11 @@ pub enum RequestKind {
     Query,
     /// The status of all replicas.
     Cluster,
+    Clock,
 }
 
 /// Labels of [`RequestKind`], in the order of its variants.
-const KINDS: [&str; 6] = ["hello", "pay", "operate", "forward", "query", "cluster"];
+const KINDS: [&str; 7] = ["hello", "pay", "operate", "forward", "query", "cluster", "clock"];
 
 /// The metrics of requests. Their handles are looked up once, not for each request.
 #[derive(Debug)]

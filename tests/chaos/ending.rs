@@ -156,7 +156,8 @@ async fn final_outcome(client: &Client, parties: &Parties, one: &Submission) -> 
             Ok(Verdict::Pending(at)) => last = at.receipt.code.to_string(),
             Ok(Verdict::NotSeen { .. }) => {
                 "not seen".clone_into(&mut last);
-                client.pay(&[parties.draft(one)]).await;
+                // The next read tells the outcome.
+                _ = client.pay(&[parties.draft(one)]).await;
                 continue;
             }
             Err(error) => last = error.to_string(),

@@ -57,16 +57,15 @@ impl Parties {
         let mut merchants = Vec::new();
         for number in 0..MERCHANTS {
             let name = format!("shop{number}").parse()?;
-            client.open_merchant(&name, asset, float).await?;
+            client.apply(client.merchant_opening(&name, asset, float)).await?;
             merchants.push(client.place_merchant(&name, asset));
         }
         let mut payers = Vec::new();
         for number in 0..PAYERS {
             let name = format!("payer{number}").parse()?;
-            client.open_account(&name, asset, None).await?;
+            client.apply(client.account_opening(&name, asset, None)).await?;
             payers.push(client.place_user(&name, asset));
         }
-        client.wait_until_announced().await?;
         let issue = |payer: &AccountId| {
             let issuer = client.issuer(asset, client.chain_of(*payer));
             PaymentDraft::new(PaymentKind::Issue, issuer, *payer, Amount::new(OPENING), asset)

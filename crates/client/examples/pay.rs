@@ -1,50 +1,42 @@
-//! Opens accounts for a customer and a shop, issues money to the customer, pays the shop, and waits
-//! until the shop's total on the HF chain includes the payment.
+//! Opens accounts for a customer and a shop, issues money to the customer, and pays one order. Run
+//! it again with the same order number and time: nothing is paid twice.
 //!
 //! ```text
 //! tributary cluster up --dir /tmp/tributary
-//! cargo run --release -p tributary-client --example pay -- /tmp/tributary/client.toml
+//! placed=$(date +%s%3N)
+//! cargo run --release -p tributary-client --example pay -- /tmp/tributary/client.toml 1042 $placed
 //! ```
 
 use std::error::Error;
 use std::path::Path;
 
-use tributary_client::{
-    Amount, Client, ClientConfig, FloatPolicy, ItemResult, PaymentDraft, PaymentKind,
-};
+use tributary_client::{Amount, Client, ClientConfig, FloatPolicy, Order, PaymentDraft};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let file = std::env::args().nth(1).ok_or("usage: pay CLIENT.TOML")?;
-    let client = Client::connect(ClientConfig::load(Path::new(&file))?).await?;
-    let gbp = client.asset("GBP".parse()?).ok_or("the cluster has no GBP")?.id;
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let [file, number, placed] = arguments.as_slice() else {
+        return Err("usage: pay CLIENT.TOML ORDER-NUMBER ORDER-TIME-MS".into());
+    };
+    let client = Client::connect(ClientConfig::load(Path::new(file))?).await?;
+    let gbp = client.find_asset("GBP".parse()?).await?.ok_or("the cluster has no GBP")?.id;
 
     // To open an account again changes nothing.
     let (customer, shop) = ("example-customer".parse()?, "example-shop".parse()?);
-    committed("customer", &client.open_account(&customer, gbp, None).await)?;
-    committed("shop", &client.open_merchant(&shop, gbp, FloatPolicy::default()).await)?;
-    client.wait_until_announced().await?;
+    client.apply(client.account_opening(&customer, gbp, None)).await?;
+    client.apply(client.merchant_opening(&shop, gbp, FloatPolicy::default())).await?;
     let (customer, shop) =
         (client.resolve_user(&customer).await?, client.resolve_merchant(&shop).await?);
 
     // Money enters through the issuer account on the customer's own chain.
     let issuer = client.issuer(gbp, client.chain_of(customer));
-    let issue = PaymentDraft::new(PaymentKind::Issue, issuer, customer, Amount::new(5_000), gbp);
-    let pay = PaymentDraft::new(PaymentKind::Payment, customer, shop, Amount::new(1_530), gbp);
-    committed("issue", &client.pay(&[issue]).await[0])?;
-    committed("payment", &client.pay(&[pay]).await[0])?;
+    let (order, price) = (Order::new(number, placed.parse()?, 1), Amount::new(1_530));
+    client.pay_one(&PaymentDraft::for_order(&order, issuer, customer, price, gbp)).await?;
+    let paid = client.pay_one(&PaymentDraft::for_order(&order, customer, shop, price, gbp)).await?;
+    println!("order {number} is paid by {}: ship it", paid.id);
 
     client.wait_until_settled().await?;
-    let report = client.merchant(shop).await?.ok_or("the shop is gone")?;
-    let merchant = &report.merchant;
-    println!("shop: received {} as of block {}", merchant.value.received, merchant.height);
+    let merchant = client.settled_merchant(shop).await?.ok_or("the shop is gone")?;
+    println!("the shop has {}", client.money(merchant.value.balance, gbp));
     Ok(())
-}
-
-/// Prints an outcome. Fails unless it is `committed`.
-fn committed(what: &str, result: &ItemResult) -> Result<(), Box<dyn Error>> {
-    let outcome = result.as_ref().map_err(Clone::clone)?;
-    let code = outcome.receipt.code;
-    println!("{what}: {code} on chain {}", outcome.chain);
-    if code.is_committed() { Ok(()) } else { Err(format!("{what} is {code}").into()) }
 }

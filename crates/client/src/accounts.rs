@@ -1,7 +1,9 @@
 //! Reads accounts, merchants and their histories.
 
+use std::ops::Range;
+
 use tributary_ledger::{AccountView, MerchantView, ProxyView};
-use tributary_types::{AccountId, ChainId, Position};
+use tributary_types::{AccountId, ChainId, Position, TimeMs};
 use tributary_wire::query::{AnswerValue, HistoryEntry, PAGE_ENTRIES_MAX, Query};
 
 use crate::client::{AsOf, Client};
@@ -36,18 +38,29 @@ impl Client {
         Ok(answer.await?.transpose())
     }
 
-    /// A merchant and all its proxies; `None` if it does not exist.
+    /// A merchant as the HF chain knows it; `None` if it does not exist.
     ///
     /// # Errors
-    /// [`AskError`] if a chain does not answer.
-    pub async fn merchant(&self, account: AccountId) -> Result<Option<MerchantReport>, AskError> {
+    /// [`AskError`] if the HF chain does not answer.
+    pub async fn settled_merchant(
+        &self,
+        account: AccountId,
+    ) -> Result<Option<AsOf<MerchantView>>, AskError> {
         let query = Query::Merchant(account);
         let answer =
             self.read_as(self.chain_of(account), query, "a merchant", |value| match value {
                 AnswerValue::Merchant(found) => Some(found),
                 _ => None,
             });
-        let Some(merchant) = answer.await?.transpose() else {
+        Ok(answer.await?.transpose())
+    }
+
+    /// A merchant and all its proxies; `None` if it does not exist.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer.
+    pub async fn merchant(&self, account: AccountId) -> Result<Option<MerchantReport>, AskError> {
+        let Some(merchant) = self.settled_merchant(account).await? else {
             return Ok(None);
         };
         let mut proxies = Vec::new();
@@ -134,6 +147,12 @@ pub struct HistoryPages {
 }
 
 impl HistoryPages {
+    /// Continues with the entries that are older than the entry at `position`.
+    #[must_use]
+    pub fn before(self, position: Position) -> Self {
+        Self { before: Some(position), ..self }
+    }
+
     /// The next page; `None` after the last one.
     ///
     /// # Errors
@@ -153,6 +172,32 @@ impl HistoryPages {
             let Some(page) = self.page(wanted).await? else { break };
             entries.extend(page);
         }
+        Ok(entries)
+    }
+
+    /// Like [`HistoryPages::take`], for the entries of a period of block time.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn take_within(
+        mut self,
+        period: &Range<TimeMs>,
+        count: usize,
+    ) -> Result<Vec<HistoryEntry>, AskError> {
+        let mut entries = Vec::new();
+        // The first page is often enough, so it is no longer than needed.
+        let mut limit = u32::try_from(count).unwrap_or(u32::MAX);
+        while entries.len() < count
+            && let Some(page) = self.page(limit).await?
+        {
+            let is_past = page.last().is_some_and(|entry| entry.time < period.start);
+            entries.extend(page.into_iter().filter(|entry| period.contains(&entry.time)));
+            if is_past {
+                break;
+            }
+            limit = PAGE_ENTRIES_MAX;
+        }
+        entries.truncate(count);
         Ok(entries)
     }
 

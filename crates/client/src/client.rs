@@ -5,17 +5,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tributary_chain::operation::AssetEntry;
 use tributary_ledger::genesis::Genesis;
 use tributary_routing::{PlacementRule, RouteTable};
 use tributary_transport::Role;
-use tributary_types::{AssetCode, BlockHeight, ChainId, Hash, InstitutionId, TimeMs};
+use tributary_types::{BlockHeight, ChainId, Hash, InstitutionId, TimeMs};
 use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::router::{RouterReply, RouterRequest};
 
 use crate::error::{AskError, ConnectError};
+use crate::registry::KnownAssets;
 use crate::routers::Routers;
 use crate::settings::ClientConfig;
+
+/// How long `connect` waits for the list of assets.
+const ASSETS_WAIT: Duration = Duration::from_secs(1);
 
 /// A client of one cluster, for one institution. Clones share the connections and can be used at
 /// the same time.
@@ -31,6 +34,7 @@ struct Shared {
     genesis: Genesis,
     cluster: Hash,
     routes: RouteTable,
+    assets: KnownAssets,
     placement: Vec<PlacementRule>,
 }
 
@@ -83,12 +87,17 @@ impl Client {
         let shared = Shared {
             routers,
             institution,
+            assets: KnownAssets::new(&config.genesis.assets),
             genesis: config.genesis,
             cluster: expected,
             routes,
             placement: config.placement,
         };
-        Ok(Self { shared: Arc::new(shared), deadline })
+        let client = Self { shared: Arc::new(shared), deadline };
+        // A client must be able to connect while no chain answers, and to older routers. It then
+        // knows the assets of the genesis. `find_asset` asks again and reports the error.
+        _ = tokio::time::timeout(ASSETS_WAIT.min(deadline), client.assets()).await;
+        Ok(client)
     }
 
     /// The same client with another deadline for each method call. It limits how long a call
@@ -130,12 +139,6 @@ impl Client {
         &self.shared.routes
     }
 
-    /// The asset with this code, if the genesis has one.
-    #[must_use]
-    pub fn asset(&self, code: AssetCode) -> Option<&AssetEntry> {
-        self.shared.genesis.assets.iter().find(|asset| asset.code == code)
-    }
-
     /// The ids of all chains, ascending.
     #[must_use]
     pub fn chain_ids(&self) -> Vec<ChainId> {
@@ -146,6 +149,10 @@ impl Client {
 
     pub(crate) fn placement(&self) -> &[PlacementRule] {
         &self.shared.placement
+    }
+
+    pub(crate) fn known_assets(&self) -> &KnownAssets {
+        &self.shared.assets
     }
 
     pub(crate) fn routers(&self) -> &Routers {

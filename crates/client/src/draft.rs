@@ -7,6 +7,7 @@ use tributary_types::{
 };
 
 use crate::id::new_payment_id;
+use crate::order::Order;
 
 /// A payment to submit. Changing a signed draft removes its signature, because the signature does
 /// not cover the new content.
@@ -17,7 +18,29 @@ pub struct PaymentDraft {
 }
 
 impl PaymentDraft {
-    /// A payment with a new id and an empty reference.
+    /// The payment of an order. The same arguments always give the same payment, so a draft may be
+    /// made inside a retry loop. The accounts determine the kind, and the order's number is the
+    /// reference.
+    #[must_use]
+    pub fn for_order(
+        order: &Order,
+        payer: AccountId,
+        payee: AccountId,
+        amount: Amount,
+        asset: AssetId,
+    ) -> Self {
+        let (id, reference) = (order.payment_id(payer, payee), order.reference());
+        Self::between(payer, payee, amount, asset).with_id(id).with_reference(reference)
+    }
+
+    /// Like [`PaymentDraft::new`], with the kind that the accounts determine.
+    #[must_use]
+    pub fn between(payer: AccountId, payee: AccountId, amount: Amount, asset: AssetId) -> Self {
+        Self::new(PaymentKind::between(payer, payee), payer, payee, amount, asset)
+    }
+
+    /// A payment with a new id and an empty reference. **Every call makes another payment**: store
+    /// the draft and retry with it, or use [`PaymentDraft::for_order`].
     #[must_use]
     pub fn new(
         kind: PaymentKind,
@@ -35,6 +58,12 @@ impl PaymentDraft {
     #[must_use]
     pub fn with_id(self, id: PaymentId) -> Self {
         Self::from(Payment { id, ..self.payment })
+    }
+
+    /// The same payment as another kind, without a signature. Only a payout needs this.
+    #[must_use]
+    pub fn with_kind(self, kind: PaymentKind) -> Self {
+        Self::from(Payment { kind, ..self.payment })
     }
 
     /// The same payment with another reference, without a signature.

@@ -6,6 +6,8 @@ use tributary_ledger::proof::RoutesError;
 use tributary_transport::Identity;
 use tributary_types::{AccountName, ChainId, Hash, OutcomeCode, PaymentId};
 
+use crate::undecided::ItemError;
+
 /// The client could not connect to the cluster.
 #[derive(Debug, Error)]
 #[non_exhaustive]
@@ -97,6 +99,26 @@ pub enum ChannelWaitError {
 /// The old name of [`ChannelWaitError`].
 #[deprecated(note = "renamed: use `ChannelWaitError`")]
 pub use self::ChannelWaitError as SettledError;
+
+/// An operation is not known to be in force.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum OperationError {
+    /// The chain refused it.
+    #[error("refused ({code}): {reason}")]
+    Refused {
+        /// Why, for programs.
+        code: OutcomeCode,
+        /// Why, for people.
+        reason: String,
+    },
+    /// There is no receipt.
+    #[error(transparent)]
+    NoOutcome(#[from] ItemError),
+    /// The HF chain executed it, but not every user chain had learnt of it at the deadline.
+    #[error("executed, but not in force on every chain yet: {0}")]
+    NotAnnounced(ChannelWaitError),
+}
 
 /// A payment did not become final.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]

@@ -1,17 +1,60 @@
 //! Layer 5: the SDK of Tributary. Every program outside the cluster uses it, the command
 //! line and the load generator too.
 //!
+//! # Take a payment
+//!
+//! ```no_run
+//! use std::path::Path;
+//! use std::time::Duration;
+//! use tributary_client::{Amount, Client, ClientConfig, Order, PayError, PaymentDraft, TimeMs};
+//!
+//! # struct Row { number: String, placed_ms: u64, attempt: u32, pence: u128 }
+//! # fn ship(_: &Row) {}
+//! # fn decline(_: &Row, _: &str) {}
+//! # fn repeat_later(_: &Row, _: &PayError) {}
+//! # async fn example(row: Row) -> Result<(), Box<dyn std::error::Error>> {
+//! let client = Client::connect(ClientConfig::load(Path::new("client.toml"))?).await?;
+//! let gbp = client.find_asset("GBP".parse()?).await?.ok_or("no such asset")?.id;
+//! let payer = client.resolve_user(&"c1".parse()?).await?;
+//! let shop = client.resolve_merchant(&"m1".parse()?).await?;
+//!
+//! // `row` is the order in your own database. Never use the current time here.
+//! let order = Order::new(&row.number, TimeMs::new(row.placed_ms), row.attempt);
+//! let draft = PaymentDraft::for_order(&order, payer, shop, Amount::new(row.pence), gbp);
+//! match client.with_deadline(Duration::from_secs(5)).pay_one(&draft).await {
+//!     Ok(_paid) => ship(&row),
+//!     Err(PayError::Refused { reason, .. }) => decline(&row, &reason),
+//!     Err(undecided) => repeat_later(&row, &undecided),
+//! }
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! | result of [`Client::pay_one`] | the money | what to do |
+//! | --- | --- | --- |
+//! | `Ok` | has moved, once | deliver |
+//! | [`PayError::Refused`] | has not moved and will not | to try again, store a raised attempt number and a new time |
+//! | [`PayError::Pending`], [`PayError::Unknown`] | may have moved, or may still move | repeat the same call |
+//! | [`PayError::NotAccepted`] | was not moved by this call | correct the cause, and repeat the call |
+//!
+//! The same [`Order`] is always the same payment. It can execute until ten minutes after the
+//! order's time. After that the call reports what became of it. An order that was never paid is
+//! then refused as `expired`.
+//!
+//! # All methods
+//!
 //! [`Client::connect`] connects to a router of the client's institution. It checks that the
 //! router belongs to the cluster of the genesis file, and verifies the proof of the router's
 //! route table. Then:
 //!
 //! | method | what it does |
 //! | --- | --- |
-//! | [`Client::pay`] | executes payments; one result per payment, order per payer kept |
-//! | [`Client::operate`] | executes operations; one result per operation |
-//! | [`Client::open_account`], [`Client::open_merchant`] | opens one account by name |
-//! | [`Client::set_status`], [`Client::set_float`] | changes one account |
-//! | [`Client::change_registry`] | changes assets, institutions or keys |
+//! | [`Client::pay_one`] | makes one payment; `Ok` means paid |
+//! | [`Client::apply`] | opens or changes one account, or changes the registry; `Ok` means done |
+//! | [`Client::pay`], [`Client::operate`] | executes many; one receipt each, order per payer kept |
+//! | [`Client::find_asset`], [`Client::assets`], [`Client::institutions`] | reads the registry |
+//! | [`Client::money`] | an amount as people read it |
+//! | [`Client::statement`], [`Client::movements`] | a merchant's payments on all chains |
 //! | [`Client::sign_batches`], [`Client::submit_batch`] | signs with the caller's key, and submits |
 //! | [`Client::payment_status`] | the status of one payment |
 //! | [`Client::payment`] | the status by the id alone |
@@ -35,24 +78,9 @@
 //! answer or the deadline passes; see [`submit`]. Reads are linearizable: a chain's leader
 //! answers each one after it has confirmed that it still leads.
 //!
-//! ```no_run
-//! use std::path::Path;
-//! use tributary_client::{Amount, Client, ClientConfig, PaymentDraft, PaymentKind};
+//! # Many payments in one call
 //!
-//! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
-//! let client = Client::connect(ClientConfig::load(Path::new("client.toml"))?).await?;
-//! let gbp = client.asset("GBP".parse()?).ok_or("no such asset")?.id;
-//! let payer = client.resolve_user(&"c17850".parse()?).await?;
-//! let shop = client.resolve_merchant(&"m85123A".parse()?).await?;
-//! let draft = PaymentDraft::new(PaymentKind::Payment, payer, shop, Amount::new(1_530), gbp);
-//! for result in client.pay(&[draft]).await {
-//!     println!("{} is {}", draft.id(), result?.receipt.code);
-//! }
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! # Paying exactly once
+//! [`Client::pay`] returns receipts, and leaves it to the caller to read them.
 //!
 //! Store a payment with its id before you submit it. Then submit it as often as you like. An
 //! id stays valid for a window of time, by default ten minutes. Within the window the payment
@@ -73,13 +101,11 @@
 //! # Refunds and reconciliation
 //!
 //! A refund is a payment by the merchant. Nothing links it to the original payment: the caller
-//! must make sure that no more is refunded than was paid. A refund can be `awaiting_funds` at
-//! first. [`Client::wait_until_final`] returns its final outcome, which can be
-//! `insufficient_funds`.
+//! must make sure that no more is refunded than was paid. Each refund is an [`Order`] of its own.
 //!
-//! There are no callbacks. To reconcile, read [`Client::history`] of an account from the newest
-//! payment back to the last one that you know. A merchant has a history on each chain where it
-//! is paid.
+//! There are no callbacks. To reconcile, read a merchant's [`Client::statement`], or the
+//! [`Client::history`] of a user account from the newest payment back to the last one that you
+//! know.
 //!
 //! A proof can be verified without a cluster; it needs only the genesis file.
 //!
@@ -111,34 +137,47 @@ pub mod settings;
 pub mod draft;
 pub mod id;
 pub mod operations;
+pub mod order;
+pub mod paid;
 pub mod submit;
 pub mod undecided;
 
+pub mod account_statement;
 pub mod accounts;
 pub mod books;
 pub mod chains;
+pub mod clock;
+pub mod money;
 pub mod names;
 pub mod payments;
 pub mod proofs;
+pub mod registry;
 pub mod settled;
+pub mod totals;
 pub mod verdict;
 
 pub mod error;
 
 mod routers;
 
+pub use account_statement::{AccountStatement, Movement, StatementError};
 pub use accounts::{HistoryPages, MerchantPages, MerchantReport};
 pub use chains::ChainOverview;
 pub use client::{AsOf, Client};
+pub use clock::ClockOffset;
 pub use draft::PaymentDraft;
 pub use error::{
-    AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, ResolveError,
-    SettledError,
+    AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, OperationError,
+    ResolveError, SettledError,
 };
 pub use id::{new_payment_id, new_payment_ids, wall_clock};
-pub use operations::operation;
+pub use money::{AmountText, AmountTextError, Money};
+pub use operations::{operation, status_change};
+pub use order::{Order, reference_of};
+pub use paid::{Paid, PayError};
 pub use proofs::{verify_balance, verify_outcome};
 pub use settings::{ClientConfig, ConfigError, load_genesis};
+pub use totals::MerchantTotals;
 pub use undecided::{ItemError, ItemResult};
 #[expect(deprecated, reason = "programs use the old name")]
 pub use verdict::Located;
@@ -154,14 +193,14 @@ pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
 pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
 pub use tributary_ledger::proof::{OutcomeProof, ProofError, RoutesError, RoutesProof, StateProof};
 pub use tributary_ledger::{
-    AccountView, ChannelStatus, MerchantView, ProxyView, SettlementStatus, is_remembered,
+    AccountView, Balance, ChannelStatus, MerchantView, ProxyView, SettlementStatus, is_remembered,
 };
 pub use tributary_transport::Credentials;
 pub use tributary_types::payment::Payment;
 pub use tributary_types::{
-    AccountClass, AccountId, AccountName, Amount, AssetCode, AssetId, BlockHeight, ChainId, Hash,
-    InstitutionId, OutcomeCode, PaymentId, PaymentKind, Position, PublicKey, Receipt, Reference,
-    SigningKey, TimeMs,
+    AccountClass, AccountId, AccountName, Amount, AssetCode, AssetId, BlockHeight, ChainId, Detail,
+    Hash, InstitutionId, OutcomeCode, PaymentId, PaymentKind, Position, PublicKey, Receipt,
+    Reference, SigningKey, TimeMs,
 };
 pub use tributary_wire::query::{HistoryEntry, ReplicaStatus};
 pub use tributary_wire::router::Outcome;

@@ -1,8 +1,8 @@
 //! Operations: they open and change accounts, and change the registry.
 //!
-//! Each method here submits one operation. To submit many in one call, build them with
-//! [`operation`], [`Client::account_opening`] or [`Client::merchant_opening`] and pass them to
-//! [`Client::operate`].
+//! Build one with [`Client::account_opening`], [`Client::merchant_opening`], [`status_change`] or
+//! [`operation`]. [`Client::apply`] executes it, and its `Ok` means *done*. [`Client::operate`]
+//! executes many. It and the other methods here return a refusal as `Ok`.
 
 use tributary_chain::operation::{
     FloatPolicy, OpenAccount, OpenMerchant, RegistryChange, SetFloat, SetStatus,
@@ -11,7 +11,9 @@ use tributary_chain::{AccountStatus, Action, Operation};
 use tributary_types::{AccountClass, AccountId, AccountName, AssetId, PublicKey};
 
 use crate::client::Client;
+use crate::error::OperationError;
 use crate::id::new_payment_id;
+use crate::paid::reason;
 use crate::undecided::{ItemError, ItemResult};
 
 /// An operation with a new id.
@@ -20,7 +22,35 @@ pub fn operation(action: Action) -> Operation {
     Operation { id: new_payment_id(), action }
 }
 
+/// The operation that freezes, reopens or closes a user account or a merchant.
+#[must_use]
+pub fn status_change(account: AccountId, status: AccountStatus) -> Operation {
+    let set = SetStatus { account, status };
+    operation(match account.class() {
+        AccountClass::Hf => Action::SetMerchantStatus(set),
+        _ => Action::SetAccountStatus(set),
+    })
+}
+
 impl Client {
+    /// Executes one operation. `Ok` means that it is in force on every chain: a new merchant can be
+    /// paid, and a frozen one cannot. Doing the same again changes nothing.
+    ///
+    /// # Errors
+    /// [`OperationError`].
+    pub async fn apply(&self, operation: Operation) -> Result<(), OperationError> {
+        let id = operation.id;
+        let outcome = self.operate(&[operation]).await.remove(0)?;
+        let code = outcome.receipt.code;
+        if !code.is_committed() {
+            return Err(OperationError::Refused { code, reason: reason(id, &outcome.receipt) });
+        }
+        if outcome.chain == self.genesis().hf_chain() {
+            self.wait_until_announced().await.map_err(OperationError::NotAnnounced)?;
+        }
+        Ok(())
+    }
+
     /// The operation that opens a user account by name. If it has an `owner`, every debit needs a
     /// signature with that key.
     #[must_use]
@@ -59,11 +89,11 @@ impl Client {
         self.operate_one(self.account_opening(name, asset, owner)).await
     }
 
-    /// Opens a merchant; see [`Client::merchant_opening`]. User chains learn of it a moment later.
-    /// Before you pay it, call [`Client::wait_until_announced`].
+    /// Opens a merchant; see [`Client::merchant_opening`]. Returns when it can be paid.
     ///
     /// # Errors
-    /// [`ItemError`] if there is no receipt.
+    /// [`ItemError`] if there is no receipt, or if a user chain does not learn of the merchant
+    /// before the deadline.
     pub async fn open_merchant(
         &self,
         name: &AccountName,
@@ -78,11 +108,7 @@ impl Client {
     /// # Errors
     /// [`ItemError`] if there is no receipt.
     pub async fn set_status(&self, account: AccountId, status: AccountStatus) -> ItemResult {
-        let set = SetStatus { account, status };
-        let merchant = account.class() == AccountClass::Hf;
-        let action =
-            if merchant { Action::SetMerchantStatus(set) } else { Action::SetAccountStatus(set) };
-        self.operate_one(operation(action)).await
+        self.operate_one(status_change(account, status)).await
     }
 
     /// Sets how much of a merchant's money stays on each user chain, for refunds.
@@ -112,11 +138,25 @@ impl Client {
     }
 
     async fn operate_one(&self, operation: Operation) -> ItemResult {
-        let never_sent = ItemError::Unanswered {
-            attempts: 0,
-            last: "never sent".to_owned(),
-            may_have_executed: false,
-        };
-        self.operate(&[operation]).await.pop().unwrap_or(Err(never_sent))
+        let must_wait = allows_payments(&operation.action);
+        let outcome = self.operate(&[operation]).await.remove(0)?;
+        if must_wait && outcome.receipt.code.is_committed() {
+            self.wait_until_announced().await.map_err(|error| ItemError::Unanswered {
+                attempts: 1,
+                last: OperationError::NotAnnounced(error).to_string(),
+                may_have_executed: true,
+            })?;
+        }
+        Ok(outcome)
+    }
+}
+
+/// Whether a user chain would refuse payments until it learns of this action.
+fn allows_payments(action: &Action) -> bool {
+    match action {
+        Action::OpenMerchant(_) => true,
+        Action::SetMerchantStatus(set) => set.status == AccountStatus::Open,
+        Action::Register(change) => !matches!(change, RegistryChange::RevokeKey(_)),
+        Action::OpenAccount(_) | Action::SetAccountStatus(_) | Action::SetFloat(_) => false,
     }
 }

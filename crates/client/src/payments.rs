@@ -122,7 +122,11 @@ impl Client {
     }
 
     /// Polls a chain until it has a final outcome of the payment.
-    async fn final_on(&self, chain: ChainId, id: PaymentId) -> Result<LocatedOutcome, FinalError> {
+    pub(crate) async fn final_on(
+        &self,
+        chain: ChainId,
+        id: PaymentId,
+    ) -> Result<LocatedOutcome, FinalError> {
         let begin = Instant::now();
         loop {
             let Some(found) = self.payment_on(chain, id).await?.found else {

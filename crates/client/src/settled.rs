@@ -65,7 +65,9 @@ impl Client {
     pub async fn wait_until_announced(&self) -> Result<(), ChannelWaitError> {
         let begin = Instant::now();
         let hf_chain = self.genesis().hf_chain();
-        for channel in self.channels(hf_chain).await?.value {
+        // A frozen chain may never receive its messages.
+        let channels = self.channels(hf_chain).await?.value;
+        for channel in channels.iter().filter(|channel| channel.frozen.is_none()) {
             self.wait_until_received((hf_chain, channel.peer), channel.sent, begin).await?;
         }
         Ok(())

@@ -19,7 +19,8 @@
 use bytes::Bytes;
 use tokio::time::Instant;
 use tributary_chain::batch::{BATCH_PAYMENTS_MAX, OwnerSignature};
-use tributary_chain::{Batch, Operation, SealedBatch};
+use tributary_chain::operation::RegistryChange;
+use tributary_chain::{Action, Batch, Operation, SealedBatch};
 use tributary_routing::{RouteError, route};
 use tributary_transport::Backoff;
 use tributary_types::{PaymentId, PaymentRecord, SigningKey, TimeMs};
@@ -35,7 +36,8 @@ use crate::routers::Attempt;
 use crate::undecided::{ItemResult, RoundFailure, Undecided};
 
 impl Client {
-    /// Executes payments. Returns one result per draft, in order.
+    /// Executes many payments. Returns one result per draft, in order. **`Ok` does not mean paid**;
+    /// with [`Client::pay_one`] it does.
     ///
     /// A result has a receipt. Its code says what happened:
     ///
@@ -52,6 +54,7 @@ impl Client {
     ///
     /// If the receipt is a *replay*, the same payment was submitted before, and this is its first
     /// outcome.
+    #[must_use = "each result can be a refusal"]
     pub async fn pay(&self, drafts: &[PaymentDraft]) -> Vec<ItemResult> {
         let request = |round: &[usize]| encode_payments(drafts, round);
         self.submit(times(drafts), Some(REQUEST_PAYMENTS_MAX), request).await
@@ -60,19 +63,31 @@ impl Client {
     /// Like [`Client::pay`], but sends a single request, with as many payments as fit. The caller
     /// repeats the others: those that did not fit, were refused as overloaded, or got no answer are
     /// [`ItemError::Unanswered`](crate::ItemError::Unanswered).
+    #[must_use = "each result can be a refusal"]
     pub async fn pay_once(&self, drafts: &[PaymentDraft]) -> Vec<ItemResult> {
         let request = |round: &[usize]| encode_payments(drafts, round);
         self.submit_once(times(drafts), Some(REQUEST_PAYMENTS_MAX), request).await
     }
 
-    /// Executes operations. Returns one result per operation, in order.
+    /// Executes operations. Returns one result per operation, in order. `Ok` can be a refusal, and
+    /// new merchants can be paid only after [`Client::wait_until_announced`]. [`Client::apply`]
+    /// takes care of both, for one operation.
+    #[must_use = "each result can be a refusal"]
     pub async fn operate(&self, operations: &[Operation]) -> Vec<ItemResult> {
         let times = operations.iter().map(|operation| operation.id.time()).collect();
-        self.submit(times, Some(REQUEST_OPERATIONS_MAX), |round| {
+        let results = self.submit(times, Some(REQUEST_OPERATIONS_MAX), |round| {
             let chosen = round.iter().map(|index| operations[*index].clone());
             encode(&RouterRequest::Operate(Canonical(chosen.collect()))).into()
-        })
-        .await
+        });
+        let results = results.await;
+        for (operation, result) in operations.iter().zip(&results) {
+            if let Action::Register(RegistryChange::Asset(asset)) = &operation.action
+                && result.as_ref().is_ok_and(|outcome| outcome.receipt.code.is_committed())
+            {
+                self.known_assets().add(asset);
+            }
+        }
+        results
     }
 
     /// Submits a batch that the caller has signed. Returns one result per operation, then one per
@@ -80,6 +95,7 @@ impl Client {
     ///
     /// The router forwards the batch as it is. This costs the router less than collecting and
     /// signing single payments.
+    #[must_use = "each result can be a refusal"]
     pub async fn submit_batch(&self, batch: &Batch) -> Vec<ItemResult> {
         let request = encode_batch(batch);
         self.submit(times_in(batch), None, |_| request.clone()).await
@@ -87,17 +103,20 @@ impl Client {
 
     /// The old name of [`Client::submit_batch`].
     #[deprecated(note = "renamed: use `submit_batch`")]
+    #[must_use = "each result can be a refusal"]
     pub async fn forward(&self, batch: &Batch) -> Vec<ItemResult> {
         self.submit_batch(batch).await
     }
 
     /// Like [`Client::submit_batch`], but sends a single request, as [`Client::pay_once`] does.
+    #[must_use = "each result can be a refusal"]
     pub async fn submit_batch_once(&self, batch: &Batch) -> Vec<ItemResult> {
         self.submit_once(times_in(batch), None, |_| encode_batch(batch)).await
     }
 
     /// The old name of [`Client::submit_batch_once`].
     #[deprecated(note = "renamed: use `submit_batch_once`")]
+    #[must_use = "each result can be a refusal"]
     pub async fn forward_once(&self, batch: &Batch) -> Vec<ItemResult> {
         self.submit_batch_once(batch).await
     }

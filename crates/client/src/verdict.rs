@@ -73,6 +73,17 @@ pub enum Verdict {
     },
 }
 
+impl Verdict {
+    /// The outcome, if a chain has one.
+    #[must_use]
+    pub const fn outcome(&self) -> Option<&LocatedOutcome> {
+        match self {
+            Self::Committed(at) | Self::Refused(at) | Self::Pending(at) => Some(at),
+            Self::NeverExecuted | Self::NotSeen { .. } => None,
+        }
+    }
+}
+
 /// A [`Verdict`] and the payment that it is about.
 ///
 /// As JSON it has the field `verdict`, with the fields of the [`LocatedOutcome`] beside it. If the

@@ -280,11 +280,16 @@ impl Ledger {
 
     /// All merchants in the order in which they were opened. Empty on a user chain.
     pub fn merchants(&self) -> impl ExactSizeIterator<Item = MerchantView> + '_ {
+        self.merchants_from(0)
+    }
+
+    /// As [`Ledger::merchants`], without the first `count`. Those cost nothing.
+    pub fn merchants_from(&self, count: usize) -> impl ExactSizeIterator<Item = MerchantView> + '_ {
         let merchants = match &self.chain_state {
             ChainState::Hf(hf) => hf.merchants.rows(),
             ChainState::User(_) => &[],
         };
-        merchants.iter().map(|merchant| merchant.view())
+        merchants.iter().skip(count).map(|merchant| merchant.view())
     }
 
     /// The latest outcome of a payment or operation while its id is in the window. The archive has

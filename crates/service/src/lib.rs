@@ -9,6 +9,7 @@
 //! directory, this crate only knows whether it exists and whether its disk was lost ([`data_dir`]).
 
 pub mod args;
+mod clock;
 pub mod data_dir;
 pub mod keys;
 pub mod observe;
@@ -21,6 +22,7 @@ pub mod tls;
 pub mod topology;
 
 pub use args::ServiceArgs;
+pub use clock::wall_clock;
 pub use settings::{Settings, SettingsError};
 pub use shutdown::Supervisor;
 pub use tls::TlsPaths;

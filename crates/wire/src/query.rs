@@ -2,12 +2,15 @@
 //! read index), so a read never returns an older state than an earlier read.
 
 use serde::{Deserialize, Serialize};
+use tributary_chain::operation::{AssetEntry, InstitutionEntry};
 use tributary_ledger::proof::{OutcomeProof, RoutesProof, StateProof};
 use tributary_ledger::{
     AccountView, BooksReport, ChannelStatus, MerchantView, ProxyView, SettlementStatus,
 };
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, BlockHeight, ChainId, PaymentId, Position, Receipt, TimeMs};
+use tributary_types::{
+    AccountId, BlockHeight, ChainId, InstitutionId, PaymentId, Position, Receipt, TimeMs,
+};
 
 /// Most entries of one page of a list.
 pub const PAGE_ENTRIES_MAX: u32 = 1_000;
@@ -53,6 +56,10 @@ pub enum Query {
     /// The route table of the HF chain with its proof. Waits until the state is certified. There is
     /// no answer before the chain's first block: until then the genesis' table applies.
     ProveRoutes,
+    /// All assets that the chain knows.
+    Assets,
+    /// The next [`PAGE_ENTRIES_MAX`] institutions that the chain knows, ascending by id.
+    Institutions { after: Option<InstitutionId> },
 }
 
 /// The answer to a [`Query`], and the block whose state was read.
@@ -84,6 +91,8 @@ pub enum AnswerValue {
     OutcomeProof(Option<Box<OutcomeProof>>),
     /// To [`Query::ProveRoutes`].
     RoutesProof(Option<Box<RoutesProof>>),
+    Assets(Vec<AssetEntry>),
+    Institutions(Vec<InstitutionEntry>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::{Operation, SealedBatch, batch::OwnerSignature};
 use tributary_ledger::proof::RoutesProof;
-use tributary_types::{ChainId, Hash, PaymentRecord, Position, Receipt, canonical};
+use tributary_types::{ChainId, Hash, PaymentRecord, Position, Receipt, TimeMs, canonical};
 
 use crate::canonical::Canonical;
 use crate::node::Submitted;
@@ -39,6 +39,8 @@ pub enum RouterRequest {
     },
     /// Asks for the status of every replica that the router knows.
     Cluster,
+    /// Asks for the router's wall clock.
+    Clock,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,10 +62,12 @@ pub enum RouterReply {
     Cluster(Vec<(ChainId, u16, Option<Answer>)>),
     /// The whole request failed.
     Error(RouterError),
+    Clock(TimeMs),
 }
 
 /// The result of one payment or operation in a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[must_use = "it can be a refusal: read its receipt, or call `pay_one` or `apply`"]
 pub struct Outcome {
     /// The chain that executed it.
     pub chain: ChainId,

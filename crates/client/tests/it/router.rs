@@ -30,16 +30,16 @@ const DEADLINE: Duration = Duration::from_secs(30);
 /// Returns a router's reply to a request, or `None` for no reply.
 type Script = Box<dyn FnMut(&RouterRequest) -> Option<RouterReply> + Send>;
 
-/// Answers requests by a script, except for `Hello`.
+/// Answers requests by a script, except for those of `connect`.
 pub struct ScriptedRouter {
     script: Mutex<Script>,
-    /// Every request except `Hello`.
+    /// Every request except those of `connect`.
     asked: Mutex<Vec<RouterRequest>>,
     hello: RouterReply,
 }
 
 impl ScriptedRouter {
-    /// Every request so far except `Hello`.
+    /// Every request so far except those of `connect`.
     pub fn asked(&self) -> Vec<RouterRequest> {
         self.asked.lock().unwrap().clone()
     }
@@ -54,6 +54,8 @@ impl Handler for ScriptedRouter {
         let request: RouterRequest = decode(&payload).map_err(|error| error.to_string())?;
         let reply = if request == RouterRequest::Hello {
             Some(self.hello.clone())
+        } else if let RouterRequest::Query { query: Query::Assets, .. } = request {
+            return Err("as in the first release, this request is unknown".to_owned());
         } else {
             self.asked.lock().unwrap().push(request.clone());
             (self.script.lock().unwrap())(&request)

@@ -10,9 +10,10 @@ use tributary_client::{
 };
 use tributary_types::Slot;
 use tributary_wire::node::Submitted;
+use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError, RouterReply, RouterRequest};
 
-use crate::router::{ASSET, INSTITUTION, Setup, USER_CHAINS, committed, ids};
+use crate::router::{ASSET, INSTITUTION, Setup, USER_CHAINS, answer, committed, ids, read};
 
 fn account(class: AccountClass, name: &str, slot: u16) -> AccountId {
     let name: AccountName = name.parse().unwrap();
@@ -201,14 +202,15 @@ async fn accounts_are_opened_where_placement_puts_them() {
         RouterRequest::Operate(operations) => {
             Some(RouterReply::Outcomes(vec![committed(); operations.0.len()]))
         }
-        other => panic!("{other:?}"),
+        other => answer(read(other).0, 1, AnswerValue::Channels(Vec::new())),
     });
     let client: Client = setup.client(&[&listener]).await;
     let name: AccountName = "c17850".parse().unwrap();
-    client.open_account(&name, ASSET, None).await.unwrap();
-    client.open_merchant(&name, ASSET, FloatPolicy::default()).await.unwrap();
-    let opened: Vec<_> = router
-        .asked()
+    assert_eq!(client.open_account(&name, ASSET, None).await.ok(), committed().ok());
+    let merchant = client.open_merchant(&name, ASSET, FloatPolicy::default()).await;
+    assert_eq!(merchant.ok(), committed().ok());
+    assert_eq!(read(&router.asked()[2]).1, &Query::Channels, "it waits for the user chains");
+    let opened: Vec<_> = router.asked()[..2]
         .iter()
         .map(|request| match request {
             RouterRequest::Operate(operations) => match &operations.0[0].action {

@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, never, select_biased};
 use thiserror::Error;
@@ -12,7 +12,8 @@ use tokio::sync::watch;
 use tributary_chain::Header;
 use tributary_replica::store::StorageFault;
 use tributary_replica::{Effect, Fatality, Now, Replica, RequestId};
-use tributary_types::{AccountId, ChainId, TimeMs};
+use tributary_service::wall_clock;
+use tributary_types::{AccountId, ChainId};
 use tributary_wire::node::Submitted;
 
 use super::capture::Captures;
@@ -378,12 +379,6 @@ impl ChainDriver {
         let time = self.replica.ledger().header().time;
         self.outputs.published.set(PublishedStatus { status: self.replica.status(), time });
     }
-}
-
-/// A clock set before 1970 reads zero. The other validators of the chain outvote it.
-fn wall_clock() -> TimeMs {
-    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
-    TimeMs::new(millis(since_epoch.unwrap_or_default()))
 }
 
 fn millis(duration: Duration) -> u64 {

@@ -35,7 +35,12 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         Query::Merchants { from, limit } => {
             let limit = usize::try_from((*limit).min(PAGE_ENTRIES_MAX)).unwrap_or(usize::MAX);
             let skip = usize::try_from(*from).unwrap_or(usize::MAX);
-            AnswerValue::Merchants(ledger.merchants().skip(skip).take(limit).collect())
+            AnswerValue::Merchants(ledger.merchants_from(skip).take(limit).collect())
+        }
+        Query::Assets => AnswerValue::Assets(ledger.registry().assets().cloned().collect()),
+        Query::Institutions { after } => {
+            let later = ledger.registry().institutions().filter(|entry| Some(entry.id) > *after);
+            AnswerValue::Institutions(later.take(PAGE_ENTRIES_MAX as usize).cloned().collect())
         }
         Query::Books => AnswerValue::Books(Box::new(ledger.books())),
         Query::Channels => AnswerValue::Channels(ledger.channel_status()),

@@ -28,6 +28,8 @@ impl Queries {
             | Query::Proxy(_)
             | Query::Merchant(_)
             | Query::Merchants { .. }
+            | Query::Assets
+            | Query::Institutions { .. }
             | Query::Books
             | Query::Channels
             | Query::Settlement => match chain.read_state(StateRead::State(query)).await? {

@@ -24,7 +24,14 @@ use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 
 /// Variants that came after the release: the enum, the variant, and how a sender knows that the
 /// receiver knows it.
-const LATER: [(&str, &str, &str); 0] = [];
+const LATER: [(&str, &str, &str); 6] = [
+    ("RouterRequest", "Clock", "a new request: if it is refused, clocks are not compared"),
+    ("RouterReply", "Clock", "answers the new request only"),
+    ("Query", "Assets", "a new request: if it is refused, the genesis' assets are known"),
+    ("AnswerValue", "Assets", "answers the new request only"),
+    ("Query", "Institutions", "a new request: its refusal is reported"),
+    ("AnswerValue", "Institutions", "answers the new request only"),
+];
 
 /// Name of an enum of messages, its variants today, and those that the release knows.
 type Known = (&'static str, fn() -> Variants, &'static [&'static str]);

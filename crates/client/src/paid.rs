@@ -1,0 +1,201 @@
+//! One call for one payment, whose `Ok` means *paid*.
+
+use std::time::Duration;
+
+use thiserror::Error;
+use tokio::time::{Instant, sleep, timeout_at};
+use tributary_ledger::is_remembered;
+use tributary_types::payment::Payment;
+use tributary_types::{Detail, OutcomeCode, PaymentId, Receipt};
+use tributary_wire::router::Outcome;
+
+use crate::client::Client;
+use crate::clock::ClockOffset;
+use crate::draft::PaymentDraft;
+use crate::error::AskError;
+use crate::undecided::ItemError;
+use crate::verdict::{LocatedOutcome, Verdict};
+
+/// How often the chains are asked while an id has expired on some of them only.
+const EXPIRY_POLL: Duration = Duration::from_millis(50);
+
+/// The money has moved, exactly once. This is final.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Paid {
+    /// The payment.
+    pub id: PaymentId,
+    /// Where it is recorded. The receipt is a *replay* if an earlier submission made the payment.
+    /// That can be one of this same call, whose reply was lost.
+    pub outcome: Outcome,
+}
+
+/// A payment is not known to be paid. Deliver nothing.
+///
+/// Repeating the same payment is safe in every case. Paying under a new id, or with a raised
+/// attempt number, is safe only after [`Refused`](Self::Refused).
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum PayError {
+    /// It is not paid and never will be under this id. The code `expired` means here that no
+    /// submission was executed while the id was valid.
+    #[error("payment {id} is refused ({code}): {reason}")]
+    #[non_exhaustive]
+    Refused {
+        /// The payment.
+        id: PaymentId,
+        /// Why, for programs.
+        code: OutcomeCode,
+        /// Why, for people.
+        reason: String,
+        /// Where the refusal is recorded.
+        outcome: Outcome,
+    },
+    /// A refund or transfer was accepted but was not final at the deadline. It will be paid or
+    /// refused. Repeat the call to learn which.
+    #[error("payment {id} is pending ({}): ask, or repeat with the same id", outcome.receipt.code)]
+    #[non_exhaustive]
+    Pending {
+        /// The payment.
+        id: PaymentId,
+        /// Its outcome so far.
+        outcome: Outcome,
+    },
+    /// There was no answer before the deadline. **It may be paid, now or later.** Repeat the call,
+    /// or ask [`Client::payment_status`].
+    #[error("the outcome of payment {id} is unknown: ask, or repeat with the same id ({reason})")]
+    #[non_exhaustive]
+    Unknown {
+        /// The payment.
+        id: PaymentId,
+        /// The last thing that went wrong.
+        reason: String,
+    },
+    /// The request is wrong, and the id has no final answer from it: a missing right or signature,
+    /// a wrong clock, or other content than the id had before. Correct the cause and repeat the
+    /// call.
+    #[error("payment {id} was not accepted: {reason}; correct that and repeat with the same id")]
+    #[non_exhaustive]
+    NotAccepted {
+        /// The payment.
+        id: PaymentId,
+        /// What is wrong.
+        reason: String,
+        /// The chain's answer, if the request reached one.
+        outcome: Option<Outcome>,
+    },
+}
+
+impl Client {
+    /// Makes one payment. `Ok` means that it is paid. The call takes at most the client's deadline.
+    ///
+    /// Call it with the same payment as often as you like, also after a crash or years later: it
+    /// pays at most once, and reports what became of the payment.
+    ///
+    /// # Errors
+    /// [`PayError`], which says what to do next.
+    pub async fn pay_one(&self, draft: &PaymentDraft) -> Result<Paid, PayError> {
+        let deadline = Instant::now() + self.deadline();
+        let (id, payment) = (draft.id(), draft.payment());
+        let unknown = |reason: String| PayError::Unknown { id, reason };
+        let mut outcome = match self.pay(&[*draft]).await.remove(0) {
+            Ok(outcome) => outcome,
+            // Even if this call sent nothing, an earlier one may have.
+            Err(ItemError::Unanswered { last, .. }) => return Err(unknown(last)),
+            Err(ItemError::Refused(reason)) => {
+                let earlier = timeout_at(deadline, self.payment_status(payment)).await;
+                let earlier = earlier.ok().and_then(Result::ok);
+                let earlier = earlier.and_then(|report| report.verdict.outcome().map(replay));
+                earlier.ok_or(PayError::NotAccepted { id, reason, outcome: None })?
+            }
+            Err(error @ ItemError::Malformed { .. }) => {
+                return Err(PayError::NotAccepted { id, reason: error.to_string(), outcome: None });
+            }
+        };
+        if may_hide_earlier_outcome(outcome.receipt.code) {
+            let earlier = timeout_at(deadline, self.earlier_or(outcome, payment)).await;
+            outcome = earlier
+                .map_err(|_| unknown("not all chains told its status in time".to_owned()))?
+                .map_err(|error| unknown(error.to_string()))?;
+        }
+        // Without an answer here the payment stays pending, as far as the caller knows.
+        if outcome.receipt.code.is_pending()
+            && let Ok(Ok(at)) = timeout_at(deadline, self.final_on(outcome.chain, id)).await
+        {
+            outcome = match outcome.receipt.replay {
+                true => replay(&at),
+                false => Outcome { chain: at.chain, position: at.position, receipt: at.receipt },
+            };
+        }
+        self.conclude(payment, outcome)
+    }
+
+    /// The outcome of an earlier submission if there is one, else `refusal`. It returns `expired`
+    /// only once it is certain that the payment never executes.
+    async fn earlier_or(&self, refusal: Outcome, payment: &Payment) -> Result<Outcome, AskError> {
+        loop {
+            let report = self.payment_status(payment).await?;
+            if let Some(earlier) = report.verdict.outcome() {
+                return Ok(replay(earlier));
+            }
+            // After the window a chain no longer compares contents. The same order with another
+            // amount must not read as unpaid.
+            if report.others.iter().any(|other| other.debit == payment.debit) {
+                return Ok(Outcome { receipt: id_reused(), ..refusal });
+            }
+            if refusal.receipt.code != OutcomeCode::Expired
+                || report.verdict == Verdict::NeverExecuted
+            {
+                return Ok(refusal);
+            }
+            sleep(EXPIRY_POLL).await;
+        }
+    }
+
+    fn conclude(&self, payment: &Payment, outcome: Outcome) -> Result<Paid, PayError> {
+        let (id, code) = (payment.id, outcome.receipt.code);
+        if code.is_committed() {
+            return Ok(Paid { id, outcome });
+        }
+        if code.is_pending() {
+            return Err(PayError::Pending { id, outcome });
+        }
+        let reason = match outcome.receipt.detail() {
+            Detail::Available(available) => {
+                let available = self.money(available, payment.asset);
+                let needed = self.money(payment.amount, payment.asset);
+                format!("the payer has {available} and needs {needed}")
+            }
+            _ => reason(id, &outcome.receipt),
+        };
+        Err(if is_remembered(code) || code == OutcomeCode::Expired {
+            PayError::Refused { id, code, reason, outcome }
+        } else {
+            PayError::NotAccepted { id, reason, outcome: Some(outcome) }
+        })
+    }
+}
+
+/// Why a payment or operation was refused, in words.
+pub(crate) fn reason(id: PaymentId, receipt: &Receipt) -> String {
+    match receipt.detail() {
+        Detail::BlockTime(time) => {
+            format!("its time is {} the chain's clock", ClockOffset::between(id.time(), time))
+        }
+        _ => receipt.code.reason().to_owned(),
+    }
+}
+
+/// Whether the same payment can have an earlier outcome. Block time never goes back, so an id from
+/// the future has none. A reused id has that of another payment.
+fn may_hide_earlier_outcome(code: OutcomeCode) -> bool {
+    !is_remembered(code) && !matches!(code, OutcomeCode::FromFuture | OutcomeCode::IdReused)
+}
+
+fn replay(first: &LocatedOutcome) -> Outcome {
+    let receipt = Receipt::repeating(first.receipt.code, first.position);
+    Outcome { chain: first.chain, position: first.position, receipt }
+}
+
+const fn id_reused() -> Receipt {
+    Receipt::refused(OutcomeCode::IdReused, tributary_types::Amount::ZERO)
+}
