@@ -1,13 +1,21 @@
 //! The command line: all subcommands and options.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
-use tributary_client::{AccountName, Amount, AssetCode, PaymentId};
 use tributary_loadtest::Load;
 
+use crate::commands::manage::{AccountsCommand, MerchantsCommand};
+use crate::commands::merchant::MerchantArguments;
+use crate::commands::merchants::ListArguments;
+use crate::commands::pay::PayArguments;
+use crate::commands::payment::PaymentArguments;
+use crate::commands::registry::{AssetsCommand, InstitutionsCommand};
+use crate::commands::statement::StatementArguments;
+use crate::commands::users::AccountArguments;
 use crate::import::plan::Opening;
 use crate::output::Format;
 use crate::run::Role;
@@ -15,7 +23,7 @@ use crate::run::Role;
 /// Tributary: payments over parallel chains, settled into one balance.
 ///
 /// Results go to stdout, logs to stderr. Exit code 0: done. 1: refused or
-/// failed. 2: wrong usage.
+/// failed. 2: wrong usage. 3: the outcome is unknown.
 #[derive(Debug, Parser)]
 #[command(name = "tributary", bin_name = "tributary")]
 #[command(version = env!("TRIBUTARY_VERSION"), propagate_version = true)]
@@ -25,11 +33,35 @@ pub struct Arguments {
     pub cluster: Option<PathBuf>,
 
     /// How results are written.
-    #[arg(long, global = true, value_enum, default_value = "table")]
+    #[arg(
+        long,
+        global = true,
+        value_enum,
+        ignore_case = true,
+        alias = "format",
+        default_value = "table"
+    )]
     pub output: Format,
 
     #[command(subcommand)]
     pub command: Command,
+}
+
+impl Arguments {
+    /// Also reads `account open ann` as `accounts open ann`, and the same for merchants. `account
+    /// open` alone shows the account named "open".
+    pub fn read(mut words: Vec<OsString>) -> Result<Self, clap::Error> {
+        const VERBS: [&str; 6] = ["open", "freeze", "unfreeze", "reopen", "close", "float"];
+        Self::try_parse_from(&words).or_else(|error| {
+            let is_change = |pair: &[OsString]| {
+                (pair[0] == "account" || pair[0] == "merchant")
+                    && VERBS.iter().any(|verb| pair[1] == *verb)
+            };
+            let singular = words.windows(2).position(is_change).ok_or(error)?;
+            words[singular].push("s");
+            Self::try_parse_from(words)
+        })
+    }
 }
 
 #[derive(Debug, Subcommand)]
@@ -54,62 +86,46 @@ pub enum UserCommand {
     Cluster(ClusterCommand),
     /// Import a file of payments. A repeated import never pays twice.
     Import(ImportArguments),
-    /// List all merchants with their totals and balances, in minor units.
+    /// List all merchants with their balances; or open, freeze, reopen or close one.
     Merchants {
-        /// First wait until everything committed by now is settled.
-        #[arg(long)]
-        settled: bool,
+        #[command(flatten)]
+        list: ListArguments,
+        #[command(subcommand)]
+        command: Option<MerchantsCommand>,
     },
-    /// Show one merchant: totals, and for each chain what is settled and what is not.
-    Merchant {
-        /// Its name.
-        name: AccountName,
-        /// Also write a proof of its balance to this file.
-        #[arg(long, value_name = "FILE")]
-        proof: Option<PathBuf>,
-    },
-    /// Show one user account and its newest payments.
-    Account {
-        /// Its name.
-        name: AccountName,
-        /// How many payments to show.
-        #[arg(long, default_value_t = 10)]
-        history: u32,
-    },
-    /// Pay AMOUNT minor units from one account to another, by name.
+    /// Show one merchant: how its balance comes about, and what is on its way.
+    Merchant(MerchantArguments),
+    /// Write a merchant's statement: opening balance, movements, closing balance.
+    Statement(StatementArguments),
+    /// Open, freeze, reopen or close a customer's account.
+    #[command(subcommand)]
+    Accounts(AccountsCommand),
+    /// Show one customer's account and its newest payments.
+    Account(AccountArguments),
+    /// Pay from one account to another.
     ///
     /// The accounts decide the kind of payment: user to merchant is a payment, merchant to user a
     /// refund, else a transfer. The name "issuer" is the institution's issuer account, by which
     /// money enters and leaves.
     ///
-    /// The outcome "expired" means that this submission was not executed. If an earlier one under
-    /// the same id was executed, its outcome is shown instead. "never_executed": true in the JSON
-    /// output means that the payment was never executed and never will be.
-    Pay {
-        /// Who pays.
-        from: AccountName,
-        /// Who is paid.
-        to: AccountName,
-        /// Minor units (pence): digits only.
-        #[arg(allow_hyphen_values = true)]
-        amount: Amount,
-        /// The asset, if not that of the payer.
-        #[arg(long)]
-        asset: Option<AssetCode>,
-        /// Your own reference, at most 16 bytes.
-        #[arg(long)]
-        reference: Option<String>,
-        /// Payment id (UUIDv7) to use; the same id never pays twice.
-        #[arg(long)]
-        id: Option<PaymentId>,
-    },
+    /// Exit code 0: paid, or a pending refund or transfer (see --require-final). 1: not paid by
+    /// this command. 3: unknown; it may be paid, so retry only with the same --id or --order.
+    ///
+    /// A retry shows what became of the first submission, however late it comes.
+    Pay(PayArguments),
     /// Show the status of a payment: committed, refused, pending, never executed or not seen.
-    Payment {
-        /// Its id.
-        id: PaymentId,
-        /// Also write a proof of its outcome to this file.
-        #[arg(long, value_name = "FILE")]
-        proof: Option<PathBuf>,
+    Payment(PaymentArguments),
+    /// List the currencies, or add one.
+    #[command(alias = "asset")]
+    Assets {
+        #[command(subcommand)]
+        command: Option<AssetsCommand>,
+    },
+    /// List the institutions, add one, or change their keys.
+    #[command(alias = "institution")]
+    Institutions {
+        #[command(subcommand)]
+        command: Option<InstitutionsCommand>,
     },
     /// Show every chain: leader, height, channels.
     Chains,
@@ -221,6 +237,9 @@ pub struct ImportArguments {
     /// Skip bad rows and write them, with reasons, to this file.
     #[arg(long, value_name = "FILE")]
     pub skip_bad: Option<PathBuf>,
+    /// Do not ask if there is no journal although accounts of the file exist.
+    #[arg(long)]
+    pub yes: bool,
 }
 
 /// An even number of replicas tolerates no more losses than the odd one below it.
@@ -229,17 +248,18 @@ fn parse_replicas(text: &str) -> Result<u16, String> {
     replicas.ok_or_else(|| format!("{text} is not 1, 3, 5 or 7"))
 }
 
+/// A duration, or a number of seconds.
+pub fn parse_timeout(text: &str) -> Result<Duration, String> {
+    match text.parse::<f64>() {
+        Ok(_) => parse_duration(&format!("{text}s")),
+        Err(_) => parse_duration(text),
+    }
+}
+
 /// Parses `200ms` or `1s`.
 fn parse_duration(text: &str) -> Result<Duration, String> {
-    let split = text.find(|character: char| !character.is_ascii_digit()).unwrap_or(text.len());
-    let (number, unit) = text.split_at(split);
-    let wrong = || format!("{text:?} is not a duration such as 200ms or 1s");
-    let number: u64 = number.parse().map_err(|_| wrong())?;
-    let duration = match unit {
-        "ms" => Duration::from_millis(number),
-        "s" => Duration::from_secs(number),
-        _ => return Err(wrong()),
-    };
+    let duration = humantime::parse_duration(text)
+        .map_err(|_| format!("{text:?} is not a duration such as 200ms or 1s"))?;
     let (shortest, longest) = (Duration::from_millis(1), Duration::from_secs(3_600));
     if (shortest..=longest).contains(&duration) {
         Ok(duration)
@@ -259,10 +279,19 @@ mod tests {
     }
 
     #[test]
+    fn a_verb_is_a_name_unless_a_name_follows() {
+        let read = |line: &str| Arguments::read(line.split(' ').map(Into::into).collect());
+        let command = |line| read(line).unwrap().command;
+        assert!(matches!(command("t account close"), Command::User(UserCommand::Account(_))));
+        assert!(matches!(command("t account close c1"), Command::User(UserCommand::Accounts(_))));
+        assert!(read("t account c1 close").is_err());
+    }
+
+    #[test]
     fn durations_have_units_and_bounds() {
         assert_eq!(parse_duration("200ms"), Ok(Duration::from_millis(200)));
         assert_eq!(parse_duration("1s"), Ok(Duration::from_secs(1)));
-        for wrong in ["200", "0ms", "-1s", "1h", "3601s", ""] {
+        for wrong in ["200", "0ms", "-1s", "2h", "3601s", ""] {
             assert!(parse_duration(wrong).is_err(), "{wrong}");
         }
     }

@@ -5,15 +5,16 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use tokio::signal::unix::{SignalKind, signal};
 use tributary_client::Client;
 
 use crate::arguments::{ImportArguments, UpArguments};
 use crate::cluster;
-use crate::commands::{books, chains, connect, merchants};
+use crate::commands::{books, chains, merchants};
+use crate::connect::{connect, quoted};
 use crate::import::plan::Opening;
 use crate::output::{Format, print_line};
 use crate::sample::{SampleParameters, write_csv};
+use crate::signals::stop_signal;
 
 /// Runs the demo. The cluster stays up until Ctrl-C, unless `once` is set or something fails.
 pub async fn run(once: bool) -> Result<()> {
@@ -29,30 +30,20 @@ pub async fn run(once: bool) -> Result<()> {
         no_shortcuts: false,
     };
     print_line!("Starting 3 user chains and the HF chain, 3 replicas each, in {}", root.display())?;
+    // Without this, a signal would end the demo and leave the cluster running.
+    let mut signal = std::pin::pin!(stop_signal()?);
     let outcome = tokio::select! {
         outcome = start_and_import(&root, &arguments, start) => outcome,
-        stopped = stop_signal() => stopped.and(Err(anyhow::anyhow!("interrupted"))),
+        () = &mut signal => Err(anyhow::anyhow!("interrupted")),
     };
     if outcome.is_ok() && !once {
         print_examples(&root)?;
-        stop_signal().await?;
+        signal.await;
         // The terminal may be gone.
         _ = writeln!(std::io::stdout(), "\nStopping.");
     }
     let stopped = if root.exists() { cluster::down(&root).await } else { Ok(()) };
     outcome.and(stopped)
-}
-
-/// Waits for SIGINT, SIGTERM or SIGHUP. Without this, the cluster would continue without the demo.
-async fn stop_signal() -> Result<()> {
-    let (mut ordered, mut hung_up) =
-        (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
-    tokio::select! {
-        interrupted = tokio::signal::ctrl_c() => interrupted?,
-        _ = ordered.recv() => {}
-        _ = hung_up.recv() => {}
-    }
-    Ok(())
 }
 
 async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) -> Result<()> {
@@ -67,13 +58,15 @@ async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) 
         opening_customers: Opening::Auto,
         opening_merchants: Opening::Auto,
         skip_bad: None,
+        yes: true,
     };
     let code = crate::import::run(&client, root, &import, Format::Table).await?;
     if code != std::process::ExitCode::SUCCESS {
         bail!("a payment of the sample was refused");
     }
     print_line!("\nBalances after settlement:\n")?;
-    merchants::list(&client, true, Format::Table).await?;
+    let settled = merchants::ListArguments { settled: true, no_loadtest: false };
+    merchants::list(&client, root, &settled, Format::Table).await?;
     print_line!("")?;
     books::run(&client, Format::Table).await?;
     print_line!("")?;
@@ -91,16 +84,17 @@ async fn show_chains(client: &Client, root: &Path) -> Result<()> {
 /// Prints commands to try. They work in a new terminal.
 fn print_examples(root: &Path) -> Result<()> {
     let program = std::env::current_exe().context("cannot find this program's own file")?;
-    let programs = program.parent().unwrap_or(&program).display();
-    let root = root.display();
+    let programs = quoted(program.parent().unwrap_or(&program));
+    let root = quoted(root);
     print_line!(
         "\nThe cluster stays up until Ctrl-C. In another terminal:\n\n  \
-         export PATH=\"{programs}:$PATH\" TRIBUTARY_CLUSTER={root}\n  \
+         export PATH={programs}:\"$PATH\" TRIBUTARY_CLUSTER={root}\n  \
          tributary cluster status\n  \
          tributary merchant m1\n  \
-         tributary pay issuer c1 1000\n  \
-         tributary pay c1 m1 250\n  \
-         tributary pay m1 c1 50\n  \
+         tributary pay issuer c1 10.00\n  \
+         tributary pay c1 m1 2.50\n  \
+         tributary pay m1 c1 0.50\n  \
+         tributary statement m1 | tail\n  \
          tributary merchants --settled\n  \
          tributary books\n\n\
          Configuration, keys and logs are in {root}."

@@ -1,14 +1,19 @@
 //! Results on stdout as a table, JSON or CSV. Everything else goes to stderr.
 //!
-//! `println!` panics if the reader of stdout has closed it, as `head` does. Here that is an error,
-//! [`StdoutClosed`], which ends the program in order and without a message.
+//! Tables are for people and may change. Fields of CSV and JSON keep their names and meanings, and
+//! new ones follow them.
+//!
+//! It is no error if the reader of stdout has closed it, as `head` does. The command still ends
+//! with the exit code of its outcome. A long output stops early, by [`StdoutClosed`].
 
 use std::io::{self, Write as _};
 
+use anyhow::bail;
 use clap::ValueEnum;
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use serde::Serialize;
 use thiserror::Error;
+use tributary_client::Money;
 
 #[derive(Debug, Error)]
 #[error("stdout is closed")]
@@ -22,10 +27,18 @@ macro_rules! print_line {
 }
 pub(crate) use print_line;
 
-/// Writes to stdout. Fails as [`stdout_error`] says.
+/// A row of [`Cell`]s.
+macro_rules! cells {
+    ($($value:expr),+ $(,)?) => { vec![$($crate::output::Cell::from($value)),+] };
+}
+pub(crate) use cells;
+
 pub fn write(text: &str) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
-    out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(stdout_error)
+    match out.write_all(text.as_bytes()).and_then(|()| out.flush()).map_err(stdout_error) {
+        Err(error) if error.is::<StdoutClosed>() => Ok(()),
+        written => written,
+    }
 }
 
 /// The error of a failed write to stdout: [`StdoutClosed`] if its reader has closed it.
@@ -41,28 +54,111 @@ pub fn stdout_error(error: io::Error) -> anyhow::Error {
 pub enum Format {
     /// For people.
     Table,
-    /// One JSON document.
+    /// One JSON document. Amounts are in minor units.
     Json,
-    /// A header line and one line per row.
+    /// A header line and one line per row. Amounts are in minor units.
     Csv,
+    /// ISO 20022 XML, for `statement` only.
+    #[value(name = "camt.053", alias = "camt053", alias = "camt")]
+    Camt053,
+}
+
+pub const ONLY_STATEMENTS: &str = "only `statement` is written as camt.053";
+
+pub enum Cell {
+    Text(String),
+    /// Decimals and currency in a table, minor units in CSV.
+    Money(Money),
+}
+
+impl From<String> for Cell {
+    fn from(text: String) -> Self {
+        Self::Text(text)
+    }
+}
+
+impl From<&str> for Cell {
+    fn from(text: &str) -> Self {
+        Self::Text(text.to_owned())
+    }
+}
+
+impl From<Money> for Cell {
+    fn from(money: Money) -> Self {
+        Self::Money(money)
+    }
+}
+
+impl<T: Into<Self>> From<Option<T>> for Cell {
+    fn from(value: Option<T>) -> Self {
+        value.map_or_else(|| "".into(), Into::into)
+    }
+}
+
+impl Cell {
+    pub fn in_table(&self) -> String {
+        match self {
+            Self::Text(text) => text.clone(),
+            Self::Money(money) => money.to_string(),
+        }
+    }
+
+    /// Text that a spreadsheet would run gets an apostrophe in front.
+    pub fn in_csv(&self) -> String {
+        match self {
+            Self::Text(text) if is_formula(text) => format!("'{text}"),
+            Self::Text(text) => text.clone(),
+            Self::Money(money) => money.minor().to_string(),
+        }
+    }
+
+    fn is_number(&self) -> bool {
+        match self {
+            Self::Text(text) => text.parse::<i128>().is_ok(),
+            Self::Money(_) => true,
+        }
+    }
+}
+
+/// Names such as `+4479460000` or `-shop` can call nothing, and stay as they are.
+fn is_formula(text: &str) -> bool {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    let text = text.trim_start();
+    text.starts_with('=')
+        || text.strip_prefix(['+', '-', '@']).is_some_and(|rest| !rest.bytes().all(is_plain))
 }
 
 /// A result as rows of named columns.
 pub struct Rows {
     columns: &'static [&'static str],
-    rows: Vec<Vec<String>>,
+    table_columns: &'static [&'static str],
+    rows: Vec<Vec<Cell>>,
 }
 
 impl Rows {
     pub fn new(columns: &'static [&'static str]) -> Self {
-        Self { columns, rows: Vec::new() }
+        Self { columns, table_columns: columns, rows: Vec::new() }
+    }
+
+    /// A table has only these columns, in this order. CSV has all.
+    pub fn in_table(self, table_columns: &'static [&'static str]) -> Self {
+        Self { table_columns, ..self }
     }
 
     /// Adds a row with one cell for each column.
-    pub fn push(&mut self, cells: Vec<String>) {
-        debug_assert_eq!(cells.len(), self.columns.len(), "one cell per column");
-        self.rows.push(cells);
+    pub fn push(&mut self, cells: Vec<impl Into<Cell>>) {
+        assert_eq!(cells.len(), self.columns.len(), "one cell per column");
+        self.rows.push(cells.into_iter().map(Into::into).collect());
     }
+}
+
+/// One JSON object with the fields of `first`, and after them those of `more`.
+#[derive(Serialize)]
+pub struct Extended<T> {
+    #[serde(flatten)]
+    pub first: T,
+    #[serde(flatten)]
+    pub more: serde_json::Value,
 }
 
 /// Writes `rows` as table or CSV, or `json` as JSON.
@@ -73,27 +169,52 @@ pub fn print(format: Format, rows: &Rows, json: &impl Serialize) -> anyhow::Resu
             let mut writer = csv::Writer::from_writer(Vec::new());
             writer.write_record(rows.columns)?;
             for row in &rows.rows {
-                writer.write_record(row)?;
+                writer.write_record(row.iter().map(Cell::in_csv))?;
             }
             write(&String::from_utf8(writer.into_inner()?)?)
         }
-        Format::Table => write(&format!("{}\n", table(rows))),
+        Format::Table => write(&format!("{}\n", table(rows).trim_fmt())),
+        Format::Camt053 => bail!(ONLY_STATEMENTS),
     }
 }
 
+/// Lines of a sum: a label, an amount and a remark each, with the amounts aligned.
+pub fn sum_lines(lines: &[(&str, Money, &str)]) -> String {
+    let width = lines.iter().map(|(_, money, _)| money.to_string().len()).max().unwrap_or(0);
+    let lines = lines.iter().map(|(label, money, remark)| {
+        format!(" {label:<18} {money:>width$}  {remark}").trim_end().to_owned() + "\n"
+    });
+    lines.collect()
+}
+
 fn table(rows: &Rows) -> Table {
+    let index_of = |name| rows.columns.iter().position(|it| it == name).expect("it is a column");
+    let indexes: Vec<usize> = rows.table_columns.iter().map(index_of).collect();
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
-    table.set_header(rows.columns.iter().map(|column| column.to_uppercase()));
+    table.set_header(rows.table_columns.iter().map(|column| column.to_uppercase()));
     for row in &rows.rows {
-        table.add_row(row);
+        table.add_row(indexes.iter().map(|index| row[*index].in_table()));
     }
-    let is_number =
-        |cell: &String| !cell.is_empty() && cell.bytes().all(|b| b.is_ascii_digit() || b == b'-');
-    for (index, column) in table.column_iter_mut().enumerate() {
-        if !rows.rows.is_empty() && rows.rows.iter().all(|row| is_number(&row[index])) {
+    for (index, column) in indexes.iter().zip(table.column_iter_mut()) {
+        if !rows.rows.is_empty() && rows.rows.iter().all(|row| row[*index].is_number()) {
             column.set_cell_alignment(CellAlignment::Right);
         }
     }
     table
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_cell_of_csv_is_a_formula() {
+        for text in ["=1+1", " =A1", "@SUM(A1)", "-2+cmd|x", "+f(1)"] {
+            assert_eq!(Cell::from(text).in_csv(), format!("'{text}"));
+        }
+        for text in ["m1", "-5", "-shop", "+4479460000", "a=b", ""] {
+            assert_eq!(Cell::from(text).in_csv(), text);
+        }
+    }
 }

@@ -13,7 +13,7 @@ fn a_closed_stdout_ends_the_program_without_a_message() {
         drop(reader);
         let output = Command::new(PROGRAM).args(arguments).stdout(writer).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{arguments:?}");
-        assert_eq!(output.status.code(), Some(141), "{arguments:?}");
+        assert_eq!(output.status.code(), Some(0), "{arguments:?}");
     }
 }
 

@@ -7,14 +7,9 @@ use std::io::{Read as _, Write as _};
 use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
-use rows::{FileError, RowKind, Rows};
+use tributary_cli::fuzzing::rows::{self, FileError, RowKind, Rows};
 
 use crate::folder::{assert_has_message, file};
-
-/// The command line has no library, so its source is included.
-#[path = "../../cli/src/import/rows.rs"]
-#[expect(dead_code, reason = "the command line uses the rest")]
-mod rows;
 
 pub(crate) fn check(bytes: &[u8]) {
     let Ok(parsed) = rows::parse(bytes) else { return };

@@ -3,15 +3,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use journal::{Entry, Journal};
+use tributary_cli::fuzzing::journal::{Entry, Journal};
 use tributary_client::{Hash, OutcomeCode, PaymentId, TimeMs};
 
 use crate::folder::{assert_has_message, file};
-
-/// The command line has no library, so its source is included.
-#[path = "../../cli/src/import/journal.rs"]
-#[expect(dead_code, reason = "the command line uses the rest")]
-mod journal;
 
 /// The reference that the test appends. It is unlikely to be in the input.
 const REFERENCE: &str = "a reference, 100% new\r\n";

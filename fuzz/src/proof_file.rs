@@ -1,16 +1,11 @@
 //! The file that `verify` checks. A valid proof must be one of the samples, whatever the formatting
 //! of its text.
 
+use tributary_cli::fuzzing::Proof;
 use tributary_client::{verify_balance, verify_outcome};
-use verify::Proof;
 
 use crate::proofs::{outcomes, states};
 use crate::samples::WORLD;
-
-/// The command line has no library, so its source is included.
-#[path = "../../cli/src/commands/verify.rs"]
-#[expect(dead_code, reason = "the command line uses the rest")]
-mod verify;
 
 pub(crate) fn check(bytes: &[u8]) {
     let Ok(proof) = serde_json::from_slice::<Proof>(bytes) else { return };

@@ -37,7 +37,7 @@ fn bad_input_is_refused_with_field_value_and_rule() {
     check(&["import", shown(&more), "--opening-customers", "200"], "gave another amount");
     check(&["merchant", "m2"], "no account named m2");
 
-    usage(&cluster, &["pay", "c1", "m1", "12.50"], "12.50");
+    usage(&cluster, &["pay", "c1", "m1", "12,50"], "12,50");
     usage(&cluster, &["pay", "c1", "m1", "-5"], "-5");
     let beyond_128_bits = "340282366920938463463374607431768211456";
     usage(&cluster, &["pay", "c1", "m1", beyond_128_bits], "128 bits");

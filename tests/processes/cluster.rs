@@ -1,4 +1,4 @@
-//! A cluster under test, driven through the command line only.
+//! A cluster under test, driven through the command line and the SDK.
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -7,7 +7,10 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
+use tributary_client::{Client, ClientConfig};
 
+/// Options of a cluster that starts quickly.
+pub const SMALL: &[&str] = &["--chains", "2", "--replicas", "1", "--relays", "1"];
 /// How long a cluster may take until it serves.
 const READY_WAIT: Duration = Duration::from_secs(60);
 /// How often a condition is looked at.
@@ -106,6 +109,32 @@ impl Cluster {
         let mut with_format = vec!["--output", "json"];
         with_format.extend_from_slice(arguments);
         serde_json::from_str(&self.run(&with_format)).expect("stdout is JSON")
+    }
+
+    /// Runs a command, and checks its exit code and parts of its output. Several blanks count as
+    /// one.
+    #[track_caller]
+    pub fn says(&self, line: &str, code: i32, parts: &[&str]) {
+        let output = self.run_raw(&line.split(' ').collect::<Vec<_>>());
+        let said = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{line}:\n{said}");
+        assert!(!said.contains('\x1b'), "{line} writes colour codes:\n{said}");
+        let words = said.split_whitespace().collect::<Vec<_>>().join(" ");
+        for part in parts {
+            assert!(words.contains(part), "{line} does not say {part:?}:\n{said}");
+        }
+    }
+
+    /// Runs a command whose reader has gone, as after `| head`.
+    pub fn run_into_closed_pipe(&self, arguments: &[&str]) -> Output {
+        let (reader, writer) = std::io::pipe().expect("a pipe");
+        drop(reader);
+        self.command(arguments).stdout(writer).output().expect("tributary runs")
+    }
+
+    pub async fn client(&self) -> Client {
+        let config = ClientConfig::load(&self.path.join("client.toml")).expect("client.toml");
+        Client::connect(config).await.expect("connected")
     }
 
     /// Starts a command in the background.

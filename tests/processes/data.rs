@@ -37,6 +37,16 @@ pub fn tests_folder() -> PathBuf {
     std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it for tests").into()
 }
 
+/// A file of the data beside the checkout; `None`, and a message, if it is not there.
+pub fn shared(name: &str) -> Option<PathBuf> {
+    let path = tests_folder().join("../../shared/data").join(name);
+    if !path.exists() {
+        eprintln!("left out: there is no {}", path.display());
+        return None;
+    }
+    Some(path)
+}
+
 fn retail() -> PathBuf {
     tests_folder().join("../../shared/data/retail")
 }
@@ -111,7 +121,7 @@ fn sample() -> Vec<u8> {
 pub fn parse_merchants(csv_text: &str) -> Totals {
     let mut reader = csv::Reader::from_reader(csv_text.as_bytes());
     let header = reader.headers().expect("header").clone();
-    assert_eq!(header, vec!["merchant", "received", "refunded", "net", "balance"]);
+    assert!(header.iter().take(5).eq(["merchant", "received", "refunded", "net", "balance"]));
     reader
         .records()
         .map(|record| {

@@ -64,6 +64,7 @@ fn a_cluster_that_holds_passes_unless_it_refuses() {
     let counts = "200 due, 200 sent, 200 answered, 0 refused";
     run(&cluster, &line, 0, &["PASS: 200 payments/s for 1 s", counts]);
     assert!(cluster.run(&["merchants"]).contains("loadtest-m2"));
+    assert!(!cluster.run(&["merchants", "--no-loadtest"]).contains("loadtest-"));
 
     let files = "--json b.json --compare a.json --report b.html";
     let line = format!("--accounts 300 --merchants 3 --setup done {load} {files}");

@@ -1,22 +1,28 @@
 //! Real processes on loopback: a user's and an operator's view of the system.
 //!
 //! Every test creates a cluster in a temporary directory with the `tributary`
-//! program, uses nothing but that program, and stops what it started by process
+//! program, uses only that program and the SDK, and stops what it started by process
 //! id. The data are the retail payments beside the checkout, of which a slice
 //! is imported; with `TRIBUTARY_TEST_FULL=1` all of them. Without that data the
 //! bundled sample is used.
 
 mod cluster;
 mod data;
+mod held;
+mod kept;
 
 mod bad_input;
 mod certificates;
 mod chaos;
+mod commands;
 mod deploy;
 mod import;
+mod institutions;
 mod kills;
 mod loadtest;
 mod proofs;
+mod shops;
 mod shortcuts;
+mod statements;
 mod upgrade;
 mod versions;

@@ -1,8 +1,8 @@
 //! This version opens the data that earlier versions wrote, in any directory.
 //!
-//! `tests/fixtures/rules-N.tar.gz` is the directory of a small cluster that executes by version N of
-//! the ledger's rules. The release aee4b8e wrote it. The node of the user chain was killed, that of
-//! the HF chain stopped in an orderly way. `rules-N.json` has the balances and an outcome from
+//! `tests/fixtures/rules-N.tar.gz` is the directory of a small cluster that executes by version N
+//! of the ledger's rules. The release aee4b8e wrote it. The node of the user chain was killed, that
+//! of the HF chain stopped in an orderly way. `rules-N.json` has the balances and an outcome from
 //! before.
 //!
 //! A version that changes the rules or the format on disk adds a fixture and keeps the older ones:
@@ -25,6 +25,7 @@ use tributary_service::data_dir::{self, Origin};
 use crate::cluster::{Cluster, scratch, shown, text, wait_until};
 use crate::data::{parse_merchants, sample_rows, tests_folder};
 use crate::import::check_totals;
+use crate::kept::{check_csv, check_json};
 
 /// Path of the fixture to write, without extension, from the root of the repository.
 const FIXTURE_VARIABLE: &str = "TRIBUTARY_FIXTURE";
@@ -107,11 +108,13 @@ fn check(rules: u64) {
     assert_ne!(after.routers[0].address, before.routers[0].address);
     assert_ne!(after.nodes[0].http, before.nodes[0].http);
 
-    assert_eq!(balances(&cluster), expected["balances"]);
+    let found = balances(&cluster);
+    check_json(&expected["balances"], &found, &["merchants"], "balances");
     let merchants = expected["balances"]["merchants"].as_str().expect("CSV");
+    check_csv(merchants, found["merchants"].as_str().expect("CSV"));
     check_totals(&cluster, &parse_merchants(merchants));
     let id = expected["payment"]["id"].as_str().expect("id");
-    assert_eq!(cluster.json(&["payment", id]), expected["payment"], "an old outcome");
+    check_json(&expected["payment"], &cluster.json(&["payment", id]), &[], "an old outcome");
     let proof = cluster.path().join("proof.json");
     cluster.run(&["payment", id, "--proof", shown(&proof)]);
     cluster.run(&["verify", shown(&proof)]);
@@ -123,7 +126,7 @@ fn check(rules: u64) {
     let before = cluster.json(&["account", "payer"])["balance"].clone();
     cluster.run_raw(&["pay", "issuer", "payer", "5000", "--id", id]);
     assert_eq!(cluster.json(&["account", "payer"])["balance"], before);
-    assert_eq!(cluster.json(&["payment", id]), expected["payment"], "an old outcome");
+    check_json(&expected["payment"], &cluster.json(&["payment", id]), &[], "an old outcome");
     cluster.run(&["pay", "upgraded", "payer", "100"]);
     cluster.run(&["merchants", "--settled"]);
     cluster.run(&["books"]);

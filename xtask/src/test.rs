@@ -37,7 +37,7 @@ pub fn run() -> ExitCode {
 type Gate = (&'static str, fn(&mut Tally) -> Result<()>);
 
 const GATES: [Gate; 13] = [
-    ("setup", |_| setup::install().and_then(|()| chaos::install_tools())),
+    ("setup", |_| install()),
     ("format", |_| command::run(&mut command::cargo(["fmt", "--all", "--check"]))),
     ("tidy", |_| tidy::run()),
     ("lints", |_| {
@@ -67,6 +67,18 @@ const GATES: [Gate; 13] = [
 /// The documentation of a module may link to private items, because people also read it in the
 /// source.
 const RUSTDOC_FLAGS: &str = "-D warnings -A rustdoc::private_intra_doc_links";
+
+fn install() -> Result<()> {
+    setup::install()?;
+    chaos::install_tools()?;
+    match setup::install_tools(&[("xmllint", "libxml2-utils")]) {
+        Err(error) if !setup::can_install() => {
+            println!("statements are not checked against their schema: {error:#}");
+            Ok(())
+        }
+        installed => installed,
+    }
+}
 
 fn run_gates(tally: &mut Tally, times: &mut Vec<(&'static str, Duration)>) -> Result<()> {
     let before = checkout_state()?;

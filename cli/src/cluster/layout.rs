@@ -35,6 +35,7 @@ fixed_paths! {
     genesis = "genesis.json",
     topology = "topology.toml",
     client = "client.toml",
+    customer_names = "customer-names.txt",
     ca_certificate = "ca/ca.pem",
     ca_key = "ca/ca.key.pem",
     keys = "keys",

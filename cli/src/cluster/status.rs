@@ -11,7 +11,7 @@ use tributary_service::Topology;
 use super::layout::Layout;
 use super::processes;
 use crate::commands::chains::{self, ChainState};
-use crate::commands::connect;
+use crate::connect::connect;
 use crate::output::{Format, Rows, print as print_rows, print_line};
 
 const PROBE_WAIT_MS: u64 = 500;

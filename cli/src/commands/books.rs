@@ -1,25 +1,32 @@
 //! `books`: checks that no money is missing on all chains together.
 
+use std::collections::BTreeMap;
+
 use anyhow::Result;
+use serde_json::json;
 use tributary_client::Client;
 
-use crate::output::{Format, Rows, print, print_line};
+use crate::output::{Extended, Format, Rows, cells, print, print_line};
 
 /// Prints the books. Fails if money is missing.
 pub async fn run(client: &Client, format: Format) -> Result<()> {
     let summary = client.books().await?;
     let mut rows = Rows::new(&["asset", "issued", "users", "proxies", "merchants", "in_flight"]);
+    let mut documents = Vec::new();
     for asset in &summary.assets {
-        rows.push(vec![
-            super::asset_code(client, asset.asset),
-            asset.issued.to_string(),
-            asset.users.to_string(),
-            asset.proxies.to_string(),
-            asset.merchants.to_string(),
-            asset.in_flight.to_string(),
+        let money = |minor| client.money(minor, asset.asset);
+        let currency = super::currency(client, asset.asset);
+        documents.push(Extended { first: asset, more: json!({ "currency": currency }) });
+        rows.push(cells![
+            currency,
+            money(asset.issued),
+            money(asset.users),
+            money(asset.proxies),
+            money(asset.merchants),
+            money(asset.in_flight),
         ]);
     }
-    print(format, &rows, &summary)?;
+    print(format, &rows, &BTreeMap::from([("assets", documents)]))?;
     if format == Format::Table {
         print_line!("\nThe books of {} chains balance.", client.chain_ids().len())?;
     }

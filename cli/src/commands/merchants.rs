@@ -1,127 +1,91 @@
-//! `merchants` and `merchant`: totals and balances.
+//! `merchants`: all merchants with their settled totals.
 
 use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
+use clap::Args;
 use serde_json::json;
-use tributary_client::{AccountName, Amount, Client, MerchantReport, MerchantView};
+use tributary_client::{Client, MerchantTotals};
+use tributary_loadtest::is_loadtest_name;
 
-use crate::output::{Format, Rows, print, print_line};
+use super::{currency, word};
+use crate::names::Labels;
+use crate::output::{Extended, Format, Rows, cells, print};
 
-/// Received minus refunded. May be negative.
-fn net(merchant: &MerchantView) -> String {
-    let (received, refunded) = (merchant.received, merchant.refunded);
-    match received.checked_sub(refunded) {
-        Some(net) => net.to_string(),
-        None => {
-            let owed = refunded.checked_sub(received).unwrap_or(Amount::ZERO);
-            format!("-{owed}")
-        }
-    }
+const COLUMNS: &[&str] = &[
+    "merchant",
+    "received",
+    "refunded",
+    "net",
+    "balance",
+    "currency",
+    "paid_out",
+    "paid_in",
+    "status",
+    "institution",
+    "account",
+];
+const IN_TABLE: &[&str] =
+    &["merchant", "received", "refunded", "paid_out", "paid_in", "balance", "status"];
+
+#[derive(Debug, Args)]
+pub struct ListArguments {
+    /// First wait until everything committed by now is settled.
+    #[arg(long)]
+    pub settled: bool,
+    /// Leave out the merchants of load tests.
+    #[arg(long)]
+    pub no_loadtest: bool,
 }
 
-pub async fn list(client: &Client, settled: bool, format: Format) -> Result<()> {
-    if settled {
+pub async fn list(
+    client: &Client,
+    root: &Path,
+    arguments: &ListArguments,
+    format: Format,
+) -> Result<()> {
+    if arguments.settled {
         client.wait_until_settled().await?;
     }
     let mut merchants = client.merchants().collect().await?;
-    merchants.sort_by_key(|merchant| merchant.name);
-    let mut rows = Rows::new(&["merchant", "received", "refunded", "net", "balance"]);
-    for merchant in &merchants {
-        rows.push(vec![
-            merchant.name.to_string(),
-            merchant.received.to_string(),
-            merchant.refunded.to_string(),
-            net(merchant),
-            merchant.balance.to_string(),
-        ]);
-    }
-    print(format, &rows, &merchants)
-}
-
-pub async fn show(
-    client: &Client,
-    name: &AccountName,
-    proof: Option<&Path>,
-    format: Format,
-) -> Result<()> {
-    let account = client.resolve_merchant(name).await?;
-    let report = client.merchant(account).await?;
-    let report = report.with_context(|| format!("there is no merchant named {name}"))?;
-    if let Some(path) = proof {
-        let proof = client.prove_balance(account).await?;
-        let proof = proof.with_context(|| format!("{name} has no proof yet"))?;
-        super::verify::write(path, &super::verify::Proof::Balance(Box::new(proof)))?;
-    }
-    let (rows, in_flight) = in_flight(&report);
-    let merchant = &report.merchant.value;
-    if format == Format::Table {
-        print_line!("{name} ({account}), {}", super::asset_code(client, merchant.asset))?;
-        print_line!(
-            "received {}, refunded {}, net {}",
-            merchant.received,
-            merchant.refunded,
-            net(merchant)
-        )?;
-        print_line!(
-            "balance {}, of which {} on the HF chain",
-            merchant.balance,
-            merchant.available
-        )?;
-        print_line!("as of block {} ({} ms)\n", report.merchant.height, report.merchant.time)?;
-    }
-    let document = json!({
-        "merchant": merchant,
-        "net": net(merchant),
-        "height": report.merchant.height,
-        "time_ms": report.merchant.time,
-        "in_flight": in_flight,
+    merchants.retain(|it| !(arguments.no_loadtest && is_loadtest_name(it.name.as_str())));
+    // People read m2 before m10. Scripts rely on the order of bytes, for `join` and `diff`.
+    merchants.sort_by(|a, b| match format {
+        Format::Table => alphanumeric_sort::compare_str(a.name.as_str(), b.name.as_str()),
+        _ => a.name.cmp(&b.name),
     });
-    print(format, &rows, &document)
-}
-
-/// For each user chain: what is settled, and what is not settled yet.
-fn in_flight(report: &MerchantReport) -> (Rows, Vec<serde_json::Value>) {
-    let mut rows = Rows::new(&[
-        "chain",
-        "received",
-        "refunded",
-        "swept",
-        "funded",
-        "unsettled_received",
-        "unsettled_refunded",
-        "waiting_refunds",
-        "as_of_height",
-        "as_of_time_ms",
-    ]);
-    let mut documents = Vec::new();
-    for proxy in &report.proxies {
-        let known = report.merchant.value.chains.iter().find(|known| known.chain == proxy.chain);
-        let settled = known.map(|known| known.counters).unwrap_or_default();
-        let counters = proxy.value.counters;
-        let beyond = |now: Amount, then: Amount| now.checked_sub(then).unwrap_or(Amount::ZERO);
-        let received = beyond(counters.received, settled.received);
-        let refunded = beyond(counters.refunded, settled.refunded);
-        rows.push(vec![
-            proxy.chain.to_string(),
-            settled.received.to_string(),
-            settled.refunded.to_string(),
-            settled.swept.to_string(),
-            settled.funded.to_string(),
-            received.to_string(),
-            refunded.to_string(),
-            proxy.value.waiting.to_string(),
-            known.map_or(0, |known| known.as_of_height.get()).to_string(),
-            known.map_or(0, |known| known.as_of_time.get()).to_string(),
+    let mut labels = Labels::new(client, root);
+    let (mut rows, mut documents) = (Rows::new(COLUMNS).in_table(IN_TABLE), Vec::new());
+    for merchant in &merchants {
+        let MerchantTotals { received, refunded, paid_out, paid_in, .. } =
+            MerchantTotals::of(merchant);
+        let money = |minor| client.money(minor, merchant.asset);
+        let currency = currency(client, merchant.asset);
+        let institution = labels.institution(merchant.account.institution()).await;
+        let more = json!({
+            "currency": currency,
+            "paid_out": paid_out,
+            "paid_in": paid_in,
+            "institution": institution,
+        });
+        documents.push(Extended { first: merchant, more });
+        let name = match format {
+            Format::Table => labels.of_merchant(merchant).await,
+            _ => merchant.name.to_string(),
+        };
+        rows.push(cells![
+            name,
+            money(received),
+            money(refunded),
+            money(received.minus(refunded)),
+            money(merchant.balance),
+            currency,
+            money(paid_out),
+            money(paid_in),
+            word(merchant.status),
+            institution,
+            merchant.account.to_string(),
         ]);
-        documents.push(json!({
-            "chain": proxy.chain,
-            "unsettled_received": received,
-            "unsettled_refunded": refunded,
-            "waiting_refunds": proxy.value.waiting,
-            "waiting_amount": proxy.value.waiting_amount,
-            "proxy_balance": proxy.value.balance,
-        }));
     }
-    (rows, documents)
+    print(format, &rows, &documents)
 }

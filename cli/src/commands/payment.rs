@@ -1,71 +1,125 @@
 //! `payment`: the status of a payment, and its proof.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result};
-use tributary_client::{Client, LocatedOutcome, PaymentId, PaymentReport, Verdict};
+use anyhow::{Context, Result, anyhow};
+use clap::Args;
+use serde_json::json;
+use tributary_client::{Client, PaymentId, PaymentReport, Verdict};
 
 use super::verify::{Proof, write};
-use crate::output::{Format, Rows, print};
+use super::{currency, word};
+use crate::arguments::parse_timeout;
+use crate::connect::connect_within;
+use crate::exit::{OutcomeUnknown, is_unanswered, tell};
+use crate::names::Labels;
+use crate::output::{Extended, Format, Rows, cells, print};
+use crate::times::iso;
 
-/// How often a payment that is not final is queried.
-const POLL: Duration = Duration::from_millis(20);
+const COLUMNS: &[&str] = &[
+    "id",
+    "verdict",
+    "outcome",
+    "chain",
+    "height",
+    "index",
+    "time_ms",
+    "time",
+    "position",
+    "kind",
+    "amount",
+    "currency",
+    "payer",
+    "payee",
+    "reference",
+];
+const IN_TABLE: &[&str] =
+    &["verdict", "outcome", "amount", "payer", "payee", "reference", "time", "chain", "position"];
 
-/// Prints the status. The exit code is 1 if no chain has executed the payment.
-pub async fn run(
-    client: &Client,
+#[derive(Debug, Args)]
+pub struct PaymentArguments {
+    /// Its id.
     id: PaymentId,
-    proof: Option<&Path>,
-    format: Format,
-) -> Result<ExitCode> {
-    let report = client.payment(id).await?;
+    /// Also write a proof of its outcome to this file.
+    #[arg(long, value_name = "FILE")]
+    proof: Option<PathBuf>,
+    /// How long the whole command may take, such as 5s.
+    #[arg(long, default_value = "60s", value_parser = parse_timeout)]
+    timeout: Duration,
+}
+
+/// Prints the status. The exit code is 1 if no chain has an outcome, and 3 without an answer.
+pub async fn run(root: &Path, arguments: &PaymentArguments, format: Format) -> Result<ExitCode> {
+    let error = match tokio::time::timeout(arguments.timeout, ask(root, arguments, format)).await {
+        Ok(Err(error)) if is_unanswered(&error) => error,
+        Ok(result) => return result,
+        Err(_) => anyhow!("not every chain answered in time: see `tributary cluster status`"),
+    };
+    let id = arguments.id;
+    Err(error.context(OutcomeUnknown(format!("the outcome of {id} is unknown; ask again later"))))
+}
+
+async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Result<ExitCode> {
+    let PaymentArguments { id, proof, timeout } = arguments;
+    let client = connect_within(root, *timeout).await?.with_deadline(*timeout);
+    let report = client.payment(*id).await?;
     if let Some(path) = proof {
-        let proof = client.prove_payment(id).await?;
+        let proof = client.prove_payment(*id).await?;
         let proof = proof.with_context(|| format!("{id} has no outcome to prove"))?;
         write(path, &Proof::Outcome(Box::new(proof)))?;
     }
-    let (word, located) = describe(&report.verdict);
-    let mut rows = Rows::new(&["id", "verdict", "outcome", "chain", "height", "index", "time_ms"]);
-    let mut cells = vec![id.to_string(), word.to_owned()];
-    match located {
-        Some(at) => cells.extend([
-            at.receipt.code.to_string(),
-            at.chain.to_string(),
-            at.position.height().to_string(),
-            at.position.index().to_string(),
-            at.time.to_string(),
-        ]),
-        None => cells.extend(std::iter::repeat_n(String::new(), 5)),
+    show(&client, root, &report, format).await?;
+    if let Verdict::NotSeen { until, .. } = report.verdict {
+        tell(&format!("It can still be paid until {}. Retry only with the same id.", iso(until)));
     }
-    rows.push(cells);
-    print(format, &rows, &report)?;
-    Ok(if located.is_some() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if report.verdict.outcome().is_some() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn describe(verdict: &Verdict) -> (&'static str, Option<&LocatedOutcome>) {
+async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Format) -> Result<()> {
+    let (at, payment) = (report.verdict.outcome(), report.payment);
+    let mut labels = Labels::new(client, root);
+    let (payer, payee) = match payment {
+        Some(it) => (Some(labels.of(it.debit).await?), Some(labels.of(it.credit).await?)),
+        None => (None, None),
+    };
+    let currency = payment.map(|payment| currency(client, payment.asset));
+    let (time, position) = at.map(|at| (iso(at.time), at.position.to_string())).unzip();
+    let more = json!({
+        "currency": currency,
+        "payer": payer,
+        "payee": payee,
+        "time_iso": time,
+        "position_text": position,
+    });
+    let mut rows = Rows::new(COLUMNS).in_table(IN_TABLE);
+    rows.push(cells![
+        report.id.to_string(),
+        describe(&report.verdict),
+        at.map(|at| at.receipt.code.as_str()),
+        at.map(|at| at.chain.to_string()),
+        at.map(|at| at.position.height().to_string()),
+        at.map(|at| at.position.index().to_string()),
+        at.map(|at| at.time.to_string()),
+        time,
+        position,
+        payment.map(|payment| word(payment.kind)),
+        payment.map(|payment| client.money(payment.amount, payment.asset)),
+        currency,
+        payer,
+        payee,
+        payment.map(|payment| payment.reference.to_string()),
+    ]);
+    print(format, &rows, &Extended { first: report, more })
+}
+
+const fn describe(verdict: &Verdict) -> &'static str {
     match verdict {
-        Verdict::Committed(at) => ("committed", Some(at)),
-        Verdict::Refused(at) => ("refused", Some(at)),
-        Verdict::Pending(at) => ("pending", Some(at)),
-        Verdict::NeverExecuted => ("never executed: its id is expired", None),
-        Verdict::NotSeen { .. } => ("not seen yet", None),
-    }
-}
-
-/// Queries a payment until it is final or the time is over.
-pub async fn until_final(
-    client: &Client,
-    id: PaymentId,
-    timeout: Duration,
-) -> Result<PaymentReport> {
-    let deadline = Instant::now() + timeout;
-    loop {
-        let report = client.payment(id).await?;
-        if !matches!(report.verdict, Verdict::Pending(_)) || Instant::now() >= deadline {
-            return Ok(report);
-        }
-        tokio::time::sleep(POLL).await;
+        Verdict::Committed(_) => "committed",
+        Verdict::Refused(_) => "refused",
+        Verdict::Pending(_) => "pending",
+        Verdict::NeverExecuted => "never executed: its id is expired",
+        Verdict::NotSeen { .. } => "not seen yet",
     }
 }

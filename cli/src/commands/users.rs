@@ -1,51 +1,128 @@
-//! `account`: one user account and its newest payments.
+//! `account`: one customer's account and its newest payments.
 
-use anyhow::{Context, Result, bail};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use clap::Args;
 use serde_json::json;
-use tributary_client::{AccountClass, AccountId, AccountName, Client};
+use tributary_client::{AccountId, Client, HistoryEntry};
 
-use crate::output::{Format, Rows, print, print_line};
+use super::{currency, word};
+use crate::exit::tell;
+use crate::names::{Found, Labels, Name, find_customer};
+use crate::output::{Extended, Format, Rows, cells, print, print_line};
+use crate::times::{Period, iso};
 
-pub async fn run(client: &Client, name: &AccountName, history: u32, format: Format) -> Result<()> {
-    let id = client.resolve_any(name).await?;
-    if id.class() == AccountClass::Hf {
-        bail!("{name} is a merchant: see `merchant {name}`");
-    }
-    let chain = client.chain_of(id);
+const COLUMNS: &[&str] = &[
+    "position",
+    "time_ms",
+    "kind",
+    "debit",
+    "credit",
+    "amount",
+    "outcome",
+    "id",
+    "currency",
+    "time",
+    "payer",
+    "payee",
+    "reference",
+];
+const IN_TABLE: &[&str] =
+    &["time", "kind", "payer", "payee", "amount", "outcome", "reference", "position", "id"];
+/// How long to wait for a merchant's name. An account can be read while the HF chain is down.
+const NAME_WAIT: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Args)]
+pub struct AccountArguments {
+    /// Its name or id.
+    name: Name,
+    /// How many payments to show.
+    #[arg(long, default_value_t = 10, num_args = 0..=1, default_missing_value = "20")]
+    history: u32,
+    #[command(flatten)]
+    period: Period,
+}
+
+pub async fn run(
+    client: &Client,
+    root: &Path,
+    arguments: &AccountArguments,
+    format: Format,
+) -> Result<()> {
+    let period = arguments.period.range()?;
+    let customer = find_customer(client, root, &arguments.name).await?;
+    let (id, name, chain) = (customer.id, &customer.label, client.chain_of(customer.id));
     let found = client.account(id).await?.with_context(|| format!("there is no account {name}"))?;
-    let entries = client.history(chain, id).take(history as usize).await?;
+    let entries =
+        client.history(chain, id).take_within(&period, arguments.history as usize).await?;
+    let (rows, entries) = history(client, root, &customer, entries).await;
     let account = &found.value;
     if format == Format::Table {
-        print_line!("{name} ({id}), {}", super::asset_code(client, account.asset))?;
-        print_line!("balance {} on chain {chain} as of block {}\n", account.balance, found.height)?;
+        print_line!("{name} ({id}), {}", word(account.status))?;
+        let (balance, time) = (client.money(account.balance, account.asset), iso(found.time));
+        print_line!("balance {balance} as of block {} of chain {chain}, {time}\n", found.height)?;
     }
-    let columns = &["position", "time_ms", "kind", "debit", "credit", "amount", "outcome", "id"];
-    let mut rows = Rows::new(columns);
-    for entry in &entries {
-        let payment = &entry.payment;
-        let side = |side: AccountId| if side == id { name.to_string() } else { side.to_string() };
-        rows.push(vec![
-            format!("{:?}", entry.position),
-            entry.time.to_string(),
-            format!("{:?}", payment.kind).to_lowercase(),
-            side(payment.debit),
-            side(payment.credit),
-            payment.amount.to_string(),
-            entry.receipt.code.to_string(),
-            payment.id.to_string(),
-        ]);
-    }
-    let document = json!({
+    let first = json!({
         "account": id,
         "name": name,
         "chain": chain,
         "height": found.height,
-        "asset": super::asset_code(client, account.asset),
+        "asset": currency(client, account.asset),
         "status": account.status,
         "balance": account.balance,
         "debits": account.debits,
         "credits": account.credits,
         "history": entries,
     });
-    print(format, &rows, &document)
+    let more = json!({ "currency": currency(client, account.asset) });
+    print(format, &rows, &Extended { first, more })
+}
+
+async fn history(
+    client: &Client,
+    root: &Path,
+    customer: &Found,
+    entries: Vec<HistoryEntry>,
+) -> (Rows, Vec<Extended<HistoryEntry>>) {
+    let hurried = client.with_deadline(NAME_WAIT);
+    let mut labels = Some(Labels::new(&hurried, root));
+    let own_or_id = |side: AccountId| match side == customer.id {
+        true => customer.label.clone(),
+        false => side.to_string(),
+    };
+    let mut label = async |side: AccountId| match labels.as_mut().filter(|_| side != customer.id) {
+        Some(known) => known.of(side).await.unwrap_or_else(|error| {
+            tell(&format!("warning: ids are shown instead of names: {error:#}"));
+            labels = None;
+            side.to_string()
+        }),
+        None => own_or_id(side),
+    };
+    let (mut rows, mut documents) = (Rows::new(COLUMNS).in_table(IN_TABLE), Vec::new());
+    for entry in entries {
+        let payment = entry.payment;
+        let (payer, payee) = (label(payment.debit).await, label(payment.credit).await);
+        let (time, position) = (iso(entry.time), entry.position.to_string());
+        let more =
+            json!({ "payer": payer, "payee": payee, "time_iso": time, "position_text": position });
+        rows.push(cells![
+            position,
+            entry.time.to_string(),
+            word(payment.kind),
+            own_or_id(payment.debit),
+            own_or_id(payment.credit),
+            client.money(payment.amount, payment.asset),
+            entry.receipt.code.as_str(),
+            payment.id.to_string(),
+            currency(client, payment.asset),
+            time,
+            payer,
+            payee,
+            payment.reference.to_string(),
+        ]);
+        documents.push(Extended { first: entry, more });
+    }
+    (rows, documents)
 }

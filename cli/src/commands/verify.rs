@@ -41,10 +41,10 @@ pub fn run(path: &Path, genesis: &Path) -> Result<String> {
         Proof::Balance(proof) => &proof.header,
     };
     Ok(format!(
-        "verified: certified by a quorum of chain {} at block {} ({} ms)\n{}",
+        "verified: certified by a quorum of chain {} at block {} ({})\n{}",
         header.chain,
         header.height,
-        header.time,
+        crate::times::iso(header.time),
         fact(&proof)?
     ))
 }

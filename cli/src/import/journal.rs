@@ -109,6 +109,10 @@ impl Journal {
         Ok(journal)
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
     pub fn entry(&self, reference: &str) -> Option<&Entry> {
         self.entries.get(reference)
     }

@@ -2,7 +2,9 @@
 //! `submit` sends the payments under the ids of the `journal`.
 
 pub mod journal;
+mod no_journal;
 pub mod plan;
+mod quoting;
 pub mod rows;
 mod run;
 mod setup;

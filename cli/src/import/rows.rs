@@ -8,9 +8,13 @@ use std::fs::File;
 use std::io::{BufReader, Read};
 use std::path::Path;
 
+use csv::StringRecord;
 use flate2::read::MultiGzDecoder;
 use thiserror::Error;
 use tributary_client::{AccountName, Amount, AssetCode};
+
+use super::quoting::Scanner;
+use crate::names::parse_currency;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RowKind {
@@ -55,7 +59,8 @@ impl Row {
 pub struct BadRow {
     /// Line in the file; the header is line 1.
     pub line: u64,
-    pub column: &'static str,
+    /// Its name, or its number if the header has no such column.
+    pub column: String,
     /// The value and what is wrong with it.
     pub reason: String,
     /// The row as in the file.
@@ -71,6 +76,8 @@ pub enum FileError {
     NotGzip(String),
     #[error("line 1: column {0} is missing")]
     MissingColumn(&'static str),
+    #[error("line {line}: this quotation mark is never closed; nothing was submitted")]
+    UnclosedQuote { line: u64 },
     /// A line is not CSV, or the compressed stream is damaged.
     #[error("line {line}: {reason}")]
     Malformed { line: u64, reason: String },
@@ -115,20 +122,32 @@ pub fn read(path: &Path) -> Result<Rows, FileError> {
 }
 
 pub fn parse(source: impl Read) -> Result<Rows, FileError> {
-    let mut reader = csv::ReaderBuilder::new().flexible(true).from_reader(source);
-    let header = reader.headers().map_err(malformed)?.clone();
+    let mut builder = csv::ReaderBuilder::new();
+    let mut reader = builder.flexible(true).has_headers(false).from_reader(Scanner::new(source));
+    let mut header = StringRecord::new();
+    read_row(&mut reader, &mut header)?;
     let mut positions = [0; COLUMNS.len()];
     for (position, column) in positions.iter_mut().zip(COLUMNS) {
         let found = header.iter().position(|name| name.trim() == column);
         *position = found.ok_or(FileError::MissingColumn(column))?;
     }
+    let columns = filled_cells(&header);
     let mut rows = Rows { header: header.iter().map(str::to_owned).collect(), ..Rows::default() };
     let mut checker = Checker::default();
-    let mut record = csv::StringRecord::new();
-    while reader.read_record(&mut record).map_err(malformed)? {
-        let line = record.position().map_or(0, csv::Position::line);
+    let mut record = StringRecord::new();
+    while let Some(line) = read_row(&mut reader, &mut record)? {
         let field = |column: usize| record.get(positions[column]).unwrap_or("").trim();
-        match checker.check(line, &field) {
+        let checked = match filled_cells(&record) {
+            cells if cells > columns => {
+                let reason = format!(
+                    "{cells} cells, the header has {columns} columns; write amounts without \
+                     commas, and other text with commas in quotation marks"
+                );
+                Err((cells.to_string(), reason))
+            }
+            _ => checker.check(line, &field).map_err(|(column, why)| (column.to_owned(), why)),
+        };
+        match checked {
             Ok(row) => rows.rows.push(row),
             Err((column, reason)) => rows.bad.push(BadRow {
                 line,
@@ -141,9 +160,40 @@ pub fn parse(source: impl Read) -> Result<Rows, FileError> {
     Ok(rows)
 }
 
-fn malformed(error: csv::Error) -> FileError {
-    let line = error.position().map_or(1, csv::Position::line);
-    FileError::Malformed { line, reason: error.to_string() }
+/// Reads the next row into `record`. Returns its first line; `None` at the end of the file.
+fn read_row(
+    reader: &mut csv::Reader<Scanner<impl Read>>,
+    record: &mut StringRecord,
+) -> Result<Option<u64>, FileError> {
+    let read = reader.read_record(record);
+    let line = reader.get_mut().next_row_line();
+    if let Some(line) = reader.get_ref().unclosed() {
+        return Err(FileError::UnclosedQuote { line });
+    }
+    let has_row = read.map_err(|error| {
+        let reason = match error.kind() {
+            csv::ErrorKind::Utf8 { .. } => "this is not UTF-8; save the file as that".to_owned(),
+            _ => error.to_string(),
+        };
+        FileError::Malformed { line, reason }
+    })?;
+    if has_row && record.iter().any(contains_row) {
+        return Err(FileError::UnclosedQuote { line });
+    }
+    Ok(has_row.then_some(line))
+}
+
+/// Whether a cell has swallowed a payment. That is valid CSV if a stray quotation mark meets
+/// another one at the end of a later cell, such as `12"`.
+fn contains_row(cell: &str) -> bool {
+    cell.bytes().any(|byte| matches!(byte, b'\r' | b'\n'))
+        && cell.split(',').count() >= COLUMNS.len()
+        && cell.split([',', '\r', '\n']).any(|part| matches!(part.trim(), "payment" | "refund"))
+}
+
+/// The number of cells without the empty ones at the end.
+fn filled_cells(record: &StringRecord) -> usize {
+    record.len() - record.iter().rev().take_while(|cell| cell.trim().is_empty()).count()
 }
 
 /// Checks a row against the rows before it.
@@ -189,7 +239,7 @@ impl Checker {
             payer: name(2)?,
             payee: name(3)?,
             amount,
-            currency: field(5).parse().map_err(|error| ("currency", format!("{error}")))?,
+            currency: parse_currency(field(5)).map_err(|error| ("currency", error))?,
             kind,
         };
         self.check_role(&row)?;
@@ -233,9 +283,9 @@ mod tests {
 
     const HEADER: &str = "reference,time,payer,payee,amount_minor,currency,kind\n";
 
-    fn bad(rows: &str) -> Vec<(u64, &'static str)> {
+    fn bad(rows: &str) -> Vec<String> {
         let parsed = parse(format!("{HEADER}{rows}").as_bytes()).unwrap();
-        parsed.bad.iter().map(|row| (row.line, row.column)).collect()
+        parsed.bad.iter().map(|row| format!("{} {}", row.line, row.column)).collect()
     }
 
     #[test]
@@ -250,20 +300,57 @@ mod tests {
 
     #[test]
     fn bad_rows_are_named_by_line_and_column() {
-        assert_eq!(bad("a,t,c1,m1,12.50,GBP,payment\n"), [(2, "amount_minor")]);
-        assert_eq!(bad("a,t,c1,m1,0,GBP,payment\n"), [(2, "amount_minor")]);
-        assert_eq!(bad("a,t,c1,m1,-5,GBP,payment\n"), [(2, "amount_minor")]);
-        assert_eq!(bad("a,t,c1,m1,5,gbp,payment\n"), [(2, "currency")]);
-        assert_eq!(bad("a,t,c1,m1,5,GBP,gift\n"), [(2, "kind")]);
-        assert_eq!(bad("a,t,c 1,m1,5,GBP,payment\n"), [(2, "payer")]);
-        assert_eq!(bad(",t,c1,m1,5,GBP,payment\n"), [(2, "reference")]);
-        assert_eq!(bad("a,t,c1\n"), [(2, "amount_minor")]);
+        assert_eq!(bad("a,t,c1,m1,12.50,GBP,payment\n"), ["2 amount_minor"]);
+        assert_eq!(bad("a,t,c1,m1,0,GBP,payment\n"), ["2 amount_minor"]);
+        assert_eq!(bad("a,t,c1,m1,-5,GBP,payment\n"), ["2 amount_minor"]);
+        assert_eq!(bad("a,t,c1,m1,5,£,payment\n"), ["2 currency"]);
+        assert_eq!(bad("a,t,c1,m1,5,GBP,gift\n"), ["2 kind"]);
+        assert_eq!(bad("a,t,c 1,m1,5,GBP,payment\n"), ["2 payer"]);
+        assert_eq!(bad(",t,c1,m1,5,GBP,payment\n"), ["2 reference"]);
+        assert_eq!(bad("a,t,c1\n"), ["2 amount_minor"]);
         let twice = "a,t,c1,m1,5,GBP,payment\na,t,c1,m1,5,GBP,payment\n";
-        assert_eq!(bad(twice), [(3, "reference")]);
+        assert_eq!(bad(twice), ["3 reference"]);
         let both = "a,t,c1,m1,5,GBP,payment\nb,t,m1,m2,5,GBP,payment\n";
-        assert_eq!(bad(both), [(3, "payer")]);
+        assert_eq!(bad(both), ["3 payer"]);
         let currencies = "a,t,c1,m1,5,GBP,payment\nb,t,c1,m2,5,EUR,payment\n";
-        assert_eq!(bad(currencies), [(3, "currency")]);
+        assert_eq!(bad(currencies), ["3 currency"]);
+    }
+
+    #[test]
+    fn a_filled_cell_beyond_the_header_makes_the_row_bad() {
+        for end in ["", ",,"] {
+            let header = format!("reference,time,payer,payee,currency,kind,amount_minor{end}");
+            let file = format!("{header}\na,t,c,m,GBP,payment,1,250\nb,t,c,m,gbp,payment,9, ,\n");
+            let parsed = parse(file.as_bytes()).unwrap();
+            let expected = "line 2, column 8: 8 cells, the header has 7 columns";
+            assert!(parsed.bad[0].to_string().starts_with(expected), "{}", parsed.bad[0]);
+            assert_eq!((parsed.bad.len(), parsed.rows[0].amount.get()), (1, 9));
+        }
+    }
+
+    /// The lines of the rows of a file with these notes, or the line of its unclosed mark. The file
+    /// has a byte order mark, and line 2 is blank.
+    fn lines_with_notes(notes: [&str; 3], line_end: &str) -> Result<Vec<u64>, u64> {
+        let rows = (0..).zip(notes).map(|(n, note)| format!("r{n},t,c,m,5,GBP,payment,{note}\n"));
+        let file = format!("\u{feff}{},note\n\n{}", HEADER.trim(), rows.collect::<String>());
+        match parse(file.replace('\n', line_end).as_bytes()) {
+            Ok(parsed) => Ok(parsed.rows.iter().map(|row| row.line).collect()),
+            Err(FileError::UnclosedQuote { line }) => Err(line),
+            Err(other) => panic!("{other}"),
+        }
+    }
+
+    #[test]
+    fn no_quotation_mark_swallows_a_payment() {
+        for end in ["\n", "\r\n", "\r"] {
+            let lines = |notes| lines_with_notes(notes, end);
+            assert_eq!(lines(["\"Best\" cake", "12\"", "\"a \"\"b\"\"\""]), Ok(vec![3, 4, 5]));
+            assert_eq!(lines(["\"two,\nlines\"", "", ""]), Ok(vec![3, 5, 6]));
+            assert_eq!(lines(["", "\"Best cake", ""]), Err(4));
+            assert_eq!(lines(["", "", "\"Best cake"]), Err(5));
+            assert_eq!(lines(["\"Best cake", "", "\"quoted\""]), Err(3));
+            assert_eq!(lines(["\"Best cake", "12\"", ""]), Err(3));
+        }
     }
 
     #[test]

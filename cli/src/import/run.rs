@@ -1,6 +1,7 @@
 //! Runs one import, from the file to the report.
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -11,16 +12,18 @@ use anyhow::{Context, Result, bail};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
 use tributary_client::{
-    AccountId, Client, Hash, OutcomeCode, PaymentDraft, PaymentKind, Reference,
+    AccountId, Client, Hash, OutcomeCode, PaymentDraft, PaymentKind, reference_of,
 };
 use tributary_types::{Domain, Encode as _};
 
 use super::journal::Journal;
+use super::no_journal;
 use super::plan::plan;
 use super::rows::{BadRow, Row, RowKind, Rows, read};
 use super::setup::{asset, open, openings};
 use super::submit::{Item, submit};
 use crate::arguments::ImportArguments;
+use crate::names::customers;
 use crate::output::{Format, print, print_line};
 
 /// How long a request is repeated before the import gives up. Another run then completes it.
@@ -61,15 +64,24 @@ pub async fn run(
     let root = root.canonicalize().with_context(|| format!("cannot find {}", root.display()))?;
     let mut journal = Journal::of_cluster(&root, client.cluster())?;
     let client = client.with_deadline(ANSWER_WAIT);
-    let stopped = stop_on_interrupt();
-    let is_stopped = move || stopped.load(Ordering::Relaxed);
+    // Every currency of the file is that of a merchant.
+    if let Some(merchant) = plan.merchants.iter().find(|it| client.asset(it.currency).is_none()) {
+        let code = merchant.currency;
+        client.assets().await.with_context(|| format!("cannot look up the asset {code}"))?;
+    }
 
     let items = rows.rows.iter().map(|row| item(&client, row)).collect::<Result<Vec<_>>>()?;
     let funding = openings(&client, &plan, openings_wanted, &digest(&rows.rows))?;
     check_known(&journal, &rows.rows, &items, &funding)?;
+    if journal.is_empty() {
+        no_journal::warn(&client, &plan, arguments.yes).await?;
+    }
+    let stopped = stop_on_interrupt();
+    let is_stopped = move || stopped.load(Ordering::Relaxed);
 
     let start = Instant::now();
     open(&client, &plan).await.context("opening accounts")?;
+    customers::remember(&root, plan.customers.iter().map(|customer| customer.name));
     let hidden = ProgressBar::hidden();
     let funded = submit(&client, &mut journal, &funding, &hidden, &is_stopped).await?;
     if let Some(refused) = refusals(&funded.outcomes) {
@@ -135,6 +147,9 @@ fn refusals(outcomes: &BTreeMap<&'static str, u64>) -> Option<String> {
 fn read_checked(arguments: &ImportArguments) -> Result<Rows> {
     let rows = read(&arguments.file)?;
     match &arguments.skip_bad {
+        Some(path) if is_same_file(path, &arguments.file) => {
+            bail!("--skip-bad would overwrite {}: name another file", path.display());
+        }
         Some(path) => write_bad(path, &rows)?,
         None if !rows.bad.is_empty() => {
             let shown: Vec<_> =
@@ -147,6 +162,11 @@ fn read_checked(arguments: &ImportArguments) -> Result<Rows> {
     Ok(rows)
 }
 
+fn is_same_file(one: &Path, other: &Path) -> bool {
+    let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+    identity(one).is_some_and(|one| Some(one) == identity(other))
+}
+
 fn write_bad(path: &Path, rows: &Rows) -> Result<()> {
     let context = || format!("cannot write {}", path.display());
     let mut writer =
@@ -154,7 +174,7 @@ fn write_bad(path: &Path, rows: &Rows) -> Result<()> {
     let extra = ["line".to_owned(), "column".to_owned(), "reason".to_owned()];
     writer.write_record(extra.iter().chain(&rows.header)).with_context(context)?;
     for bad in &rows.bad {
-        let extra = [bad.line.to_string(), bad.column.to_owned(), bad.reason.clone()];
+        let extra = [bad.line.to_string(), bad.column.clone(), bad.reason.clone()];
         writer.write_record(extra.iter().chain(&bad.fields)).with_context(context)?;
     }
     writer.flush().with_context(context)
@@ -188,17 +208,6 @@ fn item(client: &Client, row: &Row) -> Result<Item> {
     let draft = PaymentDraft::new(kind, debit, credit, row.amount, asset)
         .with_reference(reference_of(&row.reference));
     Ok(Item { reference: format!("row/{}", row.reference), content: content_of(&draft), draft })
-}
-
-/// A business reference as the 16 bytes in a payment: its text if that fits, else the beginning of
-/// its hash.
-pub fn reference_of(text: &str) -> Reference {
-    Reference::from_text(text).unwrap_or_else(|| {
-        let hash = Domain::Content.hash(text.as_bytes());
-        let mut bytes = [0; 16];
-        bytes.copy_from_slice(&hash.as_bytes()[..16]);
-        Reference(bytes)
-    })
 }
 
 /// A digest of a payment without its id.

@@ -3,16 +3,16 @@
 use anyhow::{Context, Error, Result, anyhow, bail};
 use tributary_client::{
     AccountId, AssetCode, AssetId, Client, FloatPolicy, Operation, OutcomeCode, PaymentDraft,
-    PaymentKind,
+    PaymentKind, reference_of,
 };
 
 use super::plan::{Opening, Plan, PlannedAccount};
+use super::run::content_of;
 use super::submit::Item;
-use super::{run::content_of, run::reference_of};
 
 pub fn asset(client: &Client, code: AssetCode) -> Result<AssetId> {
     let entry = client.asset(code);
-    Ok(entry.with_context(|| format!("the cluster has no asset {code}"))?.id)
+    Ok(entry.with_context(|| format!("the cluster has no asset {code}: see `assets add`"))?.id)
 }
 
 /// Merchants that are opened at a time. The HF chain announces each to every user chain, and opens

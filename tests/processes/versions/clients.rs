@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::release::Programs;
 use crate::cluster::{Cluster, scratch, shown, text};
 use crate::data::write;
+use crate::kept::{check_csv, check_json};
 
 /// A small cluster: what is tested is the same in a large one.
 const OPTIONS: [&str; 6] = ["--chains", "2", "--replicas", "1", "--relays", "1"];
@@ -113,26 +114,13 @@ fn reads_agree(cluster: &Cluster, [released, today]: [&Programs; 2]) {
         &["cluster", "status"],
     ] {
         let (old, new) = (released.json(cluster.path(), read), today.json(cluster.path(), read));
-        check_contained(&old, &new, &read.join(" "));
+        check_json(&old, &new, &MOMENTS, &read.join(" "));
     }
-}
-
-/// Everything in `old` is in `new`, apart from the moment of reading.
-fn check_contained(old: &Value, new: &Value, at: &str) {
-    match (old, new) {
-        (Value::Object(old), Value::Object(new)) => {
-            for (key, value) in old.iter().filter(|(key, _)| !MOMENTS.contains(&key.as_str())) {
-                let at = format!("{at}: {key}");
-                check_contained(value, new.get(key).unwrap_or(&Value::Null), &at);
-            }
-        }
-        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
-            for (index, (old, new)) in old.iter().zip(new).enumerate() {
-                check_contained(old, new, &format!("{at} {index}"));
-            }
-        }
-        _ => assert_eq!(old, new, "{at}"),
+    for read in [&["merchants"][..], &["merchant", "m1"], &["account", "c1"], &["books"]] {
+        let read = [read, &["--output", "csv"]].concat();
+        check_csv(&released.run(cluster.path(), &read), &today.run(cluster.path(), &read));
     }
+    today.run(cluster.path(), &["statement", "m1"]);
 }
 
 /// Both versions verify what the client had proved.

@@ -20,12 +20,7 @@ fn a_program_for_the_old_sdk_reconciles_its_day() {
     let output = command.output().expect("the program runs");
     let (said, errors) = (text(&output.stdout), text(&output.stderr));
     assert!(output.status.success(), "{said}\n{errors}");
-    // The program first pays 10 without money, to a merchant that the chain may not know yet. Chains
-    // remember a refusal for lack of money, but not one for an unknown account: the same payment is
-    // then made later.
-    let is_paid_later = said.contains("same payment again, same id: Yes");
-    let received = if is_paid_later { 2510 } else { 2500 };
-    let totals = format!("received {received} refunded 2500");
+    let totals = "received 2500 refunded 2500";
     // "2 entries: received 2500 refunded 2500; HF says received 2500 refunded 2500"
     let expected = format!(" entries: {totals}; HF says {totals}\n");
     assert!(said.ends_with(&expected), "{said}");

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::release::{RELEASE, releases, unpack};
 use crate::cluster::{Cluster, scratch, shown, wait_until};
+use crate::kept::{check_csv, check_json};
 
 /// How long block time may take to follow the clock: it gains an hour per block.
 const TIME_FOLLOWS_WITHIN: Duration = Duration::from_secs(120);
@@ -49,18 +50,14 @@ fn data_of_the_last_release_open_and_are_paid_with() {
 fn check_said(cluster: &Cluster, said: &Path) {
     let csv = |command: &str| cluster.run(&["--output", "csv", command]);
     let text = |name: &str| read_to_string(said.join(name)).expect("a file of the release");
-    assert_eq!(csv("merchants"), text("merchants.csv"));
+    check_csv(&text("merchants.csv"), &csv("merchants"));
     assert_eq!(csv("books"), text("books.csv"));
 
     let before = json(&said.join("c1.json"));
     let entries = before["history"].as_array().expect("a list").len().to_string();
     let account = cluster.json(&["account", "c1", "--history", &entries]);
-    for (key, value) in before.as_object().expect("an object") {
-        // The chain goes on; its height is that of the moment.
-        if key != "height" {
-            assert_eq!(&account[key], value, "{key}");
-        }
-    }
+    // The chain goes on; its height is that of the moment.
+    check_json(&before, &account, &["height"], "c1");
     let payment = json(&said.join("payment.json"));
     let now = cluster.json(&["payment", payment["id"].as_str().expect("an id")]);
     for (key, value) in payment.as_object().expect("an object") {

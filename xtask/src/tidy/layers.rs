@@ -30,10 +30,10 @@ const LAYERS: [(&str, u8); 24] = [
     ("tributary-loadtest", SERVICES),
     ("tributary-sim", SERVICES),
     ("tributary", 7),
-    ("tributary-fuzz", 7),
     ("tributary-tests", 7),
     ("xtask", 7),
     ("tributary-bench", 8),
+    ("tributary-fuzz", 8),
 ];
 
 const SERVICES: u8 = 6;

@@ -1,0 +1,236 @@
+//! `accounts` and `merchants` with a verb: open, freeze, reopen, close, and a merchant's float.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, bail};
+use clap::{Args, Subcommand};
+use serde_json::json;
+use tributary_client::{
+    AccountClass, AccountName, AccountStatus, Action, AmountText, AssetCode, AssetId, Client,
+    FloatPolicy, ItemError, Operation, OperationError, PublicKey, SetFloat, operation,
+    status_change,
+};
+
+use super::{amount, currency, word};
+use crate::exit::{OutcomeUnknown, WrongUsage};
+use crate::names::{self, Found, ISSUER, Name, customers, find_customer, find_merchant};
+use crate::output::{Format, Rows, cells, print};
+
+#[derive(Debug, Subcommand)]
+pub enum AccountsCommand {
+    /// Open a customer's account. Doing it again changes nothing.
+    Open {
+        #[command(flatten)]
+        account: NewAccount,
+        /// A public key that must sign every payment from the account.
+        #[arg(long, value_name = "KEY")]
+        owner: Option<PublicKey>,
+    },
+    #[command(flatten)]
+    Status(StatusCommand),
+}
+
+#[derive(Debug, Subcommand)]
+pub enum MerchantsCommand {
+    /// Open a merchant. It can be paid when the command ends.
+    Open {
+        #[command(flatten)]
+        account: NewAccount,
+        /// Money that stays on each user chain, so that refunds need not wait.
+        #[arg(long, default_value = "0", value_name = "AMOUNT")]
+        float: AmountText,
+        /// A chain with less than this fetches money up to the float.
+        #[arg(long, default_value = "0", value_name = "AMOUNT")]
+        low_mark: AmountText,
+    },
+    /// Set the money that stays on each user chain, so that refunds need not wait.
+    Float {
+        /// The merchant.
+        name: Name,
+        /// With decimals (50.00), or in minor units (5000).
+        amount: AmountText,
+        /// A chain with less than this fetches money up to the float.
+        #[arg(long, default_value = "0", value_name = "AMOUNT")]
+        low_mark: AmountText,
+    },
+    #[command(flatten)]
+    Status(StatusCommand),
+}
+
+#[derive(Debug, Subcommand)]
+pub enum StatusCommand {
+    /// Stop payments from and to it.
+    Freeze { name: Name },
+    /// End a freeze.
+    #[command(alias = "unfreeze")]
+    Reopen { name: Name },
+    /// Close it for good. A customer's account must be empty; a merchant can still pay out.
+    Close { name: Name },
+}
+
+#[derive(Debug, Args)]
+pub struct NewAccount {
+    /// Up to 32 ASCII characters without blanks.
+    name: AccountName,
+    /// Its currency, such as GBP. It never changes.
+    #[arg(long, alias = "asset", value_parser = names::parse_currency)]
+    currency: AssetCode,
+}
+
+impl StatusCommand {
+    fn parts(self) -> (Name, AccountStatus) {
+        match self {
+            Self::Freeze { name } => (name, AccountStatus::Frozen),
+            Self::Reopen { name } => (name, AccountStatus::Open),
+            Self::Close { name } => (name, AccountStatus::Closed),
+        }
+    }
+}
+
+pub async fn accounts(
+    client: &Client,
+    root: &Path,
+    command: AccountsCommand,
+    format: Format,
+) -> Result<()> {
+    let Found { id, asset, label } = match command {
+        AccountsCommand::Open { account, owner } => {
+            let (name, asset) =
+                (account.name, check_new(client, &account, AccountClass::User).await?);
+            apply(client, client.account_opening(&name, asset, owner)).await?;
+            customers::remember(root, [name]);
+            Found { id: client.place_user(&name, asset), asset, label: name.to_string() }
+        }
+        AccountsCommand::Status(command) => {
+            let (name, status) = command.parts();
+            let found = find_customer(client, root, &name).await?;
+            apply(client, status_change(found.id, status)).await?;
+            found
+        }
+    };
+    let account = client.account(id).await.context(DONE)?.context(DONE)?.value;
+    let (status, balance, currency) =
+        (word(account.status), account.balance, currency(client, asset));
+    let document = json!({
+        "name": label, "status": status, "balance": balance, "currency": currency, "account": id,
+    });
+    let mut rows = Rows::new(&["name", "status", "balance", "currency", "account"])
+        .in_table(&["name", "status", "balance", "account"]);
+    rows.push(cells![label, status, client.money(balance, asset), currency, id.to_string()]);
+    print(format, &rows, &document)
+}
+
+pub async fn merchants(
+    client: &Client,
+    root: &Path,
+    command: MerchantsCommand,
+    format: Format,
+) -> Result<()> {
+    let (account, change) = match command {
+        MerchantsCommand::Open { account, float, low_mark } => {
+            let (name, asset) =
+                (account.name, check_new(client, &account, AccountClass::Hf).await?);
+            let float = float_policy(client, asset, &float, &low_mark).await?;
+            (client.place_merchant(&name, asset), client.merchant_opening(&name, asset, float))
+        }
+        MerchantsCommand::Float { name, amount, low_mark } => {
+            let Found { id: account, asset, .. } = find_merchant(client, root, &name).await?;
+            let float = float_policy(client, asset, &amount, &low_mark).await?;
+            (account, operation(Action::SetFloat(SetFloat { account, float })))
+        }
+        MerchantsCommand::Status(command) => {
+            let (name, status) = command.parts();
+            let account = find_merchant(client, root, &name).await?.id;
+            (account, status_change(account, status))
+        }
+    };
+    apply(client, change).await?;
+    let merchant = client.settled_merchant(account).await.context(DONE)?.context(DONE)?.value;
+    let (asset, float) = (merchant.asset, merchant.float);
+    let document = json!({
+        "name": merchant.name,
+        "status": merchant.status,
+        "balance": merchant.balance,
+        "currency": currency(client, asset),
+        "account": account,
+        "float": float.target,
+        "low_mark": float.low_mark,
+    });
+    let columns = &["name", "status", "balance", "currency", "account", "float", "low_mark"];
+    let mut rows =
+        Rows::new(columns).in_table(&["name", "status", "balance", "float", "low_mark", "account"]);
+    rows.push(cells![
+        merchant.name.as_str(),
+        word(merchant.status),
+        client.money(merchant.balance, asset),
+        currency(client, asset),
+        account.to_string(),
+        client.money(float.target, asset),
+        client.money(float.low_mark, asset),
+    ]);
+    print(format, &rows, &document)
+}
+
+const DONE: &str = "the change was made, but the account cannot be read";
+
+/// Executes an operation. Without a definite answer the exit code is that of an unknown outcome.
+pub async fn apply(client: &Client, operation: Operation) -> Result<()> {
+    match client.apply(operation).await {
+        Err(OperationError::NoOutcome(ItemError::Unanswered { last, .. })) => {
+            bail!(OutcomeUnknown(format!("the outcome is unknown ({last}); repeat the command")))
+        }
+        Err(error @ OperationError::NotAnnounced(_)) => {
+            bail!(OutcomeUnknown(format!("{error}; repeat the command to wait for that")))
+        }
+        result => Ok(result?),
+    }
+}
+
+/// Checks that the name would stand for this account alone. Returns its asset.
+async fn check_new(client: &Client, account: &NewAccount, class: AccountClass) -> Result<AssetId> {
+    let name = &account.name;
+    if name.as_str() == ISSUER {
+        bail!("{ISSUER} stands for the account by which money enters: choose another name");
+    }
+    if name.as_str().contains('/') {
+        bail!("{name} could be taken for INSTITUTION/MERCHANT: choose a name without a slash");
+    }
+    let (other, what) = match class {
+        AccountClass::User => (AccountClass::Hf, "merchant"),
+        _ => (AccountClass::User, "customer"),
+    };
+    if names::own(client, other, name).await?.is_some() {
+        bail!("{name} is a {what} already: choose another name");
+    }
+    let asset = names::asset(client, account.currency).await?.id;
+    // A chain answers `committed` for an account that exists, even a closed one.
+    let status = match class {
+        AccountClass::User => {
+            client.account(client.place_user(name, asset)).await?.map(|it| it.value.status)
+        }
+        _ => client
+            .settled_merchant(client.place_merchant(name, asset))
+            .await?
+            .map(|it| it.value.status),
+    };
+    match status {
+        Some(AccountStatus::Frozen) => bail!("{name} exists and is frozen: `reopen` ends that"),
+        Some(AccountStatus::Closed) => bail!("{name} exists and is closed: choose another name"),
+        Some(AccountStatus::Open) | None => Ok(asset),
+    }
+}
+
+async fn float_policy(
+    client: &Client,
+    asset: AssetId,
+    target: &AmountText,
+    low_mark: &AmountText,
+) -> Result<FloatPolicy> {
+    let target = amount(client, target, asset).await?;
+    let low_mark = amount(client, low_mark, asset).await?;
+    if low_mark > target {
+        let (low_mark, target) = (client.money(low_mark, asset), client.money(target, asset));
+        bail!(WrongUsage(format!("--low-mark {low_mark} is above the float of {target}")));
+    }
+    Ok(FloatPolicy { target, low_mark })
+}

@@ -1,0 +1,225 @@
+//! `assets` and `institutions`: lists and changes the registry.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::Subcommand;
+use serde_json::json;
+use tributary_client::{
+    AccountName, Action, AskError, AssetCode, AssetEntry, AssetId, Client, InstitutionEntry,
+    InstitutionId, InstitutionKey, PublicKey, RegistryChange, SigningKey, operation,
+};
+use tributary_ledger::Registry;
+use tributary_service::keys::write_seed;
+
+use super::manage::apply;
+use crate::connect::connect;
+use crate::names::parse_currency;
+use crate::output::{Format, Rows, print, print_line};
+
+/// With more, the largest payment would be less than a million units.
+const DECIMALS_MAX: i64 = 18;
+
+#[derive(Debug, Subcommand)]
+pub enum AssetsCommand {
+    /// List all assets.
+    List,
+    /// Add an asset. It can never be changed or removed.
+    Add {
+        /// Its code, such as JPY.
+        #[arg(value_parser = parse_currency)]
+        code: AssetCode,
+        /// Decimal places of its minor unit: 2 for GBP, 0 for JPY.
+        #[arg(long, alias = "scale", value_parser = clap::value_parser!(u8).range(..=DECIMALS_MAX))]
+        decimals: u8,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum InstitutionsCommand {
+    /// List all institutions.
+    List,
+    /// Add an institution. It can never be removed, but its keys can be revoked.
+    Add {
+        name: AccountName,
+        /// A public key that signs its batches. Repeat the option for several keys.
+        #[arg(long = "key", value_name = "KEY", required = true)]
+        keys: Vec<PublicKey>,
+        /// Its number in certificates. By default the next one.
+        #[arg(long)]
+        number: Option<InstitutionId>,
+        /// Let it change assets, institutions and keys.
+        #[arg(long)]
+        operator: bool,
+    },
+    /// List the keys of one institution, or of all.
+    Keys {
+        /// Its name or number.
+        institution: Option<String>,
+    },
+    /// Write a new signing key to a file, and print its public key. Needs no cluster.
+    NewKey { file: PathBuf },
+    /// Let another key sign for an institution.
+    AddKey { institution: String, key: PublicKey },
+    /// Revoke a key. A router that still signs with it can submit nothing, not even `add-key`.
+    RevokeKey { institution: String, key: PublicKey },
+}
+
+pub async fn assets(client: &Client, command: Option<AssetsCommand>, format: Format) -> Result<()> {
+    let mut assets = client.assets().await.map_err(unreadable)?;
+    if let Some(AssetsCommand::Add { code, decimals }) = command {
+        let id = match assets.iter().find(|known| known.code == code) {
+            Some(known) if known.scale == decimals => known.id,
+            Some(known) => bail!("{code} exists with {} decimals, which never change", known.scale),
+            None => AssetId::new(next_number(assets.iter().map(|known| known.id.get()))?),
+        };
+        let asset = AssetEntry { id, code, scale: decimals };
+        apply(client, operation(Action::Register(RegistryChange::Asset(asset.clone())))).await?;
+        assets = vec![asset];
+    }
+    let (mut rows, mut documents) = (Rows::new(&["currency", "decimals", "number"]), Vec::new());
+    for AssetEntry { id, code, scale } in assets {
+        rows.push(vec![code.to_string(), scale.to_string(), id.to_string()]);
+        documents.push(json!({ "currency": code, "decimals": scale, "number": id }));
+    }
+    print(format, &rows, &documents)
+}
+
+/// `root` is called only by commands that need a cluster.
+pub async fn institutions(
+    root: impl Fn() -> PathBuf,
+    command: Option<InstitutionsCommand>,
+    format: Format,
+) -> Result<()> {
+    let read = async || Institutions::read(&root()).await;
+    match command.unwrap_or(InstitutionsCommand::List) {
+        InstitutionsCommand::List => list(&read().await?.all, format),
+        InstitutionsCommand::Add { name, keys, number, operator } => {
+            let known = read().await?;
+            let entry =
+                InstitutionEntry { id: known.number_for(name, number)?, name, keys, operator };
+            list(&[known.change(entry.id, RegistryChange::Institution(entry)).await?], format)
+        }
+        InstitutionsCommand::Keys { institution: None } => list_keys(&read().await?.all, format),
+        InstitutionsCommand::Keys { institution: Some(name) } => {
+            list_keys(&[read().await?.find(&name)?], format)
+        }
+        InstitutionsCommand::NewKey { file } => new_key(&file, format),
+        InstitutionsCommand::AddKey { institution, key } => {
+            let known = read().await?;
+            let institution = known.find(&institution)?.id;
+            let change = RegistryChange::AddKey(InstitutionKey { institution, key });
+            list_keys(&[known.change(institution, change).await?], format)
+        }
+        InstitutionsCommand::RevokeKey { institution, key } => {
+            let known = read().await?;
+            let InstitutionEntry { id, name, keys, .. } = known.find(&institution)?;
+            // The chain would say `committed`, and a mistyped stolen key would stay valid.
+            ensure!(
+                keys.contains(&key),
+                "{name} has no key {key}: mistyped, or revoked already; see `institutions keys`"
+            );
+            let change = RegistryChange::RevokeKey(InstitutionKey { institution: id, key });
+            list_keys(&[known.change(id, change).await?], format)
+        }
+    }
+}
+
+struct Institutions {
+    client: Client,
+    all: Vec<InstitutionEntry>,
+}
+
+impl Institutions {
+    async fn read(root: &Path) -> Result<Self> {
+        let client = connect(root).await?;
+        Ok(Self { all: client.institutions().await.map_err(unreadable)?, client })
+    }
+
+    fn find(&self, wanted: &str) -> Result<InstitutionEntry> {
+        let numbered = self.all.iter().find(|entry| wanted.parse() == Ok(entry.id));
+        let named: Vec<_> = self.all.iter().filter(|entry| entry.name.as_str() == wanted).collect();
+        match (numbered, named.as_slice()) {
+            (Some(entry), _) | (None, &[entry]) => Ok(entry.clone()),
+            (None, []) => bail!("there is no institution {wanted}: see `institutions`"),
+            (None, _) => bail!("several institutions are named {wanted}: give a number"),
+        }
+    }
+
+    /// The number of a new institution. A repeated command gets the same one.
+    fn number_for(&self, name: AccountName, given: Option<InstitutionId>) -> Result<InstitutionId> {
+        ensure!(
+            !name.as_str().contains('/') && name.as_str().parse::<InstitutionId>().is_err(),
+            "the name {name} would be misread in INSTITUTION/MERCHANT: use no number and no slash"
+        );
+        match (self.all.iter().find(|entry| entry.name == name).map(|entry| entry.id), given) {
+            (Some(known), Some(given)) if known != given => {
+                bail!("{name} is number {known} already")
+            }
+            (Some(number), _) | (None, Some(number)) => Ok(number),
+            (None, None) => Ok(next_number(self.all.iter().map(|it| it.id.get()))?.try_into()?),
+        }
+    }
+
+    /// Returns the institution after the change. The change is checked here first, because a chain
+    /// would only answer `registry_conflict`.
+    async fn change(&self, id: InstitutionId, change: RegistryChange) -> Result<InstitutionEntry> {
+        let mut registry = Registry::of(&[], &self.all)?;
+        if registry.check(&change)? {
+            registry.apply(&change);
+        }
+        apply(&self.client, operation(Action::Register(change))).await?;
+        registry.institution(id).cloned().context("the institution is not registered")
+    }
+}
+
+fn next_number(used: impl Iterator<Item = u32>) -> Result<u32> {
+    used.max().unwrap_or(0).checked_add(1).context("the highest number is taken")
+}
+
+fn unreadable(error: AskError) -> anyhow::Error {
+    match error {
+        AskError::Refused(_) => anyhow::Error::new(error)
+            .context("the cluster does not list its registry; upgrade its routers and nodes"),
+        _ => error.into(),
+    }
+}
+
+fn new_key(file: &Path, format: Format) -> Result<()> {
+    let seed = rand::random();
+    write_seed(file, &seed)?;
+    let key = SigningKey::from_seed(seed).public();
+    if format == Format::Table {
+        return print_line!("{key}");
+    }
+    let mut rows = Rows::new(&["key"]);
+    rows.push(vec![key.to_string()]);
+    print(format, &rows, &json!({ "key": key }))
+}
+
+fn list(institutions: &[InstitutionEntry], format: Format) -> Result<()> {
+    let mut rows = Rows::new(&["institution", "number", "operator", "keys"]);
+    let mut documents = Vec::new();
+    for InstitutionEntry { id, name, keys, operator } in institutions {
+        rows.push(vec![
+            name.to_string(),
+            id.to_string(),
+            operator.to_string(),
+            keys.len().to_string(),
+        ]);
+        documents
+            .push(json!({ "institution": name, "number": id, "operator": operator, "keys": keys }));
+    }
+    print(format, &rows, &documents)
+}
+
+fn list_keys(institutions: &[InstitutionEntry], format: Format) -> Result<()> {
+    let (mut rows, mut documents) = (Rows::new(&["institution", "key"]), Vec::new());
+    for InstitutionEntry { name, keys, .. } in institutions {
+        for key in keys {
+            rows.push(vec![name.to_string(), key.to_string()]);
+            documents.push(json!({ "institution": name, "key": key }));
+        }
+    }
+    print(format, &rows, &documents)
+}

@@ -1,0 +1,139 @@
+//! A statement as a table, as CSV and as JSON.
+
+use std::io::{self, Write};
+
+use serde_json::json;
+use tributary_client::{Balance, TimeMs};
+
+use super::{Line, Summary, Writer, totals_lines};
+use crate::commands::word;
+use crate::output::{Cell, sum_lines};
+use crate::times::iso;
+
+/// Its columns have fixed widths, because a row is written before the next one is known.
+pub struct Table<W>(pub W);
+
+impl<W: Write> Table<W> {
+    fn row(
+        &mut self,
+        [time, kind, amount, balance, reference, other]: [&str; 6],
+    ) -> io::Result<()> {
+        let row =
+            format!(" {time:<24}  {kind:<8} {amount:>17} {balance:>18}  {reference:<16}  {other}");
+        writeln!(self.0, "{}", row.trim_end())
+    }
+}
+
+impl<W: Write> Writer for Table<W> {
+    fn begin(&mut self, summary: &Summary) -> io::Result<()> {
+        let (from, to) = (iso(summary.period.start), iso(summary.period.end));
+        writeln!(self.0, "Statement of {} ({})", summary.name, summary.account)?;
+        writeln!(self.0, "from {from} to {to}\n")?;
+        self.row(["TIME", "KIND", "AMOUNT", "BALANCE", "REFERENCE", "COUNTERPARTY"])?;
+        self.row([&from, "opening", "", &summary.money(summary.opening).to_string(), "", ""])
+    }
+
+    fn movement(&mut self, summary: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
+        let entry = &line.movement.entry;
+        self.row([
+            &iso(entry.time),
+            &word(entry.payment.kind),
+            &line.amount.to_string(),
+            &summary.money(balance).to_string(),
+            &entry.payment.reference.to_string(),
+            &line.counterparty,
+        ])
+    }
+
+    fn end(&mut self, summary: &Summary) -> io::Result<()> {
+        let as_of = format!("as of block {} of chain {}", summary.height, summary.chain);
+        let mut lines = vec![("  opening balance", summary.money(summary.opening), "")];
+        lines.extend(totals_lines(&summary.totals, |minor| summary.money(minor)));
+        lines.push(("= closing balance", summary.money(summary.closing), &as_of));
+        write!(self.0, "\n{}", sum_lines(&lines))?;
+        self.0.flush()
+    }
+}
+
+/// The first and the last row have the balances and no amount.
+pub struct Csv<W: Write>(pub csv::Writer<W>);
+
+impl<W: Write> Csv<W> {
+    fn row(&mut self, cells: impl Iterator<Item = String>, last: [String; 2]) -> io::Result<()> {
+        // The kind of the error tells whether the reader has closed stdout.
+        self.0.write_record(cells.chain(last)).map_err(|error| match error.kind() {
+            csv::ErrorKind::Io(cause) => io::Error::new(cause.kind(), error),
+            _ => error.into(),
+        })
+    }
+
+    fn balance(
+        &mut self,
+        of: &Summary,
+        kind: &str,
+        time: TimeMs,
+        minor: Balance,
+    ) -> io::Result<()> {
+        let cells = Line::COLUMNS.iter().map(|column| match *column {
+            "time" => iso(time),
+            "kind" => kind.to_owned(),
+            "currency" => of.asset.code.to_string(),
+            "chain" => of.chain.to_string(),
+            _ => String::new(),
+        });
+        self.row(cells, [minor.to_string(), of.height.to_string()])
+    }
+}
+
+impl<W: Write> Writer for Csv<W> {
+    fn begin(&mut self, summary: &Summary) -> io::Result<()> {
+        let header = Line::COLUMNS.iter().map(ToString::to_string);
+        self.row(header, ["balance", "as_of_height"].map(str::to_owned))?;
+        self.balance(summary, "opening_balance", summary.period.start, summary.opening)
+    }
+
+    fn movement(&mut self, _: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
+        self.row(line.cells().iter().map(Cell::in_csv), [balance.to_string(), String::new()])
+    }
+
+    fn end(&mut self, summary: &Summary) -> io::Result<()> {
+        self.balance(summary, "closing_balance", summary.period.end, summary.closing)?;
+        self.0.flush()
+    }
+}
+
+pub struct Json<W> {
+    pub out: W,
+    pub has_movement: bool,
+}
+
+impl<W: Write> Writer for Json<W> {
+    fn begin(&mut self, summary: &Summary) -> io::Result<()> {
+        let summary = json!({
+            "merchant": summary.name,
+            "account": summary.account,
+            "currency": summary.asset.code,
+            "from": iso(summary.period.start),
+            "to": iso(summary.period.end),
+            "chain": summary.chain,
+            "height": summary.height,
+            "opening_balance": summary.opening,
+            "closing_balance": summary.closing,
+            "totals": summary.totals,
+            "count": summary.count,
+        });
+        write!(self.out, "{{\"summary\": {summary:#},\n\"movements\": [")
+    }
+
+    fn movement(&mut self, _: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
+        let mut movement = line.json();
+        movement["balance"] = json!(balance);
+        let comma = if std::mem::replace(&mut self.has_movement, true) { "," } else { "" };
+        write!(self.out, "{comma}\n  {movement}")
+    }
+
+    fn end(&mut self, _: &Summary) -> io::Result<()> {
+        writeln!(self.out, "\n]}}")?;
+        self.out.flush()
+    }
+}

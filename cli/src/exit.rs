@@ -1,0 +1,54 @@
+//! Exit codes, and the message of a command that fails.
+
+use std::io::{self, Write as _};
+use std::process::ExitCode;
+
+use thiserror::Error;
+use tributary_client::{AskError, ChannelWaitError, CheckBooksError, ConnectError, StatementError};
+
+use crate::output::StdoutClosed;
+
+const USAGE: u8 = 2;
+/// A payment or change may or may not have been made.
+pub const UNKNOWN: u8 = 3;
+
+/// A wrong argument that only shows once the cluster has answered.
+#[derive(Debug, Error)]
+#[error("{0}")]
+pub struct WrongUsage(pub String);
+
+/// The outcome of a payment or change is not known. The text says what to do.
+#[derive(Debug, Error)]
+#[error("{0}")]
+pub struct OutcomeUnknown(pub String);
+
+/// Prints the error and returns its exit code.
+pub fn report(error: &anyhow::Error) -> ExitCode {
+    if error.is::<StdoutClosed>() {
+        return ExitCode::SUCCESS;
+    }
+    tell(&format!("error: {error:#}"));
+    if is_unanswered(error) && !error.is::<ConnectError>() {
+        tell("`tributary cluster status` shows which processes are not ready.");
+    }
+    match error {
+        _ if error.is::<WrongUsage>() => ExitCode::from(USAGE),
+        _ if error.is::<OutcomeUnknown>() => ExitCode::from(UNKNOWN),
+        _ => ExitCode::FAILURE,
+    }
+}
+
+/// Writes a line for people to stderr. `eprintln!` would panic if stderr is closed.
+pub fn tell(line: &str) {
+    writeln!(io::stderr(), "{line}").ok();
+}
+
+/// Whether a read failed because no router or no chain answered in time.
+pub fn is_unanswered(error: &anyhow::Error) -> bool {
+    use AskError::Unreachable;
+    matches!(error.downcast_ref(), Some(Unreachable { .. }))
+        || matches!(error.downcast_ref(), Some(ConnectError::Ask(Unreachable { .. })))
+        || matches!(error.downcast_ref(), Some(ChannelWaitError::Ask(Unreachable { .. })))
+        || matches!(error.downcast_ref(), Some(CheckBooksError::Ask(Unreachable { .. })))
+        || matches!(error.downcast_ref(), Some(StatementError::Ask(Unreachable { .. })))
+}

@@ -1,0 +1,158 @@
+//! Layer 7: the `tributary` program. It runs every role of a cluster, and uses a cluster from
+//! outside: import, pay, read, verify.
+//!
+//! Results go to stdout, logs to stderr. Exit code 0: done. 1: refused or failed. 2: wrong usage.
+//! 3: the outcome is unknown.
+
+mod arguments;
+mod cluster;
+mod commands;
+mod connect;
+mod demo;
+mod exit;
+mod import;
+mod names;
+mod old_names;
+mod output;
+mod run;
+mod sample;
+mod signals;
+mod times;
+
+use std::io::{self, IsTerminal as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context as _, Result};
+use clap::CommandFactory;
+use clap::error::ErrorKind;
+use tracing_subscriber::EnvFilter;
+use tributary_service::Topology;
+
+use arguments::{Arguments, Command, UserCommand};
+use commands::{manage, merchant, merchants, pay, payment, registry, statement, users};
+use connect::connect;
+use output::{Format, print_line};
+
+/// What the fuzz targets use. It may change at any time.
+#[doc(hidden)]
+pub mod fuzzing {
+    pub use crate::commands::verify::Proof;
+    pub use crate::import::{journal, rows};
+}
+
+/// Runs the command in the process's arguments.
+#[must_use]
+pub fn main() -> ExitCode {
+    let Arguments { cluster, output, command } =
+        Arguments::read(old_names::expand(std::env::args_os()))
+            .unwrap_or_else(|error| error.exit());
+    if output == Format::Camt053 && !matches!(command, Command::User(UserCommand::Statement(_))) {
+        misused(output::ONLY_STATEMENTS);
+    }
+    match command {
+        Command::Run(role) => run::run(&role),
+        Command::Loadtest(load) => {
+            tributary_loadtest::main_of(&tributary_loadtest::Arguments { cluster, load })
+        }
+        Command::User(command) => run_user_command(cluster, output, command),
+    }
+}
+
+fn run_user_command(cluster: Option<PathBuf>, format: Format, command: UserCommand) -> ExitCode {
+    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
+    tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(io::stderr)
+        .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none())
+        .with_target(false)
+        .log_internal_errors(false)
+        .init();
+    let runtime = tokio::runtime::Runtime::new().context("cannot start threads");
+    let result = runtime.and_then(|runtime| runtime.block_on(execute(cluster, format, command)));
+    result.unwrap_or_else(|error| exit::report(&error))
+}
+
+async fn execute(
+    cluster: Option<PathBuf>,
+    format: Format,
+    command: UserCommand,
+) -> Result<ExitCode> {
+    let root = || required(cluster.clone());
+    let client = async || connect(&root()).await;
+    match command {
+        UserCommand::Cluster(command) => cluster::run(command, cluster, format).await?,
+        UserCommand::Import(arguments) => {
+            let root = root();
+            return import::run(&connect(&root).await?, &root, &arguments, format).await;
+        }
+        UserCommand::Merchants { list, command: None } => {
+            merchants::list(&client().await?, &root(), &list, format).await?;
+        }
+        UserCommand::Merchants { command: Some(command), .. } => {
+            manage::merchants(&client().await?, &root(), command, format).await?;
+        }
+        UserCommand::Merchant(it) => merchant::run(&client().await?, &root(), &it, format).await?,
+        UserCommand::Statement(it) => {
+            statement::run(&client().await?, &root(), &it, format).await?
+        }
+        UserCommand::Accounts(it) => {
+            manage::accounts(&client().await?, &root(), it, format).await?
+        }
+        UserCommand::Account(it) => users::run(&client().await?, &root(), &it, format).await?,
+        UserCommand::Pay(it) => return pay::run(&root(), &it, format).await,
+        UserCommand::Payment(it) => return payment::run(&root(), &it, format).await,
+        UserCommand::Assets { command } => {
+            registry::assets(&client().await?, command, format).await?
+        }
+        UserCommand::Institutions { command } => {
+            registry::institutions(root, command, format).await?
+        }
+        UserCommand::Chains => {
+            let root = root();
+            let topology = Topology::load(&cluster::layout::Layout::new(&root).topology())?;
+            commands::chains::run(&connect(&root).await?, &topology, format).await?;
+        }
+        UserCommand::Books => commands::books::run(&client().await?, format).await?,
+        UserCommand::Verify { proof, genesis } => {
+            print_line!("{}", verify(&proof, genesis, cluster)?)?;
+        }
+        UserCommand::Sample { payments, seed } => {
+            let parameters =
+                sample::SampleParameters { payments, seed, ..sample::SampleParameters::default() };
+            let mut out = io::BufWriter::new(io::stdout().lock());
+            let written = sample::write_csv(&parameters, &mut out).and_then(|()| out.flush());
+            written.map_err(output::stdout_error)?;
+        }
+        UserCommand::Demo { once } => demo::run(once).await?,
+        UserCommand::Completions { shell } => {
+            // Generated in memory, because the generator panics if it cannot write.
+            let mut script = Vec::new();
+            clap_complete::generate(shell, &mut Arguments::command(), "tributary", &mut script);
+            output::write(&String::from_utf8(script)?)?;
+        }
+        UserCommand::Manual { directory } => {
+            let pages = clap_mangen::generate_to(Arguments::command(), &directory);
+            pages.with_context(|| format!("cannot write to {}", directory.display()))?;
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn required(cluster: Option<PathBuf>) -> PathBuf {
+    cluster.unwrap_or_else(|| misused("which cluster? Give --cluster DIR"))
+}
+
+/// Exits like clap does for wrong arguments.
+fn misused(question: &str) -> ! {
+    Arguments::command().error(ErrorKind::MissingRequiredArgument, question).exit()
+}
+
+fn verify(proof: &Path, genesis: Option<PathBuf>, cluster: Option<PathBuf>) -> Result<String> {
+    let genesis = match (genesis, cluster) {
+        (Some(genesis), _) => genesis,
+        (None, Some(root)) => cluster::layout::Layout::new(&root).genesis(),
+        (None, None) => misused("against which genesis? Give --genesis or --cluster"),
+    };
+    commands::verify::run(proof, &genesis)
+}

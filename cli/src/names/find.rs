@@ -1,0 +1,207 @@
+//! Finds the account or asset that a person named, or says what to type instead.
+//!
+//! A name of the client's own institution comes first. Then comes a merchant of another
+//! institution: `bravo/shop`, or `shop` if only one has that name. A similar name is suggested, and
+//! never used.
+
+use std::fmt;
+use std::path::Path;
+use std::str::FromStr;
+
+use anyhow::{Context, Result, anyhow, bail};
+use tributary_client::{
+    AccountClass, AccountId, AccountName, AskError, AssetCode, AssetEntry, AssetId, Client,
+};
+
+use super::{ISSUER, Labels, customers};
+use crate::connect::quoted;
+
+const SUGGESTIONS_MAX: usize = 3;
+/// Characters that may differ in a suggestion, apart from letter case.
+const TYPOS_MAX: usize = 1;
+
+/// A name, `INSTITUTION/MERCHANT`, or an id. An id is longer than any name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Name(String);
+
+impl FromStr for Name {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let is_name = |text: &str| text.parse::<AccountName>().is_ok();
+        let is_qualified = text.split_once('/').is_some_and(|(at, it)| is_name(at) && is_name(it));
+        match (text.parse::<AccountName>(), text.parse::<AccountId>()) {
+            (Err(_), Err(id)) if !is_qualified && text.starts_with("tacc1") => Err(id.to_string()),
+            (Err(name), Err(_)) if !is_qualified => Err(name.to_string()),
+            _ => Ok(Self(text.to_owned())),
+        }
+    }
+}
+
+impl fmt::Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+impl Name {
+    pub fn is_issuer(&self) -> bool {
+        self.0 == ISSUER
+    }
+}
+
+/// An account that exists.
+#[derive(Debug, Clone)]
+pub struct Found {
+    pub id: AccountId,
+    pub asset: AssetId,
+    /// What tables call it.
+    pub label: String,
+}
+
+/// The customer of this name or, if there is none, the merchant.
+pub async fn find(client: &Client, root: &Path, name: &Name) -> Result<Found> {
+    find_in_order(client, root, name, [AccountClass::User, AccountClass::Hf]).await
+}
+
+pub async fn find_customer(client: &Client, root: &Path, name: &Name) -> Result<Found> {
+    let found = find(client, root, name).await?;
+    if found.id.class() == AccountClass::Hf {
+        bail!("{name} is a merchant: see `merchant {}`", quoted(&name.0));
+    }
+    Ok(found)
+}
+
+pub async fn find_merchant(client: &Client, root: &Path, name: &Name) -> Result<Found> {
+    let found = find_in_order(client, root, name, [AccountClass::Hf, AccountClass::User]).await?;
+    let what = match found.id.class() {
+        AccountClass::Hf => return Ok(found),
+        AccountClass::User => "a customer",
+        _ => "no merchant",
+    };
+    bail!("{name} is {what}: see `account {}`", quoted(&name.0))
+}
+
+/// The account of this class and name at the client's institution.
+pub async fn own(
+    client: &Client,
+    class: AccountClass,
+    name: &AccountName,
+) -> Result<Option<Found>> {
+    for id in client.candidates(class, name) {
+        if let Some(asset) = asset_of(client, id).await? {
+            return Ok(Some(Found { id, asset, label: name.to_string() }));
+        }
+    }
+    Ok(None)
+}
+
+/// A currency in any letter case.
+pub fn parse_currency(text: &str) -> Result<AssetCode, String> {
+    text.to_ascii_uppercase().parse().map_err(|error| format!("{error}"))
+}
+
+pub async fn asset(client: &Client, code: AssetCode) -> Result<&AssetEntry> {
+    let found = client.find_asset(code).await;
+    found.with_context(|| format!("cannot look up the asset {code}"))?.ok_or_else(|| {
+        anyhow!("there is no asset {code}: see `assets`, and `assets add {code} --decimals N`")
+    })
+}
+
+async fn find_in_order(
+    client: &Client,
+    root: &Path,
+    name: &Name,
+    classes: [AccountClass; 2],
+) -> Result<Found> {
+    if let Ok(id) = name.0.parse::<AccountId>() {
+        let asset = asset_of(client, id).await?;
+        let asset = asset.with_context(|| format!("there is no account {id}"))?;
+        return Ok(Found { id, asset, label: Labels::new(client, root).of(id).await? });
+    }
+    if let Ok(name) = name.0.parse::<AccountName>() {
+        for class in classes {
+            if let Some(found) = own(client, class, &name).await? {
+                return Ok(found);
+            }
+        }
+    }
+    if name.is_issuer() {
+        bail!("{ISSUER} is one account for each chain and currency: `books` shows what is issued");
+    }
+    among_all_merchants(client, root, &name.0).await
+}
+
+async fn among_all_merchants(client: &Client, root: &Path, wanted: &str) -> Result<Found> {
+    let mut labels = Labels::new(client, root);
+    let (mut qualified, mut bare, mut others) = (Vec::new(), Vec::new(), Vec::new());
+    let mut pages = client.merchants();
+    while let Some(page) = pages.next().await? {
+        for merchant in page.value {
+            let (id, name) = (merchant.account, merchant.name);
+            let label = labels.of_merchant(&merchant).await;
+            let found = Found { id, asset: merchant.asset, label };
+            let at = wanted.strip_suffix(name.as_str()).and_then(|at| at.strip_suffix('/'));
+            if let Some(at) = at
+                && (at.parse() == Ok(id.institution())
+                    || at == labels.institution(id.institution()).await)
+            {
+                qualified.push(found);
+            } else if name.as_str() == wanted && !wanted.contains('/') {
+                // A merchant that calls itself `bravo/shop` does not get the money meant for that.
+                bare.push(found);
+            } else {
+                others.push(found.label);
+            }
+        }
+    }
+    match if qualified.is_empty() { bare } else { qualified }.as_slice() {
+        [only] => Ok(only.clone()),
+        [] => {
+            others.extend(customers::read(root).iter().map(AccountName::to_string));
+            bail!("there is no account named {wanted}: {}", next_step(wanted, &others))
+        }
+        several => {
+            let all = several.iter().map(|found| format!("{} ({})", found.label, found.id));
+            let all = all.collect::<Vec<_>>().join(", ");
+            bail!("several merchants are named {wanted}; name one of {all}")
+        }
+    }
+}
+
+/// Suggests the names that are nearest to `wanted`.
+fn next_step(wanted: &str, names: &[String]) -> String {
+    let lower = wanted.to_lowercase();
+    let typos = |name: &str| strsim::osa_distance(&name.to_lowercase(), &lower);
+    let others = names.iter().map(String::as_str).filter(|name| *name != wanted);
+    let mut near: Vec<_> =
+        others.map(|name| (typos(name), name)).filter(|(typos, _)| *typos <= TYPOS_MAX).collect();
+    near.sort_unstable();
+    let Some(&(fewest, _)) = near.first() else {
+        return "`accounts open` and `merchants open` make one".to_owned();
+    };
+    let nearest = near.iter().filter(|(typos, _)| *typos == fewest).map(|(_, name)| *name);
+    format!("did you mean {}?", nearest.take(SUGGESTIONS_MAX).collect::<Vec<_>>().join(" or "))
+}
+
+/// The asset of an account; `None` if the account does not exist.
+async fn asset_of(client: &Client, account: AccountId) -> Result<Option<AssetId>, AskError> {
+    Ok(match account.class() {
+        AccountClass::Hf => client.settled_merchant(account).await?.map(|it| it.value.asset),
+        _ => client.account(account).await?.map(|it| it.value.asset),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_nearest_names_are_suggested() {
+        let names = ["m1", "m2", "c1", "bakery"].map(str::to_owned);
+        assert_eq!(next_step("M1", &names), "did you mean m1?");
+        assert_eq!(next_step("bakrey", &names), "did you mean bakery?");
+        assert_eq!(next_step("m3", &names), "did you mean m1 or m2?");
+        assert!(next_step("butcher", &names).contains("accounts open"));
+    }
+}

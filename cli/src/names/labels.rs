@@ -1,0 +1,79 @@
+//! The names that tables show for accounts. Commands accept each of them.
+
+use std::collections::HashMap;
+use std::path::Path;
+
+use anyhow::Result;
+use tributary_client::{
+    AccountClass, AccountId, AccountName, Client, InstitutionEntry, InstitutionId, MerchantView,
+};
+
+use super::{ISSUER, customers};
+
+/// Reads what it needs once, when it is first needed.
+pub struct Labels<'a> {
+    client: &'a Client,
+    root: &'a Path,
+    customers: Option<HashMap<AccountId, AccountName>>,
+    merchants: HashMap<AccountId, String>,
+    institutions: Option<Vec<InstitutionEntry>>,
+}
+
+impl<'a> Labels<'a> {
+    pub fn new(client: &'a Client, root: &'a Path) -> Self {
+        Self { client, root, customers: None, merchants: HashMap::new(), institutions: None }
+    }
+
+    /// The account's name, or its id if the name is not known.
+    pub async fn of(&mut self, account: AccountId) -> Result<String> {
+        let name = match account.class() {
+            AccountClass::User => self.customer(account).map(|name| name.to_string()),
+            AccountClass::Issuer if account.institution() == self.client.institution() => {
+                Some(ISSUER.to_owned())
+            }
+            AccountClass::Hf => {
+                if !self.merchants.contains_key(&account)
+                    && let Some(merchant) = self.client.settled_merchant(account).await?
+                {
+                    let label = self.of_merchant(&merchant.value).await;
+                    self.merchants.insert(account, label);
+                }
+                self.merchants.get(&account).cloned()
+            }
+            _ => None,
+        };
+        Ok(name.unwrap_or_else(|| account.to_string()))
+    }
+
+    /// `shop`, or `bravo/shop` for a merchant of the institution bravo.
+    pub async fn of_merchant(&mut self, merchant: &MerchantView) -> String {
+        match merchant.account.institution() {
+            own if own == self.client.institution() => merchant.name.to_string(),
+            other => format!("{}/{}", self.institution(other).await, merchant.name),
+        }
+    }
+
+    /// The institution's name. Its number if the cluster does not tell the name.
+    pub async fn institution(&mut self, id: InstitutionId) -> String {
+        let name = |all: &[InstitutionEntry]| {
+            all.iter().find(|entry| entry.id == id).map(|entry| entry.name.to_string())
+        };
+        if let Some(name) = name(&self.client.genesis().institutions) {
+            return name;
+        }
+        if self.institutions.is_none() {
+            let read = self.client.institutions().await;
+            let read = read.inspect_err(|error| tracing::warn!(%error, "no names of institutions"));
+            self.institutions = Some(read.unwrap_or_default());
+        }
+        self.institutions.as_deref().and_then(name).unwrap_or_else(|| id.to_string())
+    }
+
+    fn customer(&mut self, account: AccountId) -> Option<AccountName> {
+        let accounts = |name: AccountName| {
+            self.client.candidates(AccountClass::User, &name).into_iter().map(move |id| (id, name))
+        };
+        let read = || customers::read(self.root).into_iter().flat_map(accounts).collect();
+        self.customers.get_or_insert_with(read).get(&account).copied()
+    }
+}

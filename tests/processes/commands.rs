@@ -1,0 +1,148 @@
+//! The command line as people and scripts use it: results that cannot be misread, and mistakes that
+//! get the next step.
+
+use std::process::Command;
+
+use serde_json::{Value, json};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
+
+use crate::cluster::{Cluster, SMALL, program, scratch, shown, text};
+use crate::data::{shared, write};
+
+/// The customer c1 with 10.00 GBP, and the merchant m1.
+pub fn with_accounts(options: &[&str]) -> Cluster {
+    let cluster = Cluster::up(options);
+    cluster.says("accounts open c1 --currency gbp", 0, &["c1 open 0.00 GBP"]);
+    cluster.says("pay issuer c1 10.00", 0, &["committed 10.00 GBP issuer c1"]);
+    cluster.says("merchant open m1 --currency GBP", 0, &["m1 open"]);
+    cluster
+}
+
+#[test]
+fn accounts_are_opened_frozen_and_closed() {
+    let cluster = with_accounts(SMALL);
+    cluster.says("pay c1 m1 2.50", 0, &["committed 2.50 GBP c1 m1"]);
+    cluster.says("merchants freeze m1", 0, &["m1 frozen"]);
+    cluster.says("pay c1 m1 250", 1, &["the payee's account is frozen"]);
+    cluster.says("merchants reopen m1", 0, &["m1 open"]);
+    cluster.says("pay c1 m1 250", 0, &["2.50 GBP"]);
+    cluster.says("account freeze c1", 0, &["c1 frozen 5.00 GBP"]);
+    cluster.says("pay c1 m1 250", 1, &["the payer's account is frozen"]);
+    cluster.says("accounts reopen c1", 0, &["c1 open"]);
+    cluster.says("accounts close c1", 1, &["the account has money"]);
+    cluster.says("pay c1 issuer 5.00", 0, &["c1 issuer"]);
+    cluster.says("accounts close c1", 0, &["c1 closed"]);
+    cluster.says("accounts reopen c1", 1, &["stays closed"]);
+    cluster.says("accounts open c1 --currency GBP", 1, &["c1 exists and is closed"]);
+    cluster.says("merchants close m1", 0, &["m1 closed"]);
+    cluster.says("account c1", 0, &["payment c1 m1 2.50 GBP committed"]);
+
+    cluster.says("accounts open yuki --currency JPY", 1, &["assets add JPY"]);
+    cluster.says("assets add jpy --decimals 0", 0, &["JPY 0 4"]);
+    cluster.says("assets add JPY --decimals 2", 1, &["exists with 0 decimals"]);
+    cluster.says("accounts open yuki --currency JPY", 0, &["0 JPY"]);
+    cluster.says("pay issuer yuki 15.00", 2, &["JPY has exactly 0 decimals"]);
+    cluster.says("pay issuer yuki 1500", 0, &["1,500 JPY"]);
+    cluster.says("books --output csv", 0, &["JPY,1500,"]);
+}
+
+#[test]
+fn mistakes_get_the_next_step() {
+    let cluster = with_accounts(SMALL);
+    cluster.says("merchant c1", 1, &["c1 is a customer: see `account c1`"]);
+    cluster.says("pay c1 M1 5", 1, &["did you mean m1?"]);
+    cluster.says("pay C1 m1 5", 1, &["did you mean c1?"]);
+    cluster.says("pay c1 m1 2.5", 2, &["GBP has exactly 2 decimals"]);
+    cluster.says("pay c1 m1 11.00", 1, &["the payer has 10.00 GBP and needs 11.00 GBP"]);
+    cluster.says("accounts open m1 --currency GBP", 1, &["m1 is a merchant already"]);
+    cluster.says("accounts open issuer --currency GBP", 1, &["choose another name"]);
+    cluster.says("pay c1 m1 5 --output camt.053", 2, &["only `statement`"]);
+    for (amount, code) in [("5", 0), ("5000", 1)] {
+        let output = cluster.run_into_closed_pipe(&["pay", "c1", "m1", amount]);
+        assert_eq!(output.status.code(), Some(code), "a closed stdout does not change the outcome");
+    }
+    let id = cluster.json(&["account", "c1"])["account"].as_str().unwrap().to_owned();
+    cluster.says(&format!("pay {id} m1 5"), 0, &["0.05 GBP c1 m1"]);
+    for name in ["m10", "m2"] {
+        cluster.run(&["merchants", "open", name, "--currency", "EUR"]);
+    }
+    let table = cluster.run(&["merchants"]);
+    assert!(table.find("m2 ").unwrap() < table.find("m10 ").unwrap(), "{table}");
+
+    let mut ahead = Command::new("faketime");
+    ahead.env("FAKETIME_DONT_FAKE_MONOTONIC", "1").args(["-f", "+190"]).arg(program());
+    match ahead.args(["books", "--cluster", cluster.dir()]).output().map(|it| text(&it.stderr)) {
+        Ok(said) => assert!(said.contains("clock is 3m ") && said.contains("ahead of"), "{said}"),
+        Err(error) => eprintln!("left out: a wrong clock needs faketime: {error}"),
+    }
+    cluster.stop();
+    cluster.says("merchants", 1, &["the cluster is down", "cluster up"]);
+    cluster.says("pay c1 m1 5 --timeout 1s", 3, &["submitted nothing"]);
+}
+
+#[test]
+fn the_same_order_pays_once_and_a_pending_refund_is_told() {
+    let cluster = with_accounts(SMALL);
+    let placed = OffsetDateTime::now_utc().format(&Rfc3339).unwrap();
+    let order = format!("--order 1042 --order-time {placed}");
+    cluster.says(&format!("pay c1 m1 2.50 {order}"), 0, &["committed"]);
+    cluster.says(&format!("pay c1 m1 250 {order}"), 0, &["was not paid again"]);
+    cluster.says(&format!("pay c1 m1 2.60 {order}"), 1, &["Not accepted", "id_reused"]);
+    cluster.run(&["merchants", "--settled"]);
+
+    let paused = cluster.pause(&["relay-1"]);
+    let refund = format!("pay m1 c1 1.00 {order} --require-final");
+    cluster.says(&format!("{refund} --timeout 3"), 3, &["awaiting_funds", "Not final yet"]);
+    cluster.says("pay c1 m1 0.30", 0, &["committed"]);
+    cluster.says("merchant m1", 0, &["= balance 2.50 GBP", "on its way 0.30 GBP"]);
+    drop(paused);
+    cluster.says(&refund, 0, &["committed"]);
+    cluster.says("account c1", 0, &["balance 8.20 GBP"]);
+}
+
+#[test]
+fn without_a_quorum_script_and_person_learn_that_the_outcome_is_unknown() {
+    let cluster = with_accounts(&["--chains", "1", "--relays", "1"]);
+    let held = cluster.hold_at_first_log_line("pay c1 m1 2.50 --timeout 8s --output json");
+    let paused = cluster.pause(&["shard-1", "shard-2"]);
+    let output = held.finish();
+    let (said, result) =
+        (text(&output.stderr), serde_json::from_slice::<Value>(&output.stdout).unwrap());
+    assert_eq!(output.status.code(), Some(3), "{said}");
+    assert_eq!(json!([result["outcome"], result["submitted"]]), json!(["unknown", true]));
+    let id = result["id"].as_str().unwrap();
+    assert!(said.contains("It may be paid") && said.contains(&format!("tributary payment {id}")));
+    cluster.says(&format!("payment {id} --timeout 1s"), 3, &["is unknown"]);
+    cluster.says(&format!("pay c1 m1 2.50 --id {id} --timeout 1s"), 3, &["unknown", id]);
+
+    drop(paused);
+    cluster.says(&format!("pay c1 m1 2.50 --id {id}"), 0, &["committed"]);
+    cluster.says(&format!("payment {id}"), 0, &["committed 2.50 GBP c1 m1"]);
+    cluster.says("account c1", 0, &["balance 7.50 GBP"]);
+}
+
+#[test]
+fn an_import_refuses_misread_rows_and_warns_without_its_journal() {
+    let (files, cluster) = (scratch(), Cluster::up(SMALL));
+    for (name, expected) in [
+        ("a1-thousands-last-column", "line 2, column 8: 8 cells, the header has 7 columns"),
+        ("g1-stray-quote-in-note", "line 4: this quotation mark is never closed"),
+    ] {
+        let Some(file) = shared(&format!("import/{name}.csv")) else { continue };
+        let said = cluster.refused(&["import", shown(&file)]);
+        assert!(said.contains(expected), "{said}");
+    }
+    assert_eq!(cluster.json(&["merchants"]), json!([]));
+
+    let file = files.path().join("few.csv");
+    write(&file, "r-1,t,c1,m1,500,GBP,payment\n");
+    let said = cluster.refused(&["import", shown(&file), "--skip-bad", shown(&file)]);
+    assert!(said.contains("would overwrite"), "{said}");
+    let import = || text(&cluster.run_raw(&["import", shown(&file)]).stderr);
+    assert_eq!([import(), import()], ["", ""]);
+    let mut paths = cluster.path().read_dir().unwrap().map(|entry| entry.unwrap().path());
+    let journal = paths.find(|path| shown(path).ends_with(".import-journal"));
+    std::fs::remove_file(journal.unwrap()).unwrap();
+    assert!(import().contains("would be paid again"));
+}

@@ -1,0 +1,86 @@
+//! Institutions join a running cluster, as deploy/README.md describes, and their merchants are
+//! paid.
+
+use std::fs;
+use std::net::{TcpListener, UdpSocket};
+use std::process::Child;
+use std::time::Duration;
+
+use serde_json::json;
+use tributary_client::{InstitutionId, SigningKey};
+use tributary_transport::authority::CertificateAuthority;
+use tributary_transport::{Identity, Role};
+
+use crate::cluster::{Cluster, SMALL, shown, wait_until};
+use crate::commands::with_accounts;
+
+#[test]
+fn institutions_get_keys_and_their_merchants_are_paid_by_name() {
+    let cluster = with_accounts(SMALL);
+    let first = add_institution_with_a_shop(&cluster, "bravo", 2);
+    cluster.says("pay c1 shop 1.00", 0, &["c1 bravo/shop"]);
+    add_institution_with_a_shop(&cluster, "charlie", 3);
+    cluster.says("pay c1 shop 1.00", 1, &["several merchants", "bravo/shop", "charlie/shop"]);
+    cluster.says("pay c1 charlie/shop 2.00", 0, &["c1 charlie/shop"]);
+    cluster.says("merchants --settled", 0, &["bravo/shop 1.00 GBP", "charlie/shop 2.00 GBP"]);
+    cluster.says("merchants freeze 2/shop", 1, &["no right"]);
+    cluster.says("accounts open bravo/shop --currency GBP", 1, &["INSTITUTION/MERCHANT"]);
+
+    let second = SigningKey::from_seed([7; 32]).public();
+    cluster.says(&format!("institutions add-key charlie {first}"), 1, &["registered already"]);
+    cluster.says(&format!("institutions revoke-key bravo {second}"), 1, &["has no key"]);
+    cluster.says(&format!("institutions add-key bravo {second}"), 0, &[&first]);
+    cluster.run(&["institutions", "revoke-key", "2", &first]);
+    let keys = cluster.json(&["institutions", "keys", "bravo"]);
+    assert_eq!(keys, json!([{ "institution": "bravo", "key": second }]));
+}
+
+struct Router(Child);
+
+impl Drop for Router {
+    fn drop(&mut self) {
+        self.0.kill().and_then(|()| self.0.wait()).expect("the router ends");
+    }
+}
+
+/// Returns its public key. Its router runs until the shop is open.
+fn add_institution_with_a_shop(cluster: &Cluster, name: &str, number: u32) -> String {
+    let folder = cluster.path().join(name);
+    fs::create_dir(&folder).expect("created");
+    let key = cluster.run(&["institutions", "new-key", shown(&folder.join("seed"))]);
+    let (key, listed) = (key.trim(), format!("{name} {number} false 1"));
+    cluster.says(&format!("institutions add {name} --key {key}"), 0, &[&listed]);
+
+    let read = |file: &str| fs::read_to_string(cluster.path().join(file)).expect(file);
+    let write = |file: &str, text: &str| fs::write(folder.join(file), text).expect(file);
+    let authority = CertificateAuthority::load(&read("ca/ca.pem"), &read("ca/ca.key.pem"));
+    let authority = authority.expect("the cluster's CA");
+    let configure = |file: &str, role, settings: String| {
+        let issued = authority.issue(&Identity { role, name: name.to_owned() }, 1).expect("issued");
+        write(&format!("{file}.pem"), &issued.certificate_pem);
+        write(&format!("{file}.key"), &issued.key_pem);
+        let text = format!(
+            "{settings}\ninstitution = {number}\ngenesis = '../genesis.json'\n\
+             [tls]\nca = '../ca/ca.pem'\ncertificate = '{file}.pem'\nkey = '{file}.key'\n"
+        );
+        write(&format!("{file}.toml"), &text);
+    };
+    let quic = UdpSocket::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a port");
+    let http = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a port");
+    let entry =
+        format!("name = '{name}'\ninstitution = {number}\naddress = '{quic}'\nhttp = '{http}'");
+    write("topology.toml", &format!("{}\n[[router]]\n{entry}\n", read("topology.toml")));
+    let id = InstitutionId::new(number);
+    let settings = format!("name = '{name}'\nsigning_key = 'seed'\ntopology = 'topology.toml'");
+    configure("router", Role::Router(id), settings);
+    configure("client", Role::Institution(id), format!("routers = ['{quic}']"));
+
+    let config = folder.join("router.toml");
+    cluster.run(&["run", "router", "--config", shown(&config), "--check"]);
+    let _router = Router(cluster.spawn(&["run", "router", "--config", shown(&config)]));
+    wait_until("the router answers", Duration::from_secs(60), || {
+        cluster.run_raw(&["assets", "--cluster", shown(&folder)]).status.success()
+    });
+    cluster.run(&["merchants", "open", "shop", "--currency", "GBP", "--cluster", shown(&folder)]);
+    key.to_owned()
+}
