@@ -19,6 +19,8 @@ fn institutions_get_keys_and_their_merchants_are_paid_by_name() {
     let cluster = with_accounts(SMALL);
     let first = add_institution_with_a_shop(&cluster, "bravo", 2);
     cluster.says("pay c1 shop 1.00", 0, &["c1 bravo/shop"]);
+    let order = "pay c1 shop 1.00 --order 1 --order-time 2026-03-01T09:30:00Z";
+    cluster.says(order, 2, &["in full: bravo/shop"]);
     add_institution_with_a_shop(&cluster, "charlie", 3);
     cluster.says("pay c1 shop 1.00", 1, &["several merchants", "bravo/shop", "charlie/shop"]);
     cluster.says("pay c1 charlie/shop 2.00", 0, &["c1 charlie/shop"]);

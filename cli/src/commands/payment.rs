@@ -71,6 +71,11 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
         write(path, &Proof::Outcome(Box::new(proof)))?;
     }
     show(&client, root, &report, format).await?;
+    let is_foreign =
+        report.payment.is_some_and(|it| it.debit.institution() != client.institution());
+    if is_foreign || !report.others.is_empty() {
+        tell("This may not be your payment: compare payer and amount, or repeat your `pay`.");
+    }
     if let Verdict::NotSeen { until, .. } = report.verdict {
         tell(&format!("It can still be paid until {}. Retry only with the same id.", iso(until)));
     }

@@ -131,22 +131,14 @@ pub fn parse(source: impl Read) -> Result<Rows, FileError> {
         let found = header.iter().position(|name| name.trim() == column);
         *position = found.ok_or(FileError::MissingColumn(column))?;
     }
-    let columns = filled_cells(&header);
     let mut rows = Rows { header: header.iter().map(str::to_owned).collect(), ..Rows::default() };
     let mut checker = Checker::default();
     let mut record = StringRecord::new();
     while let Some(line) = read_row(&mut reader, &mut record)? {
         let field = |column: usize| record.get(positions[column]).unwrap_or("").trim();
-        let checked = match filled_cells(&record) {
-            cells if cells > columns => {
-                let reason = format!(
-                    "{cells} cells, the header has {columns} columns; write amounts without \
-                     commas, and other text with commas in quotation marks"
-                );
-                Err((cells.to_string(), reason))
-            }
-            _ => checker.check(line, &field).map_err(|(column, why)| (column.to_owned(), why)),
-        };
+        let checked = check_cells(&header, &record, positions[4]).and_then(|()| {
+            checker.check(line, &field).map_err(|(column, why)| (column.to_owned(), why))
+        });
         match checked {
             Ok(row) => rows.rows.push(row),
             Err((column, reason)) => rows.bad.push(BadRow {
@@ -191,9 +183,36 @@ fn contains_row(cell: &str) -> bool {
         && cell.split([',', '\r', '\n']).any(|part| matches!(part.trim(), "payment" | "refund"))
 }
 
-/// The number of cells without the empty ones at the end.
-fn filled_cells(record: &StringRecord) -> usize {
-    record.len() - record.iter().rev().take_while(|cell| cell.trim().is_empty()).count()
+/// Checks that no comma has moved cells into other columns. Empty cells beyond the header are
+/// allowed. `amount` is the index of the amount's column.
+fn check_cells(
+    header: &StringRecord,
+    record: &StringRecord,
+    amount: usize,
+) -> Result<(), (String, String)> {
+    let (cells, columns) = (record.len(), header.len());
+    let is_empty = |cell: &str| cell.trim().is_empty();
+    if let Some(extra) = (columns..cells).find(|index| !is_empty(&record[*index])) {
+        let reason = format!(
+            "{cells} cells, the header has {columns} columns; write amounts without commas, and \
+             other text with commas in quotation marks"
+        );
+        return Err(((extra + 1).to_string(), reason));
+    }
+    // `1,250` or `2,50` can also push out an empty last cell, or fill a column without a name.
+    let has_room = cells > columns || header.get(amount + 1).is_some_and(is_empty);
+    let is_rest = |cell: &&str| matches!(cell.len(), 2 | 3) && cell.parse::<Amount>().is_ok();
+    match record.get(amount + 1).filter(|_| has_room).filter(is_rest) {
+        Some(rest) => {
+            let reason = format!(
+                "{},{rest} may be one amount; write it without a comma, or name every column in \
+                 the header",
+                &record[amount]
+            );
+            Err(("amount_minor".to_owned(), reason))
+        }
+        None => Ok(()),
+    }
 }
 
 /// Checks a row against the rows before it.
@@ -317,12 +336,16 @@ mod tests {
     }
 
     #[test]
-    fn a_filled_cell_beyond_the_header_makes_the_row_bad() {
-        for end in ["", ",,"] {
-            let header = format!("reference,time,payer,payee,currency,kind,amount_minor{end}");
-            let file = format!("{header}\na,t,c,m,GBP,payment,1,250\nb,t,c,m,gbp,payment,9, ,\n");
-            let parsed = parse(file.as_bytes()).unwrap();
-            let expected = "line 2, column 8: 8 cells, the header has 7 columns";
+    fn a_comma_in_an_amount_makes_the_row_bad() {
+        let split = "line 2, column amount_minor: 1,250 may be one amount";
+        for (more_columns, wrong, good, expected) in [
+            ("", "1,250", "9, ,", "line 2, column 8: 8 cells, the header has 7 columns"),
+            (",,", "1,250", "9,thanks", split),
+            (",note", "1,250,", "9,250", split),
+        ] {
+            let header = "reference,time,payer,payee,currency,kind,amount_minor";
+            let rows = format!("a,t,c,m,GBP,payment,{wrong}\nb,t,c,m,gbp,payment,{good}\n");
+            let parsed = parse(format!("{header}{more_columns}\n{rows}").as_bytes()).unwrap();
             assert!(parsed.bad[0].to_string().starts_with(expected), "{}", parsed.bad[0]);
             assert_eq!((parsed.bad.len(), parsed.rows[0].amount.get()), (1, 9));
         }

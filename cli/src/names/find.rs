@@ -45,6 +45,11 @@ impl fmt::Display for Name {
 }
 
 impl Name {
+    /// Whether it does not tell the institution.
+    pub fn is_short(&self) -> bool {
+        !self.0.contains('/') && self.0.len() <= AccountName::BYTES_MAX
+    }
+
     pub fn is_issuer(&self) -> bool {
         self.0 == ISSUER
     }

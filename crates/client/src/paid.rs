@@ -102,9 +102,11 @@ impl Client {
             // Even if this call sent nothing, an earlier one may have.
             Err(ItemError::Unanswered { last, .. }) => return Err(unknown(last)),
             Err(ItemError::Refused(reason)) => {
-                let earlier = timeout_at(deadline, self.payment_status(payment)).await;
-                let earlier = earlier.ok().and_then(Result::ok);
-                let earlier = earlier.and_then(|report| report.verdict.outcome().map(replay));
+                let Ok(Ok(report)) = timeout_at(deadline, self.payment_status(payment)).await
+                else {
+                    return Err(unknown(format!("its status cannot be read, after: {reason}")));
+                };
+                let earlier = report.verdict.outcome().map(replay);
                 earlier.ok_or(PayError::NotAccepted { id, reason, outcome: None })?
             }
             Err(error @ ItemError::Malformed { .. }) => {
@@ -191,8 +193,12 @@ fn may_hide_earlier_outcome(code: OutcomeCode) -> bool {
     !is_remembered(code) && !matches!(code, OutcomeCode::FromFuture | OutcomeCode::IdReused)
 }
 
+/// A refusal keeps its own receipt, whose detail tells the reason.
 fn replay(first: &LocatedOutcome) -> Outcome {
-    let receipt = Receipt::repeating(first.receipt.code, first.position);
+    let receipt = match first.receipt.code {
+        code if code.is_refused() => first.receipt,
+        code => Receipt::repeating(code, first.position),
+    };
     Outcome { chain: first.chain, position: first.position, receipt }
 }
 

@@ -17,7 +17,7 @@ use tributary_client::{
 use self::report::Report;
 use crate::arguments::parse_timeout;
 use crate::connect::connect_within;
-use crate::exit::is_unanswered;
+use crate::exit::{WrongUsage, is_unanswered};
 use crate::names::{self, Found, ISSUER, Name};
 use crate::output::Format;
 use crate::signals::stop_signal;
@@ -116,6 +116,11 @@ async fn prepare(root: &Path, arguments: &PayArguments, id: Option<PaymentId>) -
     let issuer = client.issuer(asset, client.chain_of(account.id));
     let issuer = || Found { id: issuer, asset, label: ISSUER.to_owned() };
     let (payer, payee) = (payer.unwrap_or_else(issuer), payee.unwrap_or_else(issuer));
+    // By the time of a retry, a short name can stand for a new account of this institution.
+    let is_foreign = payee.id.institution() != client.institution();
+    if arguments.order.is_some() && is_foreign && arguments.to.is_short() {
+        bail!(WrongUsage(format!("with --order, name the payee in full: {}", payee.label)));
+    }
     let amount = super::amount(&client, &arguments.amount, asset).await?;
     let mut draft = match arguments.order.as_ref().zip(arguments.order_time) {
         Some((number, time)) => {

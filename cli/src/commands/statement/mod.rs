@@ -68,9 +68,9 @@ pub async fn run(
 ) -> Result<()> {
     let period = arguments.period.range()?;
     let merchant = find_merchant(client, root, &arguments.name).await?;
-    let mut statement = client.statement(merchant.id, period.clone()).await?;
-    // The period that is shown does not reach into the future.
-    let end = period.end.min(wall_clock().max(statement.merchant.time.plus_ms(1)));
+    // The period ends before the balance is read, so the next statement can start where it ends.
+    let end = period.end.min(wall_clock());
+    let mut statement = client.statement(merchant.id, period.start.min(end)..end).await?;
     let summary = Summary {
         name: merchant.label,
         account: merchant.id,

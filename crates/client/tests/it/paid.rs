@@ -6,7 +6,7 @@ use tributary_client::{
     Amount, Outcome, OutcomeCode, PayError, Payment, Position, Receipt, TimeMs,
 };
 use tributary_wire::query::{AnswerValue, PaymentFound};
-use tributary_wire::router::{RouterReply, RouterRequest};
+use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 
 use crate::router::{Setup, USER_CHAINS, answer, committed, read};
 use crate::submit::draft;
@@ -62,6 +62,15 @@ async fn check(submission: OutcomeCode, chains: Chains, expected: &str) {
         Err(PayError::NotAccepted { .. }) => "not accepted",
     };
     assert_eq!(result, expected, "{submission}, {chains:?}");
+}
+
+#[tokio::test]
+async fn a_router_that_refuses_everything_leaves_an_earlier_submission_unknown() {
+    let setup = Setup::new();
+    let refused = RouterReply::Error(RouterError::Refused("no".to_owned()));
+    let (listener, _) = setup.router(move |_| Some(refused.clone()));
+    let result = setup.client(&[&listener]).await.pay_one(&draft(0)).await;
+    assert!(matches!(result, Err(PayError::Unknown { .. })), "{result:?}");
 }
 
 #[tokio::test]
