@@ -194,6 +194,19 @@ fn blocks_of(cluster: &Cluster, node: usize, from: BlockHeight) -> Vec<ArchivedB
     })
 }
 
+/// Waits until a node's last header has a state root and a certificate. A node that is left alone
+/// before that has no snapshot that another one accepts.
+fn wait_for_proved_state(cluster: &Cluster, node: usize) {
+    let request = NodeRequest::Query { chain: CHAIN, query: Query::Status };
+    let router = cluster.router(node);
+    eventually("its state is proved", || {
+        let proved = cluster.query(&Query::ProveAccount(customer(0))).height;
+        let Ok(NodeReply::Answer(answer)) = router.ask(&request) else { return None };
+        let AnswerValue::Status(status) = answer.value else { return None };
+        (answer.height == proved && status.certified == proved).then_some(())
+    });
+}
+
 #[test]
 fn a_peer_that_serves_forged_blocks_is_not_believed() {
     let mut cluster = cluster();
@@ -203,6 +216,7 @@ fn a_peer_that_serves_forged_blocks_is_not_believed() {
     let paid = pay_beyond_the_log(&mut cluster);
     let last = paid.last().unwrap().1.height;
     let honest = blocks_of(&cluster, 1, last);
+    wait_for_proved_state(&cluster, 1);
     cluster.kill(0);
     let liar = Arc::new(Liar { blocks: honest.clone(), told: Mutex::default() });
     let credentials = cluster.credentials(Role::Node, "node-0");
