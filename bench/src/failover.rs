@@ -72,6 +72,8 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
         true => Ok(()),
         false => Err(anyhow::anyhow!("loadtest ended with {status}")),
     };
+    // The node that was killed last may still be starting. It tells no metrics until then.
+    prepared.cluster.wait_ready()?;
     let measured = bench.read_result(&mut prepared, &load, &file, &before, outcome)?;
     let recoveries = recoveries(&done, &measured.result["probes"]);
     if recoveries.is_empty() {
