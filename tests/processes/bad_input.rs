@@ -2,7 +2,7 @@
 
 use std::net::UdpSocket;
 
-use crate::cluster::{Cluster, program, scratch, shown, text};
+use crate::cluster::{Cluster, SMALL, program, scratch, shown, text};
 use crate::data::write;
 
 /// How far an id's time may be behind block time in a new cluster.
@@ -11,7 +11,7 @@ const ID_WINDOW_BACK_MS: u64 = 600_000;
 #[test]
 fn bad_input_is_refused_with_field_value_and_rule() {
     let files = scratch();
-    let cluster = Cluster::up(&["--chains", "2", "--replicas", "1", "--relays", "1"]);
+    let cluster = Cluster::up(SMALL);
     let data = files.path().join("few.csv");
     write(&data, "r-1,t,c1,m1,500,GBP,payment\nr-2,t,c2,m1,700,GBP,payment\n");
     cluster.run(&["import", shown(&data)]);
@@ -71,7 +71,7 @@ fn the_same_id_pays_once_and_other_content_is_refused() {
 #[test]
 fn an_id_that_was_refused_as_expired_is_known_never_to_execute() {
     let files = scratch();
-    let cluster = Cluster::up(&["--chains", "2", "--replicas", "1", "--relays", "1"]);
+    let cluster = Cluster::up(SMALL);
     let data = files.path().join("few.csv");
     write(&data, "r-1,t,c1,m1,500,GBP,payment\n");
     cluster.run(&["import", shown(&data)]);

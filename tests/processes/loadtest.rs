@@ -20,7 +20,7 @@ const OUTAGE_SECONDS: u64 = 4;
 const START_SECONDS: u64 = 8;
 
 fn cluster() -> Cluster {
-    Cluster::up(&["--chains", "2", "--replicas", "1", "--relays", "1"])
+    Cluster::up(crate::cluster::SMALL)
 }
 
 /// Starts `loadtest` in the cluster's directory. A merge is not told of the cluster.

@@ -4,12 +4,10 @@
 use serde_json::Value;
 
 use super::release::Programs;
-use crate::cluster::{Cluster, scratch, shown, text};
+use crate::cluster::{Cluster, SMALL, scratch, shown, text};
 use crate::data::write;
 use crate::kept::{check_csv, check_json};
 
-/// A small cluster: what is tested is the same in a large one.
-const OPTIONS: [&str; 6] = ["--chains", "2", "--replicas", "1", "--relays", "1"];
 /// Payments of the file, more than one request holds.
 const PAYMENTS: usize = 10_000;
 /// Customers of the file, and what each of its payments is of.
@@ -26,7 +24,7 @@ fn old_clients_work_with_todays_cluster() {
     let Some(released) = Programs::released(files.path()) else { return };
     let today = Programs::today();
     let cluster = Cluster::in_directory(scratch());
-    today.start(&cluster, &OPTIONS);
+    today.start(&cluster, SMALL);
     check(&cluster, &released, [&released, &today]);
 }
 
@@ -36,7 +34,7 @@ fn todays_clients_work_with_an_old_cluster() {
     let Some(released) = Programs::released(files.path()) else { return };
     let today = Programs::today();
     let cluster = Cluster::in_directory(scratch());
-    released.start(&cluster, &OPTIONS);
+    released.start(&cluster, SMALL);
     check(&cluster, &today, [&released, &today]);
 }
 

@@ -4,7 +4,7 @@
 use std::process::Command;
 
 use super::release::{Programs, releases};
-use crate::cluster::{Cluster, scratch, text};
+use crate::cluster::{Cluster, SMALL, scratch, text};
 
 #[test]
 fn a_program_for_the_old_sdk_reconciles_its_day() {
@@ -14,7 +14,7 @@ fn a_program_for_the_old_sdk_reconciles_its_day() {
     let files = scratch();
     let program = Programs::today().folder().join("examples/released");
     assert!(program.is_file(), "{} is missing: run `cargo xtask test`", program.display());
-    let cluster = Cluster::up(&["--chains", "2", "--replicas", "1", "--relays", "1"]);
+    let cluster = Cluster::up(SMALL);
     let mut command = Command::new(program);
     command.arg(cluster.path().join("client.toml")).current_dir(files.path());
     let output = command.output().expect("the program runs");
