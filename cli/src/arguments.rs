@@ -258,7 +258,7 @@ pub fn parse_timeout(text: &str) -> Result<Duration, String> {
 
 /// Parses `200ms` or `1s`.
 fn parse_duration(text: &str) -> Result<Duration, String> {
-    let duration = humantime::parse_duration(text)
+    let duration = tributary_loadtest::parse_duration(text)
         .map_err(|_| format!("{text:?} is not a duration such as 200ms or 1s"))?;
     let (shortest, longest) = (Duration::from_millis(1), Duration::from_secs(3_600));
     if (shortest..=longest).contains(&duration) {
@@ -291,7 +291,7 @@ mod tests {
     fn durations_have_units_and_bounds() {
         assert_eq!(parse_duration("200ms"), Ok(Duration::from_millis(200)));
         assert_eq!(parse_duration("1s"), Ok(Duration::from_secs(1)));
-        for wrong in ["200", "0ms", "-1s", "2h", "3601s", ""] {
+        for wrong in ["200", "0ms", "-1s", "2h", "3601s", "", "18446744073709551615s 1000ms"] {
             assert!(parse_duration(wrong).is_err(), "{wrong}");
         }
     }

@@ -119,6 +119,7 @@ pub struct Load {
 
     /// The asset of all accounts.
     #[arg(long, default_value = "GBP")]
+    #[arg(value_parser = |text: &str| text.to_ascii_uppercase().parse::<AssetCode>())]
     pub asset: AssetCode,
 
     /// Seed of the workload. The same seed gives the same payments.

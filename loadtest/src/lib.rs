@@ -49,6 +49,7 @@ use tributary_service::runtime;
 
 pub use arguments::{Arguments, Load};
 pub use names::is_loadtest_name;
+pub use units::duration as parse_duration;
 
 use arguments::{RunOptions, Setup};
 use compare::Comparison;
@@ -56,9 +57,6 @@ use result::LoadResult;
 use runner::Runner;
 
 const EXIT_USAGE: u8 = 2;
-/// Exit code if the reader of stdout closes it early. Other programs end by SIGPIPE then, with the
-/// same code.
-const EXIT_CLOSED_PIPE: u8 = 128 + 13;
 
 /// Runs the load and prints the results.
 #[must_use]
@@ -137,9 +135,9 @@ fn publish(
     comparison: Option<&Comparison>,
     options: &RunOptions,
 ) -> Result<ExitCode> {
-    let (mut code, mut failed) = (ExitCode::SUCCESS, Vec::new());
+    let mut failed = Vec::new();
     match io::stdout().write_all(text::render(result, comparison).as_bytes()) {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => code = EXIT_CLOSED_PIPE.into(),
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {}
         written => failed.extend(written.context("cannot write to stdout").err()),
     }
     if let Some(path) = &options.json {
@@ -150,5 +148,5 @@ fn publish(
     }
     result.errors.iter().for_each(|error| progress(&format!("error: {error}")));
     failed.iter().for_each(|error| progress(&format!("error: {error:#}")));
-    Ok(if result.is_success() && failed.is_empty() { code } else { ExitCode::FAILURE })
+    Ok(if result.is_success() && failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

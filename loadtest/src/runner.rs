@@ -19,6 +19,7 @@ use crate::{part, progress, setup};
 
 /// How long a request is retried, and how long the program waits for settlement after the load.
 pub const ANSWER_WAIT: Duration = Duration::from_secs(60);
+const CONNECT_WAIT_PER_ROUTER: Duration = Duration::from_secs(8);
 
 pub struct Runner {
     cluster: PathBuf,
@@ -33,9 +34,13 @@ impl Runner {
     pub async fn prepare(cluster: &Path, load: &Load) -> Result<Self> {
         let config = ClientConfig::load(&cluster.join("client.toml"))?;
         let signer = load.signer(&config)?.map(Arc::new);
+        let deadline = CONNECT_WAIT_PER_ROUTER * u32::try_from(config.routers.len())?;
         let mut clients = Vec::new();
         for _ in 0..load.connections {
-            clients.push(Client::connect(config.clone()).await?.with_deadline(ANSWER_WAIT));
+            let client = Client::connect(ClientConfig { deadline, ..config.clone() }).await;
+            let client =
+                client.context("cannot connect (`tributary cluster up` starts a cluster)")?;
+            clients.push(client.with_deadline(ANSWER_WAIT));
         }
         let parties = Arc::new(setup::open(&clients, load).await?);
         Ok(Self { cluster: cluster.to_owned(), clients, signer, parties })

@@ -56,7 +56,7 @@ fn whole(text: &str, unit: Duration, name: &str) -> Result<u64, String> {
     u64::try_from(nanoseconds / unit).map_err(|_| "the duration is too long".to_owned())
 }
 
-fn duration(text: &str) -> Result<Duration, String> {
+pub fn duration(text: &str) -> Result<Duration, String> {
     let parsed = (text.len() <= DURATION_BYTES_MAX).then(|| humantime::parse_duration(text).ok());
     parsed.flatten().ok_or_else(|| "expected a duration such as 50ms, 10s, 5m or 1h".to_owned())
 }

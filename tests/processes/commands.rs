@@ -76,7 +76,11 @@ fn mistakes_get_the_next_step() {
         Ok(said) => assert!(said.contains("clock is 3m ") && said.contains("ahead of"), "{said}"),
         Err(error) => eprintln!("left out: a wrong clock needs faketime: {error}"),
     }
+    let load =
+        ["loadtest", "--duration", "1", "--rate", "100", "--accounts", "30", "--merchants", "3"];
+    assert_eq!(cluster.run_into_closed_pipe(&load).status.code(), Some(0));
     cluster.stop();
+    cluster.says("loadtest --asset gbp", 1, &["cluster up"]);
     cluster.says("merchants", 1, &["the cluster is down", "cluster up"]);
     cluster.says("pay c1 m1 5 --timeout 1s", 3, &["submitted nothing"]);
 }
