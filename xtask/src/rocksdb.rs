@@ -22,7 +22,7 @@ use crate::command;
 
 /// The flags below are from the `build.rs` of this version.
 const CRATE_VERSION: &str = "0.19.0+11.8.1";
-/// Increase it when flags or units change. Then the library is built again.
+/// Increase it when the flags change. Then the library is built again.
 const RECIPE: u32 = 1;
 /// With more sources in a file, the last compiler would run alone for too long.
 const SOURCES_PER_UNIT: usize = 16;
@@ -222,17 +222,17 @@ fn write_units(list: &str, sources: &Path, scratch: &Path) -> Result<Vec<PathBuf
     Ok(units.into_iter().map(|(_, path)| path).collect())
 }
 
-/// Groups the sources to compile together. Each group is from one folder, where private names do
-/// not collide.
+/// Groups the sources to compile together. Each group is from one top folder, where private names
+/// do not collide.
 fn groups(list: &str) -> Vec<Vec<&str>> {
     let mut groups: Vec<Vec<&str>> = Vec::new();
     let mut sources: Vec<&str> = list.lines().map(str::trim).collect();
     sources.retain(|source| !source.is_empty() && *source != GENERATED_BY_CRATE);
-    sources.sort_by_key(|source| folder_of(source));
+    sources.sort_by_key(|source| top_folder(source));
     for source in sources {
         match groups.last_mut() {
             Some(group)
-                if group.len() < SOURCES_PER_UNIT && folder_of(group[0]) == folder_of(source) =>
+                if group.len() < SOURCES_PER_UNIT && top_folder(group[0]) == top_folder(source) =>
             {
                 group.push(source);
             }
@@ -242,8 +242,8 @@ fn groups(list: &str) -> Vec<Vec<&str>> {
     groups
 }
 
-fn folder_of(source: &str) -> &str {
-    source.rsplit_once('/').map_or("", |(folder, _)| folder)
+fn top_folder(source: &str) -> &str {
+    source.split_once('/').map_or("", |(folder, _)| folder)
 }
 
 /// Number of compilers for which there are cores and memory.
@@ -273,9 +273,10 @@ mod tests {
     #[test]
     fn sources_of_a_folder_are_compiled_together_without_the_generated_one() {
         let many = (0..20).map(|number| format!("db/{number}.cc\n")).collect::<String>();
-        let list = format!("cache/a.cc\n{many}util/build_version.cc\nutil/b.cc\ncache/c.cc\n");
+        let list = format!("cache/a.cc\n{many}util/build_version.cc\nutil/b.cc\ncache/d/c.cc\n");
         let groups = groups(&list);
-        let sizes: Vec<_> = groups.iter().map(|group| (folder_of(group[0]), group.len())).collect();
+        let sizes: Vec<_> =
+            groups.iter().map(|group| (top_folder(group[0]), group.len())).collect();
         assert_eq!(sizes, [("cache", 2), ("db", 16), ("db", 4), ("util", 1)]);
     }
 }
