@@ -19,6 +19,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::Batch;
 use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, OwnerSignature};
+use tributary_chain::terms::PaymentTerms;
 use tributary_types::{Hash, InstitutionId, SigningKey};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
@@ -67,6 +68,8 @@ pub struct BatchSender {
     chain: Arc<ChainClient>,
     signer: Arc<Signer>,
     gauge: Gauge,
+    /// Whether the chain has executed a batch with terms.
+    takes_terms: bool,
 }
 
 /// Limits the payments and operations that wait or are under way.
@@ -107,7 +110,14 @@ impl BatchQueue {
         let (sender, parts) = mpsc::channel(items_max);
         let capacity = Capacity { free: Arc::new(Semaphore::new(items_max)), items_max };
         let gauge = metric::queue(chain.id(), number);
-        let task = BatchSender { parts, capacity: capacity.clone(), chain, signer, gauge };
+        let task = BatchSender {
+            parts,
+            capacity: capacity.clone(),
+            chain,
+            signer,
+            gauge,
+            takes_terms: false,
+        };
         (Self { parts: sender, capacity }, task)
     }
 
@@ -144,11 +154,16 @@ impl BatchSender {
             None => self.parts.recv().await,
         } {
             let mut builder = BatchBuilder::default();
+            let is_alone = first.part.must_go_alone(self.takes_terms);
             builder.add(first);
-            left_over = self.fill(&mut builder, pause_end).await;
+            if !is_alone {
+                left_over = self.fill(&mut builder, pause_end).await;
+            }
             let (begin, request_count) = (Instant::now(), builder.parts.len());
             metric::set(&self.gauge, self.capacity.taken());
-            builder.send(&self.chain, &self.signer).await;
+            let has_terms = !builder.joined.terms.is_empty();
+            let is_executed = builder.send(&self.chain, &self.signer).await;
+            self.takes_terms |= has_terms && is_executed;
             metric::set(&self.gauge, self.capacity.taken());
             pause_end = Instant::now() + pause_after(request_count, begin.elapsed());
         }
@@ -164,7 +179,9 @@ impl BatchSender {
                 Err(_) if Instant::now() >= pause_end => return None,
                 Err(_) => timeout_at(pause_end, self.parts.recv()).await.ok()??,
             };
-            if !builder.has_room_for(&queued.part, queued.bytes) {
+            if !builder.has_room_for(&queued.part, queued.bytes)
+                || queued.part.must_go_alone(self.takes_terms)
+            {
                 return Some(queued);
             }
             builder.add(queued);
@@ -184,6 +201,8 @@ struct BatchBuilder {
     /// The items of all parts.
     joined: RequestPart,
     parts: Vec<BatchedPart>,
+    /// Of `joined`.
+    payments_and_legs: usize,
     /// Canonical bytes of `joined`.
     bytes: usize,
 }
@@ -201,12 +220,12 @@ struct BatchedPart {
 impl BatchBuilder {
     /// Whether one more payment fits.
     fn has_room(&self) -> bool {
-        self.joined.payments.len() < BATCH_PAYMENTS_MAX && self.bytes < BATCH_BYTES_MAX
+        self.payments_and_legs < BATCH_PAYMENTS_MAX && self.bytes < BATCH_BYTES_MAX
     }
 
     fn has_room_for(&self, part: &RequestPart, bytes: usize) -> bool {
         self.joined.operations.len() + part.operations.len() <= BATCH_OPERATIONS_MAX
-            && self.joined.payments.len() + part.payments.len() <= BATCH_PAYMENTS_MAX
+            && self.payments_and_legs + part.payments_and_legs() <= BATCH_PAYMENTS_MAX
             && self.bytes + bytes <= BATCH_BYTES_MAX
     }
 
@@ -218,6 +237,7 @@ impl BatchBuilder {
         }
         let (operations, payments) = (part.operations.len(), part.payments.len());
         self.bytes += bytes;
+        self.payments_and_legs += part.payments_and_legs();
         if self.parts.is_empty() {
             self.joined = part;
         } else {
@@ -225,29 +245,28 @@ impl BatchBuilder {
             let shifted =
                 |it: OwnerSignature| OwnerSignature { payment: before + it.payment, ..it };
             self.joined.owner_signatures.extend(part.owner_signatures.into_iter().map(shifted));
+            let shifted = |it: PaymentTerms| PaymentTerms { payment: before + it.payment, ..it };
+            self.joined.terms.extend(part.terms.into_iter().map(shifted));
             self.joined.operations.extend(part.operations);
             self.joined.payments.extend(part.payments);
         }
         self.parts.push(BatchedPart { operations, payments, result_sender, permit });
     }
 
-    async fn send(self, chain: &ChainClient, signer: &Signer) {
+    /// Returns whether the chain executed the batch.
+    async fn send(self, chain: &ChainClient, signer: &Signer) -> bool {
         let Self { joined, parts, .. } = self;
         if parts.is_empty() {
-            return;
+            return false;
         }
-        let operations = joined.operations.len();
-        let batch = Batch::sign(
-            &signer.cluster,
-            chain.id(),
-            signer.institution,
-            &signer.key,
-            joined.operations,
-            joined.payments,
-            joined.owner_signatures,
-        );
-        let result = chain.submit(batch).await;
-        distribute(parts, operations, result);
+        let RequestPart { operations, payments, owner_signatures, terms } = joined;
+        let (operation_count, empty) =
+            (operations.len(), Batch::empty(chain.id(), signer.institution));
+        let batch = Batch { operations, payments, owner_signatures, terms, ..empty };
+        let result = chain.submit(batch.signed(&signer.cluster, &signer.key)).await;
+        let is_executed = result.is_ok();
+        distribute(parts, operation_count, result);
+        is_executed
     }
 }
 

@@ -28,6 +28,8 @@ pub const READ_TIMEOUT_MS: u64 = 5_000;
 const ATTEMPT_MS_MAX: u64 = 4_000;
 /// How long a replica may take to report its status, in ms.
 const STATUS_MS_MAX: u64 = 1_000;
+/// The newest rules of programs that refuse [`Query::KnownRules`].
+const RULES_OF_FIRST_RELEASE: u64 = 5;
 
 /// A replica of the chain, and the link to its node.
 #[derive(Debug)]
@@ -134,10 +136,7 @@ impl ChainClient {
 
     /// The status that replica `index` reports; `None` if it does not answer.
     pub async fn status(&self, index: usize) -> Option<Answer> {
-        let replica = self.replicas.get(index).filter(|_| self.is_connected(index))?;
-        let request = encode(&NodeRequest::Query { chain: self.id, query: Query::Status });
-        let deadline = Instant::now() + Duration::from_millis(STATUS_MS_MAX);
-        let bytes = timeout_at(deadline, replica.link.request(request)).await.ok()?.ok()?;
+        let bytes = self.ask_replica(index, Query::Status).await?.ok()?;
         match decode(&bytes) {
             Ok(NodeReply::Answer(answer))
                 if answer.chain == self.id && matches!(answer.value, AnswerValue::Status(_)) =>
@@ -146,6 +145,25 @@ impl ChainClient {
             }
             _ => None,
         }
+    }
+
+    /// The newest version of the rules that replica `index` knows; `None` if it does not answer.
+    pub async fn known_rules(&self, index: usize) -> Option<u64> {
+        let reply = match self.ask_replica(index, Query::KnownRules).await? {
+            Err(RequestError::Refused(_)) => return Some(RULES_OF_FIRST_RELEASE),
+            reply => decode(&reply.ok()?).ok()?,
+        };
+        let NodeReply::Answer(answer) = reply else { return None };
+        let AnswerValue::KnownRules(version) = answer.value else { return None };
+        Some(version)
+    }
+
+    /// Asks one replica once. `None` if it is not connected or too slow.
+    async fn ask_replica(&self, index: usize, query: Query) -> Option<Result<Bytes, RequestError>> {
+        let replica = self.replicas.get(index).filter(|_| self.is_connected(index))?;
+        let request = encode(&NodeRequest::Query { chain: self.id, query });
+        let deadline = Instant::now() + Duration::from_millis(STATUS_MS_MAX);
+        timeout_at(deadline, replica.link.request(request)).await.ok()
     }
 
     /// Retries a request until a reply comes, or an error that a retry cannot overcome.

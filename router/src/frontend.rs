@@ -12,21 +12,24 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tributary_chain::SealedBatch;
+use tributary_chain::batch::OwnerSignature;
+use tributary_chain::terms::{PaymentTerms, further_legs};
 use tributary_routing::RouteTable;
 use tributary_service::wall_clock;
 use tributary_transport::{Handler, Identity, Role};
-use tributary_types::{ChainId, Hash};
+use tributary_types::{ChainId, Hash, PaymentRecord};
 use tributary_wire::query::Query;
 use tributary_wire::router::{Outcome, RouterError, RouterReply, RouterRequest};
 use tributary_wire::{decode, encode};
 
 use crate::admission::{AdmissionControl, AdmissionPermit};
 use crate::batch_queue::PartResult;
+use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
 use crate::metric::{self, RequestKind, RequestMetrics};
 use crate::routes::Routes;
 use crate::split_request::{SplitRequest, moved_version};
-use crate::validation::{check_operations, check_payments};
+use crate::validation::{check_operations, check_payments, check_terms};
 
 /// How many times a request is routed again because a chain refused items as `moved`. One time is
 /// enough unless a slot moves again meanwhile.
@@ -68,6 +71,7 @@ enum WholeRequest {
     Query { chain: ChainId, query: Query },
     Cluster,
     Clock,
+    KnownRules,
 }
 
 /// For each part in a queue: the indexes of its items in the request, and the receiver of their
@@ -103,12 +107,10 @@ impl FrontEndHandler {
     ) -> Result<DecodedRequest, RouterError> {
         let whole = match request {
             RouterRequest::Pay { payments, owner_signatures } => {
-                check_payments(&payments.0, &owner_signatures.0)?;
-                self.admission.take_quota(peer, payments.0.len())?;
-                let (records, signatures) = (payments.0, owner_signatures.0);
-                return Ok(self.split(|routes| {
-                    SplitRequest::payments(records, signatures, routes, self.queues_per_chain)
-                }));
+                return self.prepare_payments(peer, payments.0, owner_signatures.0, Vec::new());
+            }
+            RouterRequest::PayWithTerms { payments, owner_signatures, terms } => {
+                return self.prepare_payments(peer, payments.0, owner_signatures.0, terms.0);
             }
             RouterRequest::Operate(operations) => {
                 check_operations(&operations.0)?;
@@ -123,8 +125,24 @@ impl FrontEndHandler {
             RouterRequest::Query { chain, query } => WholeRequest::Query { chain, query },
             RouterRequest::Cluster => WholeRequest::Cluster,
             RouterRequest::Clock => WholeRequest::Clock,
+            RouterRequest::KnownRules => WholeRequest::KnownRules,
         };
         Ok(DecodedRequest::Whole(Box::new(whole)))
+    }
+
+    fn prepare_payments(
+        &self,
+        peer: &Identity,
+        records: Vec<PaymentRecord>,
+        signatures: Vec<OwnerSignature>,
+        terms: Vec<PaymentTerms>,
+    ) -> Result<DecodedRequest, RouterError> {
+        check_payments(&records, &signatures)?;
+        check_terms(records.len(), &terms)?;
+        self.admission.take_quota(peer, records.len() + further_legs(&terms))?;
+        Ok(self.split(|routes| {
+            SplitRequest::payments(records, signatures, terms, routes, self.queues_per_chain)
+        }))
     }
 
     fn split(&self, split: impl FnOnce(&RouteTable) -> SplitRequest) -> DecodedRequest {
@@ -144,7 +162,15 @@ impl FrontEndHandler {
             }),
             WholeRequest::Forward(batch) => self.forward(peer, batch).await,
             WholeRequest::Query { chain, query } => self.query(chain, query).await,
-            WholeRequest::Cluster => Ok(self.cluster_status().await),
+            WholeRequest::Cluster => {
+                let ask = |chain: Arc<ChainClient>, index| async move { chain.status(index).await };
+                Ok(RouterReply::Cluster(self.ask_replicas(ask).await))
+            }
+            WholeRequest::KnownRules => {
+                let ask =
+                    |chain: Arc<ChainClient>, index| async move { chain.known_rules(index).await };
+                Ok(RouterReply::KnownRules(self.ask_replicas(ask).await))
+            }
             WholeRequest::Clock => Ok(RouterReply::Clock(wall_clock())),
         }
     }
@@ -216,18 +242,25 @@ impl FrontEndHandler {
         pending
     }
 
-    async fn cluster_status(&self) -> RouterReply {
+    /// Asks all replicas at once. The answers ascend by chain and validator.
+    async fn ask_replicas<F>(
+        &self,
+        ask: impl Fn(Arc<ChainClient>, usize) -> F,
+    ) -> Vec<(ChainId, u16, F::Output)>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
         let mut requests = JoinSet::new();
-        for (chain_id, chain_queues) in &self.queues {
-            for (index, replica) in chain_queues.chain().replicas().iter().enumerate() {
-                let (chain, validator) = (Arc::clone(chain_queues.chain()), replica.validator);
-                let chain_id = *chain_id;
-                requests.spawn(async move { (chain_id, validator, chain.status(index).await) });
+        for chain in self.queues.values().map(ChainQueues::chain) {
+            for (index, replica) in chain.replicas().iter().enumerate() {
+                let (id, validator) = (chain.id(), replica.validator);
+                let answer = ask(Arc::clone(chain), index);
+                requests.spawn(async move { (id, validator, answer.await) });
             }
         }
-        let mut replicas = requests.join_all().await;
-        replicas.sort_by_key(|(chain, validator, _)| (*chain, *validator));
-        RouterReply::Cluster(replicas)
+        let mut answers = requests.join_all().await;
+        answers.sort_by_key(|(chain, validator, _)| (*chain, *validator));
+        answers
     }
 
     fn chain_queues(&self, chain: ChainId) -> Result<&ChainQueues, RouterError> {
@@ -301,11 +334,11 @@ fn outcomes_reply(results: Vec<Result<Outcome, RouterError>>) -> RouterReply {
 const fn kind(request: &RouterRequest) -> RequestKind {
     match request {
         RouterRequest::Hello => RequestKind::Hello,
-        RouterRequest::Pay { .. } => RequestKind::Pay,
+        RouterRequest::Pay { .. } | RouterRequest::PayWithTerms { .. } => RequestKind::Pay,
         RouterRequest::Operate(_) => RequestKind::Operate,
         RouterRequest::Forward(_) => RequestKind::Forward,
         RouterRequest::Query { .. } => RequestKind::Query,
-        RouterRequest::Cluster => RequestKind::Cluster,
+        RouterRequest::Cluster | RouterRequest::KnownRules => RequestKind::Cluster,
         RouterRequest::Clock => RequestKind::Clock,
     }
 }

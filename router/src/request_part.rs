@@ -11,8 +11,9 @@
 
 use std::num::NonZero;
 
-use tributary_chain::Operation;
 use tributary_chain::batch::OwnerSignature;
+use tributary_chain::terms::{self, PaymentTerms};
+use tributary_chain::{Action, Operation};
 use tributary_types::{AccountId, ChainId, Decode as _, Encode as _, PaymentRecord};
 
 /// Identifies a batch queue.
@@ -31,6 +32,8 @@ pub struct RequestPart {
     pub payments: Vec<PaymentRecord>,
     /// Each names its payment by the index in `payments`.
     pub owner_signatures: Vec<OwnerSignature>,
+    /// The same.
+    pub terms: Vec<PaymentTerms>,
 }
 
 impl RequestPart {
@@ -46,6 +49,20 @@ impl RequestPart {
         operations
             + self.payments.len() * PaymentRecord::BYTES
             + self.owner_signatures.len() * OwnerSignature::BYTES_MIN
+            + self.terms.iter().map(|entry| entry.terms.bytes_max()).sum::<usize>()
+    }
+
+    #[must_use]
+    pub fn payments_and_legs(&self) -> usize {
+        self.payments.len() + terms::further_legs(&self.terms)
+    }
+
+    /// Whether a node may refuse a whole batch because of this part. It then gets a batch of its own.
+    /// `takes_terms` tells whether the chain is known to have rules with terms.
+    #[must_use]
+    pub fn must_go_alone(&self, takes_terms: bool) -> bool {
+        !self.terms.is_empty() && !takes_terms
+            || self.operations.iter().any(|it| matches!(it.action, Action::SetRules(_)))
     }
 }
 

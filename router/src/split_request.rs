@@ -10,6 +10,7 @@ use std::num::NonZero;
 
 use tributary_chain::Operation;
 use tributary_chain::batch::OwnerSignature;
+use tributary_chain::terms::{self, PaymentTerms};
 use tributary_routing::RouteTable;
 use tributary_types::{ChainId, OutcomeCode, PaymentRecord, Receipt};
 use tributary_wire::router::{Outcome, RouterError};
@@ -22,8 +23,15 @@ const PARTS_USUAL: usize = 4;
 
 #[derive(Debug)]
 enum Items {
-    Payments { records: Vec<PaymentRecord>, signatures: Vec<OwnerSignature> },
-    Operations { operations: Vec<Operation>, hf_chain: ChainId },
+    Payments {
+        records: Vec<PaymentRecord>,
+        signatures: Vec<OwnerSignature>,
+        terms: Vec<PaymentTerms>,
+    },
+    Operations {
+        operations: Vec<Operation>,
+        hf_chain: ChainId,
+    },
 }
 
 /// A request of payments or operations: the parts to send, and the result of each item so far.
@@ -44,16 +52,17 @@ pub struct SplitRequest {
 
 impl SplitRequest {
     /// Splits payments into parts. Malformed payments get their result at once. The caller has
-    /// checked both lists with [`crate::validation::check_payments`].
+    /// checked the lists: see [`crate::validation`].
     #[must_use]
     pub fn payments(
         records: Vec<PaymentRecord>,
         signatures: Vec<OwnerSignature>,
+        terms: Vec<PaymentTerms>,
         routes: &RouteTable,
         queues_per_chain: NonZero<u8>,
     ) -> Self {
         let count = records.len();
-        Self::split(Items::Payments { records, signatures }, count, routes, queues_per_chain)
+        Self::split(Items::Payments { records, signatures, terms }, count, routes, queues_per_chain)
     }
 
     /// Splits operations into parts. Malformed operations get their result at once.
@@ -156,12 +165,16 @@ impl SplitRequest {
         let RoutedPart { part, items } = &mut self.parts[place].1;
         items.push(index);
         match &self.items {
-            Items::Payments { records, signatures } => {
+            Items::Payments { records, signatures, terms } => {
                 let found = signatures.binary_search_by_key(&index, |it| it.payment as usize);
                 if let Ok(found) = found {
                     let payment = payment_index(part.payments.len());
                     let signature = OwnerSignature { payment, ..signatures[found] };
                     part.owner_signatures.push(signature);
+                }
+                if let Some(terms) = terms::find(terms, payment_index(index)).cloned() {
+                    part.terms
+                        .push(PaymentTerms { payment: payment_index(part.payments.len()), terms });
                 }
                 part.payments.push(records[index]);
             }
@@ -274,7 +287,7 @@ mod tests {
         let merchant = account(AccountClass::Hf, "a", 0);
         let check = |debit, credit, chain| {
             let records = [record(debit, credit)];
-            let request = SplitRequest::payments(records.to_vec(), vec![], &routes(), TWO);
+            let request = SplitRequest::payments(records.to_vec(), vec![], vec![], &routes(), TWO);
             assert_eq!(chains(&request), [(chain, vec![0])]);
         };
         check(near, merchant, 1);
@@ -290,7 +303,7 @@ mod tests {
         let payee = account(AccountClass::Hf, "m", 0);
         let records: Vec<_> =
             (0..64).map(|n| record(if n % 3 == 0 { one } else { other }, payee)).collect();
-        let request = SplitRequest::payments(records.to_vec(), vec![], &routes(), TWO);
+        let request = SplitRequest::payments(records.to_vec(), vec![], vec![], &routes(), TWO);
         for payer in [one, other] {
             let wanted: Vec<_> =
                 (0..64).filter(|n| records[*n].parse().unwrap().debit == payer).collect();
@@ -312,7 +325,8 @@ mod tests {
             signature: Signature::from_bytes([u8::try_from(payment).unwrap(); 64]),
         };
         let signatures = [signature(1), signature(2)];
-        let request = SplitRequest::payments(records.to_vec(), signatures.to_vec(), &routes(), TWO);
+        let request =
+            SplitRequest::payments(records.to_vec(), signatures.to_vec(), vec![], &routes(), TWO);
         for (_, routed) in &request.parts {
             for own in &routed.part.owner_signatures {
                 let item = routed.items[own.payment as usize];
@@ -331,7 +345,7 @@ mod tests {
         bad[6] = 0x40;
         let bad: PaymentRecord = tributary_types::codec::decode_exact(&bad).unwrap();
         let records = [bad, record(user("a", 0), payee), record(user("a", 0), control)];
-        let request = SplitRequest::payments(records.to_vec(), vec![], &routes(), TWO);
+        let request = SplitRequest::payments(records.to_vec(), vec![], vec![], &routes(), TWO);
         assert_eq!(chains(&request), [(1, vec![1])]);
         let results = request.finish();
         let field = |index: usize| match &results[index] {
@@ -381,7 +395,7 @@ mod tests {
         let signature = Signature::from_bytes([1; 64]);
         let signatures = [OwnerSignature { payment: 4, signature }];
         let mut request =
-            SplitRequest::payments(records.to_vec(), signatures.to_vec(), &routes(), TWO);
+            SplitRequest::payments(records.to_vec(), signatures.to_vec(), vec![], &routes(), TWO);
         assert_eq!(request.newer_version(), None);
         for (_, routed) in request.take_parts() {
             let codes = routed.items.iter().map(|item| match item {

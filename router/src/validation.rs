@@ -6,6 +6,7 @@
 //! is allowed is the ledger's decision, and a block records it.
 
 use tributary_chain::batch::OwnerSignature;
+use tributary_chain::terms::{self, PaymentTerms};
 use tributary_chain::{Action, Operation};
 use tributary_routing::{RouteError, RouteTable, route, route_account};
 use tributary_types::payment::RecordError;
@@ -35,6 +36,18 @@ pub fn check_payments(
         }
         _ => Ok(()),
     }
+}
+
+/// Checks the terms of a request with `payments` payments.
+///
+/// # Errors
+/// [`RouterError::Malformed`] if they are out of order, or if there are too many legs.
+pub fn check_terms(payments: usize, list: &[PaymentTerms]) -> Result<(), RouterError> {
+    if !terms::is_in_order(list, payments) {
+        let rule = format!("must ascend strictly, and belong to the {payments} payments");
+        return Err(malformed("terms", rule));
+    }
+    check_count("payments and legs", payments + terms::further_legs(list), REQUEST_PAYMENTS_MAX)
 }
 
 /// Checks the size of an operation request.
@@ -70,6 +83,9 @@ pub fn chain_of_operation(
     routes: &RouteTable,
     hf_chain: ChainId,
 ) -> Result<ChainId, RouterError> {
+    if let Action::SetRules(set) = &operation.action {
+        return Ok(set.chain);
+    }
     let Some((account, class)) = account_of_operation(&operation.action) else {
         return Ok(hf_chain);
     };
@@ -81,8 +97,8 @@ pub fn chain_of_operation(
     Err(malformed("account", rule))
 }
 
-/// The account of an operation, and the class that this account must have. `None` for registry
-/// operations.
+/// The account of an operation, and the class that this account must have. `None` for changes of
+/// the registry or the rules.
 #[must_use]
 pub fn account_of_operation(action: &Action) -> Option<(AccountId, AccountClass)> {
     match action {
@@ -91,7 +107,7 @@ pub fn account_of_operation(action: &Action) -> Option<(AccountId, AccountClass)
         Action::OpenMerchant(open) => Some((open.account, AccountClass::Hf)),
         Action::SetMerchantStatus(set) => Some((set.account, AccountClass::Hf)),
         Action::SetFloat(set) => Some((set.account, AccountClass::Hf)),
-        Action::Register(_) => None,
+        Action::Register(_) | Action::SetRules(_) => None,
     }
 }
 

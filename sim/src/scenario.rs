@@ -2,7 +2,7 @@
 //! unless the command line gives it.
 
 use tributary_ledger::Parameters;
-use tributary_ledger::rules_version::RULES_MAX;
+use tributary_ledger::rules_version::RULES_OF_NEW_GENESIS;
 use tributary_replica::Limits;
 
 use crate::prng::{Chance, Prng};
@@ -174,7 +174,7 @@ fn parameters(prng: &mut Prng) -> Parameters {
         },
         statements_unacknowledged_max: prng.between(1, 4),
         waiting_refunds_max: prng.between(1, 20),
-        rules: prng.between(1, RULES_MAX),
+        rules: prng.between(1, RULES_OF_NEW_GENESIS),
     }
 }
 

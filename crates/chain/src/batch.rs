@@ -3,6 +3,7 @@
 //! The signature covers the cluster, the chain and every byte, so a router that forwards a batch
 //! cannot change it. The block contains the signature, so it can be verified again later.
 
+mod attachments;
 mod sealed;
 
 use serde::{Deserialize, Serialize};
@@ -15,10 +16,12 @@ use tributary_types::{
 };
 
 use crate::operation::Operation;
+use crate::terms::{self, PaymentTerms};
 
+pub use self::attachments::skip_attachments;
 pub use self::sealed::SealedBatch;
 
-/// Most payments in one batch.
+/// Most payments in one batch. Each leg of a split counts as one.
 pub const BATCH_PAYMENTS_MAX: usize = 8_192;
 /// Most operations in one batch.
 pub const BATCH_OPERATIONS_MAX: usize = 4_096;
@@ -28,7 +31,7 @@ pub const BATCH_OPERATIONS_MAX: usize = 4_096;
 pub struct OwnerSignature {
     /// Index of the payment in the batch.
     pub payment: u32,
-    /// Over [`PaymentRecord::signing_hash`].
+    /// Over [`terms::owner_message`].
     pub signature: Signature,
 }
 canonical!(OwnerSignature { payment: u32, signature: Signature });
@@ -48,6 +51,8 @@ pub struct Batch {
     pub payments: Vec<PaymentRecord>,
     /// Strictly ascending by payment.
     pub owner_signatures: Vec<OwnerSignature>,
+    /// Strictly ascending by payment.
+    pub terms: Vec<PaymentTerms>,
     /// Over [`Batch::signing_hash`].
     pub signature: Signature,
 }
@@ -64,18 +69,24 @@ impl Batch {
         payments: Vec<PaymentRecord>,
         owner_signatures: Vec<OwnerSignature>,
     ) -> Self {
-        let unsigned = Signature::from_bytes([0; 64]);
-        let mut batch = Self {
-            chain,
-            institution,
-            key: key.public(),
-            operations,
-            payments,
-            owner_signatures,
-            signature: unsigned,
-        };
-        batch.signature = key.sign(&batch.signing_hash(cluster));
-        batch
+        Self { operations, payments, owner_signatures, ..Self::empty(chain, institution) }
+            .signed(cluster, key)
+    }
+
+    /// A batch to fill, and to finish with [`Batch::signed`].
+    #[must_use]
+    pub fn empty(chain: ChainId, institution: InstitutionId) -> Self {
+        let (operations, payments, owner_signatures, terms) = Default::default();
+        let (key, signature) = (PublicKey::from_bytes([0; 32]), Signature::from_bytes([0; 64]));
+        Self { chain, institution, key, operations, payments, owner_signatures, terms, signature }
+    }
+
+    /// The same content with this key and its signature.
+    #[must_use]
+    pub fn signed(mut self, cluster: &Hash, key: &SigningKey) -> Self {
+        self.key = key.public();
+        self.signature = key.sign(&self.signing_hash(cluster));
+        self
     }
 
     /// The hash that the institution signs.
@@ -84,7 +95,7 @@ impl Batch {
         // The canonical bytes, but without a copy of the payments.
         let (mut before, mut after) = (Vec::new(), Vec::new());
         self.encode_before_payments(&mut before);
-        encode_list(&self.owner_signatures, &mut after);
+        attachments::encode(&self.owner_signatures, &self.terms, &mut after);
         let payments = PaymentRecord::bytes_of(&self.payments);
         Domain::Batch.hash_parts(&[cluster.as_bytes(), &before, payments, &after])
     }
@@ -100,6 +111,19 @@ impl Batch {
     pub fn owner_signature(&self, index: u32) -> Option<&Signature> {
         let found = self.owner_signatures.binary_search_by_key(&index, |entry| entry.payment);
         found.ok().map(|position| &self.owner_signatures[position].signature)
+    }
+
+    /// The hash that the owner signs for payment `index`; `None` if there is no such payment.
+    #[must_use]
+    pub fn owner_message(&self, cluster: &Hash, index: u32) -> Option<Hash> {
+        let record = self.payments.get(index as usize)?;
+        Some(terms::owner_message(cluster, record, terms::find(&self.terms, index)))
+    }
+
+    /// The number that [`BATCH_PAYMENTS_MAX`] limits.
+    #[must_use]
+    pub fn payments_and_legs(&self) -> usize {
+        self.payments.len() + terms::further_legs(&self.terms)
     }
 
     /// Number of outcomes from executing the batch: one for each operation and payment.
@@ -122,7 +146,7 @@ impl Encode for Batch {
     fn encode(&self, out: &mut Vec<u8>) {
         self.encode_before_payments(out);
         PaymentRecord::encode_each(&self.payments, out);
-        encode_list(&self.owner_signatures, out);
+        attachments::encode(&self.owner_signatures, &self.terms, out);
         self.signature.encode(out);
     }
 
@@ -130,6 +154,7 @@ impl Encode for Batch {
         self.payments.len() * PaymentRecord::BYTES
             + self.operations.len() * 160
             + self.owner_signatures.len() * 68
+            + self.terms.iter().map(|entry| entry.terms.bytes_max()).sum::<usize>()
             + 160
     }
 }
@@ -137,15 +162,12 @@ impl Encode for Batch {
 impl Decode for Batch {
     const BYTES_MIN: usize = 2 + 4 + 32 + 12 + 64;
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let batch = Self {
-            chain: ChainId::decode(reader)?,
-            institution: InstitutionId::decode(reader)?,
-            key: PublicKey::decode(reader)?,
-            operations: decode_list(reader, "operations", BATCH_OPERATIONS_MAX)?,
-            payments: decode_list(reader, "payments", BATCH_PAYMENTS_MAX)?,
-            owner_signatures: decode_list(reader, "owner signatures", BATCH_PAYMENTS_MAX)?,
-            signature: Signature::decode(reader)?,
-        };
+        let mut batch = Self::empty(ChainId::decode(reader)?, InstitutionId::decode(reader)?);
+        batch.key = PublicKey::decode(reader)?;
+        batch.operations = decode_list(reader, "operations", BATCH_OPERATIONS_MAX)?;
+        batch.payments = decode_list(reader, "payments", BATCH_PAYMENTS_MAX)?;
+        (batch.owner_signatures, batch.terms) = attachments::decode(reader)?;
+        batch.signature = Signature::decode(reader)?;
         let ascending =
             batch.owner_signatures.windows(2).all(|pair| pair[0].payment < pair[1].payment);
         let beyond = batch
@@ -154,6 +176,13 @@ impl Decode for Batch {
             .is_some_and(|last| last.payment as usize >= batch.payments.len());
         if !ascending || beyond {
             return Err(DecodeError::Invalid { what: "owner signature order", value: 0 });
+        }
+        if !terms::is_in_order(&batch.terms, batch.payments.len()) {
+            return Err(DecodeError::Invalid { what: "order of terms", value: 0 });
+        }
+        let (found, limit) = (batch.payments_and_legs(), BATCH_PAYMENTS_MAX);
+        if found > limit {
+            return Err(DecodeError::TooMany { what: "payments and legs", found, limit });
         }
         Ok(batch)
     }

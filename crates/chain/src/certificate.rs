@@ -10,7 +10,9 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
-use tributary_types::{BlockHeight, Domain, Hash, PublicKey, Signature, SigningKey};
+use tributary_types::{
+    BlockHeight, Domain, Hash, PublicKey, Signature, SignatureCheck, SigningKey,
+};
 
 use crate::header::Header;
 
@@ -212,19 +214,7 @@ impl Certificate {
         header: &Header,
         set: &ValidatorSet,
     ) -> Result<(), CertificateError> {
-        let expected = set.hash();
-        if header.validator_set != expected {
-            return Err(CertificateError::WrongSet { expected, found: header.validator_set });
-        }
-        let (found, needed) = (self.votes.len(), set.quorum());
-        if found < needed {
-            return Err(CertificateError::NoQuorum { found, needed });
-        }
-        for pair in self.votes.windows(2) {
-            if pair[0].validator >= pair[1].validator {
-                return Err(CertificateError::NotAscending(pair[1].validator));
-            }
-        }
+        self.check_quorum(header, set)?;
         let hash = header.hash(cluster);
         self.votes.iter().try_for_each(|vote| vote.verify(set, &hash))
     }
@@ -242,18 +232,68 @@ impl Certificate {
         descendants: &[Header],
         set: &ValidatorSet,
     ) -> Result<(), DescentError> {
-        if descendants.len() > DESCENDANTS_MAX {
-            return Err(DescentError::TooMany(descendants.len()));
-        }
-        let mut last = header;
-        for child in descendants {
-            if !child.follows(last, cluster) {
-                return Err(DescentError::NotAChild(child.height));
-            }
-            last = child;
-        }
+        let last = last_descendant(cluster, header, descendants)?;
         Ok(self.verify(cluster, last, set)?)
     }
+
+    /// As [`Certificate::verify_descent`], but returns the signatures for the caller to verify.
+    ///
+    /// # Errors
+    /// [`DescentError`] with the rule that fails.
+    pub fn descent_checks(
+        &self,
+        cluster: &Hash,
+        header: &Header,
+        descendants: &[Header],
+        set: &ValidatorSet,
+    ) -> Result<Vec<SignatureCheck>, DescentError> {
+        let signed = last_descendant(cluster, header, descendants)?;
+        self.check_quorum(signed, set)?;
+        let message = signed.hash(cluster);
+        let check = |&Vote { validator, signature }| {
+            let key = set.keys().get(usize::from(validator));
+            let key = *key.ok_or(CertificateError::UnknownValidator(validator))?;
+            Ok(SignatureCheck { key, message, signature })
+        };
+        self.votes.iter().map(check).collect()
+    }
+
+    /// Checks that the votes are of enough different validators of the header's set.
+    fn check_quorum(&self, header: &Header, set: &ValidatorSet) -> Result<(), CertificateError> {
+        let expected = set.hash();
+        if header.validator_set != expected {
+            return Err(CertificateError::WrongSet { expected, found: header.validator_set });
+        }
+        let (found, needed) = (self.votes.len(), set.quorum());
+        if found < needed {
+            return Err(CertificateError::NoQuorum { found, needed });
+        }
+        for pair in self.votes.windows(2) {
+            if pair[0].validator >= pair[1].validator {
+                return Err(CertificateError::NotAscending(pair[1].validator));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The last of the descendants, which must follow `header` one by one, or `header` itself.
+fn last_descendant<'a>(
+    cluster: &Hash,
+    header: &'a Header,
+    descendants: &'a [Header],
+) -> Result<&'a Header, DescentError> {
+    if descendants.len() > DESCENDANTS_MAX {
+        return Err(DescentError::TooMany(descendants.len()));
+    }
+    let mut last = header;
+    for child in descendants {
+        if !child.follows(last, cluster) {
+            return Err(DescentError::NotAChild(child.height));
+        }
+        last = child;
+    }
+    Ok(last)
 }
 
 impl Encode for Certificate {

@@ -17,6 +17,8 @@ pub mod header;
 pub mod merkle;
 pub mod message;
 pub mod operation;
+pub mod set_rules;
+pub mod terms;
 
 pub use batch::{Batch, SealedBatch};
 pub use body::{Body, ClockReport};

@@ -10,6 +10,8 @@ use tributary_types::{
     PaymentId, PublicKey, Reader, canonical, canonical_enum,
 };
 
+use crate::set_rules::SetRules;
+
 /// Most batch keys of one institution. The limit ensures that a registry message fits a delivery.
 pub const INSTITUTION_KEYS_MAX: usize = 64;
 
@@ -52,7 +54,7 @@ pub struct Operation {
 }
 canonical!(Operation { id: PaymentId, action: Action });
 
-/// What an operation does. Each action belongs to one kind of chain.
+/// What an operation does.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Action {
@@ -68,6 +70,8 @@ pub enum Action {
     SetFloat(SetFloat),
     /// HF chain: adds to the registry (assets, institutions, keys).
     Register(RegistryChange),
+    /// Any chain: changes its rules.
+    SetRules(SetRules),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -76,6 +80,7 @@ canonical_enum!(Action, "action", {
     4 => SetMerchantStatus(SetStatus),
     5 => SetFloat(SetFloat),
     6 => Register(RegistryChange),
+    7 => SetRules(SetRules),
 });
 
 /// Opens a user account.

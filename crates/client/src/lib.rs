@@ -50,6 +50,9 @@
 //! | method | what it does |
 //! | --- | --- |
 //! | [`Client::pay_one`] | makes one payment; `Ok` means paid |
+//! | [`Client::execute`], [`Client::execute_all`] | keys, refunds, holds and splits: see below |
+//! | [`Client::refundable`], [`Client::find_hold`], [`Client::holds`], [`Client::kept_key`] | reads their state |
+//! | [`Client::rules`], [`Client::upgrade_rules`], [`Client::change_limits`] | the rules of the chains |
 //! | [`Client::apply`] | opens or changes one account, or changes the registry; `Ok` means done |
 //! | [`Client::pay`], [`Client::operate`] | executes many; one receipt each, order per payer kept |
 //! | [`Client::find_asset`], [`Client::assets`], [`Client::institutions`] | reads the registry |
@@ -98,10 +101,32 @@
 //! | [`Pending`](Verdict::Pending) | wait: [`Client::wait_until_final`] |
 //! | [`NotSeen`](Verdict::NotSeen) | it can still execute: submit it again under the same id, or ask later |
 //!
-//! # Refunds and reconciliation
+//! # Keys, refunds, holds and splits
 //!
-//! A refund is a payment by the merchant. Nothing links it to the original payment: the caller
-//! must make sure that no more is refunded than was paid. Each refund is an [`Order`] of its own.
+//! Each is an [`Instruction`]. With a [`Key`], it can be made anew for every repetition.
+//!
+//! ```no_run
+//! # use std::time::Duration;
+//! # use tributary_client::*;
+//! # async fn example(client: &Client, draft: PaymentDraft) -> Result<(), Box<dyn std::error::Error>> {
+//! let hold = Instruction::hold(&draft, Duration::from_secs(3_600));
+//! let held = client.execute(&hold.with_key(Key::new("order 17")?)).await?;
+//! let hold = Payment { id: held.id, ..*draft.payment() };
+//!
+//! let capture = Instruction::capture(&hold, Amount::new(900));
+//! let paid = client.execute(&capture.with_key(Key::new("order 17, parcel 1")?)).await?;
+//! client.execute(&Instruction::void(&hold).with_key(Key::new("order 17, rest")?)).await?;
+//!
+//! let refund = client.refundable(paid.id).await?.refund(Amount::new(200), None);
+//! client.execute(&refund.with_key(Key::new("return 5")?)).await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! A [`PaymentDraft`] from a merchant to a user names no payment. It is a payout, which only the
+//! merchant's money limits.
+//!
+//! # Reconciliation
 //!
 //! There are no callbacks. To reconcile, read a merchant's [`Client::statement`], or the
 //! [`Client::history`] of a user account from the newest payment back to the last one that you
@@ -135,10 +160,13 @@ pub mod client;
 pub mod settings;
 
 pub mod draft;
+pub mod execute;
 pub mod id;
+pub mod instruction;
 pub mod operations;
 pub mod order;
 pub mod paid;
+pub mod refunds;
 pub mod submit;
 pub mod undecided;
 
@@ -147,11 +175,13 @@ pub mod accounts;
 pub mod books;
 pub mod chains;
 pub mod clock;
+pub mod holds;
 pub mod money;
 pub mod names;
 pub mod payments;
 pub mod proofs;
 pub mod registry;
+pub mod rules;
 pub mod settled;
 pub mod totals;
 pub mod verdict;
@@ -170,12 +200,17 @@ pub use error::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, OperationError,
     ResolveError, SettledError,
 };
+pub use execute::Done;
+pub use holds::HoldReport;
 pub use id::{new_payment_id, new_payment_ids, wall_clock};
+pub use instruction::{EmptyKey, Instruction, KEY_KEPT_MIN, Key};
 pub use money::{AmountText, AmountTextError, Money};
 pub use operations::{operation, status_change};
 pub use order::{Order, reference_of};
 pub use paid::{Paid, PayError};
 pub use proofs::{verify_balance, verify_outcome};
+pub use refunds::{RefundError, Refundable};
+pub use rules::{RulesChanged, RulesError, UnreadyReplica};
 pub use settings::{ClientConfig, ConfigError, load_genesis};
 pub use totals::MerchantTotals;
 pub use undecided::{ItemError, ItemResult};
@@ -189,17 +224,21 @@ pub use tributary_chain::operation::{
     AccountStatus, Action, AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, Operation,
     RegistryChange, SetFloat,
 };
+pub use tributary_chain::set_rules::{SetRules, TermLimits};
+pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
 pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
 pub use tributary_ledger::proof::{OutcomeProof, ProofError, RoutesError, RoutesProof, StateProof};
+pub use tributary_ledger::rules_version::RULES_MAX;
 pub use tributary_ledger::{
-    AccountView, Balance, ChannelStatus, MerchantView, ProxyView, SettlementStatus, is_remembered,
+    AccountHolds, AccountView, Balance, ChannelStatus, Hold, KeptKey, MerchantView, ProxyView,
+    RulesView, SettlementStatus, is_remembered,
 };
 pub use tributary_transport::Credentials;
 pub use tributary_types::payment::Payment;
 pub use tributary_types::{
     AccountClass, AccountId, AccountName, Amount, AssetCode, AssetId, BlockHeight, ChainId, Detail,
-    Hash, InstitutionId, OutcomeCode, PaymentId, PaymentKind, Position, PublicKey, Receipt,
+    Hash, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Position, PublicKey, Receipt,
     Reference, SigningKey, TimeMs,
 };
 pub use tributary_wire::query::{HistoryEntry, ReplicaStatus};

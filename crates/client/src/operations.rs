@@ -9,6 +9,7 @@ use tributary_chain::operation::{
 };
 use tributary_chain::{AccountStatus, Action, Operation};
 use tributary_types::{AccountClass, AccountId, AccountName, AssetId, PublicKey};
+use tributary_wire::router::Outcome;
 
 use crate::client::Client;
 use crate::error::OperationError;
@@ -39,12 +40,7 @@ impl Client {
     /// # Errors
     /// [`OperationError`].
     pub async fn apply(&self, operation: Operation) -> Result<(), OperationError> {
-        let id = operation.id;
-        let outcome = self.operate(&[operation]).await.remove(0)?;
-        let code = outcome.receipt.code;
-        if !code.is_committed() {
-            return Err(OperationError::Refused { code, reason: reason(id, &outcome.receipt) });
-        }
+        let outcome = self.commit_operation(operation).await?;
         if outcome.chain == self.genesis().hf_chain() {
             self.wait_until_announced().await.map_err(OperationError::NotAnnounced)?;
         }
@@ -137,6 +133,20 @@ impl Client {
         self.change_registry(change).await
     }
 
+    /// `Ok` means that its own chain has executed it.
+    pub(crate) async fn commit_operation(
+        &self,
+        operation: Operation,
+    ) -> Result<Outcome, OperationError> {
+        let id = operation.id;
+        let outcome = self.operate(&[operation]).await.remove(0)?;
+        let code = outcome.receipt.code;
+        if !code.is_committed() {
+            return Err(OperationError::Refused { code, reason: reason(id, &outcome.receipt) });
+        }
+        Ok(outcome)
+    }
+
     async fn operate_one(&self, operation: Operation) -> ItemResult {
         let must_wait = allows_payments(&operation.action);
         let outcome = self.operate(&[operation]).await.remove(0)?;
@@ -157,6 +167,9 @@ fn allows_payments(action: &Action) -> bool {
         Action::OpenMerchant(_) => true,
         Action::SetMerchantStatus(set) => set.status == AccountStatus::Open,
         Action::Register(change) => !matches!(change, RegistryChange::RevokeKey(_)),
-        Action::OpenAccount(_) | Action::SetAccountStatus(_) | Action::SetFloat(_) => false,
+        Action::OpenAccount(_)
+        | Action::SetAccountStatus(_)
+        | Action::SetFloat(_)
+        | Action::SetRules(_) => false,
     }
 }

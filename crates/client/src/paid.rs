@@ -119,16 +119,25 @@ impl Client {
                 .map_err(|_| unknown("not all chains told its status in time".to_owned()))?
                 .map_err(|error| unknown(error.to_string()))?;
         }
-        // Without an answer here the payment stays pending, as far as the caller knows.
-        if outcome.receipt.code.is_pending()
-            && let Ok(Ok(at)) = timeout_at(deadline, self.final_on(outcome.chain, id)).await
-        {
-            outcome = match outcome.receipt.replay {
-                true => replay(&at),
-                false => Outcome { chain: at.chain, position: at.position, receipt: at.receipt },
-            };
+        self.conclude(payment, self.final_or_pending(id, outcome, deadline).await)
+    }
+
+    /// Waits for the end of a pending payment. Without an answer it stays pending, as far as the
+    /// caller knows.
+    pub(crate) async fn final_or_pending(
+        &self,
+        id: PaymentId,
+        outcome: Outcome,
+        deadline: Instant,
+    ) -> Outcome {
+        if !outcome.receipt.code.is_pending() {
+            return outcome;
         }
-        self.conclude(payment, outcome)
+        match timeout_at(deadline, self.final_on(outcome.chain, id)).await {
+            Ok(Ok(at)) if outcome.receipt.replay => replay(&at),
+            Ok(Ok(at)) => Outcome { chain: at.chain, position: at.position, receipt: at.receipt },
+            Ok(Err(_)) | Err(_) => outcome,
+        }
     }
 
     /// The outcome of an earlier submission if there is one, else `refusal`. It returns `expired`
@@ -153,7 +162,7 @@ impl Client {
         }
     }
 
-    fn conclude(&self, payment: &Payment, outcome: Outcome) -> Result<Paid, PayError> {
+    pub(crate) fn conclude(&self, payment: &Payment, outcome: Outcome) -> Result<Paid, PayError> {
         let (id, code) = (payment.id, outcome.receipt.code);
         if code.is_committed() {
             return Ok(Paid { id, outcome });
@@ -166,6 +175,12 @@ impl Client {
                 let available = self.money(available, payment.asset);
                 let needed = self.money(payment.amount, payment.asset);
                 format!("the payer has {available} and needs {needed}")
+            }
+            Detail::Remaining(rest) => {
+                format!("{}: {} is left", code.reason(), self.money(rest, payment.asset))
+            }
+            Detail::Refunded(sum) => {
+                format!("{} of the payment is refunded so far", self.money(sum, payment.asset))
             }
             _ => reason(id, &outcome.receipt),
         };
@@ -194,7 +209,7 @@ fn may_hide_earlier_outcome(code: OutcomeCode) -> bool {
 }
 
 /// A refusal keeps its own receipt, whose detail tells the reason.
-fn replay(first: &LocatedOutcome) -> Outcome {
+pub(crate) fn replay(first: &LocatedOutcome) -> Outcome {
     let receipt = match first.receipt.code {
         code if code.is_refused() => first.receipt,
         code => Receipt::repeating(code, first.position),
@@ -202,6 +217,6 @@ fn replay(first: &LocatedOutcome) -> Outcome {
     Outcome { chain: first.chain, position: first.position, receipt }
 }
 
-const fn id_reused() -> Receipt {
+pub(crate) const fn id_reused() -> Receipt {
     Receipt::refused(OutcomeCode::IdReused, tributary_types::Amount::ZERO)
 }

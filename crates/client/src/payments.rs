@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, PaymentId};
-use tributary_wire::query::{AnswerValue, Query};
+use tributary_types::{ChainId, OutcomeCode, PaymentId};
+use tributary_wire::query::{AnswerValue, PaymentFound, Query};
 
 use crate::client::Client;
 use crate::error::{AskError, FinalError};
@@ -18,7 +18,7 @@ const POLLS_MAX: usize = 64;
 
 impl Client {
     /// The status of a payment or operation by its id: committed, refused, pending, never
-    /// executed, or not seen yet.
+    /// executed, or not seen yet. A hold or void reads as an operation: its report has no payment.
     ///
     /// Another institution can have submitted a different payment under the same id on another
     /// chain. If you have the payment itself, ask [`Client::payment_status`].
@@ -118,7 +118,33 @@ impl Client {
             _ => None,
         });
         let answer = answer.await?;
-        Ok(ChainAnswer { chain, time: answer.time, found: answer.value })
+        let mut found = answer.value;
+        // For a payment, this code stands for a refusal that older programs do not know.
+        let is_reworded = |it: &PaymentFound| {
+            it.payment.is_some() && it.receipt.code == OutcomeCode::StatusConflict
+        };
+        if found.as_ref().is_some_and(is_reworded) {
+            match self.exact_outcome(chain, id).await {
+                Ok(exact) => found = exact.or(found),
+                // The router is such a program.
+                Err(AskError::Refused(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(ChainAnswer { chain, time: answer.time, found })
+    }
+
+    /// The outcome of an id on one chain, with the codes of payments with terms.
+    pub(crate) async fn exact_outcome(
+        &self,
+        chain: ChainId,
+        id: PaymentId,
+    ) -> Result<Option<PaymentFound>, AskError> {
+        let answer = self.read_as(chain, Query::Outcome(id), "an outcome", |value| match value {
+            AnswerValue::Payment(found) => Some(found),
+            _ => None,
+        });
+        Ok(answer.await?.value)
     }
 
     /// Polls a chain until it has a final outcome of the payment.

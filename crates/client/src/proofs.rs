@@ -8,7 +8,6 @@ use tributary_wire::query::{AnswerValue, Query};
 
 use crate::client::Client;
 use crate::error::AskError;
-use crate::verdict::Verdict;
 
 impl Client {
     /// A proof of the outcome of a payment or operation, from the chain that decided it; `None` if
@@ -17,19 +16,26 @@ impl Client {
     /// # Errors
     /// [`AskError`] if a chain does not answer.
     pub async fn prove_payment(&self, id: PaymentId) -> Result<Option<OutcomeProof>, AskError> {
-        let located = match self.payment(id).await?.verdict {
-            Verdict::Committed(at) | Verdict::Refused(at) | Verdict::Pending(at) => at,
-            Verdict::NeverExecuted | Verdict::NotSeen { .. } => return Ok(None),
+        let Some(chain) = self.payment(id).await?.verdict.outcome().map(|at| at.chain) else {
+            return Ok(None);
         };
-        let query = Query::ProvePayment(id);
-        let answer = self.read_as(located.chain, query, "an outcome proof", |value| match value {
+        let pick = |value| match value {
             AnswerValue::OutcomeProof(None) => Some(None),
             AnswerValue::OutcomeProof(Some(proof)) => {
                 (proof.subject.id() == Some(id)).then_some(Some(*proof))
             }
             _ => None,
-        });
-        Ok(answer.await?.value)
+        };
+        let read = |query| self.read_as(chain, query, "an outcome proof", pick);
+        // Old programs know only the first query. It is refused for outcomes that they do not know.
+        let answer = match read(Query::ProvePayment(id)).await {
+            Err(first @ AskError::Refused(_)) => match read(Query::ProveOutcome(id)).await {
+                Err(AskError::Refused(_)) => Err(first),
+                second => second,
+            },
+            first => first,
+        };
+        Ok(answer?.value)
     }
 
     /// A proof of the balance of an account or merchant at the last certified block of its chain;

@@ -171,7 +171,7 @@ impl Client {
     /// Submits rounds until every item is decided or the deadline has passed. `times` has the time
     /// in each item's id. A round has at most `round_items_max` items; `None` means that it always
     /// has all. `request` encodes the request for the items with these indexes.
-    async fn submit(
+    pub(crate) async fn submit(
         &self,
         times: Vec<TimeMs>,
         round_items_max: Option<usize>,

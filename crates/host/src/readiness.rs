@@ -70,7 +70,7 @@ mod tests {
     fn lacking(status: Option<ReplicaStatus>) -> Option<String> {
         let published = Published::default();
         if let Some(status) = status {
-            published.set(PublishedStatus { status, time: TimeMs::new(1) });
+            published.set(PublishedStatus { status, time: TimeMs::new(1), restricts_reads: false });
         }
         why_not_ready(ChainId::new(7), &published)
     }

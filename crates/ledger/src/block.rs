@@ -1,6 +1,7 @@
 //! The block in execution: its height, its time and its outcomes so far.
 
 use tributary_chain::ClockReport;
+use tributary_chain::set_rules::SetRules;
 use tributary_types::{BlockHeight, PaymentRecord, Position, Receipt, TimeMs};
 
 use crate::outcome::BlockOutcomes;
@@ -13,13 +14,15 @@ pub(crate) struct Block {
     /// [`crate::outcome`]).
     body_outcomes: usize,
     outcomes: BlockOutcomes,
+    /// Committed in this block. They take effect at its end.
+    pub(crate) rules_changes: Vec<SetRules>,
 }
 
 impl Block {
     pub(crate) fn new(height: BlockHeight, time: TimeMs, body_outcomes: usize) -> Self {
         let outcomes =
             BlockOutcomes { receipts: Vec::with_capacity(body_outcomes), late: Vec::new() };
-        Self { height, time, body_outcomes, outcomes }
+        Self { height, time, body_outcomes, outcomes, rules_changes: Vec::new() }
     }
 
     /// The position that the outcome of the current item will have.

@@ -1,4 +1,4 @@
-//! The state that both kinds of chain have: rules, registry, accounts, id window, channels.
+//! The state that both kinds of chain have: rules, registry, accounts, id window, channels, terms.
 
 use tributary_chain::Inbox;
 use tributary_chain::operation::RegistryChange;
@@ -13,6 +13,7 @@ use crate::index_key::IndexKey;
 use crate::registry::Registry;
 use crate::rules::Rules;
 use crate::table::Table;
+use crate::terms::TermsState;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Core {
@@ -22,6 +23,7 @@ pub(crate) struct Core {
     pub(crate) accounts: Table<Account>,
     pub(crate) window: IdWindow,
     pub(crate) channels: Channels,
+    pub(crate) terms: TermsState,
 }
 
 impl Core {
@@ -54,6 +56,7 @@ impl Core {
             registry: Hashed::new(Registry::of(&genesis.assets, &genesis.institutions)?),
             accounts: Table::new(index_key),
             channels: Channels::new(chain, inboxes),
+            terms: TermsState::default(),
             rules,
         })
     }

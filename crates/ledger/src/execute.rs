@@ -1,12 +1,12 @@
 //! Executes blocks. Execution is a deterministic function of state and body.
 //!
 //! ```text
-//! time → expired ids → deliveries → batches → end of block → roots → header
+//! time → expiries → deliveries → batches → end of block → new rules → roots → header
 //! ```
 //!
 //! Execution cannot fail. The receipt of an item and the result of a delivery report their errors.
 
-use tributary_chain::{Batch, Body, Delivery, Header, InboxError, Message, Operation};
+use tributary_chain::{Action, Batch, Body, Delivery, Header, InboxError, Message, Operation};
 use tributary_types::{Amount, ChainId, Hash, OutcomeCode, Position, Receipt};
 
 use crate::block::{Block, block_time};
@@ -65,21 +65,24 @@ impl Ledger {
         let body_outcomes = body.batches.iter().map(Batch::outcome_count).sum();
         let mut block = Block::new(self.header.height.next(), time, body_outcomes);
         self.core.window.expire(time);
+        self.core.expire_terms(time);
         let deliveries =
             body.deliveries.iter().map(|delivery| self.deliver(&mut block, delivery)).collect();
         let signature_results = self.verify(body, verifier, verify_batches);
         for (batch, signature_results) in body.batches.iter().zip(&signature_results) {
-            self.run_batch(&mut block, batch, signature_results);
+            self.run_batch(&mut block, batch, signature_results, verifier);
         }
         if let ChainState::User(user) = &mut self.chain_state {
             user.end_block(&mut self.core, &mut block);
         }
+        self.core.change_rules(&block);
+        let has_new_rules = !block.rules_changes.is_empty();
         let height = block.height;
         let outcomes = block.into_outcomes();
         let receipts = receipts_root(&outcomes.commitment(body));
         let channels_root = self.core.channels.commit();
         let is_idle = body.is_time_only() && channels_root == self.header.channels_root;
-        let state_root = if is_idle || self.needs_state_root(time) {
+        let state_root = if is_idle || has_new_rules || self.needs_state_root(time) {
             self.commit_state();
             self.parts.root()
         } else {
@@ -153,6 +156,7 @@ impl Ledger {
         block: &mut Block,
         batch: &Batch,
         signature_results: &BatchSignatureResults,
+        verifier: &dyn SignatureVerifier,
     ) {
         let unsigned = (!signature_results.is_signed).then_some(OutcomeCode::UnknownKey);
         let refused = self.refusal_of(batch).or(unsigned);
@@ -165,7 +169,9 @@ impl Ledger {
             };
             block.record(receipt);
         }
-        self.run_payments(block, batch, refused, &signature_results.owners);
+        let terms = if refused.is_none() { &batch.terms[..] } else { &[] };
+        let proofs = self.verify_refund_proofs(terms, verifier);
+        self.run_payments(block, batch, refused, &signature_results.owners, &proofs);
     }
 
     fn run_payments(
@@ -174,8 +180,10 @@ impl Ledger {
         batch: &Batch,
         refused: Option<OutcomeCode>,
         signature_results: &[Option<SignatureResult>],
+        proofs: &[bool],
     ) {
         let mut signatures = batch.owner_signatures.iter().zip(signature_results).peekable();
+        let mut all_terms = batch.terms.iter().zip(proofs).peekable();
         let mut index = 0;
         // Reused for each chunk.
         let mut contents = self.fingerprints(CHUNK_PAYMENTS.min(batch.payments.len()));
@@ -185,9 +193,12 @@ impl Ledger {
             for (record, content) in chunk.iter().zip(contents) {
                 let row_hints = self.row_hints(&mut ahead, index as usize);
                 let payment = record.parse();
+                let terms = all_terms.next_if(|(entry, _)| entry.payment == index);
+                let terms = terms.map(|(entry, is_proved)| (&entry.terms, *is_proved));
                 let signed = signatures.next_if(|(entry, _)| entry.payment == index);
                 let owner_signature = signed.map(|(entry, result)| PaymentSignature {
                     signature: &entry.signature,
+                    terms: terms.map(|(terms, _)| terms),
                     result: *result,
                 });
                 let receipt = match (&payment, refused) {
@@ -203,7 +214,12 @@ impl Ledger {
                             owner_signature,
                             position,
                         };
-                        self.run_payment(block, &context, *content)
+                        match terms {
+                            None => self.run_payment(block, &context, *content),
+                            Some((terms, is_proved)) => self
+                                .run_payment_with_terms(block, &context, terms, is_proved)
+                                .unwrap_or_else(Receipt::from),
+                        }
                     }
                 };
                 block.record(receipt);
@@ -218,7 +234,7 @@ impl Ledger {
 
     fn run_operation(
         &mut self,
-        block: &Block,
+        block: &mut Block,
         batch: &Batch,
         operation: &Operation,
         content: Fingerprint,
@@ -233,6 +249,9 @@ impl Ledger {
             ChainState::User(user) => user.operate(core, institution, &operation.action),
             ChainState::Hf(hf) => hf.operate(core, institution, &operation.action),
         };
+        if let (Ok(()), Action::SetRules(set)) = (done, &operation.action) {
+            block.rules_changes.push(*set);
+        }
         let committed = moved(OutcomeCode::Committed, Position::NONE, Position::NONE);
         let receipt = done.map_or_else(Receipt::from, |()| committed);
         if is_remembered(receipt.code) {
@@ -260,7 +279,12 @@ impl Ledger {
         receipt
     }
 
-    fn pay(&mut self, block: &Block, context: &PaymentContext<'_>) -> Result<Receipt, Refusal> {
+    #[inline(always)]
+    pub(crate) fn pay(
+        &mut self,
+        block: &Block,
+        context: &PaymentContext<'_>,
+    ) -> Result<Receipt, Refusal> {
         let core = &mut self.core;
         match (Movement::of(context.payment)?, &mut self.chain_state) {
             (Movement::User(movement), ChainState::User(user)) => {

@@ -20,7 +20,7 @@ use crate::limits::{
     WAITING_REFUNDS_MAX,
 };
 use crate::registry::{Registry, RegistryError};
-use crate::rules_version::{RULES_FIRST, RULES_MAX};
+use crate::rules_version::{RULES_FIRST, RULES_MAX, RULES_OF_NEW_GENESIS};
 
 /// The kind of accounts that a chain has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -65,7 +65,7 @@ canonical!(ChainSpec { id: ChainId, kind: ChainKind, validators: Vec<PublicKey> 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Parameters {
-    /// Version of the rules of execution, at most [`RULES_MAX`]. The module
+    /// First version of the rules of execution, at most [`RULES_MAX`]. The module
     /// [`crate::rules_version`] tells what each version does.
     #[serde(default = "rules_first")]
     pub rules: u64,
@@ -114,7 +114,7 @@ fn parameters_first() -> Parameters {
 impl Default for Parameters {
     fn default() -> Self {
         Self {
-            rules: RULES_MAX,
+            rules: RULES_OF_NEW_GENESIS,
             settlement_interval_ms: 200,
             id_window_back_ms: 600_000,
             id_window_ahead_ms: 60_000,

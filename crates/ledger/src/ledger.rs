@@ -12,10 +12,12 @@
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX};
-use tributary_chain::{Batch, Delivery, DenseTree, Header, InboxError, ValidatorSet};
+use tributary_chain::terms::{self, SPLIT_LEGS_MAX};
+use tributary_chain::{Action, Batch, Delivery, DenseTree, Header, InboxError, ValidatorSet};
 use tributary_routing::RouteTable;
 use tributary_types::{
-    AccountId, BlockHeight, ChainId, Hash, InstitutionId, PaymentId, Position, PublicKey, TimeMs,
+    AccountId, BlockHeight, ChainId, Hash, InstitutionId, OutcomeCode, PaymentId, Position,
+    PublicKey, TimeMs,
 };
 
 use crate::core::Core;
@@ -83,6 +85,15 @@ pub enum AdmissionError {
     TooMany { what: String, found: u64, limit: u64 },
     #[error("owner signature {index} is out of order or belongs to no payment of the batch")]
     OwnerSignature { index: u64 },
+    #[error("terms are out of order or belong to no payment of the batch")]
+    Terms,
+    #[error(
+        "chain {chain} has rules version {version}, which lacks keys, holds, splits and refunds \
+         of payments: an operator must run `tributary rules upgrade`"
+    )]
+    OldRules { chain: ChainId, version: u64 },
+    #[error("the rules are not changed ({0}): {reason}", reason = .0.reason())]
+    RulesChange(OutcomeCode),
 }
 
 impl Ledger {
@@ -177,16 +188,16 @@ impl Ledger {
         self.core.registry.get()
     }
 
-    /// The block time from which an empty body has an effect: a settlement, or a header with a
-    /// state root. `None` if the last header has a state root and there is nothing to settle, or
-    /// the HF chain must acknowledge a statement first.
+    /// The block time from which an empty body has an effect: a settlement, the end of a hold, or
+    /// a header with a state root. `None` if none of them is waiting for time.
     #[must_use]
     pub fn next_due(&self) -> Option<TimeMs> {
         let settlement = match &self.chain_state {
             ChainState::User(user) => user.settlement_due(&self.core),
             ChainState::Hf(_) => None,
         };
-        [settlement, self.state_root_due()].into_iter().flatten().min()
+        let hold = self.core.terms.holds.table.first().map(|hold| hold.until);
+        [settlement, hold, self.state_root_due()].into_iter().flatten().min()
     }
 
     /// The cheap checks of a batch: right chain, within limits, key registered. The caller must
@@ -203,7 +214,7 @@ impl Ledger {
             return Err(AdmissionError::Empty);
         }
         check_count("operations", batch.operations.len(), BATCH_OPERATIONS_MAX)?;
-        check_count("payments", batch.payments.len(), BATCH_PAYMENTS_MAX)?;
+        check_count("payments", batch.payments_and_legs(), BATCH_PAYMENTS_MAX)?;
         let mut lowest = 0;
         for (index, entry) in (0..).zip(&batch.owner_signatures) {
             if entry.payment < lowest || entry.payment as usize >= batch.payments.len() {
@@ -212,11 +223,30 @@ impl Ledger {
             lowest = entry.payment + 1;
         }
         let (institution, key) = (batch.institution, batch.key);
-        if self.registry().has_key(institution, &key) {
-            Ok(())
-        } else {
-            Err(AdmissionError::UnknownKey { institution, key })
+        if !self.registry().has_key(institution, &key) {
+            return Err(AdmissionError::UnknownKey { institution, key });
         }
+        self.admit_new_forms(batch)
+    }
+
+    /// An older program stops at a block that it cannot decode. So until the rules are upgraded,
+    /// only the operator's upgrade itself may bring a new form into a block.
+    fn admit_new_forms(&self, batch: &Batch) -> Result<(), AdmissionError> {
+        for operation in &batch.operations {
+            if let Action::SetRules(set) = &operation.action {
+                let checked = self.core.check_rules_change(batch.institution, set);
+                checked.map_err(|refusal| AdmissionError::RulesChange(refusal.code))?;
+            }
+        }
+        if !batch.terms.is_empty() && !self.core.rules.version.has_terms {
+            let (chain, version) = (self.chain(), self.rules().version);
+            return Err(AdmissionError::OldRules { chain, version });
+        }
+        if !terms::is_in_order(&batch.terms, batch.payments.len()) {
+            return Err(AdmissionError::Terms);
+        }
+        let legs = batch.terms.iter().map(|entry| entry.terms.further_legs() + 1).max();
+        check_count("legs in one split", legs.unwrap_or(0), SPLIT_LEGS_MAX)
     }
 
     /// Checks a delivery as execution does, and tells whether it brings anything new.

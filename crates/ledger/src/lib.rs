@@ -20,6 +20,8 @@ mod operation;
 pub mod owners;
 mod party;
 mod payment;
+mod rules_change;
+mod terms;
 mod user;
 
 pub mod account;
@@ -33,6 +35,7 @@ pub mod registry;
 mod rules;
 pub mod rules_version;
 
+mod expiring;
 mod hashed;
 mod index;
 mod index_key;
@@ -70,6 +73,8 @@ pub use queue::QueueCommitment;
 pub use refusal::is_remembered;
 pub use registry::Registry;
 pub use restore::RestoreError;
+pub use rules_change::RulesView;
+pub use terms::{AccountHolds, Hold, KeptKey, KeyScope, RefundedPayment};
 pub use validate::Violation;
 pub use view::{
     AccountView, ChannelStatus, MerchantView, ProxyView, SettlementStatus, StoredOutcome,

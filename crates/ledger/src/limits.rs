@@ -47,3 +47,15 @@ pub const PROXY_TOTAL_MAX: u128 = 1 << 115;
 pub const CONTROL_BALANCE_MAX: u128 = 1 << 126;
 
 const _: () = assert!(2 * PROXY_TOTAL_MAX * (CHAINS_MAX as u128) <= TOTAL_MAX);
+
+/// Most keys of one chain, whatever the operator allows each institution. With this and the next
+/// two limits, these tables take at most 3.4 GB of a snapshot.
+pub const KEYS_MAX: usize = 1 << 25;
+/// Most open holds of one chain.
+pub const HOLDS_MAX: usize = 1 << 22;
+/// Most payments with refunds of one chain.
+pub const REFUNDED_MAX: usize = 1 << 23;
+/// Most holds that one block releases by time. Further blocks follow, on an idle chain too.
+pub const HOLDS_RELEASED_PER_BLOCK_MAX: usize = 8_192;
+/// Most keys, and most refunded payments, that one block forgets: more than it can add.
+pub const EXPIRED_PER_BLOCK_MAX: usize = 16_384;

@@ -1,9 +1,9 @@
 //! The outcomes of a block's payments and operations, in order.
 //!
 //! The items of the body come first. The *late* outcomes follow: payments of earlier blocks that
-//! were decided in this one (a waiting refund, a transfer whose reply came) and transfers from
-//! other chains that were credited or refused here. The index in this order is the outcome's
-//! position in its block, and its leaf in the receipts tree.
+//! were decided in this one (a waiting refund, a transfer whose reply came), transfers from
+//! other chains that were credited or refused here, and the further legs of splits. The index in
+//! this order is the outcome's position in its block, and its leaf in the receipts tree.
 
 use tributary_chain::merkle::TreeCommitment;
 use tributary_chain::{Body, DenseTree, Operation};

@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use tributary_chain::{Action, Batch, Body};
+use tributary_chain::{Action, Batch, Body, terms};
 use tributary_types::{AccountId, PublicKey, SignatureCheck, verify_all};
 
 use crate::ledger::Ledger;
@@ -108,7 +108,8 @@ impl Ledger {
                 let known = self.core.accounts.get(payment.debit).map(|account| account.owner);
                 let owner = known.unwrap_or_else(|| opened.get(&payment.debit).copied());
                 let Some(key) = owner else { continue };
-                let message = record.signing_hash(&self.core.rules.cluster);
+                let terms = terms::find(&batch.terms, entry.payment);
+                let message = terms::owner_message(&self.core.rules.cluster, record, terms);
                 checks.push(SignatureCheck { key, message, signature: entry.signature });
                 places.push((number, place));
             }

@@ -72,6 +72,13 @@ pub(crate) mod section {
     pub(crate) const TRANSFERS: u8 = 8;
     /// One page: the state root, if the header has none.
     pub(crate) const ROOT: u8 = 9;
+    /// One page, from version 6 of the rules on: the version and the limits.
+    pub(crate) const RULES: u8 = 10;
+    /// This section and the next three: by row number.
+    pub(crate) const KEYS: u8 = 11;
+    pub(crate) const HOLDS: u8 = 12;
+    pub(crate) const REFUNDED: u8 = 13;
+    pub(crate) const PENDING_TERMS: u8 = 14;
 }
 
 impl Ledger {
@@ -94,6 +101,10 @@ impl Ledger {
         }
         keys.extend(numbers(section::CHANNELS, 0..core.channels.page_count()));
         keys.extend(numbers(section::ID_WINDOW, core.window.pages()));
+        keys.extend(core.rules.version.has_terms.then_some(key(section::RULES, 0)));
+        for (section, table) in core.terms.tables() {
+            keys.extend(numbers(section, 0..table.page_count()));
+        }
         let mut pages = self.pages(keys);
         pages.retain(|page| !page.bytes.is_empty());
         pages
@@ -129,6 +140,11 @@ impl Ledger {
         keys.extend(numbers(section::ACCOUNTS, core.accounts.take_dirty_pages()));
         keys.extend(numbers(section::CHANNELS, core.channels.take_dirty_pages()));
         keys.extend(numbers(section::ID_WINDOW, core.window.take_dirty_pages()));
+        let has_new_rules = core.rules.version.has_terms && core.rules.state.take_dirty();
+        keys.extend(has_new_rules.then_some(key(section::RULES, 0)));
+        for (section, table) in core.terms.tables_mut() {
+            keys.extend(numbers(section, table.take_dirty_pages()));
+        }
         match &mut self.chain_state {
             ChainState::User(user) => {
                 small |= user.settlement.take_dirty();
@@ -201,7 +217,12 @@ impl Ledger {
             (section::ROOT, _) if !self.header.has_state_root() => {
                 page_buffer.put(key, |out| self.parts.root().encode(out));
             }
-            _ => page_buffer.put(key, |_| {}),
+            (section::RULES, _) => page_buffer.put(key, |out| core.rules.state.get().encode(out)),
+            (other, _) => page_buffer.put(key, |out| {
+                if let Some((_, table)) = core.terms.tables().iter().find(|it| it.0 == other) {
+                    table.encode_page(number, out);
+                }
+            }),
         }
     }
 

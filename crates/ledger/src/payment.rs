@@ -3,6 +3,7 @@
 //! All checks come before any write, in a fixed order. The first failed check determines the
 //! receipt's code.
 
+use tributary_chain::terms::{Terms, owner_message};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, AssetId, InstitutionId, OutcomeCode, PaymentRecord, Position, Receipt,
@@ -41,6 +42,8 @@ pub(crate) struct RowHints {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PaymentSignature<'a> {
     pub(crate) signature: &'a Signature,
+    /// The signature covers them too.
+    pub(crate) terms: Option<&'a Terms>,
     pub(crate) result: Option<SignatureResult>,
 }
 
@@ -76,10 +79,10 @@ impl PaymentContext<'_> {
     pub(crate) fn check_owner(&self, debit: &Account, core: &Core) -> Result<(), Refusal> {
         let Some(owner) = &debit.owner else { return Ok(()) };
         let missing = OutcomeCode::OwnerSignatureMissing;
-        let PaymentSignature { signature, result } = self.owner_signature.ok_or(missing)?;
+        let PaymentSignature { signature, terms, result } = self.owner_signature.ok_or(missing)?;
         let holds = match result {
             Some(result) if result.key == *owner => result.holds,
-            _ => owner.verifies(&self.record.signing_hash(&core.rules.cluster), signature),
+            _ => owner.verifies(&owner_message(&core.rules.cluster, self.record, terms), signature),
         };
         if holds { Ok(()) } else { Err(OutcomeCode::OwnerSignatureInvalid.into()) }
     }
@@ -121,7 +124,7 @@ impl Core {
         amount: Amount,
         position: Position,
     ) -> Result<Receipt, Refusal> {
-        let debits = self.accounts.row(debit).debits_after(amount)?;
+        let debits = self.debits_after(debit, amount)?;
         let credits = self.accounts.row(credit).credits_after(amount)?;
         let previous_debit = self.accounts.row_mut(debit).debit(debits, position);
         let previous_credit = self.accounts.row_mut(credit).credit(credits, position);

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::certificate::DescentError;
 use tributary_chain::merkle::{MerklePath, TreeCommitment};
+use tributary_chain::terms::ProvedPayment;
 use tributary_chain::{Body, Certificate, CertificateError, Header, Operation};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, ChainId, Hash, PaymentId, PaymentRecord, Position, Receipt};
@@ -245,6 +246,14 @@ impl OutcomeProof {
         let tree = tree.commitment();
         let receipt = *receipt;
         Some(Self { header, descendants, certificate, subject, receipt, tree, path })
+    }
+
+    /// The form that a refund carries. `None` for an operation.
+    #[must_use]
+    pub fn into_payment(self) -> Option<ProvedPayment> {
+        let Self { header, descendants, certificate, subject, receipt, tree, path } = self;
+        let OutcomeSubject::Payment(record) = subject else { return None };
+        Some(ProvedPayment { record, receipt, path, tree, header, descendants, certificate })
     }
 
     /// Verifies everything from the outcome up to the validators of the genesis.

@@ -20,6 +20,10 @@ impl Refusal {
     pub(crate) const fn insufficient(available: Amount) -> Self {
         Self { code: OutcomeCode::InsufficientFunds, detail: available }
     }
+
+    pub(crate) const fn too_long(limit_ms: u64) -> Self {
+        Self { code: OutcomeCode::PeriodTooLong, detail: Amount::new(limit_ms as u128) }
+    }
 }
 
 impl From<Refusal> for Receipt {
@@ -48,6 +52,10 @@ pub const fn is_remembered(code: OutcomeCode) -> bool {
             | OutcomeCode::OwnerSignatureMissing
             | OutcomeCode::OwnerSignatureInvalid
             | OutcomeCode::LimitReached
+            | OutcomeCode::PeriodTooLong
+            | OutcomeCode::KeyReused
+            | OutcomeCode::TooManyKeys
+            | OutcomeCode::ProofInvalid
     )
 }
 

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use thiserror::Error;
 use tributary_chain::Header;
+use tributary_chain::set_rules::SETTABLE_VERSIONS;
 use tributary_types::codec::{Decode, Reader, decode_exact, decode_list};
 use tributary_types::{BlockHeight, ChainId, Hash, Position};
 
@@ -23,6 +24,7 @@ use crate::proxy::Proxy;
 use crate::queue::Queue;
 use crate::registry::Registry;
 use crate::row::Row;
+use crate::rules::RulesState;
 use crate::table::Table;
 use crate::user::UserChain;
 use crate::user::settlement::Settlement;
@@ -168,6 +170,7 @@ fn restore(
         restored.map_err(|reason| (PageKey { section: section::ID_WINDOW, number }, reason))?;
     }
     core.window.restored();
+    restore_rules_and_terms(core, sections)?;
     match core.rules.kind {
         ChainKind::User => {
             let settlement: Settlement = restore_small(core, sections)?;
@@ -188,6 +191,36 @@ fn restore(
             })))
         }
     }
+}
+
+/// Without a page of the rules, those of the genesis hold.
+fn restore_rules_and_terms(
+    core: &mut Core,
+    sections: &mut Sections<'_>,
+) -> Result<(), InvalidPage> {
+    if !core.rules.version.has_terms && !sections.contains_key(&section::RULES) {
+        return Ok(());
+    }
+    let state: RulesState = restore_single(section::RULES, sections)?;
+    if !SETTABLE_VERSIONS.contains(&state.version) {
+        let reason = format!("this program does not know rules version {}", state.version);
+        return Err((PageKey { section: section::RULES, number: 0 }, reason));
+    }
+    core.rules.set_state(state);
+    for (section, table) in core.terms.tables_mut() {
+        for (number, bytes) in take(sections, section) {
+            let restored = table.restore_page(number, &bytes);
+            restored.map_err(|reason| (PageKey { section, number }, reason))?;
+        }
+        // The next checkpoint need not write these pages again.
+        table.commit();
+        table.take_dirty_pages();
+    }
+    if !core.restore_held_sums() {
+        let key = PageKey { section: section::HOLDS, number: 0 };
+        return Err((key, "a hold is not covered by its payer's balance".to_owned()));
+    }
+    Ok(())
 }
 
 fn restore_small<T: Decode>(

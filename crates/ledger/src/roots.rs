@@ -11,7 +11,7 @@
 use serde::{Deserialize, Serialize};
 use tributary_chain::DenseTree;
 use tributary_chain::merkle::TreeCommitment;
-use tributary_types::{ChainId, Domain, Hash, TimeMs, canonical};
+use tributary_types::{ChainId, Domain, Encode as _, Hash, TimeMs, canonical};
 
 use crate::ledger::{ChainState, Ledger};
 
@@ -39,7 +39,8 @@ pub struct StateParts {
     pub proxies: TreeCommitment,
     /// Merchants (HF chain).
     pub merchants: TreeCommitment,
-    /// Assets, institutions, keys.
+    /// Assets, institutions and their keys. From version 6 of the rules on, also the rules and the
+    /// state of terms: a further part would change the form of proofs.
     pub registry: Hash,
     pub routes: Hash,
     /// The ids of recent payments and operations.
@@ -109,7 +110,8 @@ impl Ledger {
             ChainState::Hf(_) => 0,
         };
         let ids = self.core.window.undigested() / IDS_PER_ROW;
-        self.core.accounts.touched() + proxies + ids > ROWS_FEW && self.needs_state_root(time)
+        let rows = self.core.accounts.touched() + proxies + self.core.terms.touched();
+        rows + ids > ROWS_FEW && self.needs_state_root(time)
     }
 
     /// The block time from which the next header has a state root. `None` if the last header has
@@ -137,13 +139,25 @@ impl Ledger {
             accounts: self.core.accounts.commit(),
             proxies,
             merchants,
-            registry: self.core.registry.commit(),
+            registry: self.commit_registry_and_terms(),
             routes: self.core.rules.routes_hash,
             id_window: self.core.window.commit(),
             channels: self.core.channels.hash(),
             transfers,
             settlement,
         };
+    }
+
+    fn commit_registry_and_terms(&mut self) -> Hash {
+        let registry = self.core.registry.commit();
+        if !self.core.rules.version.has_terms {
+            return registry;
+        }
+        let mut bytes = (registry, self.core.rules.state.commit()).to_bytes();
+        for (_, table) in self.core.terms.tables_mut() {
+            table.commit().encode(&mut bytes);
+        }
+        Domain::StatePart.hash(&bytes)
     }
 
     /// Whether some headers have no state root.

@@ -1,13 +1,14 @@
-//! What the genesis fixes for one chain.
+//! The rules of one chain: what the genesis fixes, and what operators have changed since.
 
 use tributary_chain::ValidatorSet;
+use tributary_chain::set_rules::TermLimits;
 use tributary_routing::RouteTable;
-use tributary_types::{ChainId, Hash};
+use tributary_types::{BlockHeight, ChainId, Hash, TimeMs, canonical};
 
 use crate::genesis::{ChainKind, Genesis, GenesisError, Parameters};
+use crate::hashed::Hashed;
 use crate::rules_version::RulesVersion;
 
-/// The rules of execution of one chain. They never change.
 #[derive(Debug, Clone)]
 pub(crate) struct Rules {
     pub(crate) cluster: Hash,
@@ -22,8 +23,35 @@ pub(crate) struct Rules {
     /// The hash of `routes`.
     pub(crate) routes_hash: Hash,
     pub(crate) parameters: Parameters,
-    /// What `parameters.rules` stands for.
+    pub(crate) state: Hashed<RulesState>,
+    /// What the version in `state` stands for.
     pub(crate) version: RulesVersion,
+}
+
+/// The rules that can change. Before version 6 they follow from the genesis, and no root or page
+/// contains them.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct RulesState {
+    pub(crate) version: u64,
+    /// The block that switched to the version.
+    pub(crate) since: BlockHeight,
+    pub(crate) limits: TermLimits,
+    /// The refund cutoff at the last change of the limits.
+    pub(crate) refund_floor: TimeMs,
+}
+
+canonical!(RulesState {
+    version: u64,
+    since: BlockHeight,
+    limits: TermLimits,
+    refund_floor: TimeMs
+});
+
+impl RulesState {
+    /// Payments up to this time cannot be refunded at block time `time`. It never goes back.
+    pub(crate) fn refund_cutoff(&self, time: TimeMs) -> TimeMs {
+        time.minus_ms(self.limits.refund_period_ms).max(self.refund_floor)
+    }
 }
 
 impl Rules {
@@ -33,6 +61,8 @@ impl Rules {
         let unknown = GenesisError::UnknownChain(chain);
         let spec = genesis.chain(chain).ok_or_else(|| unknown.clone())?;
         let users = genesis.chains.iter().filter(|other| other.kind == ChainKind::User);
+        let version = genesis.parameters.rules;
+        let (since, limits, refund_floor) = Default::default();
         Ok(Self {
             cluster: genesis.hash(),
             chain,
@@ -43,7 +73,17 @@ impl Rules {
             routes: genesis.routes.clone(),
             routes_hash: genesis.routes.hash(),
             parameters: genesis.parameters,
-            version: RulesVersion::of(genesis.parameters.rules),
+            state: Hashed::new(RulesState { version, since, limits, refund_floor }),
+            version: RulesVersion::of(version, version),
         })
+    }
+
+    pub(crate) const fn limits(&self) -> &TermLimits {
+        &self.state.get().limits
+    }
+
+    pub(crate) const fn set_state(&mut self, state: RulesState) {
+        *self.state.change() = state;
+        self.version = RulesVersion::of(state.version, self.parameters.rules);
     }
 }

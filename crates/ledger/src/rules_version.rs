@@ -1,20 +1,26 @@
 //! What each version of the rules of execution does.
 //!
-//! The genesis fixes the version of a cluster. It never changes, because all replicas must reach
-//! the same state. Versions 1 to 4 were never released, but a genesis that names no version has the
-//! first. All other files read the properties here and compare no version numbers.
+//! The genesis names the first version of a cluster's chains, and an operation raises it. Versions 1
+//! to 4 were never released, but a genesis that names no version has the first. All other files read
+//! the properties here and compare no version numbers.
+
+use tributary_chain::set_rules::SETTABLE_VERSIONS;
 
 use crate::limits::{FUND_REQUESTS_MAX, PAYMENT_AMOUNT_MAX, UNANSWERED_MAX};
 
 /// The version of a genesis that names none.
 pub const RULES_FIRST: u64 = 1;
-/// The newest version, which new clusters get.
-pub const RULES_MAX: u64 = 5;
+/// The version in a new genesis. Front-ends of the first release refuse a genesis with a later
+/// one, so new clusters start with this and are upgraded.
+pub const RULES_OF_NEW_GENESIS: u64 = 5;
+/// The newest version.
+pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 
 /// The properties of one version.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RulesVersion {
     /// The id window stores the content of an id as a BLAKE3 hash, otherwise as an XXH3 hash.
+    /// An upgrade keeps the hash, so that ids from before it stay comparable.
     pub(crate) has_blake3_contents: bool,
     /// On user chains, only one header per [`STATE_ROOT_INTERVAL_MS`] has a state root.
     ///
@@ -33,12 +39,18 @@ pub(crate) struct RulesVersion {
     pub(crate) fund_requests_max: usize,
     /// Largest amount of one payment.
     pub(crate) payment_amount_max: u128,
+    /// Payments can have terms: keys, refunds of payments, holds, splits. The version and the
+    /// limits are part of the state.
+    pub(crate) has_terms: bool,
+    /// Nodes show an institution only what concerns it. Execution does not depend on this.
+    pub(crate) restricts_reads: bool,
 }
 
 impl RulesVersion {
-    pub(crate) const fn of(version: u64) -> Self {
+    /// `at_genesis` is the version with which the chain began.
+    pub(crate) const fn of(version: u64, at_genesis: u64) -> Self {
         Self {
-            has_blake3_contents: version < 2,
+            has_blake3_contents: at_genesis < 2,
             has_periodic_state_roots: version >= 3,
             has_chain_refund_limit: version >= 4,
             requests_float_with_refunds: version < 4,
@@ -46,6 +58,8 @@ impl RulesVersion {
             has_funding_order: version >= 5,
             fund_requests_max: if version >= 5 { FUND_REQUESTS_MAX } else { UNANSWERED_MAX },
             payment_amount_max: if version >= 5 { PAYMENT_AMOUNT_MAX } else { u128::MAX },
+            has_terms: version >= 6,
+            restricts_reads: version >= 6,
         }
     }
 }

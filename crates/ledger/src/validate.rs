@@ -51,6 +51,9 @@ impl Ledger {
     /// The first [`Violation`] found.
     pub fn validate_rows(&self) -> Result<(), Violation> {
         self.validate_accounts()?;
+        check("holds are covered and counted", self.core.are_holds_consistent(), || {
+            "a payer's holds exceed its balance, or have another sum".to_owned()
+        })?;
         for books in self.books().assets {
             validate_double_entry(&books)?;
         }
@@ -148,6 +151,7 @@ impl Ledger {
             check("every tree matches its rows", same, || "a tree has another root".to_owned())
         };
         rebuilt(is_rebuilt(&self.core.accounts))?;
+        rebuilt(self.core.terms.tables().iter().all(|(_, table)| table.is_consistent()))?;
         match &self.chain_state {
             ChainState::User(user) => rebuilt(is_rebuilt(&user.proxies)),
             ChainState::Hf(hf) => rebuilt(is_rebuilt(&hf.merchants)),

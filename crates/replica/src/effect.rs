@@ -139,7 +139,10 @@ pub enum Fatality {
     #[error("replay of height {height} gives header {replayed}, but {certified} was certified")]
     ReplayMismatch { height: BlockHeight, replayed: Hash, certified: Hash },
     /// Consensus ordered bytes that do not decode as a body.
-    #[error("log entry {index} is not a block body: {error}")]
+    #[error(
+        "log entry {index} is not a block body: {error}. If the rules were upgraded, start this \
+         node with a newer program"
+    )]
     Undecodable {
         /// Raft index.
         index: u64,

@@ -41,7 +41,7 @@ struct Queued {
 impl Queued {
     fn outcomes(&self) -> usize {
         match &self.item {
-            Item::Batch(batch) => batch.outcome_count(),
+            Item::Batch(batch) => batch.operations.len() + batch.payments_and_legs(),
             Item::Delivery(_) => 0,
         }
     }

@@ -9,5 +9,5 @@ pub mod route;
 pub mod table;
 
 pub use placement::{PlacementError, PlacementRule};
-pub use route::{RouteError, route, route_account};
+pub use route::{RouteError, route, route_account, routing_account};
 pub use table::{RouteTable, RouteTableError, SlotRange, SlotSpace};

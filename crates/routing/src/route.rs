@@ -33,9 +33,16 @@ pub fn route(payment: &Payment, routes: &RouteTable) -> Result<ChainId, RouteErr
     if credit.class() == AccountClass::Control {
         return Err(RouteError::CreditControl(credit));
     }
+    Ok(route_account(routing_account(debit, credit), routes))
+}
+
+/// The account whose chain executes a payment between these two.
+#[must_use]
+#[inline]
+pub fn routing_account(debit: AccountId, credit: AccountId) -> AccountId {
     let merchant_pays_user =
         debit.class() == AccountClass::Hf && credit.class() == AccountClass::User;
-    Ok(route_account(if merchant_pays_user { credit } else { debit }, routes))
+    if merchant_pays_user { credit } else { debit }
 }
 
 /// The chain of an account. Operations on the account run there. The slot determines the chain of a

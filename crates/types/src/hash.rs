@@ -31,6 +31,12 @@ impl Hash {
         Self(bytes)
     }
 
+    /// The first 128 bits.
+    #[must_use]
+    pub const fn short(&self) -> u128 {
+        u128::from_le_bytes(self.0.as_chunks().0[0])
+    }
+
     /// The bytes of several hashes, one after the other.
     #[must_use]
     pub fn bytes_of(hashes: &[Self]) -> &[u8] {
@@ -184,6 +190,16 @@ domains! {
     Page = "tributary 2026 state page v1",
     /// The id of a payment that is derived from a caller's order.
     Order = "tributary 2026 order v1",
+    /// The text of a caller's key.
+    CallerKey = "tributary 2026 caller key v1",
+    /// A caller's key with its institution and payer.
+    KeyTag = "tributary 2026 key tag v1",
+    /// The content of a payment with terms.
+    Terms = "tributary 2026 terms v1",
+    /// A payment with terms. The owner of an account signs this hash.
+    SignedTerms = "tributary 2026 signed terms v1",
+    /// Leaf of a table of keys, holds, refunded or pending payments.
+    Entries = "tributary 2026 entries leaf v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

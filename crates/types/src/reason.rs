@@ -2,6 +2,7 @@
 
 use crate::amount::Amount;
 use crate::id::TimeMs;
+use crate::link::Link;
 use crate::receipt::{OutcomeCode, Position, Receipt};
 
 /// What a receipt says besides its code.
@@ -17,6 +18,16 @@ pub enum Detail {
     RoutesVersion(u64),
     /// For a replay, whatever its code: the position of the first outcome.
     First(Position),
+    /// For a committed or pending payment: the payment, hold or split that it belongs to.
+    Link(Link),
+    /// For `held`: the block time at which the hold ends.
+    HeldUntil(TimeMs),
+    /// For `voided`, `capture_exceeds_hold` and `refund_exceeds_payment`: what was left.
+    Remaining(Amount),
+    /// For `refunded_total_differs`: the sum of the payment's refunds.
+    Refunded(Amount),
+    /// For `period_too_long`: the limit.
+    LongestMs(u64),
 }
 
 impl Receipt {
@@ -32,7 +43,16 @@ impl Receipt {
                 Detail::BlockTime(TimeMs::new(time))
             }
             (OutcomeCode::Moved, Ok(version)) => Detail::RoutesVersion(version),
-            _ => Detail::None,
+            (OutcomeCode::Held, Ok(time)) => Detail::HeldUntil(TimeMs::new(time)),
+            (
+                OutcomeCode::Voided
+                | OutcomeCode::CaptureExceedsHold
+                | OutcomeCode::RefundExceedsPayment,
+                _,
+            ) => Detail::Remaining(self.detail),
+            (OutcomeCode::RefundedTotalDiffers, _) => Detail::Refunded(self.detail),
+            (OutcomeCode::PeriodTooLong, Ok(limit)) => Detail::LongestMs(limit),
+            _ => self.link().map_or(Detail::None, Detail::Link),
         }
     }
 }
@@ -49,7 +69,7 @@ impl OutcomeCode {
             Self::AmountOverflow => "the amount is too large",
             Self::AssetMismatch => "payer, payee and amount must have the same currency",
             Self::UnknownAsset => "the currency is not registered",
-            Self::SameAccount => "payer and payee are the same account",
+            Self::SameAccount => "the same account is named twice",
             Self::KindMismatch => "there is no such kind of payment between these accounts",
             Self::UnknownDebitAccount => "the account does not exist",
             Self::UnknownCreditAccount => "the payee's account does not exist",
@@ -75,6 +95,18 @@ impl OutcomeCode {
             Self::LimitReached => "a limit of the chain is reached",
             Self::StatusConflict => "a closed account stays closed",
             Self::WeakKey => "signatures of this key can be forged",
+            Self::Held => "the money is reserved",
+            Self::Voided => "the rest of the hold is released",
+            Self::HoldNotOpen => "the hold is captured, voided or expired, or never existed",
+            Self::CaptureExceedsHold => "the amount is above the rest of the hold",
+            Self::PeriodTooLong => "the hold or key would last longer than the chain allows",
+            Self::KeyReused => "the key was used with other content, which may have been executed",
+            Self::TooManyKeys => "the chain has no room for more keys of this institution",
+            Self::ProofInvalid => "the proof of the payment to refund does not hold",
+            Self::NotRefundable => "only a committed payment to this merchant can be refunded",
+            Self::RefundPeriodOver => "the payment is too old for a refund",
+            Self::RefundExceedsPayment => "the refunds together would exceed the payment",
+            Self::RefundedTotalDiffers => "the payment's earlier refunds have another sum",
         }
     }
 }

@@ -174,6 +174,31 @@ outcome_codes! {
     StatusConflict = 84 "status_conflict",
     /// Anybody can sign for the key to register.
     WeakKey = 85 "weak_key",
+
+    /// The money is reserved, not paid. This is final. The detail is the end of the hold.
+    Held = 100 "held",
+    /// The hold is ended. This is final. The detail is the released amount.
+    Voided = 101 "voided",
+    /// There is no such hold between these accounts, or it has ended.
+    HoldNotOpen = 102 "hold_not_open",
+    /// The capture is above the rest of the hold, which is the detail.
+    CaptureExceedsHold = 103 "capture_exceeds_hold",
+    /// A hold or key would last too long. The detail is the limit in milliseconds.
+    PeriodTooLong = 104 "period_too_long",
+    /// The payer already used the caller's key for other content.
+    KeyReused = 110 "key_reused",
+    /// The chain has no room for another key of this institution.
+    TooManyKeys = 111 "too_many_keys",
+    /// The proof of the payment to refund does not hold on this chain.
+    ProofInvalid = 120 "proof_invalid",
+    /// The proof is not of a committed payment from this user to this merchant.
+    NotRefundable = 121 "not_refundable",
+    /// The payment is too old to be named by a refund.
+    RefundPeriodOver = 122 "refund_period_over",
+    /// The refund is above the rest of the payment, which is the detail.
+    RefundExceedsPayment = 123 "refund_exceeds_payment",
+    /// The earlier refunds do not have the stated sum. The detail is their sum.
+    RefundedTotalDiffers = 124 "refunded_total_differs",
 }
 
 impl OutcomeCode {
@@ -193,7 +218,19 @@ impl OutcomeCode {
     /// under the same id may have been executed.
     #[must_use]
     pub const fn is_refused(self) -> bool {
-        !self.is_committed() && !self.is_pending()
+        !self.is_committed() && !self.is_pending() && !self.is_hold_or_void()
+    }
+
+    /// Whether a hold or a void was executed. This is final, and nothing was paid.
+    #[must_use]
+    pub const fn is_hold_or_void(self) -> bool {
+        matches!(self, Self::Held | Self::Voided)
+    }
+
+    /// Whether only payments with terms get this code. Programs of the first release do not know it.
+    #[must_use]
+    pub const fn is_of_terms(self) -> bool {
+        self as u16 >= Self::Held as u16
     }
 }
 

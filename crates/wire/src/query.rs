@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
 use tributary_ledger::proof::{OutcomeProof, RoutesProof, StateProof};
 use tributary_ledger::{
-    AccountView, BooksReport, ChannelStatus, MerchantView, ProxyView, SettlementStatus,
+    AccountHolds, AccountView, BooksReport, ChannelStatus, Hold, KeptKey, KeyScope, MerchantView,
+    ProxyView, RefundedPayment, RulesView, SettlementStatus,
 };
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -33,7 +34,8 @@ pub enum Query {
         /// At most [`PAGE_ENTRIES_MAX`].
         limit: u32,
     },
-    /// The latest outcome of a payment or operation on this chain.
+    /// The latest outcome of a payment or operation on this chain. A hold or void reads as a
+    /// committed operation, and a refusal that only terms can cause as `status_conflict`.
     Payment(PaymentId),
     /// The history of an account or proxy, newest first.
     History {
@@ -59,7 +61,27 @@ pub enum Query {
     /// All assets that the chain knows.
     Assets,
     /// The next [`PAGE_ENTRIES_MAX`] institutions that the chain knows, ascending by id.
-    Institutions { after: Option<InstitutionId> },
+    Institutions {
+        after: Option<InstitutionId>,
+    },
+    /// The newest version of the rules that the replica's program knows. Any replica answers.
+    KnownRules,
+    /// The rules that the chain executes by.
+    Rules,
+    /// As [`Query::Payment`], with the exact code of a payment with terms.
+    Outcome(PaymentId),
+    /// As [`Query::ProvePayment`], also for outcomes that the first release does not know.
+    ProveOutcome(PaymentId),
+    /// An open hold.
+    Hold(PaymentId),
+    /// A user's held money, and its next [`PAGE_ENTRIES_MAX`] open holds.
+    Holds {
+        account: AccountId,
+        after: Option<PaymentId>,
+    },
+    /// The refunded sum of a payment.
+    Refunded(PaymentId),
+    Key(KeyScope),
 }
 
 /// The answer to a [`Query`], and the block whose state was read.
@@ -93,6 +115,12 @@ pub enum AnswerValue {
     RoutesProof(Option<Box<RoutesProof>>),
     Assets(Vec<AssetEntry>),
     Institutions(Vec<InstitutionEntry>),
+    KnownRules(u64),
+    Rules(RulesView),
+    Hold(Option<Hold>),
+    Holds(Option<AccountHolds>),
+    Refunded(Option<RefundedPayment>),
+    Key(Option<KeptKey>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

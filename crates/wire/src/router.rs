@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+use tributary_chain::terms::PaymentTerms;
 use tributary_chain::{Operation, SealedBatch, batch::OwnerSignature};
 use tributary_ledger::proof::RoutesProof;
 use tributary_types::{ChainId, Hash, PaymentRecord, Position, Receipt, TimeMs, canonical};
@@ -41,6 +42,15 @@ pub enum RouterRequest {
     Cluster,
     /// Asks for the router's wall clock.
     Clock,
+    /// As `Pay`. The chains must have version 6 of the rules.
+    PayWithTerms {
+        payments: Canonical<Vec<PaymentRecord>>,
+        owner_signatures: Canonical<Vec<OwnerSignature>>,
+        /// Ascending by payment.
+        terms: Canonical<Vec<PaymentTerms>>,
+    },
+    /// Asks every replica for the newest version of the rules that its program knows.
+    KnownRules,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,6 +73,8 @@ pub enum RouterReply {
     /// The whole request failed.
     Error(RouterError),
     Clock(TimeMs),
+    /// Chain, validator and version; `None` if it did not answer.
+    KnownRules(Vec<(ChainId, u16, Option<u64>)>),
 }
 
 /// The result of one payment or operation in a block.

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use tributary_chain::batch::OwnerSignature;
+use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_router::RouterLimits;
 use tributary_types::Signature;
 use tributary_wire::Canonical;
@@ -108,4 +109,35 @@ async fn a_lost_reply_is_retried_under_the_same_ids() {
     assert_eq!(validators, [0, 1]);
     assert_eq!(received[0].ids(), [id(1)]);
     assert_eq!(received[0].batch, received[1].batch);
+}
+
+/// A chain with old rules refuses a whole batch for one payment with terms.
+#[tokio::test]
+async fn terms_go_alone_until_the_chain_has_taken_some_and_then_stay_with_their_payments() {
+    let cluster = Cluster::start(RouterLimits::default()).await;
+    cluster.world.plan(CHAIN, Fault::Hold);
+    let first = cluster.begin_payment(&cluster.front_end("a"), payment(0)).await;
+    let mut asked = Vec::new();
+    for number in 1..=4_u16 {
+        let terms =
+            number.is_multiple_of(2).then(|| PaymentTerms { payment: 0, terms: Terms::default() });
+        let request = RouterRequest::PayWithTerms {
+            payments: Canonical(vec![payment(number)]),
+            owner_signatures: Canonical(Vec::new()),
+            terms: Canonical(terms.into_iter().collect()),
+        };
+        let front_end = cluster.front_end("a");
+        asked.push(tokio::spawn(async move { front_end.ask(&request).await }));
+        eventually(|| cluster.items(CHAIN) == 1 + usize::from(number)).await;
+    }
+    cluster.world.release();
+    assert!(first.await.unwrap().is_ok());
+    for asked in asked {
+        assert!(matches!(asked.await.unwrap(), RouterReply::Outcomes(_)));
+    }
+    let shapes: Vec<_> = cluster.world.with(CHAIN, |chain| {
+        let batches = chain.received.iter().map(|received| &received.batch);
+        batches.map(|it| (it.payments.len(), it.terms.first().map(|it| it.payment))).collect()
+    });
+    assert_eq!(shapes, [(1, None), (1, None), (1, Some(0)), (2, Some(1))]);
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use tributary_chain::certificate::Vote;
 use tributary_chain::operation::InstitutionEntry;
 use tributary_chain::{Batch, Body, Certificate, ClockReport, Delivery};
-use tributary_ledger::rules_version::RULES_MAX;
+use tributary_ledger::rules_version::RULES_OF_NEW_GENESIS;
 use tributary_ledger::{BlockResult, ChainSpec, Genesis, Ledger, Page, PageKey, Parameters};
 use tributary_routing::RouteTable;
 use tributary_routing::table::SlotRange;
@@ -166,7 +166,7 @@ fn genesis(prng: &mut Prng) -> Genesis {
             time_step_ms_max: prng.between(3_000, 30_000),
             statements_unacknowledged_max: prng.between(1, 3),
             waiting_refunds_max: prng.between(1, 6),
-            rules: prng.between(1, RULES_MAX),
+            rules: prng.between(1, RULES_OF_NEW_GENESIS),
         },
         ..tributary_testing::genesis(&USER_CHAINS, HF, validators, institutions)
     }

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list};
 use tributary_types::{ChainId, InstitutionId, PaymentRecord, PublicKey, Signature};
 
-use super::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, Batch, OwnerSignature};
+use super::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, Batch, skip_attachments};
 use crate::operation::Operation;
 
 /// The encoded batch, with the fields that a router needs.
@@ -64,22 +64,12 @@ impl Decode for SealedBatch {
         PublicKey::decode(&mut ahead)?;
         let operations: Vec<Operation> =
             decode_list(&mut ahead, "operations", BATCH_OPERATIONS_MAX)?;
-        let payments = skip_list(&mut ahead, "payments", PaymentRecord::BYTES)?;
-        skip_list(&mut ahead, "owner signatures", OwnerSignature::BYTES_MIN)?;
+        let payments = ahead.count("payments", BATCH_PAYMENTS_MAX, PaymentRecord::BYTES)?;
+        PaymentRecord::view_each(&mut ahead, payments)?;
+        skip_attachments(&mut ahead)?;
         Signature::decode(&mut ahead)?;
         let length = reader.remaining() - ahead.remaining();
         let bytes = reader.take(length, "signed batch")?.to_vec();
         Ok(Self { chain, outcome_count: operations.len() + payments, bytes })
     }
-}
-
-/// Skips a list of elements of `element_bytes` each, and returns their number.
-fn skip_list(
-    reader: &mut Reader<'_>,
-    what: &'static str,
-    element_bytes: usize,
-) -> Result<usize, DecodeError> {
-    let count = reader.count(what, BATCH_PAYMENTS_MAX, element_bytes)?;
-    reader.take(count * element_bytes, what)?;
-    Ok(count)
 }

@@ -10,6 +10,9 @@ use tributary_chain::operation::{
     AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, OpenAccount, OpenMerchant,
     RegistryChange, SetFloat, SetStatus,
 };
+use tributary_chain::terms::{
+    CallerKey, Leg, PaymentTerms, ProvedPayment, Purpose, RefundTerms, Terms,
+};
 use tributary_chain::{
     AccountStatus, Action, Batch, Body, Certificate, ClockReport, Counters, Delivery, Header,
     Inbox, MerklePath, Message, Operation, Outbox, Statement, StatementRow, ValidatorSet,
@@ -88,14 +91,45 @@ pub fn operation() -> impl Strategy<Value = Operation> {
 }
 
 prop_compose! {
+    fn proved_payment()(
+        (record, receipt, path, tree) in (record(), receipt(), merkle_path(), tree_commitment()),
+        (header, certificate) in (header(), certificate()),
+        descendants in prop::collection::vec(header(), 0..2),
+    ) -> ProvedPayment {
+        ProvedPayment { record, receipt, path, tree, header, descendants, certificate }
+    }
+}
+
+fn terms() -> BoxedStrategy<Terms> {
+    let key = any::<(u128, u64)>().prop_map(|(hash, keep_ms)| CallerKey { hash, keep_ms });
+    let leg = (account(), amount()).prop_map(|(merchant, amount)| Leg { merchant, amount });
+    let refund =
+        (prop::option::of(amount()), proved_payment()).prop_map(|(refunded_before, original)| {
+            Box::new(RefundTerms { refunded_before, original })
+        });
+    let purpose = prop_oneof![
+        Just(Purpose::Plain),
+        refund.prop_map(Purpose::Refund),
+        any::<u64>().prop_map(|duration_ms| Purpose::Hold { duration_ms }),
+        payment_id().prop_map(Purpose::Capture),
+        payment_id().prop_map(Purpose::Void),
+        prop::collection::vec(leg, 0..3).prop_map(Purpose::Split)
+    ];
+    (prop::option::of(key), purpose).prop_map(|(key, purpose)| Terms { key, purpose }).boxed()
+}
+
+prop_compose! {
     pub fn batch()(
         chain in chain(),
         institution in institution(),
         key in public_key(),
         operations in prop::collection::vec(operation(), 0..4),
         payments in prop::collection::vec((record(), prop::option::of(signature())), 0..4),
+        terms in prop::collection::vec(prop::option::of(terms()), 0..3),
         signature in signature(),
     ) -> Batch {
+        let terms = (0..).zip(terms).take(payments.len());
+        let terms = terms.filter_map(|(payment, it)| Some(PaymentTerms { payment, terms: it? }));
         let (payments, owners): (Vec<_>, Vec<_>) = payments.into_iter().unzip();
         let owner_signatures = (0..).zip(owners).filter_map(|(payment, signature)| {
             signature.map(|signature| OwnerSignature { payment, signature })
@@ -103,6 +137,7 @@ prop_compose! {
         Batch {
             chain, institution, key, operations, payments, signature,
             owner_signatures: owner_signatures.collect(),
+            terms: terms.collect(),
         }
     }
 }

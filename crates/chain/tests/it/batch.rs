@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::Index;
 use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, OwnerSignature};
+use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_chain::{Batch, SealedBatch};
 use tributary_types::codec::{DecodeError, Encode, decode_exact};
 use tributary_types::{ChainId, Domain, InstitutionId};
@@ -57,6 +58,7 @@ fn a_batch_cannot_be_moved_to_another_chain_institution_or_key() {
     check(|batch| batch.payments.push(batch.payments[0]));
     check(|batch| batch.operations.clear());
     check(|batch| batch.owner_signatures.clear());
+    check(|batch| batch.terms.push(PaymentTerms { payment: 0, terms: Terms::default() }));
     check(|batch| batch.owner_signatures[0].payment = 1);
 }
 

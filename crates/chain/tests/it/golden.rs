@@ -88,6 +88,7 @@ fn action_name(action: &Action) -> &'static str {
         Action::SetMerchantStatus(_) => "action set merchant status",
         Action::SetFloat(_) => "action set float",
         Action::Register(_) => "action register",
+        Action::SetRules(_) => "action set rules",
     }
 }
 

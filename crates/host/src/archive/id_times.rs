@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, OwnerSignature};
+use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, skip_attachments};
 use tributary_chain::body::{BODY_BATCHES_MAX, BODY_DELIVERIES_MAX, ClockReport};
 use tributary_chain::certificate::VALIDATORS_MAX;
 use tributary_chain::{Batch, Delivery, Operation};
@@ -116,9 +116,8 @@ impl IdTimes {
         for record in PaymentRecord::view_each(reader, count)? {
             self.add(record.id_bytes());
         }
-        let signature_bytes = OwnerSignature::BYTES_MIN;
-        let count = reader.count("owner signatures", BATCH_PAYMENTS_MAX, signature_bytes)?;
-        reader.take(count * signature_bytes + Signature::BYTES_MIN, "signatures")?;
+        skip_attachments(reader)?;
+        reader.take(Signature::BYTES_MIN, "signature")?;
         Ok(())
     }
 
@@ -183,6 +182,7 @@ impl KnownTimes {
 mod tests {
     use super::*;
     use crate::archive::block::samples::{account, committed, payment, pending, stored_block};
+    use tributary_chain::batch::OwnerSignature;
     use tributary_chain::operation::{AccountStatus, SetStatus};
     use tributary_chain::{Action, Body};
     use tributary_ledger::outcome::BlockOutcomes;

@@ -376,8 +376,9 @@ impl ChainDriver {
     }
 
     pub(super) fn publish(&self) {
-        let time = self.replica.ledger().header().time;
-        self.outputs.published.set(PublishedStatus { status: self.replica.status(), time });
+        let (status, ledger) = (self.replica.status(), self.replica.ledger());
+        let (time, restricts_reads) = (ledger.header().time, ledger.restricts_reads());
+        self.outputs.published.set(PublishedStatus { status, time, restricts_reads });
     }
 }
 

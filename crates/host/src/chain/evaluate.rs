@@ -45,7 +45,17 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         Query::Books => AnswerValue::Books(Box::new(ledger.books())),
         Query::Channels => AnswerValue::Channels(ledger.channel_status()),
         Query::Settlement => AnswerValue::Settlement(ledger.settlement_status()),
+        Query::Rules => AnswerValue::Rules(ledger.rules()),
+        Query::Hold(id) => AnswerValue::Hold(ledger.hold(*id)),
+        Query::Holds { account, after } => {
+            AnswerValue::Holds(ledger.holds_of(*account, *after, PAGE_ENTRIES_MAX as usize))
+        }
+        Query::Refunded(id) => AnswerValue::Refunded(ledger.refunded(*id)),
+        Query::Key(scope) => AnswerValue::Key(ledger.kept_key(scope)),
         Query::Status
+        | Query::KnownRules
+        | Query::Outcome(_)
+        | Query::ProveOutcome(_)
         | Query::Payment(_)
         | Query::History { .. }
         | Query::ProveAccount(_)

@@ -20,6 +20,8 @@ pub struct PublishedStatus {
     pub status: ReplicaStatus,
     /// Block time of its state.
     pub time: TimeMs,
+    /// Whether its rules show an institution only what concerns it.
+    pub restricts_reads: bool,
 }
 
 impl Published {

@@ -13,6 +13,7 @@
 use std::time::Duration;
 
 use tokio::time::timeout;
+use tributary_chain::Batch;
 use tributary_ledger::outcome::Subject;
 use tributary_types::{Amount, BlockHeight, OutcomeCode, Position, Receipt};
 use tributary_wire::node::{NodeError, Submitted};
@@ -61,8 +62,10 @@ impl DuplicateCheck {
         &self,
         chain: &ChainHandle,
         submitted: Submitted,
+        keyed: &[usize],
     ) -> Result<Submitted, NodeError> {
-        let duplicates = duplicates_of(&submitted);
+        let mut duplicates = duplicates_of(&submitted);
+        duplicates.retain(|duplicate| keyed.binary_search(&duplicate.receipt).is_err());
         if duplicates.is_empty() {
             return Ok(submitted);
         }
@@ -76,6 +79,14 @@ impl DuplicateCheck {
         tracing::warn!(chain = %chain.chain, "duplicate check failed: {reason}");
         Err(NodeError::NotCompared)
     }
+}
+
+/// The indexes of the receipts of payments with a key, ascending. They need no check: the chain
+/// keeps 128 bits of their content's hash.
+#[must_use]
+pub fn keyed_items(batch: &Batch) -> Vec<usize> {
+    let keyed = batch.terms.iter().filter(|entry| entry.terms.key.is_some());
+    keyed.map(|entry| batch.operations.len() + entry.payment as usize).collect()
 }
 
 /// Replaces these receipts by `id_reused`.

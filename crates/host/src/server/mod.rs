@@ -8,6 +8,7 @@ pub mod archive_reads;
 pub mod blocks;
 pub mod deliver;
 pub mod duplicates;
+pub mod first_release;
 pub mod outgoing;
 pub mod payment;
 pub mod prove;
@@ -120,7 +121,7 @@ impl Server {
                 let chain = self.chain(chain)?;
                 // A status costs nothing, and routers need it to find a leader.
                 let _permit = match query {
-                    Query::Status => None,
+                    Query::Status | Query::KnownRules => None,
                     _ => Some(self.waiter(caller, chain.chain)?),
                 };
                 let answer = self.queries.answer(chain, query).await?;

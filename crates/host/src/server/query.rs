@@ -1,13 +1,14 @@
 //! Queries. The leader answers all but the status, after a read barrier, so reads never go back in
 //! time.
 
+use tributary_ledger::rules_version::RULES_MAX;
 use tributary_types::AccountId;
 use tributary_types::Position;
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query, ReplicaStatus};
 
 use super::archive_reads::ArchiveReads;
-use super::{payment, prove};
+use super::{first_release, payment, prove};
 use crate::archive::history::{self, ReadError};
 use crate::archive::search::IdWindow;
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
@@ -22,9 +23,16 @@ pub struct Queries {
 
 impl Queries {
     pub async fn answer(&self, chain: &ChainHandle, query: Query) -> Result<Answer, NodeError> {
+        let is_of_first_release = matches!(query, Query::Payment(_) | Query::ProvePayment(_));
         let (as_of, value) = match query {
             Query::Status => status(chain)?,
+            Query::KnownRules => (status(chain)?.0, AnswerValue::KnownRules(RULES_MAX)),
             Query::Account(_)
+            | Query::Rules
+            | Query::Hold(_)
+            | Query::Holds { .. }
+            | Query::Refunded(_)
+            | Query::Key(_)
             | Query::Proxy(_)
             | Query::Merchant(_)
             | Query::Merchants { .. }
@@ -36,7 +44,7 @@ impl Queries {
                 (as_of, Found::State(value)) => (as_of, *value),
                 _ => return Err(wrong_reply_kind()),
             },
-            Query::Payment(id) => {
+            Query::Payment(id) | Query::Outcome(id) => {
                 let (as_of, found) = payment::find(self, chain, id).await?;
                 (as_of, AnswerValue::Payment(found))
             }
@@ -44,9 +52,12 @@ impl Queries {
                 self.history(chain, account, before, limit).await?
             }
             Query::ProveAccount(account) => prove::account(self, chain, account).await?,
-            Query::ProvePayment(id) => prove::payment(self, chain, id).await?,
+            Query::ProvePayment(id) | Query::ProveOutcome(id) => {
+                prove::payment(self, chain, id).await?
+            }
             Query::ProveRoutes => prove::routes(self, chain).await?,
         };
+        let value = if is_of_first_release { first_release::reword(value)? } else { value };
         Ok(Answer { chain: chain.chain, height: as_of.height, time: as_of.time, value })
     }
 

@@ -15,7 +15,7 @@ use tributary_wire::node::{NodeError, Submitted};
 
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS};
 use crate::measure;
-use crate::server::duplicates::DuplicateCheck;
+use crate::server::duplicates::{DuplicateCheck, keyed_items};
 use crate::signatures::SignaturePool;
 
 /// Batches up to this size without owner signatures are verified on the calling task: waking
@@ -56,8 +56,9 @@ impl Admission {
         let debited = debited_accounts(&batch);
         let owners = if debited.is_empty() { Vec::new() } else { chain.owners(debited).await? };
         let batch = self.verify(batch, owners).await?;
+        let keyed = keyed_items(&batch);
         let submitted = chain.submit(batch, received).await?;
-        self.duplicates.compare(chain, submitted).await
+        self.duplicates.compare(chain, submitted, &keyed).await
     }
 
     /// Returns the batch if its institution has signed it.

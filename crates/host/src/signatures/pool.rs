@@ -54,8 +54,8 @@ impl SignaturePool {
         let signed = batch.owner_signatures.iter().zip(owners);
         let checks: Vec<SignatureCheck> = signed
             .filter_map(|(entry, owner)| {
-                let record = batch.payments.get(entry.payment as usize)?;
-                let (message, signature) = (record.signing_hash(cluster), entry.signature);
+                let (message, signature) =
+                    (batch.owner_message(cluster, entry.payment)?, entry.signature);
                 Some(SignatureCheck { key: (*owner)?, message, signature })
             })
             .collect();

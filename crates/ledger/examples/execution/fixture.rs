@@ -8,6 +8,7 @@ use tributary_chain::{
     Action, Batch, Body, Certificate, ClockReport, Delivery, DenseTree, Header, Message, Operation,
     Outbox, ValidatorSet,
 };
+use tributary_ledger::rules_version::RULES_MAX;
 use tributary_ledger::{BlockResult, Genesis, InlineVerifier, Ledger, Parameters};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -260,7 +261,7 @@ pub fn delivery(
         state_root: Hash::ZERO,
         channels_root: channels_root(&tree.commitment()),
     };
-    let vote = Vote::sign(0, &key(seed), &header.hash(cluster));
+
     let slice = outbox.slice(after, usize::MAX).expect("no message was dropped");
     Delivery {
         first_sequence: slice.first_sequence,
@@ -269,9 +270,14 @@ pub fn delivery(
         leaf,
         path: tree.path(0).expect("one leaf"),
         channels: tree.commitment(),
+        certificate: certify(cluster, &header),
         header,
-        certificate: Certificate { votes: vec![vote] },
     }
+}
+
+pub fn certify(cluster: &Hash, header: &Header) -> Certificate {
+    let seed = if header.chain == HF_CHAIN { HF_VALIDATOR } else { USER_VALIDATOR };
+    Certificate { votes: vec![Vote::sign(0, &key(seed), &header.hash(cluster))] }
 }
 
 /// Checks that every payment and operation of the block was committed.
@@ -286,7 +292,11 @@ fn genesis(settlement_interval_ms: u64) -> Genesis {
     };
     let bank = tributary_testing::institution(BANK, "bank", key(INSTITUTION).public());
     Genesis {
-        parameters: Parameters { settlement_interval_ms, ..Parameters::default() },
+        parameters: Parameters {
+            settlement_interval_ms,
+            rules: RULES_MAX,
+            ..Parameters::default()
+        },
         ..tributary_testing::genesis(&USER_CHAINS, HF_CHAIN, validators, vec![bank])
     }
 }

@@ -11,6 +11,7 @@
 //! | `audit` | accounts | payments/s when a chain is verified from the bytes of its blocks |
 //! | `credits` | merchants | rows of statements per second that the HF chain credits |
 //! | `memory` | accounts | bytes per account, and per id in the window |
+//! | `terms` | accounts | time, bytes and memory of keys, holds, splits and refunds |
 //! | `turns` | accounts | the duration of blocks relative to another build, PROGRAM, which runs in turns with this one |
 //! | `answer` | accounts | the duration of one block per line of stdin, for `turns` |
 //! | `instructions` | a case | a fixed piece of work for callgrind; all cases without SIZE |
@@ -25,6 +26,7 @@ mod fixture;
 mod instructions;
 mod memory;
 mod settle;
+mod terms;
 mod turns;
 
 use std::collections::BTreeMap;
@@ -58,6 +60,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "execute" => execute::measure(accounts),
         "audit" => audit::measure(accounts),
         "credits" => credits::measure(size.unwrap_or(MERCHANTS_DEFAULT)),
+        "terms" => terms::measure(accounts)?,
         "memory" => memory::measure(accounts)?,
         other => return Err(format!("unknown measurement: {other}").into()),
     };

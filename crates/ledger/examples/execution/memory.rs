@@ -62,13 +62,13 @@ fn pay(world: &mut World, blocks: usize) {
     }
 }
 
-fn resident_bytes() -> Result<u64, Box<dyn Error>> {
+pub fn resident_bytes() -> Result<u64, Box<dyn Error>> {
     let statm = std::fs::read_to_string("/proc/self/statm")?;
     let pages: u64 = statm.split_whitespace().nth(1).ok_or("no resident size")?.parse()?;
     Ok(pages * PAGE_BYTES)
 }
 
 #[expect(clippy::cast_precision_loss, reason = "sizes of memory")]
-fn per(bytes: u64, count: usize) -> f64 {
+pub fn per(bytes: u64, count: usize) -> f64 {
     bytes as f64 / count.max(1) as f64
 }

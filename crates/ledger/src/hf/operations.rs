@@ -31,6 +31,7 @@ impl HfChain {
             Action::SetMerchantStatus(set) => self.set_status(core, institution, set),
             Action::SetFloat(set) => self.set_float(core, institution, set),
             Action::Register(change) => register(core, institution, change),
+            Action::SetRules(set) => core.check_rules_change(institution, set),
             Action::OpenAccount(_) | Action::SetAccountStatus(_) => {
                 Err(OutcomeCode::WrongChain.into())
             }

@@ -20,7 +20,7 @@ use crate::view::StoredOutcome;
 pub(crate) struct Fingerprint(u64);
 
 impl Fingerprint {
-    fn of_blake3(hash: Hash) -> Self {
+    pub(crate) fn of_blake3(hash: Hash) -> Self {
         let [a, b, c, d, e, f, g, ..] = *hash.as_bytes();
         Self(u64::from_le_bytes([0, a, b, c, d, e, f, g]))
     }

@@ -23,6 +23,7 @@ impl UserChain {
         match action {
             Action::OpenAccount(open) => open_account(core, institution, open),
             Action::SetAccountStatus(set) => self.set_status(core, institution, set),
+            Action::SetRules(set) => core.check_rules_change(institution, set),
             Action::OpenMerchant(_)
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)

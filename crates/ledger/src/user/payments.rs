@@ -1,12 +1,14 @@
 //! Payments on a user chain.
 
-use tributary_types::{OutcomeCode, Position, Receipt};
+use tributary_chain::Counters;
+use tributary_types::payment::Payment;
+use tributary_types::{Amount, OutcomeCode, Position, Receipt};
 
 use crate::block::Block;
 use crate::core::Core;
 use crate::movement::{UserMovement, user_chain_of};
 use crate::party::check_parties;
-use crate::payment::{PaymentContext, moved};
+use crate::payment::{PaymentContext, RowHints, moved};
 use crate::refusal::Refusal;
 use crate::user::UserChain;
 use crate::user::waiting::WaitingRefund;
@@ -50,24 +52,49 @@ impl UserChain {
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
         let payment = context.payment;
-        let debit = core.debit_account(payment.debit, context.row_hints.debit)?;
-        let credit = self.proxies.find_with_hint(payment.credit, context.row_hints.credit);
+        let (payer, proxy) = self.payer_and_proxy(core, payment, context.row_hints)?;
+        context.check_owner(core.accounts.row(payer), core)?;
+        let debits = core.debits_after(payer, payment.amount)?;
+        let counters = self.proxies.row(proxy).after_payment(payment.amount)?;
+        Ok(self.book(core, block, (payer, debits), (proxy, counters), context.position))
+    }
+
+    /// The row numbers of a user and a proxy, if their assets and statuses allow the payment.
+    #[inline(always)]
+    pub(crate) fn payer_and_proxy(
+        &self,
+        core: &Core,
+        payment: &Payment,
+        row_hints: RowHints,
+    ) -> Result<(u32, u32), Refusal> {
+        let debit = core.debit_account(payment.debit, row_hints.debit)?;
+        let credit = self.proxies.find_with_hint(payment.credit, row_hints.credit);
         let credit = credit.ok_or(OutcomeCode::UnknownCreditAccount)?;
         let (payer, proxy) = (core.accounts.row(debit), self.proxies.row(credit));
         check_parties(payment.asset, payer.party(), proxy.party())?;
-        context.check_owner(payer, core)?;
-        let debits = payer.debits_after(payment.amount)?;
-        let counters = proxy.after_payment(payment.amount)?;
-        let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
-        let proxy = self.unsettled_mut(credit, block);
+        Ok((debit, credit))
+    }
+
+    /// Writes the checked totals of a payment from a user to a proxy.
+    #[inline(always)]
+    pub(crate) fn book(
+        &mut self,
+        core: &mut Core,
+        block: &Block,
+        (payer, debits): (u32, Amount),
+        (proxy, counters): (u32, Counters),
+        position: Position,
+    ) -> Receipt {
+        let previous_debit = core.accounts.row_mut(payer).debit(debits, position);
+        let proxy = self.unsettled_mut(proxy, block);
         proxy.counters = counters;
-        let previous_credit = std::mem::replace(&mut proxy.last, context.position);
-        Ok(moved(OutcomeCode::Committed, previous_debit, previous_credit))
+        let previous_credit = std::mem::replace(&mut proxy.last, position);
+        moved(OutcomeCode::Committed, previous_debit, previous_credit)
     }
 
     /// A refund or payout from a proxy. It waits if the proxy holds too little, or if others
     /// already wait.
-    fn pay_back(
+    pub(crate) fn pay_back(
         &mut self,
         core: &mut Core,
         block: &Block,

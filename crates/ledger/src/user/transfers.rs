@@ -173,7 +173,7 @@ impl UserChain {
         }
         check_debit(payer.party())?;
         context.check_owner(payer, core)?;
-        let debits = payer.debits_after(payment.amount)?;
+        let debits = core.debits_after(debit, payment.amount)?;
         // If the transfer is refused, this account must be able to take the money back.
         payer.credits_after(Amount::ZERO)?;
         let overflow = OutcomeCode::AmountOverflow;
@@ -246,8 +246,7 @@ impl UserChain {
             moved(outcome.code, previous_debit, Position::NONE)
         };
         self.transfers.pop(source);
-        core.window.update(payment.id, receipt.code, position);
-        block.record_late(PaymentRecord::from(&payment), receipt);
+        core.decide(block, &payment, receipt);
         Ok(())
     }
 }

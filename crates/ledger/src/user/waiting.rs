@@ -119,9 +119,7 @@ impl UserChain {
             };
             covered = covered.saturating_sub(1);
             self.pop_waiting(block, proxy, covered);
-            let payment = &refund.payment;
-            core.window.update(payment.id, receipt.code, block.late_position());
-            block.record_late(PaymentRecord::from(payment), receipt);
+            core.decide(block, &refund.payment, receipt);
         }
     }
 

@@ -21,4 +21,5 @@ mod relay_faults;
 mod restore;
 mod roots;
 mod settlement;
+mod terms;
 mod transfers;

@@ -60,6 +60,16 @@ impl PaymentId {
         }
     }
 
+    /// The id of leg `number` of the split with this id. Leg 0 has the split's own id.
+    ///
+    /// The step is odd, so all legs differ. It is large, so they miss ids that are counted up.
+    #[must_use]
+    pub const fn leg(self, number: u16) -> Self {
+        const STEP: u128 = 0x278d_de6e_5fd2_9f05;
+        const LOW_BITS: u128 = (1 << 62) - 1;
+        Self(self.0 & !LOW_BITS | ((self.0 & LOW_BITS) + STEP * number as u128) & LOW_BITS)
+    }
+
     /// The bytes, most significant first.
     #[must_use]
     pub const fn to_be_bytes(self) -> [u8; 16] {

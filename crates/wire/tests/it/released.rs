@@ -24,14 +24,48 @@ use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 
 /// Variants that came after the release: the enum, the variant, and how a sender knows that the
 /// receiver knows it.
-const LATER: [(&str, &str, &str); 6] = [
+const LATER: &[(&str, &str, &str)] = &[
     ("RouterRequest", "Clock", "a new request: if it is refused, clocks are not compared"),
     ("RouterReply", "Clock", "answers the new request only"),
     ("Query", "Assets", "a new request: if it is refused, the genesis' assets are known"),
     ("AnswerValue", "Assets", "answers the new request only"),
     ("Query", "Institutions", "a new request: its refusal is reported"),
-    ("AnswerValue", "Institutions", "answers the new request only"),
+    ("AnswerValue", "Institutions", NEW_REPLY),
+    ("RouterRequest", "PayWithTerms", NEW_REQUEST),
+    ("RouterRequest", "KnownRules", NEW_REQUEST),
+    ("RouterReply", "KnownRules", NEW_REPLY),
+    ("Query", "KnownRules", NEW_REQUEST),
+    ("Query", "Rules", NEW_REQUEST),
+    ("Query", "Outcome", NEW_REQUEST),
+    ("Query", "ProveOutcome", NEW_REQUEST),
+    ("Query", "Hold", NEW_REQUEST),
+    ("Query", "Holds", NEW_REQUEST),
+    ("Query", "Refunded", NEW_REQUEST),
+    ("Query", "Key", NEW_REQUEST),
+    ("AnswerValue", "KnownRules", NEW_REPLY),
+    ("AnswerValue", "Rules", NEW_REPLY),
+    ("AnswerValue", "Hold", NEW_REPLY),
+    ("AnswerValue", "Holds", NEW_REPLY),
+    ("AnswerValue", "Refunded", NEW_REPLY),
+    ("AnswerValue", "Key", NEW_REPLY),
+    ("OutcomeCode", "held", OF_TERMS),
+    ("OutcomeCode", "voided", OF_TERMS),
+    ("OutcomeCode", "hold_not_open", OF_TERMS),
+    ("OutcomeCode", "capture_exceeds_hold", OF_TERMS),
+    ("OutcomeCode", "period_too_long", OF_TERMS),
+    ("OutcomeCode", "key_reused", OF_TERMS),
+    ("OutcomeCode", "too_many_keys", OF_TERMS),
+    ("OutcomeCode", "proof_invalid", OF_TERMS),
+    ("OutcomeCode", "not_refundable", OF_TERMS),
+    ("OutcomeCode", "refund_period_over", OF_TERMS),
+    ("OutcomeCode", "refund_exceeds_payment", OF_TERMS),
+    ("OutcomeCode", "refunded_total_differs", OF_TERMS),
+    ("Action", "set_rules", "sent once all replicas know it; `ProvePayment` refuses it"),
 ];
+
+const NEW_REQUEST: &str = "a new request: its refusal is reported";
+const NEW_REPLY: &str = "answers the new request only";
+const OF_TERMS: &str = "only payments with terms get it; nodes reword it for the old queries";
 
 /// Name of an enum of messages, its variants today, and those that the release knows.
 type Known = (&'static str, fn() -> Variants, &'static [&'static str]);

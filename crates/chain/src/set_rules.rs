@@ -1,0 +1,82 @@
+//! The operation that changes the rules of one chain.
+
+use std::ops::RangeInclusive;
+
+use serde::{Deserialize, Serialize};
+use tributary_types::{ChainId, Decode, DecodeError, Encode, Reader, canonical};
+
+/// The versions of the rules that a running chain can switch to.
+pub const SETTABLE_VERSIONS: RangeInclusive<u64> = 6..=6;
+
+const DAY_MS: u64 = 24 * 3_600 * 1_000;
+
+/// Changes the rules at the end of the block that executes it. Only an operator may do so.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SetRules {
+    pub chain: ChainId,
+    /// One of [`SETTABLE_VERSIONS`]. A chain never returns to an earlier version.
+    pub version: u64,
+    /// `None` keeps the limits.
+    pub limits: Option<TermLimits>,
+}
+
+/// How much a chain keeps for payments with terms. The counts are per institution, so that one
+/// cannot take the room of another. Lowering a count or a maximum removes nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TermLimits {
+    pub keys_max: u64,
+    /// Longest time for which a caller can have a key kept.
+    pub key_ms_max: u64,
+    pub holds_max: u64,
+    pub hold_ms_max: u64,
+    /// Most payments with refunds within the refund period.
+    pub refunded_max: u64,
+    /// How long after a payment a refund can name it.
+    pub refund_period_ms: u64,
+}
+
+canonical!(TermLimits {
+    keys_max: u64,
+    key_ms_max: u64,
+    holds_max: u64,
+    hold_ms_max: u64,
+    refunded_max: u64,
+    refund_period_ms: u64,
+});
+
+/// These values are part of version 6 of the rules. Changing one needs a new version.
+impl Default for TermLimits {
+    fn default() -> Self {
+        Self {
+            keys_max: 10_000_000,
+            key_ms_max: 400 * DAY_MS,
+            holds_max: 1_000_000,
+            hold_ms_max: 31 * DAY_MS,
+            refunded_max: 2_000_000,
+            refund_period_ms: 180 * DAY_MS,
+        }
+    }
+}
+
+impl Encode for SetRules {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.version.encode(out);
+        self.chain.encode(out);
+        self.limits.encode(out);
+    }
+}
+
+/// An unknown version does not decode. So a replica whose program is too old stops before that
+/// block, instead of refusing what the others execute.
+impl Decode for SetRules {
+    const BYTES_MIN: usize = 8 + 2 + 1;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let version = u64::decode(reader)?;
+        if !SETTABLE_VERSIONS.contains(&version) {
+            let what = "version of the rules for this program";
+            return Err(DecodeError::Invalid { what, value: version });
+        }
+        Ok(Self { version, chain: ChainId::decode(reader)?, limits: Option::decode(reader)? })
+    }
+}

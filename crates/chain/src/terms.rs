@@ -1,0 +1,231 @@
+//! The terms of a payment: what it asks for besides moving money between its two accounts.
+//!
+//! Terms travel beside the payment's record, as owner signatures do. So a payment without terms
+//! costs nothing more, and histories and proofs have the same records for all payments.
+
+use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list};
+use tributary_types::payment::Payment;
+use tributary_types::{
+    AccountId, Amount, Domain, Hash, PaymentId, PaymentRecord, Receipt, canonical,
+};
+
+use crate::certificate::Certificate;
+use crate::header::Header;
+use crate::merkle::{MerklePath, TreeCommitment};
+
+/// Most legs of one split, the payment's own included.
+pub const SPLIT_LEGS_MAX: usize = 64;
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Terms {
+    pub key: Option<CallerKey>,
+    pub purpose: Purpose,
+}
+
+canonical!(Terms { key: Option<CallerKey>, purpose: Purpose });
+
+/// The terms of one payment of a batch or request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PaymentTerms {
+    /// Index of the payment.
+    pub payment: u32,
+    pub terms: Terms,
+}
+
+canonical!(PaymentTerms { payment: u32, terms: Terms });
+
+/// An idempotency key. While the chain keeps it, the same payer's payments with this key get the
+/// first one's outcome, whatever their ids.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CallerKey {
+    /// Of the caller's text, which no block contains.
+    pub hash: u128,
+    /// Block time for which the chain keeps the key.
+    pub keep_ms: u64,
+}
+
+canonical!(CallerKey { hash: u128, keep_ms: u64 });
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum Purpose {
+    /// It moves money like a payment without terms.
+    #[default]
+    Plain,
+    /// It gives back money of a payment.
+    Refund(Box<RefundTerms>),
+    /// It reserves the amount for the merchant and moves nothing.
+    Hold { duration_ms: u64 },
+    /// It pays with money that this hold reserved.
+    Capture(PaymentId),
+    /// It releases the rest of this hold. The record repeats the hold's accounts and amount.
+    Void(PaymentId),
+    /// The payer also pays these merchants, all or none.
+    Split(Vec<Leg>),
+}
+
+/// A further leg of a split. It becomes a payment with the id [`PaymentId::leg`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Leg {
+    pub merchant: AccountId,
+    pub amount: Amount,
+}
+
+canonical!(Leg { merchant: AccountId, amount: Amount });
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RefundTerms {
+    /// If present, the payment's earlier refunds must sum to this.
+    pub refunded_before: Option<Amount>,
+    pub original: ProvedPayment,
+}
+
+canonical!(RefundTerms { refunded_before: Option<Amount>, original: ProvedPayment });
+
+/// A payment with the proof of its outcome.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ProvedPayment {
+    pub record: PaymentRecord,
+    pub receipt: Receipt,
+    pub path: MerklePath,
+    /// The receipts tree of `header`.
+    pub tree: TreeCommitment,
+    pub header: Header,
+    /// The headers after `header`, up to the one that the quorum signed.
+    pub descendants: Vec<Header>,
+    pub certificate: Certificate,
+}
+
+canonical!(ProvedPayment {
+    record: PaymentRecord,
+    receipt: Receipt,
+    path: MerklePath,
+    tree: TreeCommitment,
+    header: Header,
+    descendants: Vec<Header>,
+    certificate: Certificate,
+});
+
+impl CallerKey {
+    #[must_use]
+    pub fn new(text: &str, keep_ms: u64) -> Self {
+        Self { hash: Domain::CallerKey.hash(text.as_bytes()).short(), keep_ms }
+    }
+}
+
+impl Terms {
+    /// The legs besides the payment's own. Each counts as a payment in the limits of requests,
+    /// batches and blocks.
+    #[must_use]
+    pub fn further_legs(&self) -> usize {
+        match &self.purpose {
+            Purpose::Split(legs) => legs.len(),
+            _ => 0,
+        }
+    }
+
+    /// The canonical bytes of these terms in a batch, at most.
+    #[must_use]
+    pub fn bytes_max(&self) -> usize {
+        const FIXED_BYTES: usize = 48;
+        FIXED_BYTES
+            + match &self.purpose {
+                Purpose::Split(legs) => legs.len() * Leg::BYTES_MIN,
+                Purpose::Refund(refund) => refund.to_bytes().len(),
+                _ => 0,
+            }
+    }
+
+    /// Identifies what a payment asks for. It leaves out what may differ in a repetition: the id,
+    /// the time for which the key is kept, and the proof of a refunded payment.
+    #[must_use]
+    pub fn content(&self, record: &PaymentRecord) -> Hash {
+        let mut bytes = record.to_bytes();
+        self.key.map(|key| key.hash).encode(&mut bytes);
+        if let Purpose::Refund(refund) = &self.purpose {
+            bytes.push(REFUND);
+            (refund.refunded_before, refund.original.record).encode(&mut bytes);
+        } else {
+            self.purpose.encode(&mut bytes);
+        }
+        Domain::Terms.hash(&bytes[PaymentId::BYTES_MIN..])
+    }
+}
+
+/// The hash that the owner of the debit account signs. It covers the terms, so a router cannot turn
+/// a hold into a payment or add a leg.
+#[must_use]
+pub fn owner_message(cluster: &Hash, record: &PaymentRecord, terms: Option<&Terms>) -> Hash {
+    let plain = record.signing_hash(cluster);
+    let Some(terms) = terms else { return plain };
+    let keep_ms = terms.key.map(|key| key.keep_ms);
+    Domain::SignedTerms.hash_value(&((plain, terms.content(record)), keep_ms))
+}
+
+/// All legs of a split as payments.
+pub fn legs(first: &Payment, further: &[Leg]) -> impl Iterator<Item = Payment> {
+    let further = (1..=u16::MAX).zip(further).map(|(number, leg)| Payment {
+        id: first.id.leg(number),
+        credit: leg.merchant,
+        amount: leg.amount,
+        ..*first
+    });
+    std::iter::once(*first).chain(further)
+}
+
+/// The sum of [`Terms::further_legs`].
+#[must_use]
+pub fn further_legs(list: &[PaymentTerms]) -> usize {
+    list.iter().map(|entry| entry.terms.further_legs()).sum()
+}
+
+/// Whether the entries ascend strictly, and each belongs to one of `payments` payments.
+#[must_use]
+pub fn is_in_order(list: &[PaymentTerms], payments: usize) -> bool {
+    list.is_sorted_by(|a, b| a.payment < b.payment)
+        && list.last().is_none_or(|last| (last.payment as usize) < payments)
+}
+
+/// The terms of the payment at `index`. The list must be in order.
+#[must_use]
+pub fn find(list: &[PaymentTerms], index: u32) -> Option<&Terms> {
+    let place = list.binary_search_by_key(&index, |entry| entry.payment).ok()?;
+    Some(&list[place].terms)
+}
+
+const PLAIN: u8 = 0;
+const REFUND: u8 = 1;
+const HOLD: u8 = 2;
+const CAPTURE: u8 = 3;
+const VOID: u8 = 4;
+const SPLIT: u8 = 5;
+
+impl Encode for Purpose {
+    fn encode(&self, out: &mut Vec<u8>) {
+        let (tag, value): (u8, &dyn Encode) = match self {
+            Self::Plain => return out.push(PLAIN),
+            Self::Refund(refund) => (REFUND, refund),
+            Self::Hold { duration_ms } => (HOLD, duration_ms),
+            Self::Capture(hold) => (CAPTURE, hold),
+            Self::Void(hold) => (VOID, hold),
+            Self::Split(legs) => (SPLIT, legs),
+        };
+        out.push(tag);
+        value.encode(out);
+    }
+}
+
+impl Decode for Purpose {
+    const BYTES_MIN: usize = 1;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(match u8::decode(reader)? {
+            PLAIN => Self::Plain,
+            REFUND => Self::Refund(Box::decode(reader)?),
+            HOLD => Self::Hold { duration_ms: u64::decode(reader)? },
+            CAPTURE => Self::Capture(PaymentId::decode(reader)?),
+            VOID => Self::Void(PaymentId::decode(reader)?),
+            SPLIT => Self::Split(decode_list(reader, "further legs", SPLIT_LEGS_MAX - 1)?),
+            other => return Err(DecodeError::Invalid { what: "purpose", value: other.into() }),
+        })
+    }
+}

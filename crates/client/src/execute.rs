@@ -1,0 +1,172 @@
+//! Submits [`Instruction`]s. The chain must have version 6 of the rules.
+
+use bytes::Bytes;
+use tokio::time::{Instant, timeout_at};
+use tributary_chain::batch::OwnerSignature;
+use tributary_chain::terms::{PaymentTerms, Purpose};
+use tributary_ledger::{KeptKey, KeyScope};
+use tributary_routing::routing_account;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, Amount, Link, OutcomeCode, PaymentId, PaymentRecord, Receipt};
+use tributary_wire::query::{AnswerValue, Query};
+use tributary_wire::router::{Outcome, REQUEST_PAYMENTS_MAX, RouterRequest};
+use tributary_wire::{Canonical, encode};
+
+use crate::client::Client;
+use crate::error::AskError;
+use crate::instruction::{Instruction, Key};
+use crate::paid::{Paid, PayError, id_reused, replay};
+use crate::undecided::{ItemError, ItemResult};
+use crate::verdict::LocatedOutcome;
+
+/// Most bytes of terms in one request. The proof in a refund takes some kilobytes.
+const REQUEST_TERMS_BYTES_MAX: usize = 1 << 20;
+
+/// The instruction was carried out, exactly once. This is final.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Done {
+    /// The id under which it was carried out. With a key, that is the first submission's.
+    pub id: PaymentId,
+    /// Its code is `held` for a hold, `voided` for a void, and otherwise `committed`.
+    pub outcome: Outcome,
+}
+
+impl Client {
+    /// Carries out one instruction, as [`Client::pay_one`] makes a payment. It is safe to repeat
+    /// with the same id, or with the same key while that is kept.
+    ///
+    /// # Errors
+    /// [`PayError`]. To try again after a refusal, use a new id and a new key.
+    pub async fn execute(&self, instruction: &Instruction) -> Result<Done, PayError> {
+        let deadline = Instant::now() + self.deadline();
+        let id = instruction.payment().id;
+        let unknown = |reason: String| PayError::Unknown { id, reason };
+        let outcome = match self.execute_all(std::slice::from_ref(instruction)).await.remove(0) {
+            Ok(outcome) => outcome,
+            Err(ItemError::Unanswered { last, .. }) => return Err(unknown(last)),
+            Err(error) => {
+                return Err(PayError::NotAccepted { id, reason: error.to_string(), outcome: None });
+            }
+        };
+        let (id, outcome) = timeout_at(deadline, self.first_submission(instruction, outcome))
+            .await
+            .map_err(|_| unknown("the chain did not tell its first outcome in time".to_owned()))?
+            .map_err(|error| unknown(error.to_string()))?;
+        if outcome.receipt.code.is_hold_or_void() {
+            return Ok(Done { id, outcome });
+        }
+        let outcome = self.final_or_pending(id, outcome, deadline).await;
+        let total = instruction.legs().fold(0, |sum, leg| leg.amount.get().saturating_add(sum));
+        let whole = Payment { id, amount: Amount::new(total), ..*instruction.payment() };
+        self.conclude(&whole, outcome).map(|Paid { id, outcome }| Done { id, outcome })
+    }
+
+    /// Submits many instructions, as [`Client::pay`] does with payments. **`Ok` can be a refusal.**
+    /// If an instruction with a key gets a replay, [`Client::kept_key`] tells the first id.
+    #[must_use = "each result can be a refusal"]
+    pub async fn execute_all(&self, instructions: &[Instruction]) -> Vec<ItemResult> {
+        let times = instructions.iter().map(|it| it.payment().id.time()).collect();
+        let fitting = instructions.iter().map(Instruction::terms).map(|terms| {
+            let by_legs = REQUEST_PAYMENTS_MAX / (1 + terms.further_legs());
+            by_legs.min(REQUEST_TERMS_BYTES_MAX / terms.bytes_max()).max(1)
+        });
+        self.submit(times, fitting.min(), |round| encode_instructions(instructions, round)).await
+    }
+
+    /// The payment that used this key first, and its latest outcome. `None` if the chain does not
+    /// keep the key.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn kept_key(
+        &self,
+        key: Key,
+        payer: AccountId,
+        payee: AccountId,
+    ) -> Result<Option<KeptKey>, AskError> {
+        let (institution, hash) = (self.institution(), key.0.hash);
+        let query = Query::Key(KeyScope { institution, debit: payer, credit: payee, hash });
+        let chain = self.chain_of(routing_account(payer, payee));
+        let answer = self.read_as(chain, query, "a key", |value| match value {
+            AnswerValue::Key(kept) => Some(kept),
+            _ => None,
+        });
+        Ok(answer.await?.value)
+    }
+
+    /// The id and the outcome of the submission that counts, given the outcome of the last one.
+    async fn first_submission(
+        &self,
+        instruction: &Instruction,
+        last: Outcome,
+    ) -> Result<(PaymentId, Outcome), AskError> {
+        let payment = instruction.payment();
+        if last.receipt.code == OutcomeCode::Expired {
+            return Ok((payment.id, self.outcome_before_expiry(instruction, last).await?));
+        }
+        let Some(key) = instruction.terms().key.filter(|_| last.receipt.replay) else {
+            return Ok((payment.id, last));
+        };
+        // If the key has expired just now, the outcome still stands. An error would invite a
+        // repetition, which would pay again.
+        let kept = self.kept_key(Key(key), payment.debit, payment.credit).await?;
+        Ok((kept.map_or(payment.id, |kept| kept.id), last))
+    }
+
+    /// After the window a chain no longer compares contents, so this does.
+    async fn outcome_before_expiry(
+        &self,
+        instruction: &Instruction,
+        expired: Outcome,
+    ) -> Result<Outcome, AskError> {
+        let (chain, payment) = (expired.chain, instruction.payment());
+        let reused = Outcome { receipt: id_reused(), ..expired };
+        let Some(found) = self.exact_outcome(chain, payment.id).await? else { return Ok(expired) };
+        let (position, time, receipt) = (found.position, found.time, found.receipt);
+        if found.payment != Some(*payment) {
+            return Ok(reused);
+        }
+        if !receipt.code.is_refused() {
+            if !has_purpose(&receipt, instruction) {
+                return Ok(reused);
+            }
+            for leg in instruction.legs().skip(1) {
+                if self.exact_outcome(chain, leg.id).await?.and_then(|it| it.payment) != Some(leg) {
+                    return Ok(reused);
+                }
+            }
+        }
+        Ok(replay(&LocatedOutcome { chain, position, time, receipt }))
+    }
+}
+
+/// Whether the instruction gets such a receipt if it is accepted.
+fn has_purpose(receipt: &Receipt, instruction: &Instruction) -> bool {
+    match (&instruction.terms().purpose, receipt.link()) {
+        (Purpose::Plain, None) => !receipt.code.is_hold_or_void(),
+        (Purpose::Hold { .. }, None) => receipt.code == OutcomeCode::Held,
+        (Purpose::Void(_), None) => receipt.code == OutcomeCode::Voided,
+        (Purpose::Capture(hold), Some(Link::CaptureOf(id))) => id == *hold,
+        (Purpose::Split(_), Some(Link::LegOf(id))) => id == instruction.payment().id,
+        (Purpose::Refund(refund), Some(Link::RefundOf(id))) => {
+            id.to_be_bytes() == *refund.original.record.id_bytes()
+        }
+        _ => false,
+    }
+}
+
+/// `round` has the indexes of the instructions to send.
+fn encode_instructions(instructions: &[Instruction], round: &[usize]) -> Bytes {
+    let (mut records, mut signatures, mut terms) = (Vec::new(), Vec::new(), Vec::new());
+    for (payment, instruction) in (0..).zip(round.iter().map(|index| &instructions[*index])) {
+        records.push(PaymentRecord::from(instruction.payment()));
+        terms.push(PaymentTerms { payment, terms: instruction.terms().clone() });
+        if let Some(&signature) = instruction.owner_signature() {
+            signatures.push(OwnerSignature { payment, signature });
+        }
+    }
+    let (payments, owner_signatures) = (Canonical(records), Canonical(signatures));
+    let terms = Canonical(terms);
+    encode(&RouterRequest::PayWithTerms { payments, owner_signatures, terms }).into()
+}

@@ -1,0 +1,62 @@
+//! Reads holds. [`Instruction`](crate::Instruction) makes, captures and voids them.
+
+use tributary_ledger::AccountHolds;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, Amount, ChainId, Detail, PaymentId, TimeMs};
+use tributary_wire::query::{AnswerValue, Query};
+
+use crate::client::{AsOf, Client};
+use crate::error::AskError;
+
+/// A hold that was accepted, whether it is still open or not.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
+#[non_exhaustive]
+pub struct HoldReport {
+    /// The payer's chain.
+    pub chain: ChainId,
+    /// Its id, accounts and full amount. Captures and voids are made from this.
+    pub payment: Payment,
+    /// The block time at which it ends at the latest.
+    pub until: TimeMs,
+    /// What can still be captured; zero if the hold has ended.
+    pub remaining: Amount,
+}
+
+impl Client {
+    /// The hold with this id; `None` if no chain has accepted one.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer.
+    pub async fn find_hold(&self, id: PaymentId) -> Result<Option<HoldReport>, AskError> {
+        for chain in self.routes().user_chains() {
+            let found = self.exact_outcome(chain, id).await?;
+            let found = found.map(|found| (found.payment, found.receipt.detail()));
+            let Some((Some(payment), Detail::HeldUntil(until))) = found else { continue };
+            let open = self.read_as(chain, Query::Hold(id), "a hold", |value| match value {
+                AnswerValue::Hold(open) => Some(open),
+                _ => None,
+            });
+            let remaining = open.await?.value.map_or(Amount::ZERO, |hold| hold.remaining);
+            return Ok(Some(HoldReport { chain, payment, until, remaining }));
+        }
+        Ok(None)
+    }
+
+    /// A user's held and available money, with the next 1,000 open holds whose ids follow `after`.
+    /// `None` if the account does not exist.
+    ///
+    /// # Errors
+    /// [`AskError`] if its chain does not answer. Programs of the first release refuse the request.
+    pub async fn holds(
+        &self,
+        account: AccountId,
+        after: Option<PaymentId>,
+    ) -> Result<Option<AsOf<AccountHolds>>, AskError> {
+        let query = Query::Holds { account, after };
+        let answer = self.read_as(self.chain_of(account), query, "holds", |value| match value {
+            AnswerValue::Holds(holds) => Some(holds),
+            _ => None,
+        });
+        Ok(answer.await?.transpose())
+    }
+}

@@ -1,0 +1,92 @@
+//! Refunds that name their payment. The chain makes sure that they never exceed it.
+
+use thiserror::Error;
+use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
+use tributary_types::payment::Payment;
+use tributary_types::{Amount, ChainId, OutcomeCode, PaymentId, PaymentKind};
+use tributary_wire::query::{AnswerValue, Query};
+
+use crate::client::Client;
+use crate::error::AskError;
+use crate::id::new_payment_id;
+use crate::instruction::Instruction;
+
+/// A committed payment to a merchant, with the proof that its refunds need.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Refundable {
+    /// The payment, capture or leg of a split.
+    pub payment: Payment,
+    /// The sum of its committed and waiting refunds when it was read.
+    pub refunded: Amount,
+    proved: ProvedPayment,
+}
+
+/// There is nothing to refund under an id.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum RefundError {
+    /// No chain has an outcome.
+    #[error("there is no payment {0}")]
+    Unknown(PaymentId),
+    /// It was refused, or is a hold.
+    #[error("{0} was not paid ({1}), so there is nothing to refund")]
+    NotPaid(PaymentId, OutcomeCode),
+    /// It is an operation, or another kind of payment.
+    #[error("{0} is not a customer's payment to a merchant")]
+    OtherKind(PaymentId),
+    /// A chain did not answer.
+    #[error(transparent)]
+    Ask(#[from] AskError),
+}
+
+impl Refundable {
+    /// What was not refunded when it was read.
+    #[must_use]
+    pub fn rest(&self) -> Amount {
+        self.payment.amount.checked_sub(self.refunded).unwrap_or_default()
+    }
+
+    /// A refund of `amount`, under a new id and with the payment's reference.
+    ///
+    /// `refunded_before` is the refunded sum that the person saw who decided on this refund. If the
+    /// chain has another sum, it refuses. So a double click refunds once.
+    pub fn refund(&self, amount: Amount, refunded_before: Option<Amount>) -> Instruction {
+        let (debit, credit) = (self.payment.credit, self.payment.debit);
+        let (id, kind) = (new_payment_id(), PaymentKind::Refund);
+        let terms = RefundTerms { refunded_before, original: self.proved.clone() };
+        let refund = Payment { id, kind, debit, credit, amount, ..self.payment };
+        Instruction::new(refund, Purpose::Refund(Box::new(terms)))
+    }
+}
+
+impl Client {
+    /// Reads what a refund of this payment needs.
+    ///
+    /// # Errors
+    /// [`RefundError`].
+    pub async fn refundable(&self, id: PaymentId) -> Result<Refundable, RefundError> {
+        let proof = self.prove_payment(id).await?.ok_or(RefundError::Unknown(id))?;
+        let proved = proof.into_payment().ok_or(RefundError::OtherKind(id))?;
+        let payment = proved.record.parse().ok().filter(|it| it.kind == PaymentKind::Payment);
+        let payment = payment.ok_or(RefundError::OtherKind(id))?;
+        if !proved.receipt.code.is_committed() {
+            return Err(RefundError::NotPaid(id, proved.receipt.code));
+        }
+        let refunded = self.refunded(proved.header.chain, id).await?;
+        Ok(Refundable { payment, refunded, proved })
+    }
+
+    /// The sum of a payment's committed and waiting refunds. `chain` is that of its outcome. After
+    /// the refund period the chain no longer has the sum, and this returns zero.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn refunded(&self, chain: ChainId, payment: PaymentId) -> Result<Amount, AskError> {
+        let answer =
+            self.read_as(chain, Query::Refunded(payment), "refunds", |value| match value {
+                AnswerValue::Refunded(found) => Some(found),
+                _ => None,
+            });
+        Ok(answer.await?.value.map_or(Amount::ZERO, |found| found.refunded))
+    }
+}

@@ -1,0 +1,157 @@
+//! Reads the rules of the chains, and upgrades them while the cluster runs.
+
+use std::fmt;
+
+use thiserror::Error;
+use tokio::time::Instant;
+use tributary_chain::Action;
+use tributary_chain::set_rules::{SetRules, TermLimits};
+use tributary_ledger::RulesView;
+use tributary_ledger::rules_version::RULES_MAX;
+use tributary_types::{ChainId, PaymentId};
+use tributary_wire::query::{AnswerValue, Query};
+use tributary_wire::router::{Outcome, RouterReply, RouterRequest};
+
+use crate::client::{AsOf, Client};
+use crate::error::{AskError, OperationError};
+use crate::operations::operation;
+
+/// A replica that is not known to support the newest rules.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UnreadyReplica {
+    /// Its chain.
+    pub chain: ChainId,
+    /// Its index in the validator set.
+    pub validator: u16,
+    /// The newest version that its program knows; `None` if it did not answer.
+    pub knows: Option<u64>,
+}
+
+/// The operation that changed the rules of one chain, at the end of its block.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RulesChanged {
+    /// [`Client::prove_payment`] proves it.
+    pub id: PaymentId,
+    /// Its chain and block.
+    pub outcome: Outcome,
+}
+
+/// The rules are not changed on every chain. Repeating the call goes on with the rest.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum RulesError {
+    /// These replicas could stop at the switch. Nothing was changed.
+    #[error("not every replica knows rules version {RULES_MAX}: {}", list(.0))]
+    Unready(Vec<UnreadyReplica>),
+    /// The chain's version has no limits to set.
+    #[error("chain {0} has no such limits yet: upgrade its rules first")]
+    NotUpgraded(ChainId),
+    /// This chain did not confirm the change.
+    #[error("chain {0}: {1}")]
+    Operation(ChainId, OperationError),
+    /// A router or chain did not answer. Routers of the first release refuse the request.
+    #[error(transparent)]
+    Ask(#[from] AskError),
+}
+
+impl Client {
+    /// The rules of every chain, ascending by chain.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer. Programs of the first release refuse the request.
+    pub async fn rules(&self) -> Result<Vec<AsOf<RulesView>>, AskError> {
+        let mut all = Vec::new();
+        for chain in self.chain_ids() {
+            let answer = self.read_as(chain, Query::Rules, "rules", |value| match value {
+                AnswerValue::Rules(rules) => Some(rules),
+                _ => None,
+            });
+            all.push(answer.await?);
+        }
+        Ok(all)
+    }
+
+    /// Checks that every replica of the genesis answers and knows the newest rules.
+    ///
+    /// # Errors
+    /// [`RulesError::Unready`], [`RulesError::Ask`].
+    pub async fn check_rules_known(&self) -> Result<(), RulesError> {
+        let deadline = Instant::now() + self.deadline();
+        let reply = self.routers().ask_until_answered(&RouterRequest::KnownRules, deadline).await?;
+        let RouterReply::KnownRules(answers) = reply else {
+            return Err(AskError::OtherAnswer { asked: "the known rules" }.into());
+        };
+        let mut unready = Vec::new();
+        for spec in &self.genesis().chains {
+            for validator in (0..).take(spec.validators.len()) {
+                let answer = answers.iter().find(|it| (it.0, it.1) == (spec.id, validator));
+                let knows = answer.and_then(|answer| answer.2);
+                if knows < Some(RULES_MAX) {
+                    unready.push(UnreadyReplica { chain: spec.id, validator, knows });
+                }
+            }
+        }
+        if unready.is_empty() { Ok(()) } else { Err(RulesError::Unready(unready)) }
+    }
+
+    /// Switches every chain that has older rules to the newest ones. Only an operator may do so.
+    /// **There is no way back**: older programs cannot run these chains afterwards.
+    ///
+    /// # Errors
+    /// [`RulesError`].
+    pub async fn upgrade_rules(&self) -> Result<Vec<RulesChanged>, RulesError> {
+        self.check_rules_known().await?;
+        let mut changed = Vec::new();
+        for old in self.rules().await?.into_iter().filter(|it| it.value.version < RULES_MAX) {
+            let set = SetRules { chain: old.chain, version: RULES_MAX, limits: None };
+            changed.push(self.set_rules(set).await?);
+        }
+        Ok(changed)
+    }
+
+    /// Changes the limits of keys, holds and refunds on every chain. Only an operator may do so.
+    ///
+    /// # Errors
+    /// [`RulesError`].
+    pub async fn change_limits(
+        &self,
+        change: impl Fn(&mut TermLimits),
+    ) -> Result<Vec<RulesChanged>, RulesError> {
+        let mut changed = Vec::new();
+        for AsOf { chain, value, .. } in self.rules().await? {
+            let mut limits = value.limits.ok_or(RulesError::NotUpgraded(chain))?;
+            change(&mut limits);
+            if Some(limits) != value.limits {
+                let set = SetRules { chain, version: value.version, limits: Some(limits) };
+                changed.push(self.set_rules(set).await?);
+            }
+        }
+        Ok(changed)
+    }
+
+    async fn set_rules(&self, set: SetRules) -> Result<RulesChanged, RulesError> {
+        let operation = operation(Action::SetRules(set));
+        let id = operation.id;
+        let outcome = self.commit_operation(operation).await;
+        Ok(RulesChanged {
+            id,
+            outcome: outcome.map_err(|it| RulesError::Operation(set.chain, it))?,
+        })
+    }
+}
+
+impl fmt::Display for UnreadyReplica {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "validator {} of chain {} ", self.validator, self.chain)?;
+        match self.knows {
+            Some(version) => write!(f, "knows only version {version}"),
+            None => f.write_str("does not answer"),
+        }
+    }
+}
+
+fn list(replicas: &[UnreadyReplica]) -> String {
+    replicas.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+}

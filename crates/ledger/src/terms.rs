@@ -1,0 +1,136 @@
+//! Executes payments with [`Terms`].
+//!
+//! ```text
+//! key known? → id known? → room for the key? → purpose → remember id and key
+//! ```
+//!
+//! The key comes first, so that it answers also for an id that has left the window.
+
+mod holds;
+mod keys;
+mod refunds;
+mod splits;
+mod state;
+
+use tributary_chain::terms::{Purpose, Terms};
+use tributary_types::{Link, OutcomeCode, PaymentKind, Receipt};
+
+pub use self::holds::{AccountHolds, Hold};
+pub use self::keys::{KeptKey, KeyScope};
+pub use self::refunds::RefundedPayment;
+pub(crate) use self::state::TermsState;
+
+use self::state::PendingTerms;
+use crate::block::Block;
+use crate::id_window::{Fingerprint, IdLookup};
+use crate::ledger::{ChainState, Ledger};
+use crate::movement::Movement;
+use crate::payment::PaymentContext;
+use crate::refusal::{Refusal, is_remembered};
+
+impl Ledger {
+    /// `is_proved` tells whether the proof in a refund's terms holds.
+    #[inline(never)]
+    pub(crate) fn run_payment_with_terms(
+        &mut self,
+        block: &mut Block,
+        context: &PaymentContext<'_>,
+        terms: &Terms,
+        is_proved: bool,
+    ) -> Result<Receipt, Refusal> {
+        if !self.core.rules.version.has_terms {
+            return Err(OutcomeCode::Malformed.into());
+        }
+        let (id, content) = (context.payment.id, terms.content(context.record));
+        let key = terms.key.map(|key| self.core.key_to_keep(key, content, context, block));
+        if let Some(key) = &key
+            && let Some(first) = self.core.terms.keys.get(key.tag)
+        {
+            return first.answer_to(key);
+        }
+        let fingerprint = Fingerprint::of_blake3(content);
+        match self.core.window.look_up(id, fingerprint, block.time)? {
+            IdLookup::New(_) => {}
+            // A key outlives its id. So this one was not part of the id's first submission.
+            IdLookup::Replay(_) if key.is_some() => return Err(OutcomeCode::IdReused.into()),
+            IdLookup::Replay(first) => return Ok(Receipt::repeating(first.code, first.position)),
+        }
+        if let Some(key) = terms.key {
+            self.core.check_new_key(key, context.institution)?;
+        }
+        let result = self.run_purpose(block, context, &terms.purpose, fingerprint, is_proved);
+        let receipt = result.unwrap_or_else(Receipt::from);
+        if is_remembered(receipt.code) {
+            self.core.window.insert(id, fingerprint, receipt.code, context.position, None);
+            if let Some(key) = key {
+                self.core.terms.keys.insert(KeptKey { code: receipt.code, ..key });
+            }
+        }
+        if receipt.code.is_pending() {
+            let refund_of = match receipt.link() {
+                Some(Link::RefundOf(original)) => Some(original),
+                _ => None,
+            };
+            let key = key.map(|key| key.tag);
+            self.core.terms.pending.insert(PendingTerms { id, key, refund_of });
+        }
+        Ok(receipt)
+    }
+
+    fn run_purpose(
+        &mut self,
+        block: &mut Block,
+        context: &PaymentContext<'_>,
+        purpose: &Purpose,
+        fingerprint: Fingerprint,
+        is_proved: bool,
+    ) -> Result<Receipt, Refusal> {
+        self.check_purpose(context, purpose)?;
+        let core = &mut self.core;
+        match (purpose, &mut self.chain_state) {
+            (Purpose::Plain, _) => self.pay(block, context),
+            (_, ChainState::Hf(_)) => Err(OutcomeCode::WrongChain.into()),
+            (Purpose::Refund(refund), ChainState::User(user)) => {
+                user.refund(core, block, context, refund, is_proved)
+            }
+            (Purpose::Hold { duration_ms }, ChainState::User(user)) => {
+                user.hold(core, block, context, *duration_ms)
+            }
+            (Purpose::Capture(hold), ChainState::User(user)) => {
+                user.capture(core, block, context, *hold)
+            }
+            (Purpose::Void(hold), ChainState::User(_)) => core.void(block, context, *hold),
+            (Purpose::Split(legs), ChainState::User(user)) => {
+                user.split(core, block, context, legs, fingerprint)
+            }
+        }
+    }
+
+    /// Checks kind, chain, asset, authority and amount. A plain payment does that itself.
+    fn check_purpose(
+        &self,
+        context: &PaymentContext<'_>,
+        purpose: &Purpose,
+    ) -> Result<(), Refusal> {
+        let payment = context.payment;
+        // Only the merchant's institution ends a hold early. Else it would guarantee nothing.
+        let (kind, sponsored) = match purpose {
+            Purpose::Plain => return Ok(()),
+            Purpose::Refund(_) => (PaymentKind::Refund, payment.debit),
+            Purpose::Hold { .. } | Purpose::Split(_) => (PaymentKind::Payment, payment.debit),
+            Purpose::Capture(_) | Purpose::Void(_) => (PaymentKind::Payment, payment.credit),
+        };
+        match (Movement::of(payment)?, &self.chain_state) {
+            _ if payment.kind != kind => return Err(OutcomeCode::KindMismatch.into()),
+            (Movement::User(movement), ChainState::User(_)) => {
+                movement.check_chain(payment, &self.core.rules)?;
+            }
+            _ => return Err(OutcomeCode::WrongChain.into()),
+        }
+        self.core.check_asset(payment.asset)?;
+        if sponsored.institution() != context.institution {
+            return Err(OutcomeCode::Unauthorized.into());
+        }
+        context.check_amount(&self.core)
+    }
+}

@@ -1,0 +1,299 @@
+//! A hold reserves money of a payer for a merchant.
+//!
+//! Held money stays in the payer's balance, but only a capture can spend it. So a hold, its void
+//! and its expiry move no money. A capture is an ordinary payment in books and histories.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use tributary_types::{
+    AccountId, Amount, AssetId, InstitutionId, Link, OutcomeCode, PaymentId, Receipt, TimeMs,
+    canonical,
+};
+
+use crate::balance::Balance;
+use crate::block::Block;
+use crate::core::Core;
+use crate::expiring::{Entry, ExpiringTable};
+use crate::ledger::Ledger;
+use crate::limits::{HOLDS_MAX, HOLDS_RELEASED_PER_BLOCK_MAX};
+use crate::payment::PaymentContext;
+use crate::refusal::Refusal;
+use crate::user::UserChain;
+
+/// An open hold.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hold {
+    pub id: PaymentId,
+    pub payer: AccountId,
+    pub merchant: AccountId,
+    pub asset: AssetId,
+    /// Reserved at first.
+    pub amount: Amount,
+    /// Not captured yet. Never zero.
+    pub remaining: Amount,
+    /// From this block time on nothing can be captured.
+    pub until: TimeMs,
+}
+
+canonical!(Hold {
+    id: PaymentId,
+    payer: AccountId,
+    merchant: AccountId,
+    asset: AssetId,
+    amount: Amount,
+    remaining: Amount,
+    until: TimeMs,
+});
+
+/// The held and the available money of an account. Their sum is its balance.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountHolds {
+    pub held: Amount,
+    pub available: Balance,
+    /// One page, ascending by id.
+    pub holds: Vec<Hold>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Holds {
+    pub(crate) table: ExpiringTable<Hold>,
+    payers: Payers,
+}
+
+/// Derived from the table. Payers are row numbers of accounts.
+#[derive(Debug, Clone, Default)]
+struct Payers {
+    /// Only sums above zero.
+    held: BTreeMap<u32, u128>,
+    /// Whether a payer is in `held`. Payments of all other payers read only this.
+    bits: Vec<u64>,
+    ids: BTreeSet<(u32, u128)>,
+}
+
+impl Entry for Hold {
+    const COUNT_MAX: usize = HOLDS_MAX;
+
+    fn key(&self) -> u128 {
+        self.id.get()
+    }
+
+    fn time(&self) -> TimeMs {
+        self.until
+    }
+
+    fn institution(&self) -> InstitutionId {
+        self.payer.institution()
+    }
+}
+
+impl Payers {
+    #[inline]
+    fn has_holds(&self, payer: u32) -> bool {
+        self.bits.get(payer as usize / 64).is_some_and(|word| word >> (payer % 64) & 1 == 1)
+    }
+
+    fn held(&self, payer: u32) -> u128 {
+        self.held.get(&payer).copied().unwrap_or(0)
+    }
+
+    fn set_held(&mut self, payer: u32, held: u128) {
+        let (word, bit) = (payer as usize / 64, 1 << (payer % 64));
+        self.bits.resize(self.bits.len().max(word + 1), 0);
+        if held == 0 {
+            self.held.remove(&payer);
+            self.bits[word] &= !bit;
+        } else {
+            self.held.insert(payer, held);
+            self.bits[word] |= bit;
+        }
+    }
+
+    fn add(&mut self, payer: u32, hold: &Hold) {
+        self.set_held(payer, self.held(payer) + hold.remaining.get());
+        self.ids.insert((payer, hold.key()));
+    }
+}
+
+impl UserChain {
+    pub(super) fn hold(
+        &self,
+        core: &mut Core,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        duration_ms: u64,
+    ) -> Result<Receipt, Refusal> {
+        let (payment, limits) = (context.payment, core.rules.limits());
+        if duration_ms == 0 {
+            return Err(OutcomeCode::Malformed.into());
+        }
+        if duration_ms > limits.hold_ms_max {
+            return Err(Refusal::too_long(limits.hold_ms_max));
+        }
+        let (payer, _) = self.payer_and_proxy(core, payment, context.row_hints)?;
+        context.check_owner(core.accounts.row(payer), core)?;
+        core.debits_after(payer, payment.amount)?;
+        if !core.terms.holds.table.has_room(context.institution, limits.holds_max) {
+            return Err(OutcomeCode::LimitReached.into());
+        }
+        let hold = Hold {
+            id: payment.id,
+            payer: payment.debit,
+            merchant: payment.credit,
+            asset: payment.asset,
+            amount: payment.amount,
+            remaining: payment.amount,
+            until: block.time.plus_ms(duration_ms),
+        };
+        core.terms.holds.table.insert(hold);
+        core.terms.holds.payers.add(payer, &hold);
+        Ok(Receipt::refused(OutcomeCode::Held, Amount::new(hold.until.get().into())))
+    }
+
+    /// Needs no signature of the owner, who signed the hold.
+    pub(super) fn capture(
+        &mut self,
+        core: &mut Core,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        id: PaymentId,
+    ) -> Result<Receipt, Refusal> {
+        let (hold, amount) = (core.open_hold(block, context, id)?, context.payment.amount);
+        if amount > hold.remaining {
+            return Err(Refusal { code: OutcomeCode::CaptureExceedsHold, detail: hold.remaining });
+        }
+        let (payer, proxy) = self.payer_and_proxy(core, context.payment, context.row_hints)?;
+        let debits = core.accounts.row(payer).debits_after(amount)?;
+        let counters = self.proxies.row(proxy).after_payment(amount)?;
+        core.release(hold, amount);
+        let receipt = self.book(core, block, (payer, debits), (proxy, counters), context.position);
+        Ok(Receipt { detail: Link::CaptureOf(id).to_detail(), ..receipt })
+    }
+}
+
+impl Core {
+    /// An account's debit total after it pays `amount` with money that is not held.
+    ///
+    /// # Errors
+    /// `insufficient_funds` with the available amount; `amount_overflow`.
+    #[inline]
+    pub(crate) fn debits_after(&self, payer: u32, amount: Amount) -> Result<Amount, Refusal> {
+        let payers = &self.terms.holds.payers;
+        if payers.has_holds(payer) {
+            let available = self.available(payers, payer);
+            if available < amount {
+                return Err(Refusal::insufficient(available));
+            }
+        }
+        self.accounts.row(payer).debits_after(amount)
+    }
+
+    /// Works whatever the status of the accounts is.
+    pub(super) fn void(
+        &mut self,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        id: PaymentId,
+    ) -> Result<Receipt, Refusal> {
+        let hold = self.open_hold(block, context, id)?;
+        if hold.amount != context.payment.amount {
+            return Err(OutcomeCode::HoldNotOpen.into());
+        }
+        self.release(hold, hold.remaining);
+        Ok(Receipt::refused(OutcomeCode::Voided, hold.remaining))
+    }
+
+    pub(super) fn release_due_holds(&mut self, time: TimeMs) {
+        for _ in 0..HOLDS_RELEASED_PER_BLOCK_MAX {
+            let first = self.terms.holds.table.first().copied();
+            let Some(due) = first.filter(|hold| hold.until <= time) else { return };
+            self.release(due, due.remaining);
+        }
+    }
+
+    /// Derives the sums of the payers after a restore. `false` if a hold is not covered.
+    pub(crate) fn restore_held_sums(&mut self) -> bool {
+        self.derived_payers().map(|payers| self.terms.holds.payers = payers).is_some()
+    }
+
+    /// Whether every hold is covered by its payer's balance and counted in its sum.
+    pub(crate) fn are_holds_consistent(&self) -> bool {
+        let known = &self.terms.holds.payers;
+        self.derived_payers().is_some_and(|it| it.held == known.held && it.ids == known.ids)
+    }
+
+    fn derived_payers(&self) -> Option<Payers> {
+        let mut payers = Payers::default();
+        for hold in self.terms.holds.table.iter() {
+            let payer = self.accounts.find(hold.payer)?;
+            if hold.remaining.is_zero() || hold.remaining > self.available(&payers, payer) {
+                return None;
+            }
+            payers.add(payer, hold);
+        }
+        Some(payers)
+    }
+
+    #[inline(never)]
+    fn available(&self, payers: &Payers, payer: u32) -> Amount {
+        let account = self.accounts.row(payer);
+        let balance = account.credits.checked_sub(account.debits);
+        balance.and_then(|it| it.checked_sub(Amount::new(payers.held(payer)))).unwrap_or_default()
+    }
+
+    /// The hold that a capture or void names. It must be between the same accounts.
+    fn open_hold(
+        &self,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        id: PaymentId,
+    ) -> Result<Hold, Refusal> {
+        let payment = context.payment;
+        let named = (payment.debit, payment.credit, payment.asset);
+        let hold = self.terms.holds.table.get(id.get()).copied();
+        let hold = hold.filter(|hold| (hold.payer, hold.merchant, hold.asset) == named);
+        // A hold can be over before its turn to be released has come.
+        hold.filter(|hold| block.time < hold.until).ok_or(OutcomeCode::HoldNotOpen.into())
+    }
+
+    /// Ends the reservation of `amount`, which must not exceed the rest of the hold.
+    fn release(&mut self, hold: Hold, amount: Amount) {
+        let payer = self.accounts.find(hold.payer).expect("accounts are never removed");
+        let Holds { table, payers } = &mut self.terms.holds;
+        payers.set_held(payer, payers.held(payer) - amount.get());
+        if amount == hold.remaining {
+            table.remove(hold.key());
+            payers.ids.remove(&(payer, hold.key()));
+        } else if let Some(open) = table.get_mut(hold.key()) {
+            open.remaining = Amount::new(hold.remaining.get() - amount.get());
+        }
+    }
+}
+
+impl Ledger {
+    /// `None` once the hold is captured in full, voided or released by time.
+    #[must_use]
+    pub fn hold(&self, id: PaymentId) -> Option<Hold> {
+        self.core.terms.holds.table.get(id.get()).copied()
+    }
+
+    /// With at most `limit` holds whose ids follow `after`. `None` if there is no such account.
+    #[must_use]
+    pub fn holds_of(
+        &self,
+        account: AccountId,
+        after: Option<PaymentId>,
+        limit: usize,
+    ) -> Option<AccountHolds> {
+        let payer = self.core.accounts.find(account)?;
+        let Holds { table, payers } = &self.core.terms.holds;
+        let first = after.map_or(0, |id| id.get() + 1);
+        let ids = payers.ids.range((payer, first)..=(payer, u128::MAX)).take(limit);
+        let held = Amount::new(payers.held(payer));
+        Some(AccountHolds {
+            held,
+            available: self.core.accounts.row(payer).balance().minus(held.into()),
+            holds: ids.filter_map(|(_, id)| table.get(*id).copied()).collect(),
+        })
+    }
+}

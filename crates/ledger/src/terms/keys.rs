@@ -1,0 +1,137 @@
+//! Callers' keys: the same key gets the same answer for as long as the chain keeps it.
+//!
+//! A key is stored in the block that decides its payment. When there is no room, payments with new
+//! keys are refused. No key is forgotten before its time.
+
+use serde::{Deserialize, Serialize};
+use tributary_chain::terms::CallerKey;
+use tributary_routing::routing_account;
+use tributary_types::{
+    AccountId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Position, Receipt, TimeMs,
+    canonical,
+};
+
+use crate::block::Block;
+use crate::core::Core;
+use crate::expiring::Entry;
+use crate::ledger::Ledger;
+use crate::limits::KEYS_MAX;
+use crate::payment::PaymentContext;
+use crate::refusal::Refusal;
+
+/// Identifies a key. Keys of different institutions or payers never meet. Where a merchant pays a
+/// user, that user counts too, because it determines the chain.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeyScope {
+    /// The institution that submitted the payment.
+    pub institution: InstitutionId,
+    pub debit: AccountId,
+    pub credit: AccountId,
+    /// A [`CallerKey::hash`].
+    pub hash: u128,
+}
+
+/// A key with the latest outcome of the payment that used it first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptKey {
+    pub(super) tag: u128,
+    pub(super) content: u128,
+    pub institution: InstitutionId,
+    pub id: PaymentId,
+    pub code: OutcomeCode,
+    pub position: Position,
+    /// From this block time on the chain may forget the key.
+    pub until: TimeMs,
+}
+
+canonical!(KeptKey {
+    tag: u128,
+    content: u128,
+    institution: InstitutionId,
+    id: PaymentId,
+    code: OutcomeCode,
+    position: Position,
+    until: TimeMs,
+});
+
+impl Entry for KeptKey {
+    const COUNT_MAX: usize = KEYS_MAX;
+
+    fn key(&self) -> u128 {
+        self.tag
+    }
+
+    fn time(&self) -> TimeMs {
+        self.until
+    }
+
+    fn institution(&self) -> InstitutionId {
+        self.institution
+    }
+}
+
+impl KeyScope {
+    /// The slot, then 112 bits of a hash. So the keys of a slot can be found.
+    fn tag(&self) -> u128 {
+        let routing = routing_account(self.debit, self.credit);
+        let scope = ((self.institution, self.hash), (self.debit, routing));
+        u128::from(routing.slot_field()) << 112 | Domain::KeyTag.hash_value(&scope).short() >> 16
+    }
+}
+
+impl KeptKey {
+    /// The answer to a later payment with this key.
+    pub(super) fn answer_to(&self, later: &Self) -> Result<Receipt, Refusal> {
+        if later.content != self.content {
+            return Err(OutcomeCode::KeyReused.into());
+        }
+        Ok(Receipt::repeating(self.code, self.position))
+    }
+}
+
+impl Ledger {
+    #[must_use]
+    pub fn kept_key(&self, scope: &KeyScope) -> Option<KeptKey> {
+        self.core.terms.keys.get(scope.tag()).copied()
+    }
+}
+
+impl Core {
+    /// The entry for a payment's key, if the payment commits. It outlives the payment's id.
+    pub(super) fn key_to_keep(
+        &self,
+        key: CallerKey,
+        content: Hash,
+        context: &PaymentContext<'_>,
+        block: &Block,
+    ) -> KeptKey {
+        let PaymentContext { payment, institution, position, .. } = *context;
+        let (debit, credit) = (payment.debit, payment.credit);
+        let parameters = &self.rules.parameters;
+        let window_ms = parameters.id_window_back_ms + parameters.id_window_ahead_ms;
+        KeptKey {
+            tag: KeyScope { institution, debit, credit, hash: key.hash }.tag(),
+            content: content.short(),
+            institution,
+            id: payment.id,
+            code: OutcomeCode::Committed,
+            position,
+            until: block.time.plus_ms(key.keep_ms.max(window_ms + 1)),
+        }
+    }
+
+    pub(super) fn check_new_key(
+        &self,
+        key: CallerKey,
+        institution: InstitutionId,
+    ) -> Result<(), Refusal> {
+        let limits = self.rules.limits();
+        if key.keep_ms > limits.key_ms_max {
+            return Err(Refusal::too_long(limits.key_ms_max));
+        }
+        if !self.terms.keys.has_room(institution, limits.keys_max) {
+            return Err(OutcomeCode::TooManyKeys.into());
+        }
+        Ok(())
+    }
+}

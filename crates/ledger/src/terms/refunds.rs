@@ -1,0 +1,171 @@
+//! Refunds that name their payment. Together they never exceed it.
+//!
+//! A chain does not keep its payments, so the refund brings the payment's proof. The chain keeps
+//! the refunded sum until the payment is too old for refunds. A refund counts from the moment when
+//! it is accepted. If it waits and then fails, its amount is free again.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use tributary_chain::terms::{PaymentTerms, ProvedPayment, Purpose, RefundTerms};
+use tributary_types::payment::Payment;
+use tributary_types::{
+    AccountId, Amount, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Receipt,
+    SignatureCheck, TimeMs, canonical,
+};
+
+use crate::block::Block;
+use crate::core::Core;
+use crate::expiring::Entry;
+use crate::ledger::Ledger;
+use crate::limits::REFUNDED_MAX;
+use crate::outcome::{Subject, outcome_leaf, receipts_root};
+use crate::owners::SignatureVerifier;
+use crate::payment::PaymentContext;
+use crate::refusal::Refusal;
+use crate::user::UserChain;
+
+/// A payment that has refunds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RefundedPayment {
+    pub id: PaymentId,
+    pub payer: AccountId,
+    pub merchant: AccountId,
+    /// Sum of its committed and waiting refunds.
+    pub refunded: Amount,
+    /// Block time of the payment.
+    pub paid: TimeMs,
+}
+
+canonical!(RefundedPayment {
+    id: PaymentId,
+    payer: AccountId,
+    merchant: AccountId,
+    refunded: Amount,
+    paid: TimeMs,
+});
+
+impl Entry for RefundedPayment {
+    const COUNT_MAX: usize = REFUNDED_MAX;
+
+    fn key(&self) -> u128 {
+        self.id.get()
+    }
+
+    fn time(&self) -> TimeMs {
+        self.paid
+    }
+
+    fn institution(&self) -> InstitutionId {
+        self.merchant.institution()
+    }
+}
+
+impl UserChain {
+    pub(super) fn refund(
+        &mut self,
+        core: &mut Core,
+        block: &Block,
+        context: &PaymentContext<'_>,
+        terms: &RefundTerms,
+        is_proved: bool,
+    ) -> Result<Receipt, Refusal> {
+        if !is_proved {
+            return Err(OutcomeCode::ProofInvalid.into());
+        }
+        let (refund, paid) = (context.payment, terms.original.header.time);
+        let original = refundable(&terms.original, refund).ok_or(OutcomeCode::NotRefundable)?;
+        if paid <= core.rules.state.get().refund_cutoff(block.time) {
+            return Err(OutcomeCode::RefundPeriodOver.into());
+        }
+        let (id, table) = (original.id, &core.terms.refunded);
+        let known = table.get(id.get()).map(|entry| entry.refunded);
+        let before = known.unwrap_or_default();
+        if terms.refunded_before.is_some_and(|stated| stated != before) {
+            return Err(Refusal { code: OutcomeCode::RefundedTotalDiffers, detail: before });
+        }
+        let rest = original.amount.checked_sub(before).unwrap_or_default();
+        if refund.amount > rest {
+            return Err(Refusal { code: OutcomeCode::RefundExceedsPayment, detail: rest });
+        }
+        if known.is_none() && !table.has_room(context.institution, core.rules.limits().refunded_max)
+        {
+            return Err(OutcomeCode::LimitReached.into());
+        }
+        let receipt = self.pay_back(core, block, context)?;
+        let refunded = Amount::new(before.get() + refund.amount.get());
+        if let Some(entry) = core.terms.refunded.get_mut(id.get()) {
+            entry.refunded = refunded;
+        } else {
+            let (payer, merchant) = (original.debit, original.credit);
+            core.terms.refunded.insert(RefundedPayment { id, payer, merchant, refunded, paid });
+        }
+        Ok(Receipt { detail: Link::RefundOf(id).to_detail(), ..receipt })
+    }
+}
+
+/// The proved payment, if it moved money the opposite way of `refund`.
+fn refundable(proved: &ProvedPayment, refund: &Payment) -> Option<Payment> {
+    let original = proved.record.parse().ok()?;
+    let is_paid = proved.receipt.code.is_committed() && original.kind == PaymentKind::Payment;
+    let is_opposite = (original.debit, original.credit, original.asset)
+        == (refund.credit, refund.debit, refund.asset);
+    (is_paid && is_opposite).then_some(original)
+}
+
+impl Core {
+    /// A waiting refund of `amount` has failed.
+    pub(super) fn free_refund(&mut self, original: PaymentId, amount: Amount) {
+        if let Some(entry) = self.terms.refunded.get_mut(original.get()) {
+            entry.refunded = entry.refunded.checked_sub(amount).unwrap_or_default();
+        }
+    }
+}
+
+impl Ledger {
+    /// `None` if the payment has no refunds, or is older than the refund period.
+    #[must_use]
+    pub fn refunded(&self, payment: PaymentId) -> Option<RefundedPayment> {
+        self.core.terms.refunded.get(payment.get()).copied()
+    }
+
+    /// For each entry: whether it is a refund whose proof holds. All signatures are verified
+    /// together, and equal ones once.
+    pub(crate) fn verify_refund_proofs(
+        &self,
+        list: &[PaymentTerms],
+        verifier: &dyn SignatureVerifier,
+    ) -> Vec<bool> {
+        let (mut checks, mut places) = (Vec::new(), BTreeMap::new());
+        let mut place_of = |check: SignatureCheck| {
+            let identity = (check.message, check.key, *check.signature.as_bytes());
+            *places.entry(identity).or_insert_with(|| {
+                checks.push(check);
+                checks.len() - 1
+            })
+        };
+        let needed = list.iter().map(|entry| {
+            let Purpose::Refund(refund) = &entry.terms.purpose else { return None };
+            Some(self.signatures_of(&refund.original)?.into_iter().map(&mut place_of).collect())
+        });
+        let needed: Vec<Option<Vec<usize>>> = needed.collect();
+        let answers = if checks.is_empty() { Vec::new() } else { verifier.verify(&checks) };
+        let holds = |at: usize| answers.get(at).copied().unwrap_or_else(|| checks[at].holds());
+        needed.into_iter().map(|it| it.is_some_and(|it| it.into_iter().all(holds))).collect()
+    }
+
+    /// The signatures on which a proof depends. `None` if it fails without them.
+    fn signatures_of(&self, proved: &ProvedPayment) -> Option<Vec<SignatureCheck>> {
+        let ProvedPayment { record, receipt, path, tree, header, descendants, certificate } =
+            proved;
+        let rules = &self.core.rules;
+        let is_in_block = header.chain == rules.chain
+            && !receipt.replay
+            && header.receipts_root == receipts_root(tree)
+            && path.proves(&outcome_leaf(Subject::Payment(record), receipt), tree);
+        if !is_in_block {
+            return None;
+        }
+        certificate.descent_checks(&rules.cluster, header, descendants, &rules.validators).ok()
+    }
+}

@@ -1,0 +1,70 @@
+//! A split: one payer pays several merchants, all or none.
+//!
+//! The payment's record is the first leg. Each further leg becomes a late outcome of the same
+//! block, with an id of its own. So every merchant sees, proves and refunds its part as a payment.
+
+use tributary_chain::terms::{self, Leg};
+use tributary_types::payment::Payment;
+use tributary_types::{AccountClass, Amount, Link, OutcomeCode, PaymentRecord, Receipt};
+
+use crate::block::Block;
+use crate::core::Core;
+use crate::id_window::Fingerprint;
+use crate::payment::{PaymentContext, RowHints};
+use crate::refusal::Refusal;
+use crate::user::UserChain;
+
+impl UserChain {
+    pub(super) fn split(
+        &mut self,
+        core: &mut Core,
+        block: &mut Block,
+        context: &PaymentContext<'_>,
+        further: &[Leg],
+        fingerprint: Fingerprint,
+    ) -> Result<Receipt, Refusal> {
+        let legs = legs_of(core, context.payment, further)?;
+        let payer = core.debit_account(context.payment.debit, context.row_hints.debit)?;
+        let hints = RowHints { debit: Some(payer), credit: None };
+        let mut credits = Vec::with_capacity(legs.len());
+        for leg in &legs {
+            let (_, proxy) = self.payer_and_proxy(core, leg, hints)?;
+            credits.push((proxy, self.proxies.row(proxy).after_payment(leg.amount)?));
+        }
+        context.check_owner(core.accounts.row(payer), core)?;
+        let total = Amount::new(legs.iter().map(|leg| leg.amount.get()).sum());
+        let debit = (payer, core.debits_after(payer, total)?);
+
+        let detail = Link::LegOf(context.payment.id).to_detail();
+        let first = self.book(core, block, debit, credits[0], context.position);
+        for (leg, credit) in legs.iter().zip(credits).skip(1) {
+            let position = block.late_position();
+            let receipt = self.book(core, block, debit, credit, position);
+            core.window.insert(leg.id, fingerprint, receipt.code, position, None);
+            block.record_late(PaymentRecord::from(leg), Receipt { detail, ..receipt });
+        }
+        Ok(Receipt { detail, ..first })
+    }
+}
+
+/// All legs as payments to different merchants, under unused ids.
+fn legs_of(core: &Core, first: &Payment, further: &[Leg]) -> Result<Vec<Payment>, Refusal> {
+    let legs: Vec<_> = terms::legs(first, further).collect();
+    for (place, leg) in legs.iter().enumerate().skip(1) {
+        let code = if leg.amount.is_zero() {
+            OutcomeCode::AmountZero
+        } else if leg.amount.get() > core.rules.version.payment_amount_max {
+            OutcomeCode::AmountOverflow
+        } else if leg.credit.class() != AccountClass::Hf {
+            OutcomeCode::KindMismatch
+        } else if legs[..place].iter().any(|earlier| earlier.credit == leg.credit) {
+            OutcomeCode::SameAccount
+        } else if core.window.get(leg.id).is_some() {
+            OutcomeCode::IdReused
+        } else {
+            continue;
+        };
+        return Err(code.into());
+    }
+    Ok(legs)
+}

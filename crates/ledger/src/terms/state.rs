@@ -1,0 +1,105 @@
+//! What a chain keeps for payments with terms, and how it changes after their own blocks.
+
+use tributary_types::payment::Payment;
+use tributary_types::{InstitutionId, Link, PaymentId, PaymentRecord, Receipt, TimeMs, canonical};
+
+use super::holds::Holds;
+use super::{KeptKey, RefundedPayment};
+use crate::block::Block;
+use crate::core::Core;
+use crate::expiring::{Entry, ExpiringTable, Paged};
+use crate::limits::{EXPIRED_PER_BLOCK_MAX, ROWS_MAX};
+use crate::page::section;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct TermsState {
+    pub(crate) keys: ExpiringTable<KeptKey>,
+    pub(crate) holds: Holds,
+    pub(crate) refunded: ExpiringTable<RefundedPayment>,
+    pub(super) pending: ExpiringTable<PendingTerms>,
+}
+
+/// What the final outcome of a pending payment must update.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct PendingTerms {
+    pub(super) id: PaymentId,
+    /// A [`KeptKey::tag`].
+    pub(super) key: Option<u128>,
+    pub(super) refund_of: Option<PaymentId>,
+}
+
+canonical!(PendingTerms { id: PaymentId, key: Option<u128>, refund_of: Option<PaymentId> });
+
+/// These never expire and take no institution's room: the queues of pending payments limit them.
+impl Entry for PendingTerms {
+    const COUNT_MAX: usize = ROWS_MAX;
+
+    fn key(&self) -> u128 {
+        self.id.get()
+    }
+
+    fn time(&self) -> TimeMs {
+        TimeMs::new(u64::MAX)
+    }
+
+    fn institution(&self) -> InstitutionId {
+        InstitutionId::default()
+    }
+}
+
+impl TermsState {
+    /// Every table with the section of its pages.
+    pub(crate) fn tables(&self) -> [(u8, &dyn Paged); 4] {
+        [
+            (section::KEYS, &self.keys),
+            (section::HOLDS, &self.holds.table),
+            (section::REFUNDED, &self.refunded),
+            (section::PENDING_TERMS, &self.pending),
+        ]
+    }
+
+    pub(crate) fn tables_mut(&mut self) -> [(u8, &mut dyn Paged); 4] {
+        [
+            (section::KEYS, &mut self.keys),
+            (section::HOLDS, &mut self.holds.table),
+            (section::REFUNDED, &mut self.refunded),
+            (section::PENDING_TERMS, &mut self.pending),
+        ]
+    }
+
+    /// Number of leaves that the next state root must hash.
+    pub(crate) const fn touched(&self) -> usize {
+        self.keys.touched() + self.holds.table.touched() + self.refunded.touched()
+    }
+}
+
+impl Core {
+    /// Runs at the start of every block, so released money is available in it.
+    pub(crate) fn expire_terms(&mut self, time: TimeMs) {
+        self.terms.keys.expire(time, EXPIRED_PER_BLOCK_MAX);
+        let cutoff = self.rules.state.get().refund_cutoff(time);
+        self.terms.refunded.expire(cutoff, EXPIRED_PER_BLOCK_MAX);
+        self.release_due_holds(time);
+    }
+
+    /// Records the final outcome of a payment that was pending on this chain.
+    pub(crate) fn decide(&mut self, block: &mut Block, payment: &Payment, mut receipt: Receipt) {
+        let position = block.late_position();
+        self.window.update(payment.id, receipt.code, position);
+        if let Some(pending) = self.terms.pending.remove(payment.id.get()) {
+            // The key may have expired, and belong to another payment by now.
+            let key = pending.key.and_then(|tag| self.terms.keys.get_mut(tag));
+            if let Some(key) = key.filter(|key| key.id == payment.id) {
+                (key.code, key.position) = (receipt.code, position);
+            }
+            match pending.refund_of {
+                Some(original) if receipt.code.is_committed() => {
+                    receipt.detail = Link::RefundOf(original).to_detail();
+                }
+                Some(original) => self.free_refund(original, payment.amount),
+                None => {}
+            }
+        }
+        block.record_late(PaymentRecord::from(payment), receipt);
+    }
+}
