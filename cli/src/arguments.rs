@@ -12,8 +12,11 @@ use crate::commands::manage::{AccountsCommand, MerchantsCommand};
 use crate::commands::merchant::MerchantArguments;
 use crate::commands::merchants::ListArguments;
 use crate::commands::pay::PayArguments;
+use crate::commands::pay::hold::HoldCommand;
+use crate::commands::pay::refund::RefundArguments;
 use crate::commands::payment::PaymentArguments;
 use crate::commands::registry::{AssetsCommand, InstitutionsCommand};
+use crate::commands::rules::RulesCommand;
 use crate::commands::statement::StatementArguments;
 use crate::commands::users::AccountArguments;
 use crate::import::plan::Opening;
@@ -105,14 +108,19 @@ pub enum UserCommand {
     /// Pay from one account to another.
     ///
     /// The accounts decide the kind of payment: user to merchant is a payment, merchant to user a
-    /// refund, else a transfer. The name "issuer" is the institution's issuer account, by which
+    /// payout, else a transfer. The name "issuer" is the institution's issuer account, by which
     /// money enters and leaves.
     ///
     /// Exit code 0: paid, or a pending refund or transfer (see --require-final). 1: not paid by
-    /// this command. 3: unknown; it may be paid, so retry only with the same --id or --order.
+    /// this command. 3: unknown; it may be paid, so retry only with the same --id, --key or
+    /// --order.
     ///
     /// A retry shows what became of the first submission, however late it comes.
     Pay(PayArguments),
+    /// Give back a payment or a part of it. Its refunds never exceed it. Exit codes as for `pay`.
+    Refund(RefundArguments),
+    #[command(flatten)]
+    Hold(HoldCommand),
     /// Show the status of a payment: committed, refused, pending, never executed or not seen.
     Payment(PaymentArguments),
     /// List the currencies, or add one.
@@ -126,6 +134,11 @@ pub enum UserCommand {
     Institutions {
         #[command(subcommand)]
         command: Option<InstitutionsCommand>,
+    },
+    /// Show the rules of every chain, upgrade them, or set their limits.
+    Rules {
+        #[command(subcommand)]
+        command: Option<RulesCommand>,
     },
     /// Show every chain: leader, height, channels.
     Chains,
@@ -221,6 +234,9 @@ pub struct UpArguments {
     /// Use QUIC between all processes, as between machines, instead of UNIX sockets.
     #[arg(long)]
     pub no_shortcuts: bool,
+    /// Keep version 5 of the rules, which nodes of the first release can run.
+    #[arg(long)]
+    pub old_rules: bool,
 }
 
 #[derive(Debug, Clone, Args)]

@@ -28,6 +28,7 @@ pub async fn run(once: bool) -> Result<()> {
         relays: 2,
         settlement_interval: Duration::from_millis(200),
         no_shortcuts: false,
+        old_rules: false,
     };
     print_line!("Starting 3 user chains and the HF chain, 3 replicas each, in {}", root.display())?;
     // Without this, a signal would end the demo and leave the cluster running.

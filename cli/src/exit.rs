@@ -4,7 +4,9 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use thiserror::Error;
-use tributary_client::{AskError, ChannelWaitError, CheckBooksError, ConnectError, StatementError};
+use tributary_client::{
+    AskError, ChannelWaitError, CheckBooksError, ConnectError, RefundError, StatementError,
+};
 
 use crate::output::StdoutClosed;
 
@@ -50,5 +52,6 @@ pub fn is_unanswered(error: &anyhow::Error) -> bool {
         || matches!(error.downcast_ref(), Some(ConnectError::Ask(Unreachable { .. })))
         || matches!(error.downcast_ref(), Some(ChannelWaitError::Ask(Unreachable { .. })))
         || matches!(error.downcast_ref(), Some(CheckBooksError::Ask(Unreachable { .. })))
+        || matches!(error.downcast_ref(), Some(RefundError::Ask(Unreachable { .. })))
         || matches!(error.downcast_ref(), Some(StatementError::Ask(Unreachable { .. })))
 }

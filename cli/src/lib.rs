@@ -30,7 +30,7 @@ use tracing_subscriber::EnvFilter;
 use tributary_service::Topology;
 
 use arguments::{Arguments, Command, UserCommand};
-use commands::{manage, merchant, merchants, pay, payment, registry, statement, users};
+use commands::{manage, merchant, merchants, pay, payment, registry, rules, statement, users};
 use connect::connect;
 use output::{Format, print_line};
 
@@ -101,6 +101,11 @@ async fn execute(
         }
         UserCommand::Account(it) => users::run(&client().await?, &root(), &it, format).await?,
         UserCommand::Pay(it) => return pay::run(&root(), &it, format).await,
+        UserCommand::Refund(it) => return pay::refund::run(&root(), &it, format).await,
+        UserCommand::Hold(it) => return pay::hold::run(&root(), &it, format).await,
+        UserCommand::Rules { command: it } => {
+            rules::run(&client().await?, &root(), it, format).await?
+        }
         UserCommand::Payment(it) => return payment::run(&root(), &it, format).await,
         UserCommand::Assets { command } => {
             registry::assets(&client().await?, command, format).await?
@@ -117,13 +122,7 @@ async fn execute(
         UserCommand::Verify { proof, genesis } => {
             print_line!("{}", verify(&proof, genesis, cluster)?)?;
         }
-        UserCommand::Sample { payments, seed } => {
-            let parameters =
-                sample::SampleParameters { payments, seed, ..sample::SampleParameters::default() };
-            let mut out = io::BufWriter::new(io::stdout().lock());
-            let written = sample::write_csv(&parameters, &mut out).and_then(|()| out.flush());
-            written.map_err(output::stdout_error)?;
-        }
+        UserCommand::Sample { payments, seed } => print_sample(payments, seed)?,
         UserCommand::Demo { once } => demo::run(once).await?,
         UserCommand::Completions { shell } => {
             // Generated in memory, because the generator panics if it cannot write.
@@ -155,4 +154,12 @@ fn verify(proof: &Path, genesis: Option<PathBuf>, cluster: Option<PathBuf>) -> R
         (None, None) => misused("against which genesis? Give --genesis or --cluster"),
     };
     commands::verify::run(proof, &genesis)
+}
+
+fn print_sample(payments: u64, seed: u64) -> Result<()> {
+    let parameters =
+        sample::SampleParameters { payments, seed, ..sample::SampleParameters::default() };
+    let mut out = io::BufWriter::new(io::stdout().lock());
+    let written = sample::write_csv(&parameters, &mut out).and_then(|()| out.flush());
+    written.map_err(output::stdout_error)
 }

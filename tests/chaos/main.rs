@@ -15,6 +15,7 @@
 mod checker;
 mod history;
 
+mod checkouts;
 mod clocks;
 mod cluster;
 mod cuts;
@@ -120,6 +121,7 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let (clients, parties) = runtime.block_on(prepare(cluster))?;
     let log = Arc::new(Log::new());
+    let shops = runtime.block_on(checkouts::start(&clients, &log))?;
     let mut tasks = {
         let _inside = runtime.enter();
         workload::start(&clients, &parties, &log, arguments.seed)
@@ -141,6 +143,7 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
         while tasks.join_next().await.is_some() {}
         std::mem::take(&mut *log.history.lock().unwrap_or_else(PoisonError::into_inner))
     });
+    let checkouts: Result<u128> = runtime.block_on(shops.join_all()).into_iter().sum();
     let client = clients[0].with_deadline(HEALED_WITHIN);
     let concluded = runtime.block_on(ending::conclude(&client, &parties, &mut history));
     history.faults = nemesis.counts(length);
@@ -156,6 +159,7 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
         record(&cluster.directory(), &history, &violations)?;
     }
     concluded?;
+    println!("checkouts: {}", checkouts.context("violated")?);
     println!("violations: {}", violations.len());
     Ok(violations.len())
 }

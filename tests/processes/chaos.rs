@@ -45,6 +45,7 @@ fn run(options: &[&str]) -> (String, Vec<String>) {
     };
     assert_eq!(figure("violations"), 0, "{shown}");
     assert!(figure("payments acknowledged") > 0, "{shown}");
+    assert!(figure("checkouts") > 0, "{shown}");
     assert!(figure("reads") > 0, "{shown}");
     assert!(figure("faults") >= FAULTS_MIN, "{shown}");
     let left_out = value(&report, "left out")

@@ -24,5 +24,6 @@ mod proofs;
 mod shops;
 mod shortcuts;
 mod statements;
+mod terms;
 mod upgrade;
 mod versions;

@@ -1,14 +1,14 @@
 //! This version opens the data that earlier versions wrote, in any directory.
 //!
 //! `tests/fixtures/rules-N.tar.gz` is the directory of a small cluster that executes by version N
-//! of the ledger's rules. The release aee4b8e wrote it. The node of the user chain was killed, that
-//! of the HF chain stopped in an orderly way. `rules-N.json` has the balances and an outcome from
-//! before.
+//! of the ledger's rules. The release aee4b8e wrote those up to 5. The node of the user chain was
+//! killed, that of the HF chain stopped in an orderly way. `rules-N.json` has the balances and an
+//! outcome from before.
 //!
 //! A version that changes the rules or the format on disk adds a fixture and keeps the older ones:
 //!
 //! ```console
-//! $ TRIBUTARY_FIXTURE=tests/fixtures/rules-6 \
+//! $ TRIBUTARY_FIXTURE=tests/fixtures/rules-7 \
 //!     cargo nextest run --release --locked --workspace -E 'test(a_fixture_is_written)'
 //! ```
 
@@ -29,6 +29,10 @@ use crate::kept::{check_csv, check_json};
 
 /// Path of the fixture to write, without extension, from the root of the repository.
 const FIXTURE_VARIABLE: &str = "TRIBUTARY_FIXTURE";
+/// Fixtures of later versions began with this one and were upgraded, as real clusters are.
+const RULES_OF_GENESIS: u64 = 5;
+/// Longer than any fixture is used.
+const CENTURY: &str = "36500d";
 /// Number of imported rows in a fixture.
 const ROWS: usize = 200;
 /// Blocks between two checkpoints of the user chain.
@@ -87,6 +91,11 @@ fn data_with_rules_5_open_and_accept_payments() {
     check(5);
 }
 
+#[test]
+fn data_with_rules_6_open_and_accept_payments() {
+    check(6);
+}
+
 fn check(rules: u64) {
     let files = scratch();
     let archive = fixtures().join(format!("rules-{rules}.tar.gz"));
@@ -95,7 +104,7 @@ fn check(rules: u64) {
     let expected = std::fs::read_to_string(expected).expect("expected");
     let expected: Value = serde_json::from_str(&expected).expect("JSON");
     let cluster = Cluster::in_directory(files);
-    assert_eq!(genesis(&cluster)["parameters"]["rules"], rules);
+    assert_eq!(genesis(&cluster)["parameters"]["rules"], rules.min(RULES_OF_GENESIS));
     // The certificates expired long ago, so an operator renews them first.
     cluster.run(&["cluster", "renew"]);
     // Other programs use two of the cluster's ports.
@@ -128,8 +137,30 @@ fn check(rules: u64) {
     assert_eq!(cluster.json(&["account", "payer"])["balance"], before);
     check_json(&expected["payment"], &cluster.json(&["payment", id]), &[], "an old outcome");
     cluster.run(&["pay", "upgraded", "payer", "100"]);
+    cluster.run(&["rules", "upgrade"]);
+    for before in expected["terms"].as_array().into_iter().flatten() {
+        let [key, hold, split] = [0, 1, 2].map(|place| before[place].as_str().expect("a text"));
+        assert_eq!(cluster.id_of(&format!("pay payer upgraded=9,m1=1 --key {key}")), split);
+        cluster.says(&format!("refund {split} 6 --refunded-before 4"), 1, &["0.05 GBP is left"]);
+        cluster.says(&format!("capture {hold}"), 0, &["committed 0.30 GBP"]);
+    }
+    cluster.says("hold payer upgraded 1", 0, &[]);
     cluster.run(&["merchants", "--settled"]);
     cluster.run(&["books"]);
+}
+
+/// Leaves a key, a hold that is captured in part, and a split that is refunded in part.
+fn use_terms(cluster: &Cluster, key: &str) -> Value {
+    cluster.run(&["rules", "upgrade"]);
+    for limit in ["--key-period-max", "--hold-period-max", "--refund-period"] {
+        cluster.run(&["rules", "set", limit, CENTURY]);
+    }
+    let hold = cluster.id_of(&format!("hold payer upgraded 50 --for {CENTURY}"));
+    let split =
+        cluster.id_of(&format!("pay payer upgraded=9,m1=1 --key {key} --keep-key {CENTURY}"));
+    cluster.run(&["capture", &hold, "20"]);
+    cluster.run(&["refund", &split, "4"]);
+    json!([key, hold, split])
 }
 
 fn genesis(cluster: &Cluster) -> Value {
@@ -141,7 +172,7 @@ fn genesis(cluster: &Cluster) -> Value {
 fn begin_again_with_rules(cluster: &Cluster, rules: u64) {
     cluster.stop();
     let mut genesis = genesis(cluster);
-    genesis["parameters"]["rules"] = rules.into();
+    genesis["parameters"]["rules"] = rules.min(RULES_OF_GENESIS).into();
     std::fs::write(cluster.path().join("genesis.json"), genesis.to_string()).expect("written");
     for node in ["shard-1", "hf-1"] {
         let data = cluster.path().join(node).join("data");
@@ -160,7 +191,9 @@ fn a_fixture_is_written_if_one_is_asked_for() {
     let cluster = Cluster::up(&["--chains", "1", "--replicas", "1", "--relays", "1"]);
     let name = fixture.file_name().and_then(|name| name.to_str());
     let rules = name.and_then(|name| name.strip_prefix("rules-")?.parse().ok());
-    begin_again_with_rules(&cluster, rules.expect("the name ends in rules-N"));
+    let rules = rules.expect("the name ends in rules-N");
+    begin_again_with_rules(&cluster, rules);
+    let terms = |key| (rules > RULES_OF_GENESIS).then(|| use_terms(&cluster, key));
     let config = cluster.path().join("shard-1/config.toml");
     let limits = format!("\n[limits]\ncheckpoint_after_blocks = {CHECKPOINT_BLOCKS}\n");
     let content = std::fs::read_to_string(&config).expect("configuration") + &limits;
@@ -178,6 +211,7 @@ fn a_fixture_is_written_if_one_is_asked_for() {
     cluster.run(&["import", shown(&own)]);
     let paid = cluster.json(&["pay", "issuer", "payer", "5000"]);
     let id = paid["id"].as_str().expect("id");
+    let in_checkpoint = terms("checkpoint");
     // Enough payments for a checkpoint, and a few after it.
     for _ in 0..CHECKPOINT_BLOCKS {
         cluster.run(&["pay", "issuer", "payer", "1"]);
@@ -185,7 +219,9 @@ fn a_fixture_is_written_if_one_is_asked_for() {
     for _ in 0..TAIL_PAYMENTS {
         cluster.run(&["pay", "payer", "payee", "20"]);
     }
+    let terms = in_checkpoint.zip(terms("log"));
     let expected = json!({
+        "terms": terms,
         "balances": balances(&cluster),
         "payment": cluster.json(&["payment", id]),
     });

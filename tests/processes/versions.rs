@@ -9,6 +9,7 @@
 //! | [`rolling`] | payments while every process is upgraded, in both orders |
 //! | [`clients`] | old clients with today's routers, and today's clients with old ones |
 //! | [`stored`] | today's programs open the stored data |
+//! | [`rules`] | the rules are upgraded once all replicas are |
 //! | [`sdk`] | the program for the old SDK compiles and works |
 
 mod load;
@@ -17,5 +18,6 @@ mod release;
 
 mod clients;
 mod rolling;
+mod rules;
 mod sdk;
 mod stored;

@@ -15,9 +15,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use nix::sys::signal::Signal;
+use tributary_client::RulesError;
 use tributary_service::Topology;
 
 use crate::arguments::{ClusterCommand, UpArguments};
+use crate::connect::connect;
 use crate::output::Format;
 use layout::{Layout, SUPERVISOR};
 
@@ -62,7 +64,25 @@ pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     if exists && running(&layout)?.is_empty() {
         ports::replace_taken(&layout).await?;
     }
-    supervise_until_ready(&layout).await
+    supervise_until_ready(&layout).await?;
+    if !exists && !arguments.old_rules {
+        upgrade_rules(&root).await.context("the cluster runs, but needs `rules upgrade`")?;
+    }
+    Ok(())
+}
+
+/// A new genesis names rules that every released front-end accepts.
+async fn upgrade_rules(root: &Path) -> anyhow::Result<()> {
+    let (client, deadline) = (connect(root).await?, Instant::now() + READY_WAIT);
+    loop {
+        match client.upgrade_rules().await {
+            // A router is ready before it has reached the followers.
+            Err(RulesError::Unready(_)) if Instant::now() < deadline => {
+                tokio::time::sleep(POLL).await
+            }
+            upgraded => return Ok(upgraded.map(drop)?),
+        }
+    }
 }
 
 /// Starts a supervisor if none runs, and waits until every process is ready.

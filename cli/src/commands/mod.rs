@@ -8,12 +8,16 @@ pub mod merchants;
 pub mod pay;
 pub mod payment;
 pub mod registry;
+pub mod rules;
 pub mod statement;
 pub mod users;
 pub mod verify;
 
 use anyhow::{Context, Result};
-use tributary_client::{Amount, AmountText, AssetEntry, AssetId, Client};
+use tributary_client::{
+    Amount, AmountText, AskError, AssetEntry, AssetId, Client, Link, Payment, PaymentId,
+    PaymentKind, Receipt,
+};
 
 use crate::exit::WrongUsage;
 
@@ -25,6 +29,31 @@ fn currency(client: &Client, asset: AssetId) -> String {
 /// The word for a kind or a status.
 fn word(value: impl std::fmt::Debug) -> String {
     format!("{value:?}").to_lowercase()
+}
+
+/// What a payment is to people, and the payment, hold or split that it belongs to. A refund that
+/// names no payment is a payout.
+fn payment_type(payment: &Payment, receipt: &Receipt) -> (String, Option<PaymentId>) {
+    match receipt.link() {
+        Some(Link::RefundOf(id)) => ("refund".to_owned(), Some(id)),
+        Some(Link::CaptureOf(id)) => ("capture".to_owned(), Some(id)),
+        Some(Link::LegOf(id)) => ("split".to_owned(), Some(id)),
+        _ if payment.kind == PaymentKind::Refund && !receipt.code.is_refused() => {
+            (word(PaymentKind::Payout), None)
+        }
+        _ => (word(payment.kind), None),
+    }
+}
+
+/// `None` if the read is refused, as programs of the first release do with what they do not know.
+fn if_known<T>(read: Result<T, AskError>) -> Result<Option<T>, AskError> {
+    match read {
+        Err(AskError::Refused(reason)) => {
+            tracing::debug!(reason, "a detail is left out");
+            Ok(None)
+        }
+        read => read.map(Some),
+    }
 }
 
 async fn asset_entry(client: &Client, asset: AssetId) -> Result<&AssetEntry> {

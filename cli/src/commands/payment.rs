@@ -7,10 +7,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use serde_json::json;
-use tributary_client::{Client, PaymentId, PaymentReport, Verdict};
+use tributary_client::{Client, PaymentId, PaymentKind, PaymentReport, Verdict};
 
 use super::verify::{Proof, write};
-use super::{currency, word};
+use super::{currency, if_known, payment_type, word};
 use crate::arguments::parse_timeout;
 use crate::connect::connect_within;
 use crate::exit::{OutcomeUnknown, is_unanswered, tell};
@@ -34,6 +34,9 @@ const COLUMNS: &[&str] = &[
     "payer",
     "payee",
     "reference",
+    "type",
+    "belongs_to",
+    "refunded",
 ];
 const IN_TABLE: &[&str] =
     &["verdict", "outcome", "amount", "payer", "payee", "reference", "time", "chain", "position"];
@@ -71,6 +74,16 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
         write(path, &Proof::Outcome(Box::new(proof)))?;
     }
     show(&client, root, &report, format).await?;
+    if report.payment.is_none() && matches!(report.verdict, Verdict::Committed(_)) {
+        tell(&match if_known(client.find_hold(*id).await)?.flatten() {
+            Some(hold) if hold.remaining.is_zero() => "It is a hold, which has ended.".to_owned(),
+            Some(hold) => {
+                let rest = client.money(hold.remaining, hold.payment.asset);
+                format!("It is a hold, not a payment: {rest} is held until {}.", iso(hold.until))
+            }
+            None => "It is an operation or a void, not a payment.".to_owned(),
+        });
+    }
     let is_foreign =
         report.payment.is_some_and(|it| it.debit.institution() != client.institution());
     if is_foreign || !report.others.is_empty() {
@@ -91,12 +104,24 @@ async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Form
     };
     let currency = payment.map(|payment| currency(client, payment.asset));
     let (time, position) = at.map(|at| (iso(at.time), at.position.to_string())).unzip();
+    let typed = payment.zip(at).map(|(payment, at)| payment_type(&payment, &at.receipt));
+    let (shown_type, belongs_to) = typed.map_or((None, None), |(name, id)| (Some(name), id));
+    let refunded = match (&report.verdict, payment) {
+        (Verdict::Committed(at), Some(paid)) if paid.kind == PaymentKind::Payment => {
+            let sum = if_known(client.refunded(at.chain, paid.id).await)?;
+            sum.filter(|sum| !sum.is_zero()).map(|sum| client.money(sum, paid.asset))
+        }
+        _ => None,
+    };
     let more = json!({
         "currency": currency,
         "payer": payer,
         "payee": payee,
         "time_iso": time,
         "position_text": position,
+        "type": shown_type,
+        "belongs_to": belongs_to,
+        "refunded": refunded.as_ref().map(|sum| sum.minor()),
     });
     let mut rows = Rows::new(COLUMNS).in_table(IN_TABLE);
     rows.push(cells![
@@ -115,8 +140,18 @@ async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Form
         payer,
         payee,
         payment.map(|payment| payment.reference.to_string()),
+        shown_type.clone(),
+        belongs_to.map(|id| id.to_string()),
+        refunded.clone(),
     ]);
-    print(format, &rows, &Extended { first: report, more })
+    print(format, &rows, &Extended { first: report, more })?;
+    if let Some((name, id)) = shown_type.zip(belongs_to) {
+        tell(&format!("It is a {name} that belongs to {id}."));
+    }
+    if let Some(sum) = refunded {
+        tell(&format!("{sum} of it is refunded."));
+    }
+    Ok(())
 }
 
 const fn describe(verdict: &Verdict) -> &'static str {

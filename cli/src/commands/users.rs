@@ -8,7 +8,7 @@ use clap::Args;
 use serde_json::json;
 use tributary_client::{AccountId, Client, HistoryEntry};
 
-use super::{currency, word};
+use super::{currency, if_known, payment_type, word};
 use crate::exit::tell;
 use crate::names::{Found, Labels, Name, find_customer};
 use crate::output::{Extended, Format, Rows, cells, print, print_line};
@@ -28,9 +28,11 @@ const COLUMNS: &[&str] = &[
     "payer",
     "payee",
     "reference",
+    "type",
+    "belongs_to",
 ];
 const IN_TABLE: &[&str] =
-    &["time", "kind", "payer", "payee", "amount", "outcome", "reference", "position", "id"];
+    &["time", "type", "payer", "payee", "amount", "outcome", "reference", "position", "id"];
 /// How long to wait for a merchant's name. An account can be read while the HF chain is down.
 const NAME_WAIT: Duration = Duration::from_secs(3);
 
@@ -59,10 +61,16 @@ pub async fn run(
         client.history(chain, id).take_within(&period, arguments.history as usize).await?;
     let (rows, entries) = history(client, root, &customer, entries).await;
     let account = &found.value;
+    let holds = if_known(client.holds(id, None).await)?.flatten().map(|holds| holds.value);
     if format == Format::Table {
         print_line!("{name} ({id}), {}", word(account.status))?;
         let (balance, time) = (client.money(account.balance, account.asset), iso(found.time));
-        print_line!("balance {balance} as of block {} of chain {chain}, {time}\n", found.height)?;
+        print_line!("balance {balance} as of block {} of chain {chain}, {time}", found.height)?;
+        if let Some(holds) = holds.as_ref().filter(|holds| !holds.held.is_zero()) {
+            let held = client.money(holds.held, account.asset);
+            print_line!("held {held}, available {}", client.money(holds.available, account.asset))?;
+        }
+        print_line!("")?;
     }
     let first = json!({
         "account": id,
@@ -76,7 +84,9 @@ pub async fn run(
         "credits": account.credits,
         "history": entries,
     });
-    let more = json!({ "currency": currency(client, account.asset) });
+    let (held, available) = holds.map(|holds| (holds.held, holds.available)).unzip();
+    let currency = currency(client, account.asset);
+    let more = json!({ "currency": currency, "held": held, "available": available });
     print(format, &rows, &Extended { first, more })
 }
 
@@ -105,8 +115,15 @@ async fn history(
         let payment = entry.payment;
         let (payer, payee) = (label(payment.debit).await, label(payment.credit).await);
         let (time, position) = (iso(entry.time), entry.position.to_string());
-        let more =
-            json!({ "payer": payer, "payee": payee, "time_iso": time, "position_text": position });
+        let (shown_type, belongs_to) = payment_type(&payment, &entry.receipt);
+        let more = json!({
+            "payer": payer,
+            "payee": payee,
+            "time_iso": time,
+            "position_text": position,
+            "type": shown_type,
+            "belongs_to": belongs_to,
+        });
         rows.push(cells![
             position,
             entry.time.to_string(),
@@ -121,6 +138,8 @@ async fn history(
             payer,
             payee,
             payment.reference.to_string(),
+            shown_type,
+            belongs_to.map(|id| id.to_string()),
         ]);
         documents.push(Extended { first: entry, more });
     }

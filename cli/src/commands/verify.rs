@@ -56,7 +56,8 @@ fn fact(proof: &Proof) -> Result<String> {
         Proof::Outcome(proof) => {
             let (subject, code) = (serde_json::to_string(&proof.subject)?, proof.receipt.code);
             let attempt = if is_remembered(code) { "" } else { ", this attempt at least" };
-            format!("{code}{attempt}: {subject}")
+            let link = proof.receipt.link().map(|link| format!("\n{}", serde_json::json!(link)));
+            format!("{code}{attempt}: {subject}{}", link.unwrap_or_default())
         }
     })
 }

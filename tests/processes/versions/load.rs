@@ -206,7 +206,7 @@ fn import(worker: &Worker, paid: &mut Paid) {
     let mut rows = String::new();
     for row in 0..ROWS {
         let customer = format!("{name}-c{}", (row * 7 + round) % CUSTOMERS);
-        let merchant = format!("m{}", (row + round) % MERCHANTS);
+        let merchant = format!("shared-{}", (row + round) % MERCHANTS);
         let reference = format!("{name}-{round}-{row}");
         let amount = 1 + (row * 31 + round * 17) % 900;
         let totals = paid.totals.entry(merchant.clone()).or_default();

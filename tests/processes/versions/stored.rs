@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::release::{RELEASE, releases, unpack};
+use super::load::Load;
+use super::release::{Programs, RELEASE, releases, unpack};
 use crate::cluster::{Cluster, scratch, shown, wait_until};
 use crate::kept::{check_csv, check_json};
 
@@ -44,6 +45,24 @@ fn data_of_the_last_release_open_and_are_paid_with() {
     let now = balance(&cluster.json(&["account", "c1"]));
     assert_eq!(now, balance(&json(&said.join("c1.json"))) + 100);
     cluster.run(&["books"]);
+    upgrade_under_load(&cluster);
+}
+
+/// Clients of both versions pay while the rules change. Then an earlier payment is refunded.
+fn upgrade_under_load(cluster: &Cluster) {
+    let files = scratch();
+    let (released, today) =
+        (Programs::released(files.path()).expect("a release"), Programs::today());
+    let paid = cluster.id_of("pay c1 m1 50");
+    let load = Load::start(cluster.path(), &released, &today);
+    load.wait_for_payments();
+    cluster.says("rules upgrade", 0, &["Chain 1 changed after block"]);
+    load.wait_for_payments();
+    load.finish([&released, &today]);
+    cluster.stop();
+    cluster.start(&[]);
+    cluster.says(&format!("pay c1 m1 50 --id {paid}"), 0, &["not paid again"]);
+    cluster.says(&format!("refund {paid}"), 0, &["committed 0.50"]);
 }
 
 /// The cluster says what it said when it was stopped.

@@ -1,21 +1,23 @@
-//! What `pay` tells scripts and people: the result, the next step and the exit code.
+//! What a submission tells scripts and people: the result, the next step and the exit code.
 
-use std::path::Path;
 use std::process::ExitCode;
 
 use anyhow::Result;
 use serde_json::json;
-use tributary_client::{Detail, Money, Outcome, OutcomeCode, Paid, PayError, PaymentId};
+use tributary_client::{
+    Balance, Client, Detail, Money, Outcome, OutcomeCode, PayError, PaymentId, Receipt,
+};
 
-use super::{PayArguments, Prepared};
+use super::submit::{Prepared, Submission};
 use crate::commands::currency;
 use crate::connect::quoted;
 use crate::exit::{UNKNOWN, tell};
-use crate::output::{Extended, Format, Rows, cells, print};
+use crate::output::{Extended, Format, Rows, cells, print, print_line};
+use crate::times::{iso, period_text};
 
 const COLUMNS: &[&str] = &[
     "id", "outcome", "replay", "chain", "height", "index", "detail", "status", "amount",
-    "currency", "payer", "payee", "position", "reason",
+    "currency", "payer", "payee", "position", "reason", "legs",
 ];
 const IN_TABLE: &[&str] = &["outcome", "amount", "payer", "payee", "chain", "position", "id"];
 
@@ -23,6 +25,8 @@ const IN_TABLE: &[&str] = &["outcome", "amount", "payer", "payee", "chain", "pos
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Status {
     Paid,
+    Held,
+    Voided,
     Refused,
     Pending,
     Unknown,
@@ -33,6 +37,8 @@ impl Status {
     const fn as_str(self) -> &'static str {
         match self {
             Self::Paid => "paid",
+            Self::Held => "held",
+            Self::Voided => "voided",
             Self::Refused => "refused",
             Self::Pending => "pending",
             Self::Unknown => "unknown",
@@ -50,68 +56,91 @@ pub struct Report {
     payee: String,
     /// Amount and currency; `None` if the command did not get as far as submitting.
     submitted: Option<(Money, String)>,
+    /// Each payee with its amount.
+    legs: Vec<(String, Money)>,
 }
 
 impl Report {
     /// The outcome is unknown all the same: this can be the retry of an earlier command.
-    pub fn not_submitted(arguments: &PayArguments, id: Option<PaymentId>, reason: String) -> Self {
-        let (payer, payee) = (arguments.from.to_string(), arguments.to.to_string());
-        Self { id, status: Status::Unknown, reason, outcome: None, payer, payee, submitted: None }
+    pub fn not_submitted(
+        (payer, payee): (String, String),
+        id: Option<PaymentId>,
+        reason: String,
+    ) -> Self {
+        let (outcome, submitted, legs) = Default::default();
+        Self { id, status: Status::Unknown, reason, outcome, payer, payee, submitted, legs }
     }
 
-    pub fn unknown(Prepared { client, draft, payer, payee }: &Prepared, reason: String) -> Self {
-        let (amount, asset) = (draft.payment().amount, draft.payment().asset);
+    pub fn unknown(client: &Client, prepared: &Prepared, reason: String) -> Self {
+        let legs = prepared.request.legs();
+        let (id, asset) = (legs[0].id, legs[0].asset);
+        let total: Balance = legs.iter().map(|leg| Balance::from(leg.amount)).sum();
+        let amounts = legs.iter().map(|leg| client.money(leg.amount, asset));
+        let names = (prepared.payer.clone(), prepared.payees.join(","));
         Self {
-            id: Some(draft.id()),
-            status: Status::Unknown,
-            reason,
-            outcome: None,
-            payer: payer.clone(),
-            payee: payee.clone(),
-            submitted: Some((client.money(amount, asset), currency(client, asset))),
+            submitted: Some((client.money(total, asset), currency(client, asset))),
+            legs: prepared.payees.iter().cloned().zip(amounts).collect(),
+            ..Self::not_submitted(names, Some(id), reason)
         }
     }
 
-    pub fn of(prepared: &Prepared, result: Result<Paid, PayError>) -> Self {
-        let (status, outcome, reason) = match result {
-            Ok(paid) => (Status::Paid, Some(paid.outcome), String::new()),
-            Err(PayError::Refused { outcome, reason, .. }) => {
-                (Status::Refused, Some(outcome), reason)
+    pub fn of(
+        client: &Client,
+        prepared: &Prepared,
+        result: Result<(PaymentId, Outcome), PayError>,
+    ) -> Self {
+        let (id, status, outcome, reason) = match result {
+            Ok((id, outcome)) => {
+                let (status, reason) = carried_out(client, prepared, &outcome.receipt);
+                (id, status, Some(outcome), reason)
             }
-            Err(PayError::Pending { outcome, .. }) => {
-                (Status::Pending, Some(outcome), outcome.receipt.code.reason().to_owned())
+            Err(PayError::Refused { id, outcome, reason, .. }) => {
+                (id, Status::Refused, Some(outcome), reason)
             }
-            Err(PayError::Unknown { reason, .. }) => (Status::Unknown, None, reason),
-            Err(PayError::NotAccepted { outcome, reason, .. }) => {
-                (Status::NotAccepted, outcome, reason)
+            Err(PayError::Pending { id, outcome, .. }) => {
+                (id, Status::Pending, Some(outcome), outcome.receipt.code.reason().to_owned())
+            }
+            Err(PayError::Unknown { id, reason, .. }) => (id, Status::Unknown, None, reason),
+            Err(PayError::NotAccepted { id, outcome, reason, .. }) => {
+                (id, Status::NotAccepted, outcome, reason)
             }
         };
-        Self { status, outcome, ..Self::unknown(prepared, reason) }
+        Self { id: Some(id), status, outcome, ..Self::unknown(client, prepared, reason) }
     }
 
     /// Prints the report. The exit code is that of the payment even if stdout fails: a payment that
     /// was made must never look refused.
-    pub fn finish(&self, root: &Path, arguments: &PayArguments, format: Format) -> ExitCode {
+    pub fn finish(&self, submission: &Submission<'_>) -> ExitCode {
+        let Submission { root, options, format, .. } = *submission;
         let is_open = matches!(self.status, Status::Pending | Status::Unknown);
         let ask = |id| format!("tributary payment {id} --cluster {}", quoted(root));
-        let ask = self.id.filter(|_| is_open).map(ask);
+        // An earlier command with the same key had another id. This id would not tell of that.
+        let has_own_id = options.key.is_none() || self.status == Status::Pending;
+        let ask = self.id.filter(|_| is_open && has_own_id).map(ask);
         if let Err(error) = self.print(ask.as_deref(), format) {
             tell(&format!("error: {error:#}; the status is {}", self.status.as_str()));
         }
         if let Some(sentence) = self.sentence() {
             tell(&sentence);
         }
+        match self.outcome.map(|outcome| outcome.receipt.detail()) {
+            Some(Detail::Refunded(sum)) => {
+                tell(&format!("For a further refund, add: --refunded-before {sum}"))
+            }
+            Some(Detail::LongestMs(ms)) => tell(&format!("The limit is {}.", period_text(ms))),
+            _ => {}
+        }
         if let Some(ask) = ask {
             tell(&format!("This tells what became of it: {ask}"));
         }
-        match self.id.filter(|_| arguments.order.is_none() && arguments.id.is_none()) {
+        match self.id.filter(|_| !submission.is_repeatable()) {
             _ if !is_open => {}
             Some(id) => tell(&format!("To retry without paying twice, add: --id {id}")),
             None => tell("To retry without paying twice, repeat the same command."),
         }
         match self.status {
-            Status::Paid => ExitCode::SUCCESS,
-            Status::Pending if !arguments.require_final => ExitCode::SUCCESS,
+            Status::Paid | Status::Held | Status::Voided => ExitCode::SUCCESS,
+            Status::Pending if !options.require_final => ExitCode::SUCCESS,
             Status::Pending | Status::Unknown => ExitCode::from(UNKNOWN),
             Status::Refused | Status::NotAccepted => ExitCode::FAILURE,
         }
@@ -123,6 +152,11 @@ impl Report {
                 return Some("It was paid before, and was not paid again.".to_owned());
             }
             Status::Paid => return None,
+            Status::Held => "Held",
+            Status::Voided => "Voided",
+            Status::Refused if self.outcome?.receipt.replay => {
+                "Not paid, as the first time with this id or key"
+            }
             Status::Refused => "Not paid",
             Status::NotAccepted => "Not accepted",
             Status::Pending => "Not final yet",
@@ -152,6 +186,7 @@ impl Report {
         if receipt.is_some_and(|receipt| receipt.code == OutcomeCode::Expired) {
             first["never_executed"] = true.into();
         }
+        let leg_json = |(id, payee, money): (_, _, &Money)| json!({ "id": id, "payee": payee, "amount": money.minor() });
         let more = json!({
             "status": self.status.as_str(),
             "amount": money.as_ref().map(Money::minor),
@@ -162,6 +197,7 @@ impl Report {
             "reason": self.reason,
             "submitted": self.submitted.is_some(),
             "ask": ask,
+            "legs": self.paid_legs().map(leg_json).collect::<Vec<_>>(),
         });
         let mut rows = Rows::new(COLUMNS).in_table(IN_TABLE);
         rows.push(cells![
@@ -179,8 +215,20 @@ impl Report {
             self.payee.as_str(),
             executed_at,
             self.reason.as_str(),
+            self.paid_legs().map(|(id, ..)| id.to_string()).collect::<Vec<_>>().join(" "),
         ]);
-        print(format, &rows, &Extended { first, more })
+        print(format, &rows, &Extended { first, more })?;
+        for (id, payee, money) in self.paid_legs().filter(|_| format == Format::Table) {
+            print_line!("   leg {id}: {money} to {payee}")?;
+        }
+        Ok(())
+    }
+
+    /// The legs of a split that is paid. A refund names the id of its leg.
+    fn paid_legs(&self) -> impl Iterator<Item = (PaymentId, &str, &Money)> {
+        let split = self.id.filter(|_| self.status == Status::Paid && self.legs.len() > 1);
+        let legs = (0..).zip(&self.legs);
+        legs.filter_map(move |(number, (payee, money))| Some((split?.leg(number), &**payee, money)))
     }
 
     /// The numbers of a refusal, in minor units and milliseconds.
@@ -193,7 +241,26 @@ impl Report {
                 format!("id time {} ms, block time {time} ms", self.id?.time())
             }
             Detail::RoutesVersion(version) => format!("route table version {version}"),
+            Detail::HeldUntil(time) => format!("until {time} ms"),
+            Detail::Remaining(rest) => format!("remaining {rest}"),
+            Detail::Refunded(sum) => format!("refunded {sum}"),
             _ => return None,
         })
     }
+}
+
+/// The status of what was carried out, and what a hold or void did.
+fn carried_out(client: &Client, prepared: &Prepared, receipt: &Receipt) -> (Status, String) {
+    let status = match receipt.code {
+        OutcomeCode::Held => Status::Held,
+        OutcomeCode::Voided => Status::Voided,
+        _ => return (Status::Paid, String::new()),
+    };
+    let asset = prepared.request.legs()[0].asset;
+    let effect = match receipt.detail() {
+        Detail::HeldUntil(time) => format!("it can be captured until {}", iso(time)),
+        Detail::Remaining(rest) => format!("{} is released", client.money(rest, asset)),
+        _ => "that was done before, and not again".to_owned(),
+    };
+    (status, effect)
 }

@@ -10,7 +10,6 @@ use quick_xml::events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event};
 use tributary_client::{AccountId, Balance, PaymentId, TimeMs, new_payment_id, wall_clock};
 
 use super::{Line, Summary, Writer};
-use crate::commands::word;
 use crate::times::iso;
 
 const NAMESPACE: &str = "urn:iso:std:iso:20022:tech:xsd:camt.053.001.08";
@@ -116,7 +115,7 @@ impl<W: Write> Writer for Camt<W> {
         self.text("BookgDt/DtTm", &time)?;
         self.text("ValDt/DtTm", &time)?;
         self.text("AcctSvcrRef", &place)?;
-        self.text("BkTxCd/Prtry/Cd", &word(payment.kind))?;
+        self.text("BkTxCd/Prtry/Cd", &line.shown_type)?;
         self.open("NtryDtls/TxDtls/Refs")?;
         self.text("EndToEndId", if reference.is_empty() { "NOTPROVIDED" } else { &reference })?;
         self.text("TxId", &payment_id(payment.id))?;

@@ -2,9 +2,9 @@
 
 use anyhow::Result;
 use serde_json::{Value, json};
-use tributary_client::{Client, Money, Movement};
+use tributary_client::{Client, Money, Movement, PaymentId};
 
-use crate::commands::{currency, word};
+use crate::commands::{currency, payment_type, word};
 use crate::names::Labels;
 use crate::output::{Cell, cells};
 use crate::times::iso;
@@ -13,6 +13,8 @@ pub struct Line {
     pub movement: Movement,
     pub counterparty: String,
     pub amount: Money,
+    pub shown_type: String,
+    belongs_to: Option<PaymentId>,
     currency: String,
 }
 
@@ -28,13 +30,19 @@ impl Line {
         "position",
         "id",
         "counterparty_account",
+        "type",
+        "belongs_to",
     ];
     pub const IN_TABLE: &[&str] =
-        &["time", "kind", "counterparty", "amount", "reference", "chain", "position", "id"];
+        &["time", "type", "counterparty", "amount", "reference", "chain", "position", "id"];
 
     pub async fn of(client: &Client, labels: &mut Labels<'_>, movement: Movement) -> Result<Self> {
         let asset = movement.entry.payment.asset;
+        let (shown_type, belongs_to) =
+            payment_type(&movement.entry.payment, &movement.entry.receipt);
         Ok(Self {
+            shown_type,
+            belongs_to,
             counterparty: labels.of(movement.counterparty).await?,
             amount: client.money(movement.change, asset),
             currency: currency(client, asset),
@@ -56,6 +64,8 @@ impl Line {
             entry.position.to_string(),
             entry.payment.id.to_string(),
             counterparty.to_string(),
+            self.shown_type.as_str(),
+            self.belongs_to.map(|id| id.to_string()),
         ]
     }
 
@@ -72,6 +82,8 @@ impl Line {
             "position": entry.position.to_string(),
             "id": entry.payment.id,
             "counterparty_account": counterparty,
+            "type": self.shown_type,
+            "belongs_to": self.belongs_to,
         })
     }
 }

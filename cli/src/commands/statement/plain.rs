@@ -6,7 +6,6 @@ use serde_json::json;
 use tributary_client::{Balance, TimeMs};
 
 use super::{Line, Summary, Writer, totals_lines};
-use crate::commands::word;
 use crate::output::{Cell, sum_lines};
 use crate::times::iso;
 
@@ -29,7 +28,7 @@ impl<W: Write> Writer for Table<W> {
         let (from, to) = (iso(summary.period.start), iso(summary.period.end));
         writeln!(self.0, "Statement of {} ({})", summary.name, summary.account)?;
         writeln!(self.0, "from {from} to {to}\n")?;
-        self.row(["TIME", "KIND", "AMOUNT", "BALANCE", "REFERENCE", "COUNTERPARTY"])?;
+        self.row(["TIME", "TYPE", "AMOUNT", "BALANCE", "REFERENCE", "COUNTERPARTY"])?;
         self.row([&from, "opening", "", &summary.money(summary.opening).to_string(), "", ""])
     }
 
@@ -37,7 +36,7 @@ impl<W: Write> Writer for Table<W> {
         let entry = &line.movement.entry;
         self.row([
             &iso(entry.time),
-            &word(entry.payment.kind),
+            &line.shown_type,
             &line.amount.to_string(),
             &summary.money(balance).to_string(),
             &entry.payment.reference.to_string(),

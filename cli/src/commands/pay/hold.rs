@@ -1,0 +1,128 @@
+//! `hold`, `capture`, `void` and `holds`.
+
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use clap::Subcommand;
+use serde_json::json;
+use tributary_client::{AmountText, Client, HoldReport, Instruction, PaymentDraft, PaymentId};
+
+use super::submit::{Prepared, Request, Submission, SubmitOptions};
+use crate::commands::{self, currency};
+use crate::connect::connect;
+use crate::names::{Labels, Name, find_customer, find_merchant};
+use crate::output::{Format, Rows, cells, print};
+use crate::times::{iso, parse_period};
+
+#[derive(Debug, Subcommand)]
+pub enum HoldCommand {
+    /// Reserve a customer's money for a merchant. Exit codes as for `pay`.
+    Hold {
+        customer: Name,
+        merchant: Name,
+        #[arg(allow_hyphen_values = true)]
+        amount: AmountText,
+        /// After this time the rest is released, such as 15m or 30d.
+        #[arg(long = "for", value_name = "PERIOD", default_value = "7d")]
+        #[arg(value_parser = parse_period)]
+        period: Duration,
+        #[command(flatten)]
+        options: SubmitOptions,
+    },
+    /// Pay the merchant out of a hold. What is left stays held.
+    Capture {
+        /// The id that `hold` printed.
+        hold: PaymentId,
+        /// By default all that is left. Each command is a new capture unless it has --key or --id.
+        #[arg(allow_hyphen_values = true)]
+        amount: Option<AmountText>,
+        #[command(flatten)]
+        options: SubmitOptions,
+    },
+    /// Release what is left of a hold.
+    Void {
+        /// The id that `hold` printed.
+        hold: PaymentId,
+        #[command(flatten)]
+        options: SubmitOptions,
+    },
+    /// List the open holds on a customer's money.
+    Holds { customer: Name },
+}
+
+pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<ExitCode> {
+    let submission = |options| Submission::new(root, options, format);
+    match command {
+        HoldCommand::Hold { customer, merchant, amount, period, options } => {
+            let typed = (customer.to_string(), merchant.to_string());
+            let held = Submission { typed, ..submission(options) }.run(async |client| {
+                let payer = find_customer(client, root, customer).await?;
+                let payee = find_merchant(client, root, merchant).await?;
+                let amount = commands::amount(client, amount, payer.asset).await?;
+                let draft = PaymentDraft::between(payer.id, payee.id, amount, payer.asset);
+                let request = Request::WithTerms(Instruction::hold(&draft, *period));
+                Ok(Prepared { request, payer: payer.label, payees: vec![payee.label] })
+            });
+            held.await
+        }
+        HoldCommand::Capture { hold, amount, options } => {
+            let captured = submission(options).run(async |client| {
+                let HoldReport { payment, remaining, .. } = find(client, *hold).await?;
+                let (accounts, whole) = ((payment.debit, payment.credit), payment.amount);
+                let amount = match amount {
+                    Some(text) => commands::amount(client, text, payment.asset).await?,
+                    None => {
+                        options.rest_or_first_amount(client, accounts, remaining, whole).await?
+                    }
+                };
+                Prepared::labelled(client, root, Instruction::capture(&payment, amount)).await
+            });
+            captured.await
+        }
+        HoldCommand::Void { hold, options } => {
+            let voided = submission(options).run(async |client| {
+                let void = Instruction::void(&find(client, *hold).await?.payment);
+                Prepared::labelled(client, root, void).await
+            });
+            voided.await
+        }
+        HoldCommand::Holds { customer } => {
+            list(&connect(root).await?, root, customer, format).await.map(|()| ExitCode::SUCCESS)
+        }
+    }
+}
+
+async fn find(client: &Client, id: PaymentId) -> Result<HoldReport> {
+    let found = client.find_hold(id).await?;
+    found.with_context(|| format!("there is no hold {id}: `holds CUSTOMER` lists the open ones"))
+}
+
+async fn list(client: &Client, root: &Path, customer: &Name, format: Format) -> Result<()> {
+    let account = find_customer(client, root, customer).await?.id;
+    let mut rows = Rows::new(&["id", "merchant", "amount", "remaining", "currency", "until"])
+        .in_table(&["merchant", "amount", "remaining", "until", "id"]);
+    let (mut labels, mut documents, mut after) = (Labels::new(client, root), Vec::new(), None);
+    while let Some(page) = client.holds(account, after).await?
+        && let Some(last) = page.value.holds.last().filter(|last| Some(last.id) > after)
+    {
+        after = Some(last.id);
+        for hold in &page.value.holds {
+            let (merchant, until) = (labels.of(hold.merchant).await?, iso(hold.until));
+            let currency = currency(client, hold.asset);
+            documents.push(json!({
+                "id": hold.id,
+                "merchant": merchant,
+                "amount": hold.amount,
+                "remaining": hold.remaining,
+                "currency": currency,
+                "until": until,
+            }));
+            let [amount, rest] =
+                [hold.amount, hold.remaining].map(|it| client.money(it, hold.asset));
+            rows.push(cells![hold.id.to_string(), merchant, amount, rest, currency, until]);
+        }
+    }
+    print(format, &rows, &documents)
+}

@@ -1,0 +1,146 @@
+//! Shops that use keys, holds, splits and refunds during the faults.
+//!
+//! Two front-ends send every step at once, each under new ids, until both have a final answer. Only
+//! keys and the refunded sums keep them from paying twice. Every checkout costs its customer the
+//! same, so the final balances show whether a step was lost or doubled.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+use tributary_client::{
+    AccountId, Amount, AssetId, Client, FloatPolicy, Instruction, Key, Leg, OutcomeCode, PayError,
+    Payment, PaymentDraft, PaymentId, new_payment_id,
+};
+
+use crate::workload::Log;
+
+const CUSTOMERS: usize = 3;
+const OPENING: u128 = 1_000_000_000;
+const HELD: u128 = 1_000;
+const CAPTURED: u128 = 600;
+/// Two of these would exceed the capture.
+const REFUNDED: u128 = 400;
+/// The legs of the split.
+const PRICE: u128 = 90;
+const FEE: u128 = 10;
+/// Short, so that many attempts end with an unknown outcome.
+const ATTEMPT: Duration = Duration::from_secs(1);
+const PAUSE: Duration = Duration::from_millis(50);
+/// Longer than any fault lasts.
+const STEP_WITHIN: Duration = Duration::from_secs(300);
+
+/// The id that was executed, or the refusal.
+type Decision = Result<PaymentId, OutcomeCode>;
+
+struct Shop {
+    front_ends: [Client; 2],
+    asset: AssetId,
+    customer: AccountId,
+    merchant: AccountId,
+    platform: AccountId,
+}
+
+/// Opens the accounts and starts the shops. Each returns its number of checkouts, or a violation.
+pub async fn start(clients: &[Client], log: &Arc<Log>) -> Result<JoinSet<Result<u128>>> {
+    let (client, mut shops) = (&clients[0], JoinSet::new());
+    let asset = client.genesis().assets[0].id;
+    let open = async |name: String| {
+        let name = name.parse()?;
+        client.apply(client.merchant_opening(&name, asset, FloatPolicy::default())).await?;
+        anyhow::Ok(client.place_merchant(&name, asset))
+    };
+    for number in 0..CUSTOMERS {
+        let name = format!("buyer-{number}").parse()?;
+        client.apply(client.account_opening(&name, asset, None)).await?;
+        let customer = client.place_user(&name, asset);
+        let issuer = client.issuer(asset, client.chain_of(customer));
+        client
+            .pay_one(&PaymentDraft::between(issuer, customer, Amount::new(OPENING), asset))
+            .await?;
+        let shop = Shop {
+            front_ends: [0, 1].map(|index| clients[index].with_deadline(ATTEMPT)),
+            asset,
+            customer,
+            merchant: open(format!("store-{number}")).await?,
+            platform: open(format!("platform-{number}")).await?,
+        };
+        shops.spawn(shop.run(Arc::clone(log)));
+    }
+    Ok(shops)
+}
+
+impl Shop {
+    async fn run(self, log: Arc<Log>) -> Result<u128> {
+        let mut count = 0;
+        while !log.stop.load(Ordering::Relaxed) {
+            self.checkout(count).await.with_context(|| format!("checkout {count}"))?;
+            count += 1;
+        }
+        let client = self.front_ends[0].with_deadline(STEP_WITHIN);
+        client.wait_until_settled().await?;
+        let shares = [(self.merchant, CAPTURED - REFUNDED + PRICE), (self.platform, FEE)];
+        for (merchant, share) in shares {
+            let found = client.settled_merchant(merchant).await?.context("no merchant")?.value;
+            ensure!(found.balance == Amount::new(count * share).into(), "{count} times: {found:?}");
+        }
+        let left = Amount::new(OPENING - count * (shares[0].1 + shares[1].1));
+        let found = client.holds(self.customer, None).await?.context("no customer")?.value;
+        ensure!(found.held.is_zero() && found.available == left.into(), "{count} times: {found:?}");
+        Ok(count)
+    }
+
+    async fn checkout(&self, number: u128) -> Result<()> {
+        let key = |step: &str| Key::new(&format!("{number} {step}"));
+        let draft = |minor| {
+            PaymentDraft::between(self.customer, self.merchant, Amount::new(minor), self.asset)
+        };
+        let hold = Instruction::hold(&draft(HELD), Duration::from_secs(86_400));
+        let hold = Payment { id: self.once(&hold, key("hold")?).await?, ..*hold.payment() };
+        let capture = Instruction::capture(&hold, Amount::new(CAPTURED));
+        let paid = self.once(&capture, key("capture")?).await?;
+        self.once(&Instruction::void(&hold), key("void")?).await?;
+        let fee = vec![Leg { merchant: self.platform, amount: Amount::new(FEE) }];
+        self.once(&Instruction::split(&draft(PRICE), fee), key("split")?).await?;
+
+        let found = self.front_ends[0].with_deadline(STEP_WITHIN).refundable(paid).await?;
+        let refund = found.refund(Amount::new(REFUNDED), None);
+        match self.race(&refund, [key("refund")?, key("rival refund")?]).await? {
+            [Ok(_), Err(OutcomeCode::RefundExceedsPayment)]
+            | [Err(OutcomeCode::RefundExceedsPayment), Ok(_)] => Ok(()),
+            other => bail!("exactly one refund of {paid} must be paid: {other:?}"),
+        }
+    }
+
+    async fn once(&self, instruction: &Instruction, key: Key) -> Result<PaymentId> {
+        match self.race(instruction, [key; 2]).await? {
+            [Ok(first), Ok(second)] if first == second => Ok(first),
+            other => bail!("one key must execute once: {other:?} for {instruction:?}"),
+        }
+    }
+
+    async fn race(&self, instruction: &Instruction, keys: [Key; 2]) -> Result<[Decision; 2]> {
+        let side = |index: usize| {
+            decide(&self.front_ends[index], instruction.clone().with_key(keys[index]))
+        };
+        Ok(tokio::try_join!(side(0), side(1))?.into())
+    }
+}
+
+async fn decide(client: &Client, instruction: Instruction) -> Result<Decision> {
+    let begin = Instant::now();
+    loop {
+        match client.execute(&instruction.clone().with_id(new_payment_id())).await {
+            Ok(done) => return Ok(Ok(done.id)),
+            // A chain with a wrong time refuses the id, and the key stays free.
+            Err(PayError::Refused { code, .. }) if code != OutcomeCode::Expired => {
+                return Ok(Err(code));
+            }
+            Err(error) if begin.elapsed() > STEP_WITHIN => return Err(error.into()),
+            Err(_) => sleep(PAUSE).await,
+        }
+    }
+}

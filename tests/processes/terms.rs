@@ -1,0 +1,163 @@
+//! Keys, refunds, holds and splits, as people type them and as programs race for them.
+
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use tokio::task::JoinSet;
+use tributary_client::{
+    Amount, FloatPolicy, Instruction, Leg, OutcomeCode, PayError, PaymentDraft, PaymentId,
+    wall_clock,
+};
+
+use crate::cluster::{Cluster, SMALL, wait_until};
+use crate::shops::Shop;
+
+const WAIT: Duration = Duration::from_secs(30);
+
+impl Cluster {
+    /// The `id` that a command prints, whatever its outcome.
+    #[track_caller]
+    pub fn id_of(&self, line: &str) -> String {
+        let output = self.run_raw(&format!("--output json {line}").split(' ').collect::<Vec<_>>());
+        let said: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        said["id"].as_str().unwrap_or_else(|| panic!("{line}: {output:?}")).to_owned()
+    }
+
+    /// Opens `shop`, `platform`, and `ann` with 100.00.
+    pub fn open_market(&self) {
+        for line in ["merchants open shop", "merchants open platform", "accounts open ann"] {
+            self.says(&format!("{line} --asset GBP"), 0, &[]);
+        }
+        self.says("pay issuer ann 100.00", 0, &[]);
+    }
+}
+
+fn market() -> Cluster {
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    cluster
+}
+
+#[test]
+fn a_payment_is_refunded_in_parts_and_never_beyond_its_amount() {
+    let cluster = market();
+    let [paid, refused] = ["pay ann shop 10.00", "pay ann shop 500.00"].map(|it| cluster.id_of(it));
+    cluster.says("pay ann shop 50.00", 0, &[]);
+    cluster.says(&format!("refund {refused}"), 1, &["was not paid (insufficient_funds)"]);
+    let refund = |rest: &str| format!("refund {paid}{rest}");
+    let first = cluster.id_of(&refund(" 3.00"));
+    cluster.says(&refund(" 3.00"), 1, &["3.00 GBP of the payment", "--refunded-before 300"]);
+    cluster.says(&refund(" 8.99 --refunded-before 3.00"), 1, &["7.00 GBP is left"]);
+    cluster.says(&refund(" --key rest"), 0, &["committed 7.00 GBP shop ann"]);
+    cluster.says(&refund(" --key rest"), 0, &["7.00 GBP", "not paid again"]);
+    let late = cluster.id_of(&refund(""));
+    cluster.says(&format!("payment {late}"), 0, &["refused refund_exceeds_payment"]);
+    cluster.says(&format!("payment {paid}"), 0, &["10.00 GBP of it is refunded"]);
+    cluster.says(&format!("refund {first}"), 1, &["not a customer's payment"]);
+    let proof = format!("{}/proof.json", cluster.dir());
+    cluster.says(&format!("payment {first} --proof {proof}"), 0, &[&paid]);
+    cluster.says(&format!("verify {proof}"), 0, &["refund_of", &paid]);
+    cluster.says("pay shop ann 0.01", 0, &[]);
+    cluster.says("account ann", 0, &["50.01 GBP", "payout shop ann 0.01", "refund shop ann 7.00"]);
+    cluster.says("books", 0, &[]);
+}
+
+#[test]
+fn a_hold_is_captured_voided_or_ends_on_an_idle_chain() {
+    let cluster = market();
+    let hold = cluster.id_of("hold ann shop 80.00");
+    cluster.says("pay ann shop 30.00", 1, &["has 20.00 GBP and needs 30.00 GBP"]);
+    cluster.says(&format!("refund {hold}"), 1, &["was not paid (held)"]);
+    cluster.says(&format!("capture {hold} 25.00"), 0, &["committed 25.00 GBP ann shop"]);
+    cluster.says(&format!("capture {hold} 55.01"), 1, &["55.00 GBP is left"]);
+    cluster.says(
+        "account ann",
+        0,
+        &["balance 75.00", "held 55.00 GBP, available 20.00", "capture"],
+    );
+    cluster.says("holds ann", 0, &["shop 80.00 GBP 55.00 GBP", &hold]);
+    cluster.says(&format!("payment {hold}"), 0, &["not a payment: 55.00 GBP is held until"]);
+    cluster.says(&format!("void {hold}"), 0, &["55.00 GBP is released"]);
+    cluster.says(&format!("capture {hold}"), 1, &["hold_not_open"]);
+    cluster.says("hold ann shop 1.00 --for 32d", 1, &["The limit is 31d"]);
+    cluster.says("hold ann shop 1.00 --for soon", 2, &["write a period as"]);
+    cluster.says("hold ann shop 75.00 --for 2s", 0, &["can be captured until"]);
+    wait_until("the hold ends", WAIT, || cluster.json(&["account", "ann"])["held"] == "0");
+    cluster.says("statement shop", 0, &["capture 25.00"]);
+    cluster.says("books", 0, &[]);
+}
+
+#[test]
+fn a_split_with_a_key_is_paid_once_across_a_crash() {
+    let cluster = market();
+    let split = ["pay", "ann", "shop=900,platform=1.00", "--key", "Bestellung № 17"];
+    let first = cluster.json(&split);
+    cluster.signal("shard-1", Signal::SIGKILL);
+    let second = cluster.json(&split);
+    assert_eq!((&second["legs"], &second["replay"]), (&first["legs"], &true.into()));
+    assert!(
+        cluster.refused(&["pay", "ann", "shop", "900", "--key", split[4]]).contains("key_reused")
+    );
+    let fee = first["legs"][1]["id"].as_str().expect("an id");
+    cluster.says(&format!("refund {fee} 1.01"), 1, &["1.00 GBP is left"]);
+    cluster.says(&format!("refund {fee} 0.40"), 0, &["platform ann"]);
+    cluster.says("pay ann shop=90.00,platform=1.00", 1, &["has 90.40 GBP and needs 91.00 GBP"]);
+    cluster.says("pay ann shop=1,platform", 2, &["\"platform\" lacks its amount"]);
+    cluster.says("account ann", 0, &["split ann platform 1.00", "split ann shop 9.00"]);
+    cluster.says("statement platform", 0, &["split 1.00", "refund -0.40"]);
+    cluster.says("pay ann shop 1 --key b --keep-key 1h", 2, &["at least 24h"]);
+    cluster.says("rules set --keys-max 1", 0, &["changed after block"]);
+    cluster.says("pay ann shop 1 --key b", 1, &["too_many_keys"]);
+    cluster.says("books", 0, &[]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn racing_refunds_of_two_front_ends_stop_at_the_payment() {
+    let cluster = Cluster::up(SMALL);
+    let Shop { client, customer, merchant, asset } = Shop::open(&cluster, 5_000).await;
+    let pay = |minor| PaymentDraft::between(customer, merchant, Amount::new(minor), asset);
+    client.pay_one(&pay(4_000)).await.unwrap();
+    let paid = client.pay_one(&pay(1_000)).await.unwrap().id;
+    // The refunds must wait for the merchant's money.
+    client.wait_until_settled().await.unwrap();
+    let mut refunds = JoinSet::new();
+    for client in [client.clone(), cluster.client().await].into_iter().cycle().take(20) {
+        refunds.spawn(async move {
+            let refund = client.refundable(paid).await.unwrap().refund(Amount::new(300), None);
+            client.execute(&refund).await
+        });
+    }
+    assert_eq!(refunds.join_all().await.iter().flatten().count(), 3);
+    assert_eq!(client.account(customer).await.unwrap().unwrap().value.balance.to_string(), "900");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn splits_fill_several_requests_and_are_found_after_their_window() {
+    let cluster = Cluster::up(SMALL);
+    let Shop { client, customer, merchant, asset } = Shop::open(&cluster, 20_000).await;
+    let name = "fee".parse().unwrap();
+    client.apply(client.merchant_opening(&name, asset, FloatPolicy::default())).await.unwrap();
+    let split = |fee| {
+        let leg = Leg { merchant: client.place_merchant(&name, asset), amount: Amount::new(fee) };
+        Instruction::split(
+            &PaymentDraft::between(customer, merchant, Amount::new(1), asset),
+            vec![leg],
+        )
+    };
+    let end = wall_clock().plus_ms(8_000);
+    let old = PaymentId::of_bits(end.minus_ms(client.genesis().parameters.id_window_back_ms), 1);
+    client.execute(&split(5).with_id(old)).await.unwrap();
+    let results = client.execute_all(&(0..5_000).map(|_| split(1)).collect::<Vec<_>>()).await;
+    assert!(results.into_iter().all(|it| it.unwrap().receipt.code == OutcomeCode::Committed));
+    let history = client.history(client.chain_of(customer), customer).take(usize::MAX).await;
+    assert_eq!(history.unwrap().len(), 10_003);
+
+    // Ids leave the ledger with their bucket, some seconds after their window.
+    wait_until("the window has closed", WAIT, || wall_clock() > end.plus_ms(3_000));
+    assert!(client.execute(&split(5).with_id(old)).await.unwrap().outcome.receipt.replay);
+    let changed = client.execute(&split(6).with_id(old)).await;
+    assert!(matches!(changed, Err(PayError::NotAccepted { .. })), "{changed:?}");
+    let fee = client.refundable(old.leg(1)).await.unwrap();
+    client.execute(&fee.refund(fee.rest(), None)).await.unwrap();
+    assert_eq!(client.account(customer).await.unwrap().unwrap().value.balance.to_string(), "9999");
+}

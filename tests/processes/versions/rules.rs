@@ -1,0 +1,88 @@
+//! A cluster of the release gets the newest rules.
+
+use std::fs;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+
+use super::mixed::MixedCluster;
+use crate::cluster::{text, wait_until};
+
+#[test]
+fn the_upgrade_waits_for_every_replica_and_old_front_ends_and_relays_go_on() {
+    let Some(mixed) = MixedCluster::up(&["--chains", "1", "--relays", "1"]) else { return };
+    let cluster = &mixed.cluster;
+    cluster.open_market();
+    let before = cluster.id_of("pay ann shop 10.00");
+    cluster.says("rules upgrade", 1, &["upgrade the programs first"]);
+    mixed.upgrade(&["router-1", "shard-1", "shard-2", "hf-1", "hf-2", "hf-3"]);
+    eventually_says(&mixed, "shard-3: validator 2 of chain 1 knows only version 5");
+    cluster.says("rules upgrade", 1, &["nothing is changed"]);
+    cluster.says("hold ann shop 1.00", 1, &["Not accepted"]);
+
+    mixed.upgrade(&["shard-3"]);
+    eventually_says(&mixed, "Chains that would switch: 2");
+    cluster.says("hold ann shop 1.00", 1, &["an operator must run `tributary rules upgrade`"]);
+    let switched = cluster.json(&["rules", "upgrade"]);
+    let (operation, proof) =
+        (switched[0]["operation"].as_str().expect("an id"), proof_file(&mixed));
+    cluster.says(&format!("payment {operation} --proof {proof}"), 0, &[]);
+    cluster.says(&format!("verify {proof}"), 0, &["committed", "set_rules"]);
+    cluster.says("rules upgrade", 0, &["already"]);
+    cluster.says(&format!("pay ann shop 10.00 --id {before}"), 0, &["not paid again"]);
+    old_front_ends_read_everything(&mixed, &before);
+    an_old_node_stops_with_a_sentence(&mixed);
+}
+
+fn proof_file(mixed: &MixedCluster) -> String {
+    format!("{}/proof.json", mixed.cluster.dir())
+}
+
+/// The router reaches restarted replicas a moment after they are ready.
+fn eventually_says(mixed: &MixedCluster, sentence: &str) {
+    wait_until(sentence, Duration::from_secs(30), || {
+        text(&mixed.cluster.run_raw(&["rules", "upgrade", "--dry-run"]).stderr).contains(sentence)
+    });
+}
+
+fn old_front_ends_read_everything(mixed: &MixedCluster, paid: &str) {
+    let MixedCluster { cluster, released, .. } = mixed;
+    let old = |line: &str| released.json(cluster.path(), &line.split(' ').collect::<Vec<_>>());
+    let [refund, refused] = [(); 2].map(|()| cluster.id_of(&format!("refund {paid}")));
+    let hold = cluster.id_of("hold ann shop 5.00");
+    cluster.says(&format!("capture {hold} 2.00"), 0, &[]);
+    cluster.says("pay ann shop=900,platform=100", 0, &[]);
+    assert_eq!(old(&format!("payment {refused}"))["verdict"], "refused");
+    assert!(old(&format!("payment {hold}"))["payment"].is_null());
+    let ann = old("account ann");
+    assert_eq!(
+        (&ann["balance"], ann["history"].as_array().map(Vec::len)),
+        (&"8800".into(), Some(6))
+    );
+    old("merchants --settled");
+    old("books");
+    let proof = proof_file(mixed);
+    for proved in [format!("payment {refund}"), "merchant shop".to_owned()] {
+        old(&format!("{proved} --proof {proof}"));
+        released.run(cluster.path(), &["verify", &proof]);
+    }
+}
+
+fn an_old_node_stops_with_a_sentence(mixed: &MixedCluster) {
+    let cluster = &mixed.cluster;
+    let marker = cluster.path().join("shard-3/upgraded");
+    fs::remove_file(&marker).expect("removed");
+    cluster.signal("shard-3", Signal::SIGKILL);
+    let log = || fs::read_to_string(cluster.path().join("logs/shard-3.log")).expect("a log");
+    // It meets the new rules in its checkpoint or in its log.
+    wait_until("the old node stops", Duration::from_secs(30), || {
+        ["has no such page", "not a valid remembered outcome code", "is not a block body"]
+            .iter()
+            .any(|sentence| log().contains(sentence))
+    });
+    assert!(!log().contains("panicked"), "{}", log());
+    cluster.says("pay ann shop 1.00 --key meanwhile", 0, &[]);
+    fs::write(marker, "").expect("written");
+    cluster.wait_ready();
+    cluster.says("books", 0, &[]);
+}
