@@ -6,6 +6,7 @@ use tributary_chain::operation::{
     AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, OpenAccount, OpenMerchant,
     RegistryChange, SetFloat, SetStatus,
 };
+use tributary_chain::set_rules::SetRules;
 use tributary_chain::{
     AccountStatus, Action, Batch, Counters, Message, Operation, Statement, StatementRow,
 };
@@ -83,11 +84,13 @@ pub fn actions() -> Vec<Action> {
         Action::SetMerchantStatus(SetStatus { account: merchant(), status: AccountStatus::Closed }),
         Action::SetFloat(SetFloat { account: merchant(), float: float() }),
         Action::Register(registry_changes().remove(0)),
+        Action::SetRules(SetRules { chain: ChainId::new(2), version: 6, limits: None }),
     ]
 }
 
+/// Those of the first release, so that the golden batch stays the same.
 pub fn operations() -> Vec<Operation> {
-    let numbered = (100_u8..).zip(actions());
+    let numbered = (100_u8..106).zip(actions());
     numbered.map(|(number, action)| Operation { id: payment_id(number), action }).collect()
 }
 

@@ -141,5 +141,8 @@ fn the_header_after_every_kind_of_terms_never_changes() {
     scene.world.settle();
     assert_eq!(scene.give_back(5, keyed("back", refund_of(&paid, Some(0)))).code, AwaitingFunds);
     let hash = scene.world.tick(ONE).header.hash(&scene.world.genesis.hash());
-    assert_eq!(hash.to_string(), "GOLDEN");
+    assert_eq!(
+        hash.to_string(),
+        "37f31aa749eda51d82eb7e1b3984f25f95b1c7aea002302e45b7873f76672e9c"
+    );
 }

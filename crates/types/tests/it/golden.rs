@@ -144,6 +144,18 @@ fn outcome_codes() {
         "83 limit_reached",
         "84 status_conflict",
         "85 weak_key",
+        "100 held",
+        "101 voided",
+        "102 hold_not_open",
+        "103 capture_exceeds_hold",
+        "104 period_too_long",
+        "110 key_reused",
+        "111 too_many_keys",
+        "120 proof_invalid",
+        "121 not_refundable",
+        "122 refund_period_over",
+        "123 refund_exceeds_payment",
+        "124 refunded_total_differs",
     ];
     assert_eq!(codes, expected);
     for code in OutcomeCode::ALL {
