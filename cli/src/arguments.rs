@@ -8,6 +8,7 @@ use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 use tributary_loadtest::Load;
 
+use crate::certificates::CertificatesArguments;
 use crate::commands::manage::{AccountsCommand, MerchantsCommand};
 use crate::commands::merchant::MerchantArguments;
 use crate::commands::merchants::ListArguments;
@@ -87,9 +88,12 @@ pub enum UserCommand {
     /// Run a cluster on this machine.
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Issue a certificate for a merchant, auditor or front-end; or revoke one.
+    #[command(alias = "certificate")]
+    Certificates(CertificatesArguments),
     /// Import a file of payments. A repeated import never pays twice.
     Import(ImportArguments),
-    /// List all merchants with their balances; or open, freeze, reopen or close one.
+    /// List your merchants with their balances; or open, freeze, reopen or close one.
     Merchants {
         #[command(flatten)]
         list: ListArguments,

@@ -45,6 +45,12 @@ pub fn tell(line: &str) {
     writeln!(io::stderr(), "{line}").ok();
 }
 
+/// Whether a read failed because the certificate lacks the right, or is revoked.
+pub fn is_denied(error: &anyhow::Error) -> bool {
+    matches!(error.downcast_ref(), Some(AskError::Denied(_)))
+        || matches!(error.downcast_ref(), Some(ConnectError::Ask(AskError::Denied(_))))
+}
+
 /// Whether a read failed because no router or no chain answered in time.
 pub fn is_unanswered(error: &anyhow::Error) -> bool {
     use AskError::Unreachable;

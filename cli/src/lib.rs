@@ -5,6 +5,7 @@
 //! 3: the outcome is unknown.
 
 mod arguments;
+mod certificates;
 mod cluster;
 mod commands;
 mod connect;
@@ -82,6 +83,7 @@ async fn execute(
     let client = async || connect(&root()).await;
     match command {
         UserCommand::Cluster(command) => cluster::run(command, cluster, format).await?,
+        UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,
         UserCommand::Import(arguments) => {
             let root = root();
             return import::run(&connect(&root).await?, &root, &arguments, format).await;

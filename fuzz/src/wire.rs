@@ -243,6 +243,8 @@ fn queries() -> Vec<Query> {
         Query::Merchants { from: 0, limit: 10 },
         Query::Payment(id),
         Query::History { account, before: None, limit: 5 },
+        Query::MerchantProfile(merchant("shop")),
+        Query::MerchantProfiles { from: 0 },
         Query::Books,
         Query::Channels,
         Query::Settlement,

@@ -33,6 +33,8 @@ async fn serve(loaded: &LoadedConfig) -> Result<(), Box<dyn std::error::Error>> 
     let relay = Relay::start(loaded, &supervisor)?;
     let channels = relay.channels().to_vec();
     let readiness = Arc::new(move || health::missing(&channels));
+    let revocations = relay.revocations().clone();
+    let observer = observer.with_revocations(move || revocations.to_text());
     supervisor.task("http", observer.serve(readiness, Some(metrics)));
     tokio::select! {
         signal = stop_signal() => {

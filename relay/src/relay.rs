@@ -11,7 +11,8 @@ use tributary_ledger::Genesis;
 use tributary_service::topology::{RelayEntry, TopologyError};
 use tributary_service::{Supervisor, Topology};
 use tributary_transport::{
-    BindError, Credentials, CredentialsError, Endpoint, Expected, PeerLink, Renewal, Role, RoleKind,
+    BindError, Credentials, CredentialsError, Endpoint, Expected, PeerLink, Renewal, Revocations,
+    Role, RoleKind,
 };
 use tributary_types::ChainId;
 
@@ -129,6 +130,12 @@ impl Relay {
     /// this one after a restart, repeats the deliveries under way.
     pub async fn stop(self) {
         self.endpoint.close().await;
+    }
+
+    /// The certificates that the relay refuses.
+    #[must_use]
+    pub const fn revocations(&self) -> &Revocations {
+        self.endpoint.revocations()
     }
 
     /// The state of all channels, for the readiness check.

@@ -10,7 +10,7 @@ use std::time::Instant;
 use dashmap::DashMap;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tributary_transport::{FairLimit, FairPermit, Identity, RefusalLog, Role};
-use tributary_types::{InstitutionId, PaymentRecord};
+use tributary_types::PaymentRecord;
 use tributary_wire::router::RouterError;
 
 use crate::batch_queue::OVERLOADED_RETRY_MS;
@@ -28,7 +28,8 @@ const SMALL_REQUEST_BYTES: usize = 4_096;
 /// second.
 #[derive(Debug)]
 pub struct AdmissionControl {
-    institution: InstitutionId,
+    /// The router's own.
+    role: Role,
     /// Counts all admitted requests. [`AdmissionControl::close`] waits for them.
     in_flight: Arc<Semaphore>,
     in_flight_max: u32,
@@ -46,13 +47,13 @@ pub struct AdmissionControl {
 impl AdmissionControl {
     /// `queue_count` is the number of batch queues to all chains together.
     #[must_use]
-    pub fn new(institution: InstitutionId, limits: &RouterLimits, queue_count: usize) -> Self {
+    pub fn new(role: Role, limits: &RouterLimits, queue_count: usize) -> Self {
         let large_bytes_max = large_bytes_max(limits.queue_payments_max, queue_count);
         // A single front-end gets half of a [`FairLimit`], so the total is twice the limit of one
         // front-end. One more, so that a second front-end has capacity even if the limit is 1.
         let in_flight_max = limits.requests_in_flight_max.saturating_mul(2).saturating_add(1);
         Self {
-            institution,
+            role,
             in_flight: Arc::new(Semaphore::new(in_flight_max as usize)),
             in_flight_max,
             requests: FairLimit::new(in_flight_max as usize),
@@ -75,12 +76,13 @@ impl AdmissionControl {
         peer: &Arc<Identity>,
         bytes: usize,
     ) -> Result<AdmissionPermit, RouterError> {
-        if peer.role != Role::Institution(self.institution) {
+        if peer.role.router() != Some(self.role) {
             metric::refusal("wrong_institution", 1);
-            let reason = format!(
-                "{peer} is not a front-end of institution {}, which this router serves",
-                self.institution
-            );
+            let served = match self.role {
+                Role::Router(institution) => format!("institution {institution}"),
+                _ => "an auditor".to_owned(),
+            };
+            let reason = format!("{peer} is not a front-end of {served}, which this router serves");
             self.refusals.warn(&peer.to_string(), &reason);
             return Err(RouterError::Refused(reason));
         }
@@ -159,6 +161,7 @@ fn large_bytes_max(queue_payments_max: u32, queue_count: usize) -> usize {
 mod tests {
     use super::*;
     use std::num::NonZero;
+    use tributary_types::InstitutionId;
 
     const INSTITUTION: InstitutionId = InstitutionId::new(1);
 
@@ -174,7 +177,7 @@ mod tests {
     fn large_requests_share_a_limit_that_small_ones_ignore() {
         let limits = RouterLimits { queue_payments_max: 8_192, ..RouterLimits::default() };
         assert_eq!(limits.queues_per_chain, NonZero::<u8>::MIN);
-        let admission = AdmissionControl::new(INSTITUTION, &limits, 4);
+        let admission = AdmissionControl::new(Role::Router(INSTITUTION), &limits, 4);
         let peer = front_end("a");
         let admit = |bytes| admission.admit(&peer, bytes);
         // The limit is 20,480 payments: two full requests and a half.
@@ -194,7 +197,7 @@ mod tests {
     #[test]
     fn a_request_larger_than_the_limit_is_admitted_alone() {
         let limits = RouterLimits { queue_payments_max: 8_192, ..RouterLimits::default() };
-        let admission = AdmissionControl::new(INSTITUTION, &limits, 1);
+        let admission = AdmissionControl::new(Role::Router(INSTITUTION), &limits, 1);
         let peer = front_end("a");
         let large = admission.admit(&peer, 8 << 20).unwrap();
         assert!(overloaded(admission.admit(&peer, 8 << 20)));

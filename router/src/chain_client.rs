@@ -4,6 +4,7 @@
 //! known by then. After a time limit it reports `outcome unknown`. If no attempt can have executed
 //! and the last one was refused as `overloaded`, it reports that instead.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::{Batch, SealedBatch};
 use tributary_transport::{Backoff, PeerLink, RequestError};
-use tributary_types::ChainId;
+use tributary_types::{AccountId, ChainId};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf, Submitted};
 use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::router::RouterError;
@@ -46,13 +47,19 @@ pub struct ChainClient {
     replicas: Vec<Replica>,
     /// Index in `replicas`; `None` while no leader is known.
     leader: watch::Sender<Option<usize>>,
+    has_had_leader: AtomicBool,
 }
 
 impl ChainClient {
     /// Starts without a known leader.
     #[must_use]
     pub fn new(id: ChainId, replicas: Vec<Replica>) -> Self {
-        Self { id, replicas, leader: watch::Sender::new(None) }
+        Self {
+            id,
+            replicas,
+            leader: watch::Sender::new(None),
+            has_had_leader: AtomicBool::new(false),
+        }
     }
 
     #[must_use]
@@ -71,6 +78,12 @@ impl ChainClient {
         *self.leader.borrow()
     }
 
+    /// Whether a leader was known at any time since the router started.
+    #[must_use]
+    pub fn has_had_leader(&self) -> bool {
+        self.has_had_leader.load(Ordering::Acquire)
+    }
+
     /// Notifies of every change of [`ChainClient::leader`].
     #[must_use]
     pub fn watch_leader(&self) -> watch::Receiver<Option<usize>> {
@@ -85,6 +98,7 @@ impl ChainClient {
 
     /// Sets the known leader.
     pub fn set_leader(&self, leader: Option<usize>) {
+        self.has_had_leader.fetch_or(leader.is_some(), Ordering::Release);
         self.leader.send_if_modified(|known| std::mem::replace(known, leader) != leader);
     }
 
@@ -126,7 +140,22 @@ impl ChainClient {
     /// # Errors
     /// [`RouterError`] if no replica answered in time.
     pub async fn read(&self, query: Query) -> Result<Box<Answer>, RouterError> {
-        let request = Bytes::from(encode(&NodeRequest::Query { chain: self.id, query }));
+        self.read_for(None, query).await
+    }
+
+    /// Reads from the leader. With a `merchant`, the answer has only what that merchant may read.
+    ///
+    /// # Errors
+    /// [`RouterError`] if no replica answered in time, or if the read is denied.
+    pub async fn read_for(
+        &self,
+        merchant: Option<AccountId>,
+        query: Query,
+    ) -> Result<Box<Answer>, RouterError> {
+        let request = Bytes::from(encode(&match merchant {
+            Some(merchant) => NodeRequest::MerchantQuery { chain: self.id, merchant, query },
+            None => NodeRequest::Query { chain: self.id, query },
+        }));
         match self.ask_leader(&request, READ_TIMEOUT_MS).await {
             Ok(NodeReply::Answer(answer)) if answer.chain == self.id => Ok(answer),
             Ok(_) => Err(self.unexpected_reply("it is of another type")),

@@ -20,18 +20,19 @@ pub struct ChainQueues {
 }
 
 impl ChainQueues {
-    /// Creates the queues of a chain and the tasks that serve them.
+    /// Creates the queues of a chain and the tasks that serve them; none without a `signer`.
     /// [`RouterLimits::queue_payments_max`] limits each queue, and all forwarded batches together.
     #[must_use]
     pub fn new(
         chain: Arc<ChainClient>,
-        signer: &Arc<Signer>,
+        signer: Option<&Arc<Signer>>,
         limits: &RouterLimits,
     ) -> (Self, Vec<BatchSender>) {
         let items_max = limits.queue_payments_max;
-        let batch_queue =
-            |number| BatchQueue::new(Arc::clone(&chain), number, Arc::clone(signer), items_max);
-        let (queues, tasks) = (0..limits.queues_per_chain.get()).map(batch_queue).unzip();
+        let batch_queue = |number| {
+            Some(BatchQueue::new(Arc::clone(&chain), number, Arc::clone(signer?), items_max))
+        };
+        let (queues, tasks) = (0..limits.queues_per_chain.get()).filter_map(batch_queue).unzip();
         let forward_capacity = Semaphore::new(items_max as usize);
         (Self { chain, queues, forward_capacity }, tasks)
     }

@@ -27,6 +27,7 @@ use crate::batch_queue::PartResult;
 use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
 use crate::metric::{self, RequestKind, RequestMetrics};
+use crate::rights;
 use crate::routes::Routes;
 use crate::split_request::{SplitRequest, moved_version};
 use crate::validation::{check_operations, check_payments, check_terms};
@@ -105,6 +106,7 @@ impl FrontEndHandler {
         peer: &Identity,
         request: RouterRequest,
     ) -> Result<DecodedRequest, RouterError> {
+        rights::check(peer, &request)?;
         let whole = match request {
             RouterRequest::Pay { payments, owner_signatures } => {
                 return self.prepare_payments(peer, payments.0, owner_signatures.0, Vec::new());
@@ -161,7 +163,6 @@ impl FrontEndHandler {
                 routes: self.routes.in_use().proof(),
             }),
             WholeRequest::Forward(batch) => self.forward(peer, batch).await,
-            WholeRequest::Query { chain, query } => self.query(chain, query).await,
             WholeRequest::Cluster => {
                 let ask = |chain: Arc<ChainClient>, index| async move { chain.status(index).await };
                 Ok(RouterReply::Cluster(self.ask_replicas(ask).await))
@@ -170,6 +171,10 @@ impl FrontEndHandler {
                 let ask =
                     |chain: Arc<ChainClient>, index| async move { chain.known_rules(index).await };
                 Ok(RouterReply::KnownRules(self.ask_replicas(ask).await))
+            }
+            WholeRequest::Query { chain, query } => {
+                let chain = self.chain_queues(chain)?.chain();
+                rights::read(peer, chain, query, &self.queues).await.map(RouterReply::Answer)
             }
             WholeRequest::Clock => Ok(RouterReply::Clock(wall_clock())),
         }
@@ -188,10 +193,6 @@ impl FrontEndHandler {
             self.routes.report_version(version);
         }
         Ok(RouterReply::Submitted(submitted))
-    }
-
-    async fn query(&self, chain: ChainId, query: Query) -> Result<RouterReply, RouterError> {
-        self.chain_queues(chain)?.chain().read(query).await.map(RouterReply::Answer)
     }
 
     /// Executes a request. If a chain refuses items as `moved` because it uses a later route table,
@@ -273,12 +274,32 @@ impl Handler for FrontEndHandler {
     /// another institution with a reason.
     fn admit(&self, peer: &Identity) -> Result<(), String> {
         match peer.role {
-            Role::Institution(_) => Ok(()),
+            Role::Institution(_) | Role::Merchant(_) | Role::Auditor => Ok(()),
             Role::Node | Role::Relay | Role::Router(_) => {
                 metric::refusal("wrong_role", 1);
                 Err(format!("{peer} is not a front-end"))
             }
         }
+    }
+
+    /// A router stores nothing. It has the revocations of every node that has answered it, and a
+    /// leader has those of a quorum.
+    fn knows_revocations(&self) -> bool {
+        self.queues.values().any(|queues| queues.chain().has_had_leader())
+    }
+
+    fn early_reply(&self, payload: &[u8]) -> Option<Vec<u8>> {
+        use RouterRequest::{Clock, Cluster, Hello};
+        if [Hello, Clock, Cluster].iter().any(|harmless| encode(harmless) == payload) {
+            return None;
+        }
+        // This error makes a front-end try its next router.
+        let reason = "no leader is known of any chain since the router started".to_owned();
+        Some(encode(&error_reply(RouterError::OutcomeUnknown(reason))))
+    }
+
+    fn refused_as_revoked(&self) {
+        metric::denied("revoked");
     }
 
     /// There is one such future for each payment under way, and together they exceed the

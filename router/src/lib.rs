@@ -14,7 +14,7 @@
 //!
 //! 1. [`frontend`] receives the request and sends the reply at the end.
 //! 2. [`admission`] refuses the request if the router is full. [`quota`] limits the payments per
-//!    second of each front-end.
+//!    second of each front-end. [`rights`] keeps merchants and auditors from writing.
 //! 3. [`validation`] checks each payment and finds its chain in the route table.
 //! 4. [`split_request`] splits the request into one part ([`request_part`]) for each batch queue.
 //! 5. [`batch_queue`] joins the parts of many requests into one signed batch. [`chain_queues`]
@@ -47,6 +47,7 @@ pub mod frontend;
 
 pub mod admission;
 pub mod quota;
+pub mod rights;
 
 pub mod validation;
 

@@ -5,6 +5,7 @@
 //! | `tributary_router_requests_total{kind}` | admitted requests |
 //! | `tributary_router_request_seconds{kind}` | time from the arrival of a request to its reply |
 //! | `tributary_router_refusals_total{reason}` | requests and items that ended without an outcome |
+//! | `tributary_router_denied_total{what}` | denials: `read`, `write`, a `revoked` certificate |
 //! | `tributary_router_items_per_batch{chain}` | payments and operations in a batch |
 //! | `tributary_router_batch_seconds{chain}` | time from sending a batch to its outcomes, with all retries |
 //! | `tributary_router_retries_total{chain}` | retries |
@@ -81,6 +82,11 @@ impl Default for RequestMetrics {
 /// `count` requests or items ended without an outcome, for the same reason.
 pub fn refusal(reason: &'static str, count: u64) {
     counter!("tributary_router_refusals_total", "reason" => reason).increment(count);
+}
+
+/// A front-end lacked the right.
+pub fn denied(what: &'static str) {
+    counter!("tributary_router_denied_total", "what" => what).increment(1);
 }
 
 /// Counts requests or items that ended with these errors.

@@ -36,10 +36,9 @@ use crate::settings::RouterLimits;
 /// Everything that a router needs to start.
 #[derive(Debug)]
 pub struct LoadedConfig {
-    /// The router serves the front-ends of this institution and signs batches for it.
-    pub institution: InstitutionId,
-    /// A key that is registered for the institution.
-    pub key: SigningKey,
+    /// The institution whose front-ends the router serves, and a registered key that signs its
+    /// batches. `None` for an auditor's router, which only reads.
+    pub institution: Option<(InstitutionId, SigningKey)>,
     pub credentials: Credentials,
     pub genesis: Genesis,
     pub topology: Topology,
@@ -55,6 +54,8 @@ pub struct LoadedConfig {
 pub enum StartError {
     #[error("the certificate is of {found}, expected a router of institution {expected}")]
     OtherRole { expected: InstitutionId, found: String },
+    #[error("the certificate is of {0}, but a router without `institution` needs an auditor's")]
+    NoAuditor(String),
     #[error("the genesis has no HF chain")]
     NoHfChain,
     #[error("the topology has no replica of chain {0}")]
@@ -82,21 +83,26 @@ impl Router {
     /// # Errors
     /// [`StartError`]. No task keeps running then.
     pub fn start(config: LoadedConfig, supervisor: &Supervisor) -> Result<Self, StartError> {
-        let LoadedConfig { institution, key, credentials, genesis, topology, .. } = config;
+        let LoadedConfig { institution, credentials, genesis, topology, .. } = config;
         let LoadedConfig { listen, shortcuts, limits, .. } = config;
         let identity = credentials.identity();
-        if identity.role != Role::Router(institution) {
-            let found = identity.to_string();
-            return Err(StartError::OtherRole { expected: institution, found });
-        }
-        warn_of_unknown_key(&genesis, institution, &key);
+        let (role, found) = (identity.role, identity.to_string());
         let cluster = genesis.hash();
-        let signer = Arc::new(Signer { cluster, institution, key });
+        let signer = match institution {
+            Some((institution, key)) if role == Role::Router(institution) => {
+                warn_of_unknown_key(&genesis, institution, &key);
+                Some(Arc::new(Signer { cluster, institution, key }))
+            }
+            Some((expected, _)) => return Err(StartError::OtherRole { expected, found }),
+            None if role == Role::Auditor => None,
+            None => return Err(StartError::NoAuditor(found)),
+        };
         let endpoint = Endpoint::client(&credentials)?;
         let chains = chain_clients(&genesis, &topology, &endpoint)?;
         let (mut queues, mut chain_tasks) = (BTreeMap::new(), Vec::new());
         for chain in chains {
-            let (chain_queues, senders) = ChainQueues::new(Arc::new(chain), &signer, &limits);
+            let (chain_queues, senders) =
+                ChainQueues::new(Arc::new(chain), signer.as_ref(), &limits);
             chain_tasks.push((Arc::clone(chain_queues.chain()), senders));
             queues.insert(chain_queues.chain().id(), chain_queues);
         }
@@ -110,7 +116,7 @@ impl Router {
             routes,
             hf_chain,
             queues_per_chain: limits.queues_per_chain,
-            admission: AdmissionControl::new(institution, &limits, queue_count),
+            admission: AdmissionControl::new(role, &limits, queue_count),
             queues,
             metrics: RequestMetrics::new(),
         });

@@ -34,22 +34,11 @@ fn run(arguments: &ServiceArgs) -> anyhow::Result<()> {
 /// Reads every file that the configuration names.
 fn read_files(settings: &RouterSettings) -> anyhow::Result<(LoadedConfig, SocketAddr)> {
     let topology = Topology::load(&settings.topology)?;
-    let entry = topology
-        .router(&settings.name)
-        .with_context(|| format!("the topology has no router named {}", settings.name))?;
-    anyhow::ensure!(
-        entry.institution == settings.institution,
-        "router {} serves institution {} by the topology, {} by the configuration",
-        settings.name,
-        entry.institution,
-        settings.institution
-    );
-    let (listen, http) =
-        (settings.listen.unwrap_or(entry.address), settings.http.unwrap_or(entry.http));
+    let (listen, http) = addresses(settings, &topology)?;
+    let key = settings.signing_key.as_deref().map(keys::read_signing_key).transpose()?;
     let tls = &settings.tls;
     let config = LoadedConfig {
-        institution: settings.institution,
-        key: keys::read_signing_key(&settings.signing_key)?,
+        institution: settings.institution.zip(key),
         credentials: Credentials::load(&tls.ca, &tls.certificate, &tls.key)?,
         genesis: read_genesis(&settings.genesis)?,
         topology,
@@ -58,6 +47,27 @@ fn read_files(settings: &RouterSettings) -> anyhow::Result<(LoadedConfig, Socket
         limits: settings.limits,
     };
     Ok((config, http))
+}
+
+/// The addresses for front-ends and for HTTP.
+fn addresses(
+    settings: &RouterSettings,
+    topology: &Topology,
+) -> anyhow::Result<(SocketAddr, SocketAddr)> {
+    let Some(institution) = settings.institution else {
+        let missing = "a router without `institution` is an auditor's: set `listen` and `http`";
+        return settings.listen.zip(settings.http).context(missing);
+    };
+    let entry = topology
+        .router(&settings.name)
+        .with_context(|| format!("the topology has no router named {}", settings.name))?;
+    anyhow::ensure!(
+        entry.institution == institution,
+        "router {} serves institution {} by the topology, {institution} by the configuration",
+        settings.name,
+        entry.institution,
+    );
+    Ok((settings.listen.unwrap_or(entry.address), settings.http.unwrap_or(entry.http)))
 }
 
 fn read_genesis(path: &Path) -> anyhow::Result<Genesis> {
@@ -72,7 +82,8 @@ fn read_genesis(path: &Path) -> anyhow::Result<Genesis> {
 /// Serves until a signal stops the router or one of its tasks ends.
 async fn serve(config: LoadedConfig, http: SocketAddr) -> anyhow::Result<()> {
     let metrics = telemetry::install_metrics()?;
-    let observer = Observer::bind(http).await?;
+    let revocations = config.credentials.revocations().clone();
+    let observer = Observer::bind(http).await?.with_revocations(move || revocations.to_text());
     let (supervisor, mut deaths) = Supervisor::new();
     let router = Router::start(config, &supervisor)?;
     let handler = Arc::clone(router.handler());

@@ -20,6 +20,9 @@
 //! queue_payments_max = 16384   # of each batch queue
 //! payments_per_second_max = 100000 # of each front-end; default: no quota
 //! ```
+//!
+//! An auditor's router has the auditor's certificate, and neither `institution` nor `signing_key`.
+//! It is not in the topology, so it needs `listen` and `http`.
 
 use std::net::SocketAddr;
 use std::num::NonZero;
@@ -41,9 +44,12 @@ pub struct RouterSettings {
     /// The name in its certificate and in the topology.
     pub name: String,
     /// The router serves the front-ends of this institution and signs batches for it.
-    pub institution: InstitutionId,
+    /// `None` for an auditor's router.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub institution: Option<InstitutionId>,
     /// File with the seed of the key that signs batches.
-    pub signing_key: PathBuf,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signing_key: Option<PathBuf>,
     pub genesis: PathBuf,
     pub topology: PathBuf,
     /// Address for front-ends, if it is not the topology's.
@@ -122,7 +128,7 @@ impl RouterLimits {
 
 impl Settings for RouterSettings {
     fn resolve_paths(&mut self, base: &Path) {
-        for path in [&mut self.signing_key, &mut self.genesis, &mut self.topology] {
+        for path in self.signing_key.iter_mut().chain([&mut self.genesis, &mut self.topology]) {
             resolve(base, path);
         }
         self.tls.resolve_paths(base);
@@ -132,9 +138,10 @@ impl Settings for RouterSettings {
         if self.name.is_empty() {
             return invalid("name", "must not be empty".to_owned());
         }
-        if self.institution > InstitutionId::MAX {
-            let (found, most) = (self.institution, InstitutionId::MAX);
-            return invalid("institution", format!("{found} is more than {most}"));
+        match (self.institution, &self.signing_key) {
+            (Some(_), None) => invalid("signing_key", "is needed with `institution`".to_owned())?,
+            (None, Some(_)) => invalid("institution", "is needed with `signing_key`".to_owned())?,
+            (Some(_), Some(_)) | (None, None) => {}
         }
         self.tls.validate()?;
         self.limits.validate()

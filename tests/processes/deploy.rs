@@ -48,7 +48,7 @@ fn every_program_takes_its_example_configuration() {
         }
         let router: RouterSettings = load(bank, "router");
         let planned = topology.router(&router.name).expect("the router is in the topology");
-        assert_eq!(router.institution, planned.institution);
+        assert_eq!(router.institution, Some(planned.institution));
         let relay: RelayConfig = load(bank, "relay");
         assert!(topology.relay(&relay.name).is_some(), "the relay is in the topology");
     }

@@ -3,28 +3,28 @@
 
 use std::fs;
 use std::net::{TcpListener, UdpSocket};
-use std::process::Child;
-use std::time::Duration;
 
 use serde_json::json;
 use tributary_client::{InstitutionId, SigningKey};
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{Identity, Role};
 
-use crate::cluster::{Cluster, SMALL, shown, wait_until};
+use crate::cluster::{Cluster, SMALL, shown};
 use crate::commands::with_accounts;
+use crate::holder::Holder;
 
 #[test]
 fn institutions_get_keys_and_their_merchants_are_paid_by_name() {
     let cluster = with_accounts(SMALL);
-    let first = add_institution_with_a_shop(&cluster, "bravo", 2);
+    let (first, bravo) = add_institution_with_a_shop(&cluster, "bravo", 2);
     cluster.says("pay c1 shop 1.00", 0, &["c1 bravo/shop"]);
     let order = "pay c1 shop 1.00 --order 1 --order-time 2026-03-01T09:30:00Z";
     cluster.says(order, 2, &["in full: bravo/shop"]);
-    add_institution_with_a_shop(&cluster, "charlie", 3);
+    let (_, charlie) = add_institution_with_a_shop(&cluster, "charlie", 3);
     cluster.says("pay c1 shop 1.00", 1, &["several merchants", "bravo/shop", "charlie/shop"]);
     cluster.says("pay c1 charlie/shop 2.00", 0, &["c1 charlie/shop"]);
-    cluster.says("merchants --settled", 0, &["bravo/shop 1.00 GBP", "charlie/shop 2.00 GBP"]);
+    bravo.says("merchants --settled", 0, &["shop 1.00 GBP"]);
+    charlie.says("merchants", 0, &["shop 2.00 GBP"]);
     cluster.says("merchants freeze 2/shop", 1, &["no right"]);
     cluster.says("accounts open bravo/shop --currency GBP", 1, &["INSTITUTION/MERCHANT"]);
 
@@ -37,16 +37,12 @@ fn institutions_get_keys_and_their_merchants_are_paid_by_name() {
     assert_eq!(keys, json!([{ "institution": "bravo", "key": second }]));
 }
 
-struct Router(Child);
-
-impl Drop for Router {
-    fn drop(&mut self) {
-        self.0.kill().and_then(|()| self.0.wait()).expect("the router ends");
-    }
-}
-
-/// Returns its public key. Its router runs until the shop is open.
-fn add_institution_with_a_shop(cluster: &Cluster, name: &str, number: u32) -> String {
+/// Returns its public key and its front-end.
+pub fn add_institution_with_a_shop<'a>(
+    cluster: &'a Cluster,
+    name: &str,
+    number: u32,
+) -> (String, Holder<'a>) {
     let folder = cluster.path().join(name);
     fs::create_dir(&folder).expect("created");
     let key = cluster.run(&["institutions", "new-key", shown(&folder.join("seed"))]);
@@ -77,12 +73,7 @@ fn add_institution_with_a_shop(cluster: &Cluster, name: &str, number: u32) -> St
     configure("router", Role::Router(id), settings);
     configure("client", Role::Institution(id), format!("routers = ['{quic}']"));
 
-    let config = folder.join("router.toml");
-    cluster.run(&["run", "router", "--config", shown(&config), "--check"]);
-    let _router = Router(cluster.spawn(&["run", "router", "--config", shown(&config)]));
-    wait_until("the router answers", Duration::from_secs(60), || {
-        cluster.run_raw(&["assets", "--cluster", shown(&folder)]).status.success()
-    });
-    cluster.run(&["merchants", "open", "shop", "--currency", "GBP", "--cluster", shown(&folder)]);
-    key.to_owned()
+    let front_end = Holder::new(cluster, folder).with_router();
+    front_end.says("merchants open shop --currency GBP", 0, &[]);
+    (key.to_owned(), front_end)
 }

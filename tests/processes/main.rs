@@ -9,6 +9,7 @@
 mod cluster;
 mod data;
 mod held;
+mod holder;
 mod kept;
 
 mod bad_input;
@@ -21,6 +22,8 @@ mod institutions;
 mod kills;
 mod loadtest;
 mod proofs;
+mod revocation;
+mod rights;
 mod shops;
 mod shortcuts;
 mod statements;

@@ -21,3 +21,5 @@ mod rolling;
 mod rules;
 mod sdk;
 mod stored;
+
+pub use release::Programs;

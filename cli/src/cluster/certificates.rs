@@ -4,10 +4,10 @@
 //! (`tributary_transport::Renewal`).
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use anyhow::bail;
-use tributary_client::load_genesis;
+use anyhow::{Context as _, bail};
+use tributary_client::{load_genesis, wall_clock};
 use tributary_service::Topology;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{Identity, Role};
@@ -53,6 +53,17 @@ pub fn renew(root: &Path, names: &[String], days: u32) -> anyhow::Result<()> {
     identities.iter().try_for_each(|identity| issue(&layout, &authority, identity, days))
 }
 
+/// Keeps a certificate beside its CA, so that it can be revoked when its holder's file is gone.
+pub fn keep_copy(ca: &Path, identity: &Identity, certificate: &str) -> anyhow::Result<PathBuf> {
+    let directory = ca.join("issued");
+    fs::create_dir_all(&directory)
+        .with_context(|| format!("cannot create {}", directory.display()))?;
+    let holder = identity.to_string().replace([':', '/'], "-");
+    let path = directory.join(format!("{holder}-{}.pem", wall_clock().get()));
+    replace(&path, certificate, PUBLIC_MODE)?;
+    Ok(path)
+}
+
 /// All processes and the front-end.
 fn identities(topology: &Topology) -> Vec<Identity> {
     let of = |process: Process| {
@@ -76,6 +87,7 @@ fn issue(
     let directory = layout.process(&identity.name);
     fs::create_dir_all(&directory)?;
     let issued = authority.issue(identity, days)?;
+    keep_copy(&layout.ca(), identity, &issued.certificate_pem)?;
     replace(&directory.join("key.pem"), &issued.key_pem, PRIVATE_MODE)?;
     replace(&directory.join("certificate.pem"), &issued.certificate_pem, PUBLIC_MODE)
 }

@@ -54,7 +54,7 @@ pub fn create(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
 }
 
 fn write_all(layout: &Layout, arguments: &UpArguments) -> anyhow::Result<()> {
-    for directory in [layout.keys(), layout.logs(), layout.run(), layout.root().join("ca")] {
+    for directory in [layout.keys(), layout.logs(), layout.run(), layout.ca()] {
         fs::create_dir_all(&directory)?;
     }
     let keys = [ROUTER_KEY, FRONT_END_KEY].map(|name| Ok(new_key(layout, name)?.public()));

@@ -5,7 +5,7 @@
 //! D/genesis.json            chains, validators, assets
 //! D/topology.toml           addresses of all processes; the last file to be written
 //! D/client.toml             the command line's configuration
-//! D/ca/                     the development CA
+//! D/ca/                     the development CA; copies of its certificates in issued/
 //! D/keys/                   validators' and institutions' signing keys
 //! D/<process>/              config.toml, certificate.pem, key.pem, data/
 //! D/logs/<process>.log      stderr of each process
@@ -36,6 +36,7 @@ fixed_paths! {
     topology = "topology.toml",
     client = "client.toml",
     customer_names = "customer-names.txt",
+    ca = "ca",
     ca_certificate = "ca/ca.pem",
     ca_key = "ca/ca.key.pem",
     keys = "keys",

@@ -1,10 +1,10 @@
 //! `cluster`: creates, starts, watches and stops clusters on this machine.
 
-mod certificates;
+pub mod certificates;
 mod create;
 pub mod files;
 pub mod layout;
-mod ports;
+pub mod ports;
 mod processes;
 pub mod status;
 mod supervisor;

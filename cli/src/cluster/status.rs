@@ -55,22 +55,26 @@ pub async fn process_states(layout: &Layout, topology: &Topology) -> Vec<Process
 
 /// Reads `/readyz`. Returns `None` if the process is ready, else the reason.
 async fn probe(http: SocketAddr) -> Option<String> {
+    match http_get(http, "readyz").await {
+        Ok((200, _)) => None,
+        Ok((status, body)) => Some(format!("{status}: {}", body.trim())),
+        Err(reason) => Some(reason),
+    }
+}
+
+/// The status and body of a page at a process's HTTP address.
+pub async fn http_get(http: SocketAddr, page: &'static str) -> Result<(u16, String), String> {
     let request = tokio::task::spawn_blocking(move || {
         let agent: ureq::Agent = ureq::Agent::config_builder()
             .timeout_global(Some(std::time::Duration::from_millis(PROBE_WAIT_MS)))
             .http_status_as_error(false)
             .build()
             .into();
-        let mut response = agent.get(format!("http://{http}/readyz")).call()?;
+        let mut response = agent.get(format!("http://{http}/{page}")).call()?;
         let body = response.body_mut().read_to_string()?;
         Ok::<_, ureq::Error>((response.status().as_u16(), body))
     });
-    match request.await {
-        Ok(Ok((200, _))) => None,
-        Ok(Ok((status, body))) => Some(format!("{status}: {}", body.trim())),
-        Ok(Err(error)) => Some(error.to_string()),
-        Err(error) => Some(error.to_string()),
-    }
+    request.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }
 
 /// Prints processes and chains, but no chains while no router answers.

@@ -1,4 +1,4 @@
-//! `merchants`: all merchants with their settled totals.
+//! `merchants`: the merchants that the certificate may read, with their settled totals.
 
 use std::path::Path;
 
@@ -70,7 +70,7 @@ pub async fn list(
         });
         documents.push(Extended { first: merchant, more });
         let name = match format {
-            Format::Table => labels.of_merchant(merchant).await,
+            Format::Table => labels.of_merchant(merchant.account, merchant.name).await,
             _ => merchant.name.to_string(),
         };
         rows.push(cells![

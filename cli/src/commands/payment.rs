@@ -7,13 +7,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use serde_json::json;
-use tributary_client::{Client, PaymentId, PaymentKind, PaymentReport, Verdict};
+use tributary_client::{Access, Client, PaymentId, PaymentKind, PaymentReport, Verdict};
 
 use super::verify::{Proof, write};
 use super::{currency, if_known, payment_type, word};
 use crate::arguments::parse_timeout;
 use crate::connect::connect_within;
-use crate::exit::{OutcomeUnknown, is_unanswered, tell};
+use crate::exit::{OutcomeUnknown, is_denied, is_unanswered, tell};
 use crate::names::Labels;
 use crate::output::{Extended, Format, Rows, cells, print};
 use crate::times::iso;
@@ -57,6 +57,10 @@ pub struct PaymentArguments {
 pub async fn run(root: &Path, arguments: &PaymentArguments, format: Format) -> Result<ExitCode> {
     let error = match tokio::time::timeout(arguments.timeout, ask(root, arguments, format)).await {
         Ok(Err(error)) if is_unanswered(&error) => error,
+        // Exit code 1 would tell a script that there is no such payment.
+        Ok(Err(error)) if is_denied(&error) => {
+            return Err(error.context(OutcomeUnknown(format!("no answer about {}", arguments.id))));
+        }
         Ok(result) => return result,
         Err(_) => anyhow!("not every chain answered in time: see `tributary cluster status`"),
     };
@@ -84,8 +88,9 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
             None => "It is an operation or a void, not a payment.".to_owned(),
         });
     }
-    let is_foreign =
-        report.payment.is_some_and(|it| it.debit.institution() != client.institution());
+    let is_foreign = report.payment.is_some_and(|it| {
+        it.debit.institution() != client.institution() && client.access() != Access::Auditor
+    });
     if is_foreign || !report.others.is_empty() {
         tell("This may not be your payment: compare payer and amount, or repeat your `pay`.");
     }

@@ -10,7 +10,7 @@ use std::str::FromStr;
 
 use anyhow::{Context, Result, anyhow, bail};
 use tributary_client::{
-    AccountClass, AccountId, AccountName, AskError, AssetCode, AssetEntry, AssetId, Client,
+    Access, AccountClass, AccountId, AccountName, AskError, AssetCode, AssetEntry, AssetId, Client,
 };
 
 use super::{ISSUER, Labels, customers};
@@ -48,6 +48,10 @@ impl Name {
     /// Whether it does not tell the institution.
     pub fn is_short(&self) -> bool {
         !self.0.contains('/') && self.0.len() <= AccountName::BYTES_MAX
+    }
+
+    pub fn id(&self) -> Option<AccountId> {
+        self.0.parse().ok()
     }
 
     pub fn is_issuer(&self) -> bool {
@@ -119,7 +123,7 @@ async fn find_in_order(
     name: &Name,
     classes: [AccountClass; 2],
 ) -> Result<Found> {
-    if let Ok(id) = name.0.parse::<AccountId>() {
+    if let Some(id) = name.id() {
         let asset = asset_of(client, id).await?;
         let asset = asset.with_context(|| format!("there is no account {id}"))?;
         return Ok(Found { id, asset, label: Labels::new(client, root).of(id).await? });
@@ -134,30 +138,52 @@ async fn find_in_order(
     if name.is_issuer() {
         bail!("{ISSUER} is one account for each chain and currency: `books` shows what is issued");
     }
+    if client.access() == Access::Auditor
+        && let Some(found) = at_institution(client, &name.0, classes).await?
+    {
+        return Ok(found);
+    }
     among_all_merchants(client, root, &name.0).await
+}
+
+/// The account `INSTITUTION/NAME`, also if it is a customer's.
+async fn at_institution(
+    client: &Client,
+    wanted: &str,
+    classes: [AccountClass; 2],
+) -> Result<Option<Found>> {
+    let Some((at, Ok(name))) = wanted.split_once('/').map(|(at, name)| (at, name.parse())) else {
+        return Ok(None);
+    };
+    let mut named = client.institutions().await?;
+    named.retain(|entry| at.parse() == Ok(entry.id) || entry.name.as_str() == at);
+    let [institution] = named.as_slice() else { return Ok(None) };
+    for id in classes.iter().flat_map(|class| client.candidates_at(institution.id, *class, &name)) {
+        if let Some(asset) = asset_of(client, id).await? {
+            return Ok(Some(Found { id, asset, label: wanted.to_owned() }));
+        }
+    }
+    Ok(None)
 }
 
 async fn among_all_merchants(client: &Client, root: &Path, wanted: &str) -> Result<Found> {
     let mut labels = Labels::new(client, root);
     let (mut qualified, mut bare, mut others) = (Vec::new(), Vec::new(), Vec::new());
-    let mut pages = client.merchants();
-    while let Some(page) = pages.next().await? {
-        for merchant in page.value {
-            let (id, name) = (merchant.account, merchant.name);
-            let label = labels.of_merchant(&merchant).await;
-            let found = Found { id, asset: merchant.asset, label };
-            let at = wanted.strip_suffix(name.as_str()).and_then(|at| at.strip_suffix('/'));
-            if let Some(at) = at
-                && (at.parse() == Ok(id.institution())
-                    || at == labels.institution(id.institution()).await)
-            {
-                qualified.push(found);
-            } else if name.as_str() == wanted && !wanted.contains('/') {
-                // A merchant that calls itself `bravo/shop` does not get the money meant for that.
-                bare.push(found);
-            } else {
-                others.push(found.label);
-            }
+    for merchant in client.merchant_profiles().await? {
+        let (id, name) = (merchant.account, merchant.name);
+        let label = labels.of_merchant(id, name).await;
+        let found = Found { id, asset: merchant.asset, label };
+        let at = wanted.strip_suffix(name.as_str()).and_then(|at| at.strip_suffix('/'));
+        if let Some(at) = at
+            && (at.parse() == Ok(id.institution())
+                || at == labels.institution(id.institution()).await)
+        {
+            qualified.push(found);
+        } else if name.as_str() == wanted && !wanted.contains('/') {
+            // A merchant that calls itself `bravo/shop` does not get the money meant for that.
+            bare.push(found);
+        } else {
+            others.push(found.label);
         }
     }
     match if qualified.is_empty() { bare } else { qualified }.as_slice() {
@@ -192,7 +218,7 @@ fn next_step(wanted: &str, names: &[String]) -> String {
 /// The asset of an account; `None` if the account does not exist.
 async fn asset_of(client: &Client, account: AccountId) -> Result<Option<AssetId>, AskError> {
     Ok(match account.class() {
-        AccountClass::Hf => client.settled_merchant(account).await?.map(|it| it.value.asset),
+        AccountClass::Hf => client.merchant_profile(account).await?.map(|it| it.asset),
         _ => client.account(account).await?.map(|it| it.value.asset),
     })
 }

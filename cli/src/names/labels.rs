@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use tributary_client::{
-    AccountClass, AccountId, AccountName, Client, InstitutionEntry, InstitutionId, MerchantView,
+    AccountClass, AccountId, AccountName, Client, InstitutionEntry, InstitutionId,
 };
 
 use super::{ISSUER, customers};
@@ -33,9 +33,9 @@ impl<'a> Labels<'a> {
             }
             AccountClass::Hf => {
                 if !self.merchants.contains_key(&account)
-                    && let Some(merchant) = self.client.settled_merchant(account).await?
+                    && let Some(merchant) = self.client.merchant_profile(account).await?
                 {
-                    let label = self.of_merchant(&merchant.value).await;
+                    let label = self.of_merchant(account, merchant.name).await;
                     self.merchants.insert(account, label);
                 }
                 self.merchants.get(&account).cloned()
@@ -46,10 +46,10 @@ impl<'a> Labels<'a> {
     }
 
     /// `shop`, or `bravo/shop` for a merchant of the institution bravo.
-    pub async fn of_merchant(&mut self, merchant: &MerchantView) -> String {
-        match merchant.account.institution() {
-            own if own == self.client.institution() => merchant.name.to_string(),
-            other => format!("{}/{}", self.institution(other).await, merchant.name),
+    pub async fn of_merchant(&mut self, account: AccountId, name: AccountName) -> String {
+        match account.institution() {
+            own if own == self.client.institution() => name.to_string(),
+            other => format!("{}/{name}", self.institution(other).await),
         }
     }
 

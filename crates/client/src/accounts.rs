@@ -75,7 +75,7 @@ impl Client {
         Ok(Some(MerchantReport { merchant, proxies }))
     }
 
-    /// All merchants, page by page, oldest first.
+    /// The merchants that the certificate may read, page by page, oldest first.
     #[must_use]
     pub fn merchants(&self) -> MerchantPages {
         let chains = self.routes().hf_chains();

@@ -7,11 +7,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tributary_ledger::genesis::Genesis;
 use tributary_routing::{PlacementRule, RouteTable};
-use tributary_transport::Role;
 use tributary_types::{BlockHeight, ChainId, Hash, InstitutionId, TimeMs};
 use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::router::{RouterReply, RouterRequest};
 
+use crate::access::Access;
 use crate::error::{AskError, ConnectError};
 use crate::registry::KnownAssets;
 use crate::routers::Routers;
@@ -30,7 +30,7 @@ pub struct Client {
 
 struct Shared {
     routers: Routers,
-    institution: InstitutionId,
+    access: Access,
     genesis: Genesis,
     cluster: Hash,
     routes: RouteTable,
@@ -65,7 +65,7 @@ impl Client {
     /// [`ConnectError`] if no router answers, if the router belongs to another cluster, or if the
     /// proof of its route table does not hold.
     pub async fn connect(config: ClientConfig) -> Result<Self, ConnectError> {
-        let Role::Institution(institution) = config.credentials.identity().role else {
+        let Some(access) = Access::of(config.credentials.identity().role) else {
             return Err(ConnectError::NoFrontEnd(config.credentials.identity().clone()));
         };
         let routers = Routers::open(&config.routers, &config.credentials)?;
@@ -86,7 +86,7 @@ impl Client {
         };
         let shared = Shared {
             routers,
-            institution,
+            access,
             assets: KnownAssets::new(&config.genesis.assets),
             genesis: config.genesis,
             cluster: expected,
@@ -125,10 +125,18 @@ impl Client {
         &self.shared.cluster
     }
 
-    /// The institution that the client acts for, from its certificate.
+    /// The institution that the client acts for, from its certificate. Names are looked up there.
+    /// For an auditor it is the first institution of the genesis.
     #[must_use]
     pub fn institution(&self) -> InstitutionId {
-        self.shared.institution
+        let first = || self.genesis().institutions.first().map(|entry| entry.id);
+        self.access().institution().or_else(first).unwrap_or_default()
+    }
+
+    /// What the client's certificate allows.
+    #[must_use]
+    pub fn access(&self) -> Access {
+        self.shared.access
     }
 
     /// Which chain owns which slots, as proved when the client connected. An old table does no

@@ -52,6 +52,10 @@ pub enum AskError {
     /// The router or the chain refused the request.
     #[error("refused: {0}")]
     Refused(String),
+    /// The certificate lacks the right to read this, or it is revoked. Nothing follows from it
+    /// about the account or payment.
+    #[error("denied: {0}")]
+    Denied(String),
     /// The answer does not fit the request: the router or node is faulty.
     #[error("asked for {asked}, got another kind of answer")]
     OtherAnswer {

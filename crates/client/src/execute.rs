@@ -85,7 +85,9 @@ impl Client {
         payer: AccountId,
         payee: AccountId,
     ) -> Result<Option<KeptKey>, AskError> {
-        let (institution, hash) = (self.institution(), key.0.hash);
+        // An auditor reads the keys of the payer's institution.
+        let institution = self.access().institution().unwrap_or(payer.institution());
+        let hash = key.0.hash;
         let query = Query::Key(KeyScope { institution, debit: payer, credit: payee, hash });
         let chain = self.chain_of(routing_account(payer, payee));
         let answer = self.read_as(chain, query, "a key", |value| match value {

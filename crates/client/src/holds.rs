@@ -5,6 +5,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, ChainId, Detail, PaymentId, TimeMs};
 use tributary_wire::query::{AnswerValue, Query};
 
+use crate::chain_outcome::withheld;
 use crate::client::{AsOf, Client};
 use crate::error::AskError;
 
@@ -28,9 +29,11 @@ impl Client {
     /// # Errors
     /// [`AskError`] if a chain does not answer.
     pub async fn find_hold(&self, id: PaymentId) -> Result<Option<HoldReport>, AskError> {
+        let mut is_withheld = false;
         for chain in self.routes().user_chains() {
-            let found = self.exact_outcome(chain, id).await?;
-            let found = found.map(|found| (found.payment, found.receipt.detail()));
+            let outcome = self.read_outcome(chain, Query::Outcome(id)).await?;
+            is_withheld |= outcome.is_withheld;
+            let found = outcome.answer.found.map(|found| (found.payment, found.receipt.detail()));
             let Some((Some(payment), Detail::HeldUntil(until))) = found else { continue };
             let open = self.read_as(chain, Query::Hold(id), "a hold", |value| match value {
                 AnswerValue::Hold(open) => Some(open),
@@ -39,7 +42,7 @@ impl Client {
             let remaining = open.await?.value.map_or(Amount::ZERO, |hold| hold.remaining);
             return Ok(Some(HoldReport { chain, payment, until, remaining }));
         }
-        Ok(None)
+        if is_withheld { Err(withheld(id)) } else { Ok(None) }
     }
 
     /// A user's held and available money, with the next 1,000 open holds whose ids follow `after`.

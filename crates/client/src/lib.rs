@@ -63,12 +63,15 @@
 //! | [`Client::payment`] | the status by the id alone |
 //! | [`Client::wait_until_final`] | waits until pending payments are final |
 //! | [`Client::account`], [`Client::history`] | a user account and its payments, newest first |
-//! | [`Client::merchant`], [`Client::merchants`] | one merchant on all chains; all merchants |
+//! | [`Client::merchant`], [`Client::merchants`] | one merchant on all chains; your merchants |
+//! | [`Client::merchant_profile`], [`Client::merchant_profiles`] | merchants of all institutions |
 //! | [`Client::wait_until_settled`] | waits until what is committed now has reached the HF chain |
 //! | [`Client::wait_until_announced`] | waits until all user chains know the merchants opened now |
 //! | [`Client::books`] | checks over all chains that no money is lost or made |
 //! | [`Client::chains`], [`Client::channels`] | the status of all chains; the channels of one |
 //! | [`Client::prove_payment`], [`Client::prove_balance`] | proofs to verify offline |
+//!
+//! The certificate decides what a client may read and write: see [`Access`].
 //!
 //! Proofs are verified without a client: [`verify_outcome`], [`verify_balance`].
 //!
@@ -156,6 +159,7 @@
 
 #![warn(missing_docs)]
 
+pub mod access;
 pub mod client;
 pub mod settings;
 
@@ -188,8 +192,10 @@ pub mod verdict;
 
 pub mod error;
 
+mod chain_outcome;
 mod routers;
 
+pub use access::Access;
 pub use account_statement::{AccountStatement, Movement, StatementError};
 pub use accounts::{HistoryPages, MerchantPages, MerchantReport};
 pub use chains::ChainOverview;
@@ -241,5 +247,5 @@ pub use tributary_types::{
     Hash, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Position, PublicKey, Receipt,
     Reference, SigningKey, TimeMs,
 };
-pub use tributary_wire::query::{HistoryEntry, ReplicaStatus};
+pub use tributary_wire::query::{HistoryEntry, MerchantProfile, ReplicaStatus};
 pub use tributary_wire::router::Outcome;

@@ -6,9 +6,9 @@
 
 use tributary_routing::placement::{candidates, place};
 use tributary_routing::route_account;
-use tributary_types::{AccountClass, AccountId, AccountName, AssetId, ChainId};
-use tributary_wire::query::{AnswerValue, Query};
+use tributary_types::{AccountClass, AccountId, AccountName, AssetId, ChainId, InstitutionId};
 
+use crate::access::Access;
 use crate::client::Client;
 use crate::error::{AskError, ResolveError};
 use crate::id::wall_clock;
@@ -61,6 +61,9 @@ impl Client {
     /// # Errors
     /// [`ResolveError::Unknown`] if there is neither.
     pub async fn resolve_any(&self, name: &AccountName) -> Result<AccountId, ResolveError> {
+        if matches!(self.access(), Access::Merchant(_)) {
+            return self.resolve_merchant(name).await;
+        }
         match self.resolve(AccountClass::User, name).await? {
             Some(account) => Ok(account),
             None => self.resolve_merchant(name).await,
@@ -70,8 +73,19 @@ impl Client {
     /// The ids that an account of this name can have: a single one if no placement rule applies.
     #[must_use]
     pub fn candidates(&self, class: AccountClass, name: &AccountName) -> Vec<AccountId> {
-        let slots = candidates(self.placement(), self.institution(), class, name);
-        let named = |slot| AccountId::named(class, self.institution(), name, slot);
+        self.candidates_at(self.institution(), class, name)
+    }
+
+    /// Like [`Client::candidates`], at any institution.
+    #[must_use]
+    pub fn candidates_at(
+        &self,
+        institution: InstitutionId,
+        class: AccountClass,
+        name: &AccountName,
+    ) -> Vec<AccountId> {
+        let slots = candidates(self.placement(), institution, class, name);
+        let named = |slot| AccountId::named(class, institution, name, slot);
         slots.into_iter().map(named).collect()
     }
 
@@ -95,14 +109,9 @@ impl Client {
     }
 
     async fn exists(&self, account: AccountId) -> Result<bool, AskError> {
-        let merchant = account.class() == AccountClass::Hf;
-        let query = if merchant { Query::Merchant(account) } else { Query::Account(account) };
-        let answer =
-            self.read_as(self.chain_of(account), query, "an account", |value| match value {
-                AnswerValue::Account(found) => Some(found.is_some()),
-                AnswerValue::Merchant(found) => Some(found.is_some()),
-                _ => None,
-            });
-        Ok(answer.await?.value)
+        Ok(match account.class() {
+            AccountClass::Hf => self.merchant_profile(account).await?.is_some(),
+            _ => self.account(account).await?.is_some(),
+        })
     }
 }

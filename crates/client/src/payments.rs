@@ -5,12 +5,12 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, OutcomeCode, PaymentId};
-use tributary_wire::query::{AnswerValue, PaymentFound, Query};
+use tributary_types::{ChainId, PaymentId};
 
+use crate::chain_outcome::withheld;
 use crate::client::Client;
 use crate::error::{AskError, FinalError};
-use crate::verdict::{ChainAnswer, LocatedOutcome, PaymentReport, judge};
+use crate::verdict::{LocatedOutcome, PaymentReport, judge};
 
 const FINAL_POLL_INTERVAL_MS: u64 = 20;
 /// Payments that one call polls at the same time.
@@ -25,6 +25,7 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if any chain does not answer: the status needs all of them.
+    /// [`AskError::Denied`] if the id is known only from payments between other parties.
     pub async fn payment(&self, id: PaymentId) -> Result<PaymentReport, AskError> {
         self.judge(id, None).await
     }
@@ -63,10 +64,19 @@ impl Client {
             reads.spawn(async move { client.payment_on(chain, id).await });
         }
         let answers: Result<Vec<_>, AskError> = reads.join_all().await.into_iter().collect();
-        let mut answers = answers?;
+        let answers = answers?;
+        // A withheld outcome is never that of a payment which this client may read.
+        let is_own = wanted
+            .is_some_and(|it| self.access().covers(it.debit) || self.access().covers(it.credit));
+        let may_be_withheld = answers.iter().any(|it| it.is_withheld && !(is_own && it.has_time()));
+        let mut answers: Vec<_> = answers.into_iter().map(|it| it.answer).collect();
         answers.sort_by_key(|answer| answer.chain);
         let window_back_ms = self.genesis().parameters.id_window_back_ms;
-        Ok(judge(id, wanted, &answers, self.routes(), window_back_ms))
+        let report = judge(id, wanted, &answers, self.routes(), window_back_ms);
+        if may_be_withheld && report.verdict.outcome().is_none() {
+            return Err(withheld(id));
+        }
+        Ok(report)
     }
 
     /// Waits until payments that are `awaiting_funds` or `in_transit` are final. Returns their
@@ -112,41 +122,6 @@ impl Client {
         self.wait_until_final(pending).await
     }
 
-    async fn payment_on(&self, chain: ChainId, id: PaymentId) -> Result<ChainAnswer, AskError> {
-        let answer = self.read_as(chain, Query::Payment(id), "a payment", |value| match value {
-            AnswerValue::Payment(found) => Some(found),
-            _ => None,
-        });
-        let answer = answer.await?;
-        let mut found = answer.value;
-        // For a payment, this code stands for a refusal that older programs do not know.
-        let is_reworded = |it: &PaymentFound| {
-            it.payment.is_some() && it.receipt.code == OutcomeCode::StatusConflict
-        };
-        if found.as_ref().is_some_and(is_reworded) {
-            match self.exact_outcome(chain, id).await {
-                Ok(exact) => found = exact.or(found),
-                // The router is such a program.
-                Err(AskError::Refused(_)) => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(ChainAnswer { chain, time: answer.time, found })
-    }
-
-    /// The outcome of an id on one chain, with the codes of payments with terms.
-    pub(crate) async fn exact_outcome(
-        &self,
-        chain: ChainId,
-        id: PaymentId,
-    ) -> Result<Option<PaymentFound>, AskError> {
-        let answer = self.read_as(chain, Query::Outcome(id), "an outcome", |value| match value {
-            AnswerValue::Payment(found) => Some(found),
-            _ => None,
-        });
-        Ok(answer.await?.value)
-    }
-
     /// Polls a chain until it has a final outcome of the payment.
     pub(crate) async fn final_on(
         &self,
@@ -155,7 +130,11 @@ impl Client {
     ) -> Result<LocatedOutcome, FinalError> {
         let begin = Instant::now();
         loop {
-            let Some(found) = self.payment_on(chain, id).await?.found else {
+            let outcome = self.payment_on(chain, id).await?;
+            if outcome.is_withheld {
+                return Err(withheld(id).into());
+            }
+            let Some(found) = outcome.answer.found else {
                 return Err(FinalError::Unknown { id, chain });
             };
             let code = found.receipt.code;

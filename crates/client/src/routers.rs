@@ -11,7 +11,7 @@ use tributary_transport::{
     Backoff, Credentials, Endpoint, Expected, PeerLink, RequestError, Role, RoleKind,
 };
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
-use tributary_wire::{decode, encode};
+use tributary_wire::{decode, denial, encode};
 
 use crate::error::{AskError, ConnectError};
 
@@ -46,9 +46,9 @@ impl Routers {
         let endpoint = Endpoint::client(credentials)
             .map_err(|error| ConnectError::Endpoint(error.to_string()))?;
         // The router of another institution would refuse these payments, and could lie about them.
-        let router = match credentials.identity().role {
-            Role::Institution(institution) => Expected::router_of(institution),
-            Role::Node | Role::Relay | Role::Router(_) => Expected::any(RoleKind::Router),
+        let router = match credentials.identity().role.router() {
+            Some(Role::Router(institution)) => Expected::router_of(institution),
+            _ => Expected::named(RoleKind::Auditor, &credentials.identity().name),
         };
         let connect = |address: &SocketAddr| endpoint.connect(*address, router.clone());
         let links = routers.iter().map(connect).collect();
@@ -71,7 +71,9 @@ impl Routers {
                 return Attempt::Reply(RouterReply::Error(RouterError::Refused(reason)));
             }
             Ok(Err(error)) if error.was_sent() => Attempt::Lost(error.to_string()),
-            Ok(Err(error)) => Attempt::NotSent(error.to_string()),
+            Ok(Err(error)) => {
+                Attempt::NotSent(self.links[used].revoked().unwrap_or_else(|| error.to_string()))
+            }
             Err(_) => Attempt::Lost("no answer in time".to_owned()),
         };
         let next = (used + 1) % self.links.len();
@@ -95,6 +97,9 @@ impl Routers {
                         (error.to_string(), retry_after_ms)
                     }
                     RouterError::OutcomeUnknown(reason) => (reason, 0),
+                    RouterError::Refused(ref text) if let Some(reason) = denial::reason(text) => {
+                        return Err(AskError::Denied(reason.to_owned()));
+                    }
                     RouterError::Malformed { .. } | RouterError::Refused(_) => {
                         return Err(AskError::Refused(error.to_string()));
                     }
@@ -102,6 +107,10 @@ impl Routers {
                 Attempt::Reply(reply) => return Ok(reply),
                 Attempt::NotSent(reason) | Attempt::Lost(reason) => (reason, 0),
             };
+            let revoked: Option<Vec<_>> = self.links.iter().map(PeerLink::revoked).collect();
+            if let Some(reason) = revoked.and_then(|mut reasons| reasons.pop()) {
+                return Err(AskError::Denied(reason));
+            }
             backoff.wait(hint_ms, deadline).await;
             if Instant::now() >= deadline {
                 let waited_ms = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);

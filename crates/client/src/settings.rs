@@ -1,7 +1,7 @@
 //! The client's configuration and its file.
 //!
 //! ```toml
-//! institution = 1                   # as in the certificate
+//! institution = 1                   # optional; as in the certificate
 //! routers = ["127.0.0.1:7101"]      # tried in this order
 //! genesis = "genesis.json"
 //! signing_key = "front-end.key"     # optional: a key that is registered for the institution
@@ -22,8 +22,10 @@ use serde::Deserialize;
 use thiserror::Error;
 use tributary_ledger::genesis::Genesis;
 use tributary_routing::PlacementRule;
-use tributary_transport::{Credentials, Role};
+use tributary_transport::Credentials;
 use tributary_types::{InstitutionId, SigningKey};
+
+use crate::access::Access;
 
 /// The configuration for [`Client::connect`](crate::Client::connect).
 #[derive(Debug, Clone)]
@@ -31,7 +33,7 @@ pub struct ClientConfig {
     /// Routers of the institution. The client uses the first one that answers, and changes to
     /// another one if it fails.
     pub routers: Vec<SocketAddr>,
-    /// The client's certificate and key. The certificate must be of a front-end of an institution.
+    /// The client's certificate and key. It is of a front-end, a merchant or an auditor.
     pub credentials: Credentials,
     /// The genesis of the cluster. The client verifies all proofs against it.
     pub genesis: Genesis,
@@ -90,9 +92,10 @@ impl ClientConfig {
             Credentials::load(&base.join(tls.ca), &base.join(tls.certificate), &base.join(tls.key))
                 .map_err(|error| ConfigError::Credentials(error.to_string()))?;
         let identity = credentials.identity();
-        if identity.role != Role::Institution(file.institution) {
-            let (found, expected) = (identity, file.institution);
-            let reason = format!("{found} is no front-end of institution {expected}");
+        if let Some(expected) = file.institution
+            && Access::of(identity.role).and_then(Access::institution) != Some(expected)
+        {
+            let reason = format!("{identity} is no front-end of institution {expected}");
             return Err(ConfigError::Credentials(reason));
         }
         let signing_key = file.signing_key.map(|path| load_key(&base.join(path))).transpose()?;
@@ -127,7 +130,7 @@ fn load_key(path: &Path) -> Result<SigningKey, ConfigError> {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ClientFile {
-    institution: InstitutionId,
+    institution: Option<InstitutionId>,
     routers: Vec<SocketAddr>,
     genesis: PathBuf,
     signing_key: Option<PathBuf>,

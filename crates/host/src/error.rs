@@ -5,7 +5,7 @@ use tributary_replica::store::StorageFault;
 use tributary_service::data_dir::DataDirError;
 use tributary_service::observe::ObserveError;
 use tributary_service::shutdown::TaskFailure;
-use tributary_transport::{BindError, CredentialsError};
+use tributary_transport::{BindError, CredentialsError, RevocationFileError};
 use tributary_types::ChainId;
 
 use crate::cluster::ClusterError;
@@ -27,6 +27,8 @@ pub enum StartError {
     Observe(#[from] ObserveError),
     #[error(transparent)]
     DataDir(#[from] DataDirError),
+    #[error(transparent)]
+    Revocations(#[from] RevocationFileError),
     /// Log, checkpoints or archive.
     #[error("data: {0}")]
     Storage(#[from] StorageFault),

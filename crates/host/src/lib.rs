@@ -27,6 +27,7 @@ mod log;
 mod measure;
 mod network;
 mod readiness;
+mod rights;
 mod server;
 mod stop;
 mod storage;

@@ -30,6 +30,7 @@
 //! | `tributary_owner_signatures_total` | counter | at, how | owner signatures at `admission` or `execution` that were `verified` or `remembered` |
 //! | `tributary_overloaded_total` | counter | chain | requests answered `overloaded` here; chain `all` for those refused unread, by their size |
 //! | `tributary_refused_total` | counter | | requests and messages refused |
+//! | `tributary_denied_total` | counter | what | a `read`, a `request`, a `revoked` certificate |
 //! | `tributary_peer_messages_lost_total` | counter | chain, queue | messages lost to a full queue |
 
 use std::time::Duration;
@@ -173,6 +174,11 @@ pub fn overloaded_unread() {
 /// Counts a request that was answered `overloaded`.
 pub fn overloaded(chain: ChainId) {
     counter!("tributary_overloaded_total", "chain" => chain.to_string()).increment(1);
+}
+
+/// A peer lacked the right.
+pub fn denied(what: &'static str) {
+    counter!("tributary_denied_total", "what" => what).increment(1);
 }
 
 pub fn refused() {

@@ -30,7 +30,7 @@ use tributary_replica::{Replica, ReplicaConfig};
 use tributary_service::observe::Observer;
 use tributary_service::telemetry::MetricsHandle;
 use tributary_service::{Supervisor, data_dir};
-use tributary_transport::{Endpoint, Listener, Renewal, UnixSockets};
+use tributary_transport::{Endpoint, Listener, Renewal, RevocationFile, UnixSockets};
 use tributary_types::ChainId;
 
 use crate::archive::backfill::{Backfill, BackfillContext};
@@ -67,8 +67,8 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let limits = &checked.config.limits;
     let runtime = runtime(limits.archive_read_threads)?;
     let entered = runtime.enter();
-    let observer = runtime.block_on(Observer::bind(checked.node.http))?;
-    let storage = open(&checked)?;
+    let observer = runtime.block_on(observer(&checked))?;
+    let (storage, revocation_file) = open(&checked)?;
     let endpoint = Endpoint::client(&checked.credentials)?;
     let links = NodeLinks::dial(&endpoint, &checked.cluster.topology, &checked.node.replicas);
 
@@ -106,6 +106,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let (address, http) = (listener.local_addr()?, observer.address());
     supervisor.task("http", observer.serve(Arc::new(readiness.clone()), metrics));
     supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
+    supervisor.task("revocations", async { Err::<(), _>(revocation_file.run().await) });
     start_backfills(&supervisor, &checked, &replicas, &mut wired);
     drop(entered);
     let mut host = Host {
@@ -133,11 +134,18 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     Ok(host)
 }
 
-fn open(checked: &Checked) -> Result<Storage, StartError> {
+async fn observer(checked: &Checked) -> Result<Observer, StartError> {
+    let revocations = checked.credentials.revocations().clone();
+    Ok(Observer::bind(checked.node.http).await?.with_revocations(move || revocations.to_text()))
+}
+
+fn open(checked: &Checked) -> Result<(Storage, RevocationFile), StartError> {
     let data_dir = &checked.config.data_dir;
     data_dir::check(data_dir)?;
     let log_bytes = checked.config.limits.log_bytes(checked.hosted.len());
-    Ok(Storage::open(data_dir, log_bytes)?)
+    let revocations = checked.credentials.revocations();
+    let revocation_file = RevocationFile::open(data_dir::revocations(data_dir), revocations)?;
+    Ok((Storage::open(data_dir, log_bytes)?, revocation_file))
 }
 
 /// What the chains of a node share.

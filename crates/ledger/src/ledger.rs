@@ -322,6 +322,20 @@ impl Ledger {
         merchants.iter().skip(count).map(|merchant| merchant.view())
     }
 
+    /// As [`Ledger::merchants_from`], counting only the merchants of one institution.
+    pub fn merchants_of(
+        &self,
+        institution: InstitutionId,
+        count: usize,
+    ) -> impl Iterator<Item = MerchantView> + '_ {
+        let merchants = match &self.chain_state {
+            ChainState::Hf(hf) => hf.merchants.rows(),
+            ChainState::User(_) => &[],
+        };
+        let own = merchants.iter().filter(move |merchant| merchant.id.institution() == institution);
+        own.skip(count).map(|merchant| merchant.view())
+    }
+
     /// The latest outcome of a payment or operation while its id is in the window. The archive has
     /// older ones.
     #[must_use]

@@ -9,6 +9,7 @@
 //! data_dir/log/               created first; without it there is no data
 //! data_dir/log/made           created with it, because the log may have its own disk
 //! data_dir/log/format         created at the first start, before the database
+//! data_dir/revocations        revoked certificates, if there are any
 //! data_dir/returning/chain-N  exists while the replica of chain N recovers from a lost
 //!                             disk
 //! ```
@@ -24,6 +25,7 @@ const LOG: &str = "log";
 const LOG_MADE: &str = "made";
 const LOG_FORMAT: &str = "format";
 const DATABASE: &str = "database";
+const REVOCATIONS: &str = "revocations";
 const RETURNING: &str = "returning";
 
 /// Why a data directory is created.
@@ -119,6 +121,12 @@ pub fn recovering_lost_disk(data_dir: &Path, chain: ChainId) -> Result<bool, Dat
 pub fn returned(data_dir: &Path, chain: ChainId) -> Result<(), DataDirError> {
     let mark = mark(data_dir, chain);
     fs::remove_file(&mark).map_err(at(&mark))
+}
+
+/// The file with the revoked certificates.
+#[must_use]
+pub fn revocations(data_dir: &Path) -> PathBuf {
+    data_dir.join(REVOCATIONS)
 }
 
 fn mark(data_dir: &Path, chain: ChainId) -> PathBuf {

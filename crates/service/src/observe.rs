@@ -1,4 +1,4 @@
-//! The HTTP endpoint of a process: `/healthz`, `/readyz`, `/metrics`.
+//! The HTTP endpoint of a process: `/healthz`, `/readyz`, `/metrics`, `/revocations`.
 //!
 //! `/healthz` answers 200 while the process runs. `/readyz` answers 200 if it is ready, otherwise
 //! 503; the body is `{"ready":…,"reasons":[…]}`. It is plain HTTP without authentication, and
@@ -48,6 +48,7 @@ pub struct ObserveError {
 pub struct Observer {
     listener: TcpListener,
     address: SocketAddr,
+    pages: Router<Shared>,
 }
 
 impl Observer {
@@ -65,7 +66,17 @@ impl Observer {
         };
         let listener = TcpListener::bind(address).await.map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
-        Ok(Self { listener, address })
+        Ok(Self { listener, address, pages: Router::new() })
+    }
+
+    /// Also answers `/revocations`, with the keys of the certificates that the process refuses.
+    #[must_use]
+    pub fn with_revocations(
+        self,
+        keys: impl Fn() -> String + Clone + Send + Sync + 'static,
+    ) -> Self {
+        let page = get(move || std::future::ready(keys()));
+        Self { pages: self.pages.route("/revocations", page), ..self }
     }
 
     /// The address, with the actual port if port 0 was requested.
@@ -85,7 +96,8 @@ impl Observer {
     ) -> Result<(), ObserveError> {
         let address = self.address;
         let upkeep = run_upkeep(metrics.clone());
-        let router = Router::new()
+        let router = self
+            .pages
             .route("/healthz", get(|| async { "ok\n" }))
             .route("/readyz", get(readyz))
             .route("/metrics", get(render))

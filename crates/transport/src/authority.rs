@@ -14,7 +14,8 @@ use thiserror::Error;
 use time::{Duration, OffsetDateTime};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
-use crate::identity::Identity;
+use crate::identity::{Identity, IdentityError};
+use crate::revocation::{AuthorityKey, KeyId, Revocation};
 
 /// The DNS name in every certificate. It only satisfies TLS: the URI identifies the peer, and only
 /// the cluster's CA is trusted.
@@ -35,6 +36,19 @@ pub enum AuthorityError {
     /// Certificate and private key do not belong together.
     #[error("certificate authority: its certificate is not of its private key")]
     OtherKey,
+}
+
+/// A certificate cannot be revoked.
+#[derive(Debug, Error)]
+pub enum RevokeError {
+    #[error("the CA cannot sign: {0}")]
+    Unusable(#[from] rcgen::Error),
+    #[error("the text is no PEM of a certificate")]
+    NotCertificate,
+    #[error("another CA issued the certificate")]
+    OtherIssuer,
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
 }
 
 /// A CA with its private key.
@@ -151,6 +165,27 @@ impl CertificateAuthority {
         let certificate_pem = params.signed_by(&key, &self.issuer)?.pem();
         Ok(Issued { certificate_pem, key_pem: key.serialize_pem() })
     }
+
+    /// Revokes a certificate of this CA, and tells whose it is. If an intermediate CA issued it,
+    /// the text must have the whole chain.
+    ///
+    /// # Errors
+    /// [`RevokeError`] if the text is not a peer's certificate from this CA.
+    pub fn revoke(&self, certificate_pem: &str) -> Result<(Identity, Revocation), RevokeError> {
+        let own = AuthorityKey::of(&certificates(&self.certificate_pem)?[0]);
+        let chain = certificates(certificate_pem)?;
+        let (own, key) = own.zip(KeyId::of(&chain[0])).ok_or(RevokeError::NotCertificate)?;
+        if !chain.iter().any(|certificate| own.has_issued(certificate)) {
+            return Err(RevokeError::OtherIssuer);
+        }
+        Ok((Identity::of_certificate(&chain[0])?, Revocation::sign(key, &own, self.issuer.key())?))
+    }
+}
+
+/// At least one.
+fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, RevokeError> {
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
+    all.ok().filter(|all| !all.is_empty()).ok_or(RevokeError::NotCertificate)
 }
 
 /// Hides the library's error, because that would quote the text.

@@ -19,11 +19,14 @@ use crate::authority::SERVER_NAME;
 use crate::identity::{Identity, IdentityError};
 use crate::pem::{Fingerprint, PemFiles, PemPaths};
 use crate::reset::ResetSecret;
+use crate::revocation::{AuthorityKey, Revocations};
 use crate::validity::{CertificateFields, NotValidNow, UtcDate, Validity};
 use crate::verifier::{ClientVerifier, ServerVerifier};
 
 /// The application protocol. Peers of another version cannot connect.
 const PROTOCOL: &[u8] = b"tributary/2";
+/// The same with a stream of revocations in each direction. It is used if both peers know it.
+pub(crate) const PROTOCOL_WITH_REVOCATIONS: &[u8] = b"tributary/2+revocations";
 
 /// Why credentials cannot be used.
 #[derive(Debug, Error)]
@@ -65,9 +68,9 @@ pub enum CredentialsError {
     #[error("the new certificate is of {found}, this is {expected}")]
     OtherIdentity {
         /// The identity of the process.
-        expected: Identity,
+        expected: Box<Identity>,
         /// The identity in the new certificate.
-        found: Identity,
+        found: Box<Identity>,
     },
 }
 
@@ -81,6 +84,7 @@ pub struct Credentials {
     periods: Arc<[Period]>,
     files: Option<Arc<PemPaths>>,
     fingerprint: Fingerprint,
+    revocations: Revocations,
 }
 
 /// The validity of one certificate that this process depends on.
@@ -120,6 +124,12 @@ impl Credentials {
         &self.identity
     }
 
+    /// The certificates that endpoints and listeners with these credentials refuse.
+    #[must_use]
+    pub const fn revocations(&self) -> &Revocations {
+        &self.revocations
+    }
+
     /// Whether this process's certificate and its CA's are valid at `now`. Peers use their own
     /// clocks.
     ///
@@ -150,7 +160,7 @@ impl Credentials {
 
     /// Whether a running process may switch to the `new` credentials.
     pub(crate) fn check_successor(&self, new: &Self) -> Result<(), CredentialsError> {
-        let (expected, found) = (self.identity.clone(), new.identity.clone());
+        let (expected, found) = (Box::new(self.identity.clone()), Box::new(new.identity.clone()));
         if expected == found {
             Ok(())
         } else {
@@ -213,7 +223,7 @@ impl Credentials {
         // use.
         server.send_tls13_tickets = 0;
         server.session_storage = Arc::new(NoServerSessionStorage {});
-        server.alpn_protocols = vec![PROTOCOL.to_vec()];
+        server.alpn_protocols = vec![PROTOCOL_WITH_REVOCATIONS.to_vec(), PROTOCOL.to_vec()];
         let mut client = rustls::ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(|error| key_error(&error))?
@@ -222,7 +232,7 @@ impl Credentials {
             .with_client_auth_cert(chain, key)
             .map_err(|error| key_error(&error))?;
         client.resumption = Resumption::disabled();
-        client.alpn_protocols = vec![PROTOCOL.to_vec()];
+        client.alpn_protocols = vec![PROTOCOL_WITH_REVOCATIONS.to_vec(), PROTOCOL.to_vec()];
         let credentials = Self {
             identity,
             server: Arc::new(server.try_into().map_err(|error| key_error(&error))?),
@@ -231,6 +241,7 @@ impl Credentials {
             periods,
             files: pem.paths.clone(),
             fingerprint: pem.fingerprint(),
+            revocations: Revocations::new(ca.iter().filter_map(AuthorityKey::of).collect()),
         };
         credentials.check_at(OffsetDateTime::now_utc())?;
         Ok(credentials)

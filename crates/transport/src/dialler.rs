@@ -8,13 +8,12 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use quinn::{Connection, ConnectionError};
+use quinn::{Connection, ConnectionError, RecvStream};
 use rand::RngExt as _;
 use tokio::io::{AsyncRead, AsyncWriteExt as _};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
-use crate::authority::SERVER_NAME;
 use crate::closed_port::Probe;
 use crate::identity::{Expected, Identity};
 use crate::limits::{
@@ -25,7 +24,7 @@ use crate::link::{Endpoint, Session};
 use crate::listener::identity_of;
 use crate::outgoing::Outgoing;
 use crate::queue::frame_queue;
-use crate::socket::transport_config;
+use crate::revocation::{KeyId, exchange};
 use crate::stats::count;
 use crate::stream::{CloseCode, STREAM_OF_MESSAGES, write_frames};
 use crate::unix_sockets::{self, SocketPair};
@@ -36,11 +35,15 @@ pub(crate) struct Dialler {
     pub(crate) expected: Expected,
     /// See [`PeerLink::ends`](crate::PeerLink::ends).
     pub(crate) ends_found: watch::Sender<u64>,
+    /// See [`PeerLink::revoked`](crate::PeerLink::revoked).
+    pub(crate) revoked_found: watch::Sender<Option<String>>,
 }
 
 /// Why there is no connection.
 enum NoConnection {
     NoListener,
+    /// The certificate of either end.
+    Revoked(String),
     Other(String),
 }
 
@@ -61,6 +64,10 @@ impl Dialler {
                 () = sessions.closed() => return,
             };
             let is_closed = matches!(attempt, Err(NoConnection::NoListener));
+            self.revoked_found.send_replace(match &attempt {
+                Err(NoConnection::Revoked(reason)) => Some(reason.clone()),
+                _ => None,
+            });
             match attempt {
                 Ok((connection, peer)) => {
                     let begin = Instant::now();
@@ -73,7 +80,7 @@ impl Dialler {
                     delay = if lasted { RECONNECT_DELAY_MIN } else { doubled(delay) };
                 }
                 Err(NoConnection::NoListener) => self.report_peer_end(),
-                Err(NoConnection::Other(reason)) => {
+                Err(NoConnection::Other(reason) | NoConnection::Revoked(reason)) => {
                     self.endpoint.refusals.warn(&self.address.to_string(), &reason);
                     delay = doubled(delay);
                 }
@@ -93,32 +100,64 @@ impl Dialler {
         if probe.is_some_and(Probe::is_refused) {
             return Err(NoConnection::NoListener);
         }
-        let mut config = quinn::ClientConfig::new(self.endpoint.credentials().client());
-        config.transport_config(transport_config());
-        let connecting =
-            match self.endpoint.endpoint.connect_with(config, self.address, SERVER_NAME) {
-                Ok(connecting) => connecting,
-                // This process is stopping: there is nothing to try and nothing to log.
-                Err(quinn::ConnectError::EndpointStopping) => return std::future::pending().await,
-                Err(error) => return Err(error.to_string().into()),
-            };
-        let connected = tokio::select! {
-            connected = timeout(HANDSHAKE_WAIT, connecting) => connected,
-            () = port_closes(probe, || 0) => return Err(NoConnection::NoListener),
+        let connecting = match self.endpoint.start_handshake(self.address) {
+            Ok(connecting) => connecting,
+            // This process is stopping: there is nothing to try and nothing to log.
+            Err(quinn::ConnectError::EndpointStopping) => return std::future::pending().await,
+            Err(error) => return Err(error.to_string().into()),
         };
-        let connection = match connected {
-            Ok(Ok(connection)) => connection,
-            Ok(Err(error)) => return Err(error.to_string().into()),
-            Err(_) => return Err("the handshake timed out".to_owned().into()),
-        };
-        let found = identity_of(&connection)?;
-        if self.expected.admits(&found) {
-            return Ok((connection, found));
+        let connected =
+            async { self.admit(connecting.await.map_err(|error| error.to_string())?).await };
+        tokio::select! {
+            connected = timeout(HANDSHAKE_WAIT, connected) => {
+                connected.map_err(|_| "the handshake timed out".to_owned())?
+            }
+            () = port_closes(probe, || 0) => Err(NoConnection::NoListener),
         }
-        count(&self.endpoint.stats.identities_refused);
-        let reason = format!("expected a {}, found {found}", self.expected.role);
-        connection.close(CloseCode::NotAdmitted.code(), reason.as_bytes());
-        Err(reason.into())
+    }
+
+    /// Checks the peer and reads its revocations. So a process knows them before any reply.
+    async fn admit(&self, connection: Connection) -> Result<(Connection, Identity), NoConnection> {
+        let (found, key) = identity_of(&connection)?;
+        if !self.expected.admits(&found) {
+            count(&self.endpoint.stats.identities_refused);
+            let reason = format!("expected a {}, found {found}", self.expected.role);
+            connection.close(CloseCode::NotAdmitted.code(), reason.as_bytes());
+            return Err(reason.into());
+        }
+        let revocations = &self.endpoint.revocations;
+        let later = exchange::receive_first(revocations, &connection).await;
+        if let Some(ConnectionError::ApplicationClosed(close)) = connection.close_reason()
+            && close.error_code == CloseCode::Revoked.code()
+        {
+            return Err(NoConnection::Revoked(String::from_utf8_lossy(&close.reason).into_owned()));
+        }
+        exchange::check(revocations, &connection, &found, key).map_err(NoConnection::Revoked)?;
+        self.exchange_revocations(connection.clone(), found.clone(), key, later?);
+        Ok((connection, found))
+    }
+
+    /// Starts a task that ends with the connection.
+    fn exchange_revocations(
+        &self,
+        connection: Connection,
+        peer: Identity,
+        key: KeyId,
+        incoming: Option<RecvStream>,
+    ) {
+        let Endpoint { revocations, refusals, .. } = self.endpoint.clone();
+        tokio::spawn(async move {
+            let receiving = async {
+                let Some(incoming) = incoming else { return Ok(()) };
+                exchange::receive(&revocations, incoming).await.inspect_err(|reason| {
+                    connection.close(CloseCode::Malformed.code(), reason.as_bytes());
+                })
+            };
+            let guarding = exchange::guard(&revocations, &connection, &peer, key);
+            if let Err(reason) = tokio::try_join!(receiving, guarding) {
+                refusals.warn(&peer.to_string(), &reason);
+            }
+        });
     }
 
     /// Serves one connection until it breaks. Returns `None` once the link is dropped.
@@ -129,7 +168,10 @@ impl Dialler {
         probe: Option<&Probe>,
         sessions: &watch::Sender<Option<Arc<Session>>>,
     ) -> Option<()> {
-        let Some(streams) = self.open(&connection, peer).await else { return Some(()) };
+        let Some(streams) = self.open(&connection, peer).await else {
+            connection.close(CloseCode::Done.code(), b"no streams");
+            return Some(());
+        };
         let (requests, request_queue) = frame_queue(LINK_REQUESTS_MAX, LINK_BYTES_MAX);
         let (messages, message_queue) = frame_queue(LINK_MESSAGES_MAX, LINK_BYTES_MAX);
         let session = Arc::new(Session {

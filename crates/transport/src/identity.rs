@@ -7,13 +7,15 @@
 //! tributary:relay/NAME
 //! tributary:router/INSTITUTION/NAME
 //! tributary:institution/INSTITUTION/NAME
+//! tributary:merchant/ACCOUNT/NAME
+//! tributary:auditor/NAME
 //! ```
 
 use std::fmt;
 use std::str::FromStr;
 
 use thiserror::Error;
-use tributary_types::InstitutionId;
+use tributary_types::{AccountClass, AccountId, InstitutionId};
 
 /// Longest name, in bytes.
 pub const NAME_BYTES_MAX: usize = 64;
@@ -29,6 +31,10 @@ pub enum Role {
     Router(InstitutionId),
     /// A front-end of an institution.
     Institution(InstitutionId),
+    /// Reads one merchant, through a router of the merchant's institution.
+    Merchant(AccountId),
+    /// Reads everything and writes nothing. An auditor's own router has this role too.
+    Auditor,
 }
 
 impl Role {
@@ -39,17 +45,32 @@ impl Role {
             Self::Relay => RoleKind::Relay,
             Self::Router(_) => RoleKind::Router,
             Self::Institution(_) => RoleKind::Institution,
+            Self::Merchant(_) => RoleKind::Merchant,
+            Self::Auditor => RoleKind::Auditor,
+        }
+    }
+
+    /// The role of the routers that serve this role; `None` if it is no front-end.
+    #[must_use]
+    pub const fn router(self) -> Option<Self> {
+        match self {
+            Self::Institution(institution) => Some(Self::Router(institution)),
+            Self::Merchant(account) => Some(Self::Router(account.institution())),
+            Self::Auditor => Some(Self::Auditor),
+            Self::Node | Self::Relay | Self::Router(_) => None,
         }
     }
 }
 
-/// A role without its institution.
+/// A role without its institution or account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RoleKind {
     Node,
     Relay,
     Router,
     Institution,
+    Merchant,
+    Auditor,
 }
 
 impl fmt::Display for RoleKind {
@@ -59,6 +80,8 @@ impl fmt::Display for RoleKind {
             Self::Relay => "relay",
             Self::Router => "router",
             Self::Institution => "institution",
+            Self::Merchant => "merchant",
+            Self::Auditor => "auditor",
         })
     }
 }
@@ -107,7 +130,8 @@ impl fmt::Display for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{SCHEME}{}/", self.role.kind())?;
         match self.role {
-            Role::Node | Role::Relay => {}
+            Role::Node | Role::Relay | Role::Auditor => {}
+            Role::Merchant(account) => write!(f, "{account}/")?,
             Role::Router(institution) | Role::Institution(institution) => {
                 write!(f, "{institution}/")?;
             }
@@ -127,6 +151,11 @@ impl FromStr for Identity {
             ["relay", name] => (Some(Role::Relay), *name),
             ["router", number, name] => (institution(number).map(Role::Router), *name),
             ["institution", number, name] => (institution(number).map(Role::Institution), *name),
+            ["merchant", account, name] => {
+                let is_merchant = |account: &AccountId| account.class() == AccountClass::Hf;
+                (account.parse().ok().filter(is_merchant).map(Role::Merchant), *name)
+            }
+            ["auditor", name] => (Some(Role::Auditor), *name),
             _ => (None, ""),
         };
         let valid = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
@@ -185,6 +214,7 @@ mod tests {
         for (role, uri) in [
             (Role::Node, "tributary:node/a-1"),
             (Role::Relay, "tributary:relay/a-1"),
+            (Role::Auditor, "tributary:auditor/a-1"),
             (router, "tributary:router/7/a-1"),
             (Role::Institution(InstitutionId::new(9)), "tributary:institution/9/a-1"),
         ] {
@@ -206,6 +236,7 @@ mod tests {
             "tributary:router/07/a",
             "tributary:router/+7/a",
             "tributary:king/a",
+            "tributary:merchant/7/a",
             "tributary:node/a b",
         ] {
             assert!(uri.parse::<Identity>().is_err(), "{uri}");

@@ -23,9 +23,9 @@
 //! # }
 //! ```
 //!
-//! All limits are in [`limits`]. There are no revocation lists: certificates are short-lived and
-//! replaced on disk ([`Renewal`]). A failed request is not retried, because only the caller knows
-//! whether that is safe ([`Backoff`] says when).
+//! All limits are in [`limits`]. Certificates are replaced on disk ([`Renewal`]), and connections
+//! spread the news of revoked ones ([`Revocations`]). A failed request is not retried, because only
+//! the caller knows whether that is safe ([`Backoff`] says when).
 
 pub mod authority;
 mod backoff;
@@ -47,6 +47,7 @@ mod queue;
 mod refusals;
 mod renewal;
 mod reset;
+mod revocation;
 mod server_connection;
 mod socket;
 mod stats;
@@ -69,6 +70,9 @@ pub use link::{Endpoint, PeerLink, RequestError, SendError};
 pub use listener::{Handler, Listener};
 pub use refusals::RefusalLog;
 pub use renewal::Renewal;
+pub use revocation::{
+    KeyId, NotConfirmed, Revocation, RevocationFile, RevocationFileError, Revocations,
+};
 pub use socket::BindError;
 pub use stats::TransportStats;
 pub use unix_sockets::UnixSockets;

@@ -63,6 +63,12 @@ pub const EXPIRY_NOTICE: Duration = Duration::from_secs(30 * 24 * 3_600);
 pub const EXPIRY_NOTICE_INTERVAL: Duration = Duration::from_secs(3_600);
 /// How often an expired certificate is logged.
 pub const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
+/// Most revoked certificates. Those of a CA that is no longer trusted do not count after a restart.
+pub const REVOCATIONS_MAX: usize = 4_096;
+/// Longest signature of a revocation, in bytes: that of RSA with 8,192 bits.
+pub const REVOCATION_SIGNATURE_BYTES_MAX: usize = 1_024;
+/// Pause after the file of revocations could not be written.
+pub const REVOCATIONS_SAVE_PAUSE: Duration = Duration::from_secs(5);
 /// Requested size of the socket buffers, in bytes. The system may grant less.
 pub const SOCKET_BUFFER_BYTES: usize = 8 << 20;
 /// Flow control window of a stream, in bytes.
@@ -75,3 +81,4 @@ const _: () = assert!(WRITE_BYTES_MAX < FRAME_BYTES_MAX);
 const _: () = assert!(FRAME_BYTES_MAX < STREAM_WINDOW_BYTES as usize);
 const _: () = assert!(FRAME_BYTES_MAX < LINK_BYTES_MAX);
 const _: () = assert!(ACKNOWLEDGE_WAIT.as_millis() < DRAIN_WAIT.as_millis());
+const _: () = assert!(REVOCATIONS_MAX * (REVOCATION_SIGNATURE_BYTES_MAX + 128) < FRAME_BYTES_MAX);

@@ -15,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncWriteExt, BufReader};
 use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::time::timeout;
 
+use crate::authority::SERVER_NAME;
 use crate::credentials::Credentials;
 use crate::dialler::Dialler;
 use crate::expiry;
@@ -25,7 +26,8 @@ use crate::limits::{
 };
 use crate::queue::{FrameSender, NotQueued};
 use crate::refusals::RefusalLog;
-use crate::socket::{BindError, bind, close, take_large_datagrams};
+use crate::revocation::Revocations;
+use crate::socket::{BindError, bind, close, take_large_datagrams, transport_config};
 use crate::stats::{TransportStats, count, count_bytes};
 use crate::stream::STREAM_OF_ONE_LARGE_MESSAGE;
 
@@ -70,6 +72,7 @@ pub struct Endpoint {
     pub(crate) credentials: Arc<RwLock<Credentials>>,
     pub(crate) stats: Arc<TransportStats>,
     pub(crate) refusals: Arc<RefusalLog>,
+    pub(crate) revocations: Revocations,
 }
 
 impl Endpoint {
@@ -87,9 +90,16 @@ impl Endpoint {
             Arc::new(quinn::TokioRuntime),
         )
         .map_err(|error| BindError::Other { address, reason: error.to_string() })?;
+        let revocations = credentials.revocations().clone();
         let credentials = Arc::new(RwLock::new(credentials.clone()));
         tokio::spawn(expiry::watch(Arc::downgrade(&credentials)));
-        Ok(Self { endpoint, credentials, stats: Arc::default(), refusals: Arc::default() })
+        Ok(Self {
+            endpoint,
+            credentials,
+            stats: Arc::default(),
+            refusals: Arc::default(),
+            revocations,
+        })
     }
 
     /// A link to `address`. It connects in the background, and again whenever the connection
@@ -98,15 +108,33 @@ impl Endpoint {
     pub fn connect(&self, address: SocketAddr, expected: Expected) -> PeerLink {
         let (sender, session) = watch::channel(None);
         let (ends_found, ends) = watch::channel(0);
-        let dialler = Dialler { endpoint: self.clone(), address, expected, ends_found };
+        let (revoked_found, revoked) = watch::channel(None);
+        let dialler =
+            Dialler { endpoint: self.clone(), address, expected, ends_found, revoked_found };
         tokio::spawn(dialler.run(sender));
-        PeerLink { address, session, ends, stats: Arc::clone(&self.stats) }
+        PeerLink { address, session, ends, revoked, stats: Arc::clone(&self.stats) }
     }
 
     /// Uses other credentials for handshakes from now on.
     pub fn replace_credentials(&self, credentials: &Credentials) {
         let mut current = self.credentials.write().unwrap_or_else(PoisonError::into_inner);
         *current = credentials.clone();
+        self.revocations.trust_like(credentials.revocations());
+    }
+
+    /// The certificates that this endpoint refuses.
+    #[must_use]
+    pub const fn revocations(&self) -> &Revocations {
+        &self.revocations
+    }
+
+    pub(crate) fn start_handshake(
+        &self,
+        address: SocketAddr,
+    ) -> Result<quinn::Connecting, quinn::ConnectError> {
+        let mut config = quinn::ClientConfig::new(self.credentials().client());
+        config.transport_config(transport_config());
+        self.endpoint.connect_with(config, address, SERVER_NAME)
     }
 
     /// The credentials for new connections.
@@ -141,6 +169,7 @@ pub struct PeerLink {
     address: SocketAddr,
     session: watch::Receiver<Option<Arc<Session>>>,
     ends: watch::Receiver<u64>,
+    revoked: watch::Receiver<Option<String>>,
     stats: Arc<TransportStats>,
 }
 
@@ -166,6 +195,13 @@ impl PeerLink {
     #[must_use]
     pub fn is_connected(&self) -> bool {
         self.session.borrow().is_some()
+    }
+
+    /// The reason, if the last attempt to connect failed because this end's or the peer's
+    /// certificate is revoked.
+    #[must_use]
+    pub fn revoked(&self) -> Option<String> {
+        self.revoked.borrow().clone()
     }
 
     /// Counts how often the process at the address was found to have ended, or not to run. It may

@@ -17,6 +17,7 @@ use crate::limits::{
     CONNECTIONS_MAX, DRAIN_WAIT, HANDSHAKE_WAIT, HANDSHAKES_MAX, HANDSHAKES_UNPROVEN_MAX,
 };
 use crate::refusals::RefusalLog;
+use crate::revocation::{KeyId, Revocations, exchange};
 use crate::server_connection::ServerConnection;
 use crate::socket::{BindError, bind, close, take_large_datagrams, transport_config};
 use crate::stats::{TransportStats, count};
@@ -30,6 +31,20 @@ pub trait Handler: Send + Sync + 'static {
     /// # Errors
     /// The reason. The peer gets it too.
     fn admit(&self, peer: &Identity) -> Result<(), String>;
+
+    /// Whether the process has learnt which certificates are revoked. Once true, it stays true.
+    fn knows_revocations(&self) -> bool {
+        true
+    }
+
+    /// The reply that takes the place of [`Handler::request`] until
+    /// [`Handler::knows_revocations`]. `None` for a request that even a revoked peer may make.
+    fn early_reply(&self, _payload: &[u8]) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// Tells that a connection was refused or closed because the peer's certificate is revoked.
+    fn refused_as_revoked(&self) {}
 
     /// Answers a request. An error refuses it with a reason.
     fn request(
@@ -73,6 +88,7 @@ pub struct Listener {
     closing: watch::Sender<bool>,
     writers: Arc<Semaphore>,
     stats: Arc<TransportStats>,
+    revocations: Revocations,
 }
 
 /// Replaces the credentials of a listener.
@@ -80,11 +96,13 @@ pub struct Listener {
 pub(crate) struct ListenerHandle {
     endpoint: quinn::Endpoint,
     closing: watch::Receiver<bool>,
+    revocations: Revocations,
 }
 
 impl ListenerHandle {
     /// As [`Listener::replace_credentials`]. A stopping listener stays closed.
     pub(crate) fn replace_credentials(&self, credentials: &Credentials) {
+        self.revocations.trust_like(credentials.revocations());
         self.endpoint.set_server_config(Some(server_config(credentials)));
         if *self.closing.borrow() {
             self.endpoint.set_server_config(None);
@@ -97,6 +115,7 @@ pub(crate) struct Service<H> {
     pub(crate) handler: Arc<H>,
     pub(crate) stats: Arc<TransportStats>,
     pub(crate) refusals: RefusalLog,
+    pub(crate) revocations: Revocations,
     connections: Arc<FairLimit>,
     /// Permits for handshakes. They end before the connection is counted, so unknown peers take no
     /// connection from known ones.
@@ -143,6 +162,7 @@ impl Listener {
             handler,
             stats: Arc::clone(&stats),
             refusals: RefusalLog::default(),
+            revocations: credentials.revocations().clone(),
             connections: FairLimit::new(CONNECTIONS_MAX),
             handshakes: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
             acceptor: Arc::default(),
@@ -150,7 +170,13 @@ impl Listener {
             writers: Arc::clone(&writers),
         });
         tokio::spawn(service.run(endpoint.clone(), socket_listener));
-        Ok(Self { endpoint, closing, writers, stats })
+        Ok(Self {
+            endpoint,
+            closing,
+            writers,
+            stats,
+            revocations: credentials.revocations().clone(),
+        })
     }
 
     /// The address, with the actual port.
@@ -173,7 +199,11 @@ impl Listener {
     }
 
     pub(crate) fn handle(&self) -> ListenerHandle {
-        ListenerHandle { endpoint: self.endpoint.clone(), closing: self.closing.subscribe() }
+        ListenerHandle {
+            endpoint: self.endpoint.clone(),
+            closing: self.closing.subscribe(),
+            revocations: self.revocations.clone(),
+        }
     }
 
     /// Accepts no more connections and requests, waits for running requests and their replies, at
@@ -247,8 +277,8 @@ impl<H: Handler> Service<H> {
             Ok(Err(error)) => return self.refuse_handshake(address, &error.to_string()),
             Err(_) => return self.refuse_handshake(address, "the handshake took too long"),
         };
-        let peer = match self.identify(&connection) {
-            Ok(peer) => Arc::new(peer),
+        let (peer, key) = match self.identify(&connection) {
+            Ok((peer, key)) => (Arc::new(peer), key),
             Err(reason) => {
                 count(&self.stats.identities_refused);
                 self.refusals.warn(&address.ip().to_string(), &reason);
@@ -257,6 +287,9 @@ impl<H: Handler> Service<H> {
             }
         };
         drop(handshake);
+        if let Err(reason) = exchange::check(&self.revocations, &connection, &peer, key) {
+            return self.note_revoked(&peer, &reason);
+        }
         let Some(_place) = self.connections.acquire(&peer, 1) else {
             let reason = "too many connections";
             self.refusals.warn(&peer.to_string(), reason);
@@ -265,8 +298,13 @@ impl<H: Handler> Service<H> {
         };
         count(&self.stats.connections_accepted);
         count(&self.stats.connections_open);
-        ServerConnection::new(Arc::clone(&self), connection, peer).run().await;
+        ServerConnection::new(Arc::clone(&self), connection, peer, key).run().await;
         self.stats.connections_open.fetch_sub(1, std::sync::atomic::Ordering::Relaxed);
+    }
+
+    pub(crate) fn note_revoked(&self, peer: &Identity, reason: &str) {
+        self.handler.refused_as_revoked();
+        self.refusals.warn(&peer.to_string(), reason);
     }
 
     fn refuse_handshake(&self, address: SocketAddr, reason: &str) {
@@ -274,20 +312,21 @@ impl<H: Handler> Service<H> {
         self.refusals.warn(&address.ip().to_string(), reason);
     }
 
-    fn identify(&self, connection: &Connection) -> Result<Identity, String> {
-        let peer = identity_of(connection)?;
+    fn identify(&self, connection: &Connection) -> Result<(Identity, KeyId), String> {
+        let (peer, key) = identity_of(connection)?;
         self.handler.admit(&peer)?;
-        Ok(peer)
+        Ok((peer, key))
     }
 }
 
-/// The identity in the certificate of a connection's peer.
-pub(crate) fn identity_of(connection: &Connection) -> Result<Identity, String> {
+/// The identity and the key in the certificate of a connection's peer.
+pub(crate) fn identity_of(connection: &Connection) -> Result<(Identity, KeyId), String> {
     let chain = connection
         .peer_identity()
         .and_then(|any| any.downcast::<Vec<rustls_pki_types::CertificateDer<'static>>>().ok());
     let Some(certificate) = chain.as_ref().and_then(|chain| chain.first()) else {
         return Err("the peer shows no certificate".to_owned());
     };
-    Identity::of_certificate(certificate).map_err(|error| error.to_string())
+    let identity = Identity::of_certificate(certificate).map_err(|error| error.to_string())?;
+    Ok((identity, KeyId::of(certificate).ok_or("the peer's certificate has no key")?))
 }

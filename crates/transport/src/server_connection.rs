@@ -19,14 +19,18 @@ use crate::limits::{
 use crate::listener::{Handler, Service};
 use crate::outgoing::Outgoing;
 use crate::queue::frame_queue;
+use crate::revocation::{KeyId, exchange};
 use crate::stats::{count, count_bytes};
-use crate::stream::{CloseCode, STREAM_OF_MESSAGES, STREAM_OF_ONE_LARGE_MESSAGE, write_frames};
+use crate::stream::{
+    CloseCode, STREAM_OF_MESSAGES, STREAM_OF_ONE_LARGE_MESSAGE, STREAM_OF_REVOCATIONS, write_frames,
+};
 use crate::unix_sockets::PersistentStream;
 
 pub(crate) struct ServerConnection<H> {
     service: Arc<Service<H>>,
     connection: Connection,
     peer: Arc<Identity>,
+    key: KeyId,
     /// Each running request holds a permit.
     in_flight: Arc<Semaphore>,
 }
@@ -36,14 +40,16 @@ impl<H: Handler> ServerConnection<H> {
         service: Arc<Service<H>>,
         connection: Connection,
         peer: Arc<Identity>,
+        key: KeyId,
     ) -> Arc<Self> {
         let in_flight = Arc::new(Semaphore::new(REQUESTS_IN_FLIGHT_MAX));
-        Arc::new(Self { service, connection, peer, in_flight })
+        Arc::new(Self { service, connection, peer, key, in_flight })
     }
 
     /// Serves the peer's streams until the connection is closed.
     pub(crate) async fn run(self: Arc<Self>) {
         let mut sockets = self.service.acceptor.expect(&self.connection);
+        tokio::spawn(Arc::clone(&self).guard());
         loop {
             tokio::select! {
                 stream = self.connection.accept_bi() => {
@@ -69,6 +75,14 @@ impl<H: Handler> ServerConnection<H> {
                     }
                 },
             }
+        }
+    }
+
+    /// Tells the peer the revocations, and closes the connection once the peer is revoked.
+    async fn guard(self: Arc<Self>) {
+        let Self { service, connection, peer, key, .. } = &*self;
+        if let Err(reason) = exchange::guard(&service.revocations, connection, peer, *key).await {
+            service.note_revoked(peer, &reason);
         }
     }
 
@@ -121,6 +135,7 @@ impl<H: Handler> ServerConnection<H> {
         });
         let mut closing = closing.clone();
         let mut receive = BufReader::with_capacity(WRITE_BYTES_MAX, receive);
+        let mut is_checked = false;
         while !*closing.borrow_and_update() {
             replies.wait_for_space().await;
             let read = tokio::select! {
@@ -138,6 +153,18 @@ impl<H: Handler> ServerConnection<H> {
             }
             count(&stats.requests_received);
             count_bytes(&stats.bytes_received, frame.payload.len());
+            if !is_checked {
+                is_checked = self.service.handler.knows_revocations();
+                if self.service.revocations.contains(self.key) {
+                    return Ok(());
+                }
+                if !is_checked && let Some(reply) = self.service.handler.early_reply(&frame.payload)
+                {
+                    let (kind, payload) = (FrameKind::Reply, reply.into());
+                    replies.send(Frame { kind, number: frame.number, payload }).await;
+                    continue;
+                }
+            }
             let Ok(permit) = Arc::clone(&self.in_flight).acquire_owned().await else {
                 return Ok(());
             };
@@ -164,6 +191,9 @@ impl<H: Handler> ServerConnection<H> {
         match tag {
             STREAM_OF_MESSAGES => self.messages(receive).await,
             STREAM_OF_ONE_LARGE_MESSAGE => self.large_message(receive).await,
+            STREAM_OF_REVOCATIONS => exchange::receive(&self.service.revocations, receive)
+                .await
+                .map_err(Close::malformed),
             other => Err(Close::malformed(format!("stream tag {other} does not exist"))),
         }
     }

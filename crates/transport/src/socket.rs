@@ -27,6 +27,8 @@ const MTU_BYTES_MAX: u16 = BYTES_PER_CALL_MAX / DATAGRAMS_PER_CALL_MAX;
 const MTU_BYTES_INITIAL: u16 = 1_200;
 /// Bidirectional streams of a connection: one, for requests.
 const REQUEST_STREAMS_MAX: u32 = 1;
+/// One for messages, one for revocations.
+const LASTING_UNI_STREAMS: u32 = 2;
 
 /// Why a socket cannot be opened.
 #[derive(Debug, Error)]
@@ -86,7 +88,9 @@ pub(crate) fn transport_config() -> Arc<TransportConfig> {
         .max_idle_timeout(idle)
         .keep_alive_interval(Some(KEEP_ALIVE_INTERVAL))
         .max_concurrent_bidi_streams(VarInt::from_u32(REQUEST_STREAMS_MAX))
-        .max_concurrent_uni_streams(VarInt::from_u32(1 + LARGE_MESSAGES_IN_FLIGHT_MAX))
+        .max_concurrent_uni_streams(VarInt::from_u32(
+            LASTING_UNI_STREAMS + LARGE_MESSAGES_IN_FLIGHT_MAX,
+        ))
         .stream_receive_window(VarInt::from_u32(STREAM_WINDOW_BYTES))
         .receive_window(VarInt::from_u32(CONNECTION_WINDOW_BYTES))
         .send_window(u64::from(CONNECTION_WINDOW_BYTES))

@@ -18,6 +18,8 @@ use crate::stats::{TransportStats, count_bytes};
 pub(crate) const STREAM_OF_MESSAGES: u8 = 1;
 /// First byte of a unidirectional stream with one large message.
 pub(crate) const STREAM_OF_ONE_LARGE_MESSAGE: u8 = 2;
+/// First byte of a unidirectional stream with revocations.
+pub(crate) const STREAM_OF_REVOCATIONS: u8 = 3;
 
 /// Application error codes for closing a connection.
 #[derive(Debug, Clone, Copy)]
@@ -30,6 +32,8 @@ pub(crate) enum CloseCode {
     NotAdmitted = 2,
     /// The handler refused a message.
     MessageRefused = 3,
+    /// The peer's certificate is revoked.
+    Revoked = 4,
 }
 
 impl CloseCode {

@@ -12,6 +12,7 @@
 
 mod batch_outcomes;
 pub mod canonical;
+pub mod denial;
 mod growing_buffer;
 pub mod node;
 mod outcomes;

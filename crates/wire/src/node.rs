@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::{Batch, Certificate, Delivery, Header};
 use tributary_types::codec::{Decode, Encode};
-use tributary_types::{BlockHeight, ChainId, Receipt};
+use tributary_types::{AccountId, BlockHeight, ChainId, Receipt};
 
 use crate::canonical::{self, Canonical};
 use crate::query::{Answer, Query};
@@ -63,6 +63,8 @@ pub enum NodeRequestOf<B> {
         /// The lowest block, at most `from`.
         to: BlockHeight,
     },
+    /// From routers: reads with the rights of one merchant of the router's institution.
+    MerchantQuery { chain: ChainId, merchant: AccountId, query: Query },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 //! read index), so a read never returns an older state than an earlier read.
 
 use serde::{Deserialize, Serialize};
-use tributary_chain::operation::{AssetEntry, InstitutionEntry};
+use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
 use tributary_ledger::proof::{OutcomeProof, RoutesProof, StateProof};
 use tributary_ledger::{
     AccountHolds, AccountView, BooksReport, ChannelStatus, Hold, KeptKey, KeyScope, MerchantView,
@@ -10,7 +10,8 @@ use tributary_ledger::{
 };
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, BlockHeight, ChainId, InstitutionId, PaymentId, Position, Receipt, TimeMs,
+    AccountId, AccountName, AssetId, BlockHeight, ChainId, InstitutionId, PaymentId, Position,
+    Receipt, TimeMs,
 };
 
 /// Most entries of one page of a list.
@@ -27,7 +28,7 @@ pub enum Query {
     Proxy(AccountId),
     /// A merchant, on the HF chain.
     Merchant(AccountId),
-    /// Merchants of the HF chain, in the order in which they were opened.
+    /// The merchants that the caller may read, in the order in which they were opened.
     Merchants {
         /// Number of the first merchant to return, from 0.
         from: u32,
@@ -82,6 +83,12 @@ pub enum Query {
     /// The refunded sum of a payment.
     Refunded(PaymentId),
     Key(KeyScope),
+    /// What everyone may read of a merchant, on the HF chain.
+    MerchantProfile(AccountId),
+    /// The same for the next [`PAGE_ENTRIES_MAX`] merchants of all institutions.
+    MerchantProfiles {
+        from: u32,
+    },
 }
 
 /// The answer to a [`Query`], and the block whose state was read.
@@ -121,6 +128,27 @@ pub enum AnswerValue {
     Holds(Option<AccountHolds>),
     Refunded(Option<RefundedPayment>),
     Key(Option<KeptKey>),
+    /// Also to [`Query::MerchantProfile`], with one entry or none.
+    MerchantProfiles(Vec<MerchantProfile>),
+    /// To [`Query::Outcome`]: the id has an outcome here that the caller may not read.
+    Withheld,
+}
+
+/// What a payer needs to know of a merchant.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MerchantProfile {
+    pub account: AccountId,
+    pub name: AccountName,
+    pub asset: AssetId,
+    pub status: AccountStatus,
+}
+
+impl MerchantProfile {
+    #[must_use]
+    pub const fn of(merchant: &MerchantView) -> Self {
+        let MerchantView { account, name, asset, status, .. } = *merchant;
+        Self { account, name, asset, status }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -218,7 +218,8 @@ impl Handler for Node {
     async fn request(self: Arc<Self>, _: Arc<Identity>, payload: Bytes) -> Result<Vec<u8>, String> {
         let reply = match decode(&payload).map_err(|error| error.to_string())? {
             NodeRequest::Submit(batch) => self.submit(batch.0).await,
-            NodeRequest::Query { chain, query } => self.query(chain, &query),
+            NodeRequest::Query { chain, query }
+            | NodeRequest::MerchantQuery { chain, query, .. } => self.query(chain, &query),
             NodeRequest::Deliver { .. }
             | NodeRequest::Outgoing { .. }
             | NodeRequest::Blocks { .. } => {

@@ -67,8 +67,7 @@ impl Cluster {
             nodes.push(listener);
         }
         let config = LoadedConfig {
-            institution: INSTITUTION,
-            key: key.clone(),
+            institution: Some((INSTITUTION, key.clone())),
             credentials: issue(&authority, Role::Router(INSTITUTION), "router-1"),
             genesis: genesis.clone(),
             topology,

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tributary_client::{
-    AccountClass, AmountText, AssetCode, Client, Instruction, Leg, Order, PaymentDraft,
+    AccountClass, AmountText, AssetCode, AssetId, Client, Instruction, Leg, Order, PaymentDraft,
     SPLIT_LEGS_MAX, TimeMs,
 };
 
@@ -88,21 +88,7 @@ async fn prepare(
     legs: &[TypedLeg],
 ) -> Result<Prepared> {
     let (to, amount) = &legs[0];
-    let find = async |name: &Name| match name.is_issuer() {
-        true => Ok(None),
-        false => names::find(client, root, name).await.map(Some),
-    };
-    let (payer, payee) = tokio::try_join!(find(&arguments.from), find(to))?;
-    let Some(account) = payer.as_ref().or(payee.as_ref()) else {
-        bail!("{ISSUER} cannot pay itself");
-    };
-    let asset = match arguments.asset {
-        Some(code) => names::asset(client, code).await?.id,
-        None => account.asset,
-    };
-    let issuer = client.issuer(asset, client.chain_of(account.id));
-    let issuer = || Found { id: issuer, asset, label: ISSUER.to_owned() };
-    let (payer, payee) = (payer.unwrap_or_else(issuer), payee.unwrap_or_else(issuer));
+    let (payer, payee, asset) = parties(client, root, arguments, to).await?;
     // By the time of a retry, a short name can stand for a new account of this institution.
     let is_foreign = payee.id.institution() != client.institution();
     if arguments.order.is_some() && is_foreign && to.is_short() {
@@ -130,4 +116,34 @@ async fn prepare(
     }
     let request = Request::WithTerms(Instruction::split(&draft, further));
     Ok(Prepared { request, payer: payer.label, payees })
+}
+
+/// The payer, the payee and the asset of a payment.
+async fn parties(
+    client: &Client,
+    root: &Path,
+    arguments: &PayArguments,
+    to: &Name,
+) -> Result<(Found, Found, AssetId)> {
+    // A customer of another institution cannot be read. Its chain checks it when it is paid.
+    let unread =
+        to.id().filter(|id| id.class() == AccountClass::User && !client.access().covers(*id));
+    let find = async |name: &Name, is_read: bool| match is_read && !name.is_issuer() {
+        true => names::find(client, root, name).await.map(Some),
+        false => Ok(None),
+    };
+    let (payer, payee) = tokio::try_join!(find(&arguments.from, true), find(to, unread.is_none()))?;
+    let found = payer.as_ref().or(payee.as_ref());
+    let Some(account) = found.map(|it| it.id).or(unread) else {
+        bail!("{ISSUER} cannot pay itself");
+    };
+    let asset = match (arguments.asset, found) {
+        (Some(code), _) => names::asset(client, code).await?.id,
+        (None, Some(found)) => found.asset,
+        (None, None) => names::find(client, root, to).await.context("give --currency")?.asset,
+    };
+    let payee = payee.or(unread.map(|id| Found { id, asset, label: id.to_string() }));
+    let issuer = client.issuer(asset, client.chain_of(account));
+    let issuer = || Found { id: issuer, asset, label: ISSUER.to_owned() };
+    Ok((payer.unwrap_or_else(issuer), payee.unwrap_or_else(issuer), asset))
 }

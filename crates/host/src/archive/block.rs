@@ -8,7 +8,7 @@ use tributary_ledger::outcome::{BlockOutcomes, Subject};
 use tributary_replica::store::{StorageFault, StoredBlock};
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, PaymentId, Position, Receipt};
+use tributary_types::{AccountId, InstitutionId, PaymentId, Position, Receipt};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Block {
@@ -70,6 +70,14 @@ impl Block {
             None => Subject::Operation(&batch.operations[offset]),
         };
         Some((subject, &self.outcomes.receipts[index]))
+    }
+
+    /// The institution that signed the batch of an outcome; `None` for a late outcome.
+    #[must_use]
+    pub fn submitter(&self, index: u32) -> Option<InstitutionId> {
+        let number =
+            self.batch_starts.partition_point(|start| *start <= index as usize).checked_sub(1)?;
+        (!self.is_late(index)).then(|| self.body.batches[number].institution)
     }
 
     /// Whether the outcome at an index is a late one: the outcome of an earlier item.

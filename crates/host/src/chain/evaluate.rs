@@ -1,11 +1,12 @@
 //! Reads that the state alone answers: pure functions of the ledger.
 
-use tributary_ledger::Ledger;
+use tributary_ledger::{Ledger, MerchantView};
 use tributary_wire::node::NodeError;
-use tributary_wire::query::{AnswerValue, PAGE_ENTRIES_MAX, Query};
+use tributary_wire::query::{AnswerValue, MerchantProfile, PAGE_ENTRIES_MAX, Query};
 
 use super::input::{AsOf, Found, StateRead};
 use super::proof::ProofCapture;
+use crate::rights::Reader;
 
 /// Answers one read from the current state.
 ///
@@ -13,12 +14,20 @@ use super::proof::ProofCapture;
 /// [`NodeError::Refused`] for a query that the state alone does not answer.
 pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), NodeError> {
     let header = ledger.header();
-    let as_of = AsOf { height: header.height, time: header.time };
+    let as_of = AsOf {
+        height: header.height,
+        time: header.time,
+        restricts_reads: ledger.restricts_reads(),
+    };
     if matches!(read, StateRead::Proof(_)) && !header.has_state_root() {
         return Err(NodeError::Unavailable("the state has moved on: ask again".to_owned()));
     }
     let found = match read {
         StateRead::State(query) => Found::State(Box::new(state(ledger, query)?)),
+        StateRead::Merchants { reader, from, limit } => {
+            let page = merchants(ledger, reader.under_rules(as_of.restricts_reads), *from, *limit);
+            Found::State(Box::new(AnswerValue::Merchants(page)))
+        }
         StateRead::Payment(id) => Found::Payment(ledger.payment(id).map(|known| known.position)),
         StateRead::LastEntry(account) => Found::LastEntry(ledger.last_position(account)),
         StateRead::Proof(account) => Found::Proof(ProofCapture::of(ledger, account).map(Box::new)),
@@ -27,15 +36,27 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
     Ok((as_of, found))
 }
 
+fn merchants(ledger: &Ledger, reader: Reader, from: u32, limit: u32) -> Vec<MerchantView> {
+    let (from, limit) = (from as usize, limit.min(PAGE_ENTRIES_MAX) as usize);
+    match reader {
+        Reader::Unrestricted => ledger.merchants_from(from).take(limit).collect(),
+        Reader::Institution(own) => ledger.merchants_of(own, from).take(limit).collect(),
+        Reader::Merchant(own) => ledger.merchant(&own).into_iter().skip(from).take(limit).collect(),
+        Reader::Public => Vec::new(),
+    }
+}
+
 fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
     Ok(match query {
         Query::Account(id) => AnswerValue::Account(ledger.account(id)),
         Query::Proxy(id) => AnswerValue::Proxy(ledger.proxy(id)),
         Query::Merchant(id) => AnswerValue::Merchant(ledger.merchant(id)),
-        Query::Merchants { from, limit } => {
-            let limit = usize::try_from((*limit).min(PAGE_ENTRIES_MAX)).unwrap_or(usize::MAX);
-            let skip = usize::try_from(*from).unwrap_or(usize::MAX);
-            AnswerValue::Merchants(ledger.merchants_from(skip).take(limit).collect())
+        Query::MerchantProfile(id) => AnswerValue::MerchantProfiles(
+            ledger.merchant(id).iter().map(MerchantProfile::of).collect(),
+        ),
+        Query::MerchantProfiles { from } => {
+            let page = ledger.merchants_from(*from as usize).take(PAGE_ENTRIES_MAX as usize);
+            AnswerValue::MerchantProfiles(page.map(|view| MerchantProfile::of(&view)).collect())
         }
         Query::Assets => AnswerValue::Assets(ledger.registry().assets().cloned().collect()),
         Query::Institutions { after } => {
@@ -53,6 +74,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         Query::Refunded(id) => AnswerValue::Refunded(ledger.refunded(*id)),
         Query::Key(scope) => AnswerValue::Key(ledger.kept_key(scope)),
         Query::Status
+        | Query::Merchants { .. }
         | Query::KnownRules
         | Query::Outcome(_)
         | Query::ProveOutcome(_)

@@ -18,6 +18,7 @@ use tributary_wire::node::{NodeError, Submitted};
 use tributary_wire::query::{AnswerValue, Query};
 
 use super::proof::ProofCapture;
+use crate::rights::Reader;
 
 /// Work that the chain handed to another thread is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -106,6 +107,8 @@ pub struct MessageRange {
 pub enum StateRead {
     /// A query that the state alone answers.
     State(Query),
+    /// A page of the merchants that `reader` may read.
+    Merchants { reader: Reader, from: u32, limit: u32 },
     /// The latest outcome of an id that the ledger remembers.
     Payment(PaymentId),
     /// The newest entry of an account's history.
@@ -119,6 +122,8 @@ pub enum StateRead {
 /// The state that a read was answered from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AsOf {
+    /// Whether its rules show an institution only what concerns it.
+    pub restricts_reads: bool,
     pub height: BlockHeight,
     /// Block time.
     pub time: TimeMs,

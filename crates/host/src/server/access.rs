@@ -4,17 +4,20 @@
 //! | --- | --- |
 //! | submit | router, for its own institution's batches |
 //! | deliver, outgoing | relay |
-//! | query | router, relay, node |
-//! | blocks | node |
+//! | query | router, relay, node, auditor; [`crate::rights`] limits the answer |
+//! | merchant's query | router, for its own institution's merchants |
+//! | blocks | node; from rules 6 only one that hosts the chain |
 //! | peer frame | node, as the validator that the topology places there |
 
 use tributary_service::Topology;
 use tributary_transport::{Identity, Role};
+use tributary_types::ChainId;
 use tributary_wire::node::{NodeError, NodeRequest};
 use tributary_wire::peer::PeerFrame;
 
+use crate::rights::Reader;
+
 pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeError> {
-    let forbidden = Err(NodeError::Forbidden(peer.role.kind().to_string()));
     match (request, peer.role) {
         (NodeRequest::Submit(batch), Role::Router(institution)) => {
             let signer = batch.0.institution;
@@ -25,18 +28,20 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
             Err(NodeError::Refused(sentence))
         }
         (NodeRequest::Deliver { .. } | NodeRequest::Outgoing { .. }, Role::Relay)
-        | (NodeRequest::Query { .. }, Role::Router(_) | Role::Relay | Role::Node)
+        | (NodeRequest::Query { .. }, Role::Router(_) | Role::Relay | Role::Node | Role::Auditor)
         | (NodeRequest::Blocks { .. }, Role::Node) => Ok(()),
-        (NodeRequest::Submit(_), Role::Node | Role::Relay | Role::Institution(_))
-        | (
-            NodeRequest::Deliver { .. } | NodeRequest::Outgoing { .. },
-            Role::Node | Role::Router(_) | Role::Institution(_),
-        )
-        | (NodeRequest::Query { .. }, Role::Institution(_))
-        | (NodeRequest::Blocks { .. }, Role::Router(_) | Role::Relay | Role::Institution(_)) => {
-            forbidden
+        (NodeRequest::MerchantQuery { merchant, .. }, Role::Router(institution))
+            if Reader::Institution(institution).covers(*merchant) =>
+        {
+            Ok(())
         }
+        _ => Err(NodeError::Forbidden(peer.role.kind().to_string())),
     }
+}
+
+/// Whether the topology places a replica of the chain at this node.
+pub fn hosts(topology: &Topology, node: &Identity, chain: ChainId) -> bool {
+    topology.nodes_of(chain).iter().any(|(_, entry)| entry.name == node.name)
 }
 
 /// Checks that the topology places the frame's sender at this peer.
@@ -55,7 +60,9 @@ mod tests {
     use super::*;
     use bytes::Bytes;
     use tributary_chain::Batch;
-    use tributary_types::{BlockHeight, ChainId, Hash, InstitutionId, SigningKey};
+    use tributary_types::{
+        AccountClass, AccountId, BlockHeight, Hash, InstitutionId, SigningKey, Slot,
+    };
     use tributary_wire::Canonical;
     use tributary_wire::query::Query;
 
@@ -95,12 +102,19 @@ mod tests {
         for (role, expected) in [
             (router(7), [true, false, false, true, false]),
             (router(8), [false, false, false, true, false]),
+            (Role::Auditor, [false, false, false, true, false]),
             (Role::Relay, [false, true, true, true, false]),
             (Role::Node, [false, false, false, true, true]),
             (Role::Institution(institution), [false, false, false, false, false]),
         ] {
             let found = requests.each_ref().map(|r| check_request(&peer(role), r).is_ok());
             assert_eq!(found, expected, "{role:?}");
+        }
+        let (name, slot) = ("shop".parse().unwrap(), Slot::new(0).unwrap());
+        let merchant = AccountId::named(AccountClass::Hf, institution, &name, slot);
+        let request = NodeRequest::MerchantQuery { chain: CHAIN, merchant, query: Query::Books };
+        for role in [router(7), router(8), Role::Relay, Role::Node, Role::Merchant(merchant)] {
+            assert_eq!(check_request(&peer(role), &request).is_ok(), role == router(7));
         }
         let refused = check_request(&peer(router(8)), &requests[0]);
         assert!(matches!(refused, Err(NodeError::Refused(_))));
@@ -119,6 +133,8 @@ mod tests {
             let frame = PeerFrame { chain: ChainId::new(chain), from, message: Bytes::new() };
             check_frame(&topology, &peer, &frame).is_ok()
         };
+        let hosted = [1, 2].map(|chain| hosts(&topology, &peer(Role::Node), ChainId::new(chain)));
+        assert_eq!(hosted, [true, false]);
         assert!(check(Role::Node, "a", 1, 2));
         assert!(!check(Role::Node, "b", 1, 2));
         assert!(!check(Role::Relay, "a", 1, 2));

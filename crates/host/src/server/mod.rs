@@ -34,6 +34,7 @@ use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, PeerInput};
 use crate::cluster::Cluster;
 use crate::config::Limits;
 use crate::measure;
+use crate::rights::Reader;
 use crate::server::archive_reads::ArchiveReads;
 use crate::server::outgoing::{ChannelCursor, outgoing};
 use crate::server::query::Queries;
@@ -96,7 +97,7 @@ impl Server {
         caller: &Arc<Identity>,
         request: NodeRequest,
     ) -> Result<NodeReply, NodeError> {
-        access::check_request(caller, &request)?;
+        access::check_request(caller, &request).inspect_err(|_| measure::denied("request"))?;
         if self.stop.state() != StopState::Running {
             return Err(NodeError::Unavailable("the node is stopping".to_owned()));
         }
@@ -118,20 +119,40 @@ impl Server {
                 Ok(NodeReply::Outgoing(found.map(|delivery| Box::new(Canonical(delivery)))))
             }
             NodeRequest::Query { chain, query } => {
-                let chain = self.chain(chain)?;
-                // A status costs nothing, and routers need it to find a leader.
-                let _permit = match query {
-                    Query::Status | Query::KnownRules => None,
-                    _ => Some(self.waiter(caller, chain.chain)?),
-                };
-                let answer = self.queries.answer(chain, query).await?;
-                Ok(NodeReply::Answer(Box::new(answer)))
+                self.query(caller, Reader::of(caller.role), chain, query).await
+            }
+            NodeRequest::MerchantQuery { chain, merchant, query } => {
+                self.query(caller, Reader::Merchant(merchant), chain, query).await
             }
             NodeRequest::Blocks { chain, from, to } => {
                 let (chain, reads) = (self.chain(chain)?, &self.queries.archive);
+                if chain.published.get().is_some_and(|it| it.restricts_reads)
+                    && !access::hosts(&self.cluster.topology, caller, chain.chain)
+                {
+                    return Err(query::denied(
+                        caller,
+                        "the blocks of a chain that it does not host",
+                    ));
+                }
                 Ok(NodeReply::Blocks(blocks::blocks(reads, chain, from, to).await?))
             }
         }
+    }
+
+    async fn query(
+        &self,
+        caller: &Arc<Identity>,
+        reader: Reader,
+        chain: ChainId,
+        query: Query,
+    ) -> Result<NodeReply, NodeError> {
+        let chain = self.chain(chain)?;
+        // A status costs nothing, and routers need it to find a leader.
+        let _permit = match query {
+            Query::Status | Query::KnownRules => None,
+            _ => Some(self.waiter(caller, chain.chain)?),
+        };
+        Ok(NodeReply::Answer(Box::new(self.queries.answer(chain, reader, query).await?)))
     }
 
     fn chain(&self, chain: ChainId) -> Result<&ChainHandle, NodeError> {
@@ -168,8 +189,8 @@ impl Handler for Server {
     fn admit(&self, peer: &Identity) -> Result<(), String> {
         let admitted = match peer.role {
             Role::Node => self.cluster.topology.node(&peer.name).is_some(),
-            Role::Relay | Role::Router(_) => true,
-            Role::Institution(_) => false,
+            Role::Relay | Role::Router(_) | Role::Auditor => true,
+            Role::Institution(_) | Role::Merchant(_) => false,
         };
         if admitted {
             return Ok(());
@@ -177,6 +198,10 @@ impl Handler for Server {
         let reason = format!("{peer} may not connect to a node");
         measure::refused();
         Err(reason)
+    }
+
+    fn refused_as_revoked(&self) {
+        measure::denied("revoked");
     }
 
     async fn request(
@@ -216,7 +241,11 @@ impl Handler for Server {
     fn admit_large_message(&self, peer: &Identity) -> Result<(), String> {
         match peer.role {
             Role::Node => Ok(()),
-            Role::Relay | Role::Router(_) | Role::Institution(_) => {
+            Role::Relay
+            | Role::Router(_)
+            | Role::Institution(_)
+            | Role::Merchant(_)
+            | Role::Auditor => {
                 measure::refused();
                 Err(format!("{peer} has no states to send"))
             }

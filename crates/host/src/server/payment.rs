@@ -1,9 +1,9 @@
 //! The latest outcome of an id: looked up in the ledger first, then in the archive.
 
 use tributary_ledger::outcome::Subject;
-use tributary_types::{PaymentId, Position};
+use tributary_types::{InstitutionId, PaymentId, Position};
 use tributary_wire::node::NodeError;
-use tributary_wire::query::PaymentFound;
+use tributary_wire::query::{AnswerValue, PaymentFound};
 
 use super::query::{Queries, wrong_reply_kind};
 use crate::archive::blocks::BlockReader;
@@ -45,6 +45,33 @@ pub async fn locate(
         Search::new(&reader, id, &|| wanted.is_wanted()).run(window, as_of.height)
     });
     Ok((as_of, search.await?))
+}
+
+/// The institution that submitted the outcome in an answer; `None` where that does not matter.
+pub async fn submitter(
+    queries: &Queries,
+    chain: &ChainHandle,
+    value: &AnswerValue,
+) -> Result<Option<InstitutionId>, NodeError> {
+    let position = match value {
+        // Only one of its two sides gets a payment accepted, and both may read it anyway.
+        AnswerValue::Payment(Some(PaymentFound { payment: Some(_), receipt, .. }))
+            if !receipt.code.is_refused() =>
+        {
+            return Ok(None);
+        }
+        AnswerValue::Payment(Some(found)) => Some(found.position),
+        AnswerValue::OutcomeProof(Some(proof)) => u32::try_from(proof.path.index)
+            .ok()
+            .and_then(|index| Position::new(proof.header.height, index)),
+        _ => None,
+    };
+    let Some(position) = position else { return Ok(None) };
+    let reader = chain.reader.clone();
+    let found = queries.archive.run(chain, move |_| {
+        Ok(history::block(&reader, position.height())?.submitter(position.index()))
+    });
+    found.await
 }
 
 fn read(reader: &BlockReader, position: Position) -> Result<Option<PaymentFound>, ReadError> {

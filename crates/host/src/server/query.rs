@@ -4,6 +4,7 @@
 use tributary_ledger::rules_version::RULES_MAX;
 use tributary_types::AccountId;
 use tributary_types::Position;
+use tributary_wire::denial;
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query, ReplicaStatus};
 
@@ -12,6 +13,8 @@ use super::{first_release, payment, prove};
 use crate::archive::history::{self, ReadError};
 use crate::archive::search::IdWindow;
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
+use crate::measure;
+use crate::rights::Reader;
 
 /// What queries need besides the chain.
 #[derive(Debug)]
@@ -22,9 +25,49 @@ pub struct Queries {
 }
 
 impl Queries {
-    pub async fn answer(&self, chain: &ChainHandle, query: Query) -> Result<Answer, NodeError> {
-        let is_of_first_release = matches!(query, Query::Payment(_) | Query::ProvePayment(_));
-        let (as_of, value) = match query {
+    /// Answers with what `reader` may see.
+    pub async fn answer(
+        &self,
+        chain: &ChainHandle,
+        reader: Reader,
+        query: Query,
+    ) -> Result<Answer, NodeError> {
+        let check = |as_of: AsOf| {
+            let reader = reader.under_rules(as_of.restricts_reads);
+            reader.check(&query).map(|()| reader).map_err(|what| denied(reader, &what))
+        };
+        check(status(chain)?.0)?;
+        let (as_of, value) = self.read(chain, reader, query.clone()).await?;
+        // The replica may have been behind the upgrade of its rules at the first check.
+        let reader = check(as_of)?;
+        let submitter = match reader {
+            Reader::Institution(_) => payment::submitter(self, chain, &value).await?,
+            _ => None,
+        };
+        let value = match (reader.narrow(value, submitter), query) {
+            (Some(value), Query::Payment(_) | Query::ProvePayment(_)) => {
+                first_release::reword(value)?
+            }
+            (Some(value), _) => value,
+            (None, Query::Outcome(_)) => {
+                measure::denied("read");
+                AnswerValue::Withheld
+            }
+            (None, Query::ProvePayment(_) | Query::ProveOutcome(_)) => {
+                return Err(denied(reader, "this proof"));
+            }
+            (None, _) => return Err(denied(reader, "what was submitted under this id")),
+        };
+        Ok(Answer { chain: chain.chain, height: as_of.height, time: as_of.time, value })
+    }
+
+    async fn read(
+        &self,
+        chain: &ChainHandle,
+        reader: Reader,
+        query: Query,
+    ) -> Result<(AsOf, AnswerValue), NodeError> {
+        Ok(match query {
             Query::Status => status(chain)?,
             Query::KnownRules => (status(chain)?.0, AnswerValue::KnownRules(RULES_MAX)),
             Query::Account(_)
@@ -35,15 +78,16 @@ impl Queries {
             | Query::Key(_)
             | Query::Proxy(_)
             | Query::Merchant(_)
-            | Query::Merchants { .. }
+            | Query::MerchantProfile(_)
+            | Query::MerchantProfiles { .. }
             | Query::Assets
             | Query::Institutions { .. }
             | Query::Books
             | Query::Channels
-            | Query::Settlement => match chain.read_state(StateRead::State(query)).await? {
-                (as_of, Found::State(value)) => (as_of, *value),
-                _ => return Err(wrong_reply_kind()),
-            },
+            | Query::Settlement => state(chain, StateRead::State(query)).await?,
+            Query::Merchants { from, limit } => {
+                state(chain, StateRead::Merchants { reader, from, limit }).await?
+            }
             Query::Payment(id) | Query::Outcome(id) => {
                 let (as_of, found) = payment::find(self, chain, id).await?;
                 (as_of, AnswerValue::Payment(found))
@@ -56,9 +100,7 @@ impl Queries {
                 prove::payment(self, chain, id).await?
             }
             Query::ProveRoutes => prove::routes(self, chain).await?,
-        };
-        let value = if is_of_first_release { first_release::reword(value)? } else { value };
-        Ok(Answer { chain: chain.chain, height: as_of.height, time: as_of.time, value })
+        })
     }
 
     async fn history(
@@ -89,6 +131,19 @@ impl Queries {
     }
 }
 
+async fn state(chain: &ChainHandle, read: StateRead) -> Result<(AsOf, AnswerValue), NodeError> {
+    match chain.read_state(read).await? {
+        (as_of, Found::State(value)) => Ok((as_of, *value)),
+        _ => Err(wrong_reply_kind()),
+    }
+}
+
+/// Counts a denial.
+pub(super) fn denied(reader: impl std::fmt::Display, what: &str) -> NodeError {
+    measure::denied("read");
+    NodeError::Refused(denial::text(&format!("{reader} may not read {what}")))
+}
+
 /// The chain's reply has the wrong kind. That is a bug, which the caller is told.
 pub(super) fn wrong_reply_kind() -> NodeError {
     NodeError::Unavailable("the chain's reply is of the wrong kind".to_owned())
@@ -105,5 +160,12 @@ fn status(chain: &ChainHandle) -> Result<(AsOf, AnswerValue), NodeError> {
         term: status.term,
         certified: status.last_certified,
     });
-    Ok((AsOf { height: status.height, time: published.time }, value))
+    Ok((
+        AsOf {
+            height: status.height,
+            time: published.time,
+            restricts_reads: published.restricts_reads,
+        },
+        value,
+    ))
 }

@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 use tributary_transport::authority::{CertificateAuthority, Issued};
 use tributary_transport::{
     Credentials, CredentialsError, Endpoint, Expected, Handler, Identity, Listener, PeerLink,
-    RequestError, Role, RoleKind, UnixSockets,
+    RequestError, Revocation, Role, RoleKind, UnixSockets,
 };
 
 /// Name of a peer that the recorder does not admit.
@@ -50,6 +50,13 @@ impl Authority {
     pub fn credentials(&self, role: Role, name: &str) -> Credentials {
         let issued = self.issued(role, name);
         Credentials::from_pem(self.ca(), &issued.certificate_pem, &issued.key_pem).unwrap()
+    }
+
+    /// Credentials, and their revocation, which no process knows yet.
+    pub fn revocable(&self, role: Role, name: &str) -> (Credentials, Revocation) {
+        let Issued { certificate_pem, key_pem } = self.issued(role, name);
+        let credentials = Credentials::from_pem(self.ca(), &certificate_pem, &key_pem).unwrap();
+        (credentials, self.0.revoke(&certificate_pem).unwrap().1)
     }
 
     pub fn issue_for(

@@ -6,6 +6,7 @@ mod full_window;
 mod harness;
 mod renewal;
 mod restart;
+mod revocation;
 mod unix_sockets;
 
 use std::net::{SocketAddr, UdpSocket};

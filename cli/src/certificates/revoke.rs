@@ -1,0 +1,126 @@
+//! `certificates revoke`: hands a revocation to every process, and reports which ones confirm it.
+//!
+//! Nodes and routers get it over QUIC. Relays do not listen: they learn it from the nodes, and
+//! their HTTP address shows that they have.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use clap::Args;
+use serde_json::json;
+use tokio::time::{Instant, sleep, timeout_at};
+use tributary_service::Topology;
+use tributary_transport::authority::CertificateAuthority;
+use tributary_transport::{
+    Credentials, Endpoint, Expected, Identity, NotConfirmed, Revocation, Role, RoleKind,
+};
+
+use crate::arguments::parse_timeout;
+use crate::cluster::files::read;
+use crate::cluster::layout::{Layout, Process, processes};
+use crate::cluster::status::http_get;
+use crate::exit::{OutcomeUnknown, tell};
+use crate::output::{Format, Rows, print};
+
+/// Pause before a process is asked again.
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
+#[derive(Debug, Args)]
+pub struct RevokeArguments {
+    /// The certificate's PEM file. The CA's directory has copies in `issued`.
+    certificate: PathBuf,
+    /// How long to wait for confirmations.
+    #[arg(long, default_value = "5s", value_parser = parse_timeout)]
+    timeout: Duration,
+}
+
+pub async fn run(
+    layout: &Layout,
+    authority: &CertificateAuthority,
+    arguments: &RevokeArguments,
+    format: Format,
+) -> Result<()> {
+    let path = &arguments.certificate;
+    let revoked = authority.revoke(&read(path)?);
+    let (identity, revocation) = revoked.with_context(|| path.display().to_string())?;
+    let processes = processes(&Topology::load(&layout.topology())?);
+    let endpoint = endpoint(authority)?;
+    let deadline = Instant::now() + arguments.timeout;
+    // Nodes close the connections of a revoked relay, so it never learns of its own revocation.
+    let is_holder = |it: &Process| identity.role == Role::Relay && it.name == identity.name;
+    let start = |process: Process| {
+        let task = confirm(endpoint.clone(), process.clone(), revocation.clone(), deadline);
+        (process, tokio::spawn(task))
+    };
+    let tasks: Vec<_> = processes.into_iter().filter(|it| !is_holder(it)).map(start).collect();
+    let mut rows = Rows::new(&["process", "confirmed", "reason"]);
+    let (mut documents, mut missing, mut is_stored) = (Vec::new(), Vec::new(), false);
+    for (Process { name, role, .. }, task) in tasks {
+        let reason = task.await?.err().map(|reason| reason.to_string());
+        let confirmed = reason.is_none();
+        is_stored |= confirmed && role.is_node();
+        documents.push(json!({ "process": name, "confirmed": confirmed, "reason": reason }));
+        rows.push(vec![name.clone(), confirmed.to_string(), reason.unwrap_or_default()]);
+        missing.extend((!confirmed).then_some(name));
+    }
+    endpoint.close().await;
+    let key = revocation.key().to_string();
+    let document = json!({ "identity": identity.to_string(), "key": key, "processes": documents });
+    let printed = print(format, &rows, &document);
+    if !is_stored {
+        bail!(OutcomeUnknown("no node has confirmed: repeat the command".to_owned()));
+    }
+    if !missing.is_empty() {
+        bail!(OutcomeUnknown(format!(
+            "not confirmed by {}. A process that is down learns of the revocation when it \
+             connects; repeat the command to check",
+            missing.join(", ")
+        )));
+    }
+    tell(&format!("The certificate of {identity} is revoked (key {key})."));
+    printed
+}
+
+/// Has a certificate that is never written down, because the operator's own may be the stolen one.
+/// Both nodes and routers let an auditor connect.
+fn endpoint(authority: &CertificateAuthority) -> Result<Endpoint> {
+    let identity = Identity { role: Role::Auditor, name: "certificates-revoke".to_owned() };
+    let issued = authority.issue(&identity, 1)?;
+    let ca = authority.certificate_pem();
+    Ok(Endpoint::client(&Credentials::from_pem(ca, &issued.certificate_pem, &issued.key_pem)?)?)
+}
+
+async fn confirm(
+    endpoint: Endpoint,
+    process: Process,
+    revocation: Revocation,
+    deadline: Instant,
+) -> Result<(), NotConfirmed> {
+    let role = if process.role.is_node() { RoleKind::Node } else { RoleKind::Router };
+    let expected = Expected::named(role, &process.name);
+    let mut last = "no answer in time".to_owned();
+    let attempts = async {
+        loop {
+            let result = match process.address {
+                Some(address) => endpoint.announce(address, &expected, &revocation).await,
+                None => ask_relay(process.http, &revocation).await,
+            };
+            let Err(NotConfirmed::Connection(reason)) = result else { return result };
+            last = reason;
+            sleep(RETRY_PAUSE).await;
+        }
+    };
+    let result = timeout_at(deadline, attempts).await;
+    result.unwrap_or(Err(NotConfirmed::Connection(last)))
+}
+
+async fn ask_relay(http: SocketAddr, revocation: &Revocation) -> Result<(), NotConfirmed> {
+    match http_get(http, "revocations").await.map_err(NotConfirmed::Connection)? {
+        (200, keys) if keys.contains(&revocation.key().to_string()) => Ok(()),
+        (200, _) => Err(NotConfirmed::Connection("no node has told it yet".to_owned())),
+        (404, _) => Err(NotConfirmed::OldVersion),
+        (status, _) => Err(NotConfirmed::Connection(format!("HTTP status {status}"))),
+    }
+}

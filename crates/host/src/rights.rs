@@ -1,0 +1,216 @@
+//! Who may read what. Pure.
+//!
+//! A query that names an account is decided by the id alone, so a denial does not tell whether the
+//! account exists. A query that names a payment is decided by the two accounts in its answer.
+
+use std::fmt;
+
+use tributary_ledger::proof::OutcomeSubject;
+use tributary_transport::Role;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountClass, AccountId, Detail, InstitutionId, Receipt};
+use tributary_wire::query::{AnswerValue, PaymentFound, Query};
+
+/// For whom a query is answered.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reader {
+    Unrestricted,
+    Institution(InstitutionId),
+    Merchant(AccountId),
+    /// Owns no account.
+    Public,
+}
+
+impl Reader {
+    /// For a peer's own queries.
+    pub const fn of(role: Role) -> Self {
+        match role {
+            Role::Auditor => Self::Unrestricted,
+            Role::Router(institution) => Self::Institution(institution),
+            Role::Node | Role::Relay | Role::Institution(_) | Role::Merchant(_) => Self::Public,
+        }
+    }
+
+    /// Rules before version 6 restrict only merchants.
+    pub const fn under_rules(self, restricts_reads: bool) -> Self {
+        if restricts_reads || matches!(self, Self::Merchant(_)) { self } else { Self::Unrestricted }
+    }
+
+    pub fn covers(self, account: AccountId) -> bool {
+        match self {
+            Self::Unrestricted => true,
+            Self::Institution(own) => {
+                account.institution() == own && account.class() != AccountClass::Control
+            }
+            Self::Merchant(own) => account == own,
+            Self::Public => false,
+        }
+    }
+
+    /// # Errors
+    /// What the query names and this reader may not read.
+    pub fn check(self, query: &Query) -> Result<(), String> {
+        match query {
+            Query::Account(account)
+            | Query::Proxy(account)
+            | Query::Merchant(account)
+            | Query::History { account, .. }
+            | Query::Holds { account, .. }
+            | Query::ProveAccount(account) => {
+                if self.covers(*account) {
+                    Ok(())
+                } else {
+                    Err(format!("account {account}"))
+                }
+            }
+            Query::Key(scope) if self.covers_institution(Some(scope.institution)) => Ok(()),
+            Query::Key(scope) => Err(format!("the keys of institution {}", scope.institution)),
+            // The list is filtered before it is cut into pages.
+            Query::Merchants { .. } => Ok(()),
+            // `narrow` decides.
+            Query::Payment(_)
+            | Query::Outcome(_)
+            | Query::ProvePayment(_)
+            | Query::ProveOutcome(_)
+            | Query::Hold(_)
+            | Query::Refunded(_) => Ok(()),
+            Query::Status
+            | Query::Books
+            | Query::Channels
+            | Query::Settlement
+            | Query::ProveRoutes
+            | Query::Assets
+            | Query::Institutions { .. }
+            | Query::KnownRules
+            | Query::Rules
+            | Query::MerchantProfile(_)
+            | Query::MerchantProfiles { .. } => Ok(()),
+        }
+    }
+
+    /// What this reader may see of the answer to a checked query; `None` for nothing. For an
+    /// outcome, `submitter` is the institution that signed its batch.
+    pub fn narrow(
+        self,
+        mut value: AnswerValue,
+        submitter: Option<InstitutionId>,
+    ) -> Option<AnswerValue> {
+        let either = |one, other| self.covers(one) || self.covers(other);
+        let is_readable = match &mut value {
+            AnswerValue::Payment(Some(PaymentFound {
+                payment: Some(payment),
+                receipt,
+                position,
+                ..
+            })) => {
+                if self.would_learn_balance(payment, receipt) {
+                    *receipt = Receipt::repeating(receipt.code, *position);
+                }
+                either(payment.debit, payment.credit) || self.covers_institution(submitter)
+            }
+            AnswerValue::Payment(Some(_)) => self.covers_institution(submitter),
+            AnswerValue::OutcomeProof(Some(proof)) => match &proof.subject {
+                OutcomeSubject::Payment(record) if let Ok(payment) = record.parse() => {
+                    (either(payment.debit, payment.credit) || self.covers_institution(submitter))
+                        && !self.would_learn_balance(&payment, &proof.receipt)
+                }
+                _ => self.covers_institution(submitter),
+            },
+            AnswerValue::Hold(Some(hold)) => either(hold.payer, hold.merchant),
+            AnswerValue::Refunded(Some(payment)) => either(payment.payer, payment.merchant),
+            AnswerValue::Payment(None)
+            | AnswerValue::OutcomeProof(None)
+            | AnswerValue::Hold(None)
+            | AnswerValue::Refunded(None)
+            | AnswerValue::Status(_)
+            | AnswerValue::Account(_)
+            | AnswerValue::Proxy(_)
+            | AnswerValue::Merchant(_)
+            | AnswerValue::Merchants(_)
+            | AnswerValue::History(_)
+            | AnswerValue::Books(_)
+            | AnswerValue::Channels(_)
+            | AnswerValue::Settlement(_)
+            | AnswerValue::StateProof(_)
+            | AnswerValue::RoutesProof(_)
+            | AnswerValue::Assets(_)
+            | AnswerValue::Institutions(_)
+            | AnswerValue::KnownRules(_)
+            | AnswerValue::Rules(_)
+            | AnswerValue::Holds(_)
+            | AnswerValue::Key(_)
+            | AnswerValue::MerchantProfiles(_)
+            | AnswerValue::Withheld => true,
+        };
+        is_readable.then_some(value)
+    }
+
+    fn covers_institution(self, institution: Option<InstitutionId>) -> bool {
+        self == Self::Unrestricted || Some(self) == institution.map(Self::Institution)
+    }
+
+    fn would_learn_balance(self, payment: &Payment, receipt: &Receipt) -> bool {
+        matches!(receipt.detail(), Detail::Available(_)) && !self.covers(payment.debit)
+    }
+}
+
+impl fmt::Display for Reader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Unrestricted => f.write_str("an auditor"),
+            Self::Institution(institution) => write!(f, "institution {institution}"),
+            Self::Merchant(account) => write!(f, "merchant {account}"),
+            Self::Public => f.write_str("a node or relay"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_ledger::{Hold, KeyScope, RefundedPayment};
+    use tributary_types::{PaymentId, TimeMs};
+
+    use super::*;
+    use crate::archive::block::samples::{account, payment};
+
+    /// Which of these pass: the accounts' institution, another one, the shop, another merchant, a
+    /// relay, an auditor.
+    fn allowed(passes: impl Fn(Reader) -> bool) -> String {
+        let [shop, other] = ["shop", "other"].map(|name| account(AccountClass::Hf, name));
+        let router = |institution| Reader::of(Role::Router(institution));
+        let readers = [
+            router(shop.institution()),
+            router(InstitutionId::MAX),
+            Reader::Merchant(shop),
+            Reader::Merchant(other),
+            Reader::of(Role::Relay),
+            Reader::of(Role::Auditor),
+        ];
+        readers.into_iter().map(|reader| if passes(reader) { 'y' } else { '-' }).collect()
+    }
+
+    #[test]
+    fn each_reader_gets_what_concerns_it() {
+        let (payer, merchant) =
+            (account(AccountClass::User, "ann"), account(AccountClass::Hf, "shop"));
+        let key =
+            KeyScope { institution: payer.institution(), debit: payer, credit: merchant, hash: 1 };
+        for (query, before_upgrade, after) in [
+            (Query::Account(payer), "yy--yy", "y----y"),
+            (Query::Holds { account: payer, after: None }, "yy--yy", "y----y"),
+            (Query::Key(key), "yy--yy", "y----y"),
+            (Query::Proxy(merchant), "yyy-yy", "y-y--y"),
+            (Query::Channels, "yyyyyy", "yyyyyy"),
+        ] {
+            let under = |rules| allowed(|reader| reader.under_rules(rules).check(&query).is_ok());
+            assert_eq!([under(false), under(true)], [before_upgrade, after], "{query:?}");
+        }
+        let time = TimeMs::new(1);
+        let Payment { id, amount, asset, .. } = payment(PaymentId::new(time, [1; 10]));
+        let hold = Hold { id, payer, merchant, asset, amount, remaining: amount, until: time };
+        let refunded = RefundedPayment { id, payer, merchant, refunded: amount, paid: time };
+        for value in [AnswerValue::Hold(Some(hold)), AnswerValue::Refunded(Some(refunded))] {
+            assert_eq!(allowed(|reader| reader.narrow(value.clone(), None).is_some()), "y-y--y");
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! What a front-end's certificate allows at the router.
+//!
+//! Only an institution's front-end writes. A merchant's query goes to the node with the merchant of
+//! its certificate, and the node narrows the answer to that merchant.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tokio::task::JoinSet;
+use tributary_transport::{Identity, Role};
+use tributary_types::{AccountId, ChainId, PaymentId};
+use tributary_wire::denial;
+use tributary_wire::query::{Answer, AnswerValue, Query};
+use tributary_wire::router::{RouterError, RouterRequest};
+
+use crate::chain_client::ChainClient;
+use crate::chain_queues::ChainQueues;
+use crate::metric;
+
+/// Denies the writes of merchants and auditors.
+///
+/// # Errors
+/// [`RouterError::Refused`].
+pub fn check(peer: &Identity, request: &RouterRequest) -> Result<(), RouterError> {
+    if matches!(peer.role, Role::Institution(_)) {
+        return Ok(());
+    }
+    match request {
+        RouterRequest::Hello
+        | RouterRequest::Query { .. }
+        | RouterRequest::Cluster
+        | RouterRequest::Clock
+        | RouterRequest::KnownRules => Ok(()),
+        RouterRequest::Pay { .. }
+        | RouterRequest::PayWithTerms { .. }
+        | RouterRequest::Operate(_)
+        | RouterRequest::Forward(_) => {
+            metric::denied("write");
+            Err(RouterError::Refused(denial::text(&format!("{peer} may only read"))))
+        }
+    }
+}
+
+/// Reads from `chain` with the rights of `peer`.
+///
+/// # Errors
+/// As [`ChainClient::read_for`].
+pub async fn read(
+    peer: &Identity,
+    chain: &ChainClient,
+    query: Query,
+    all: &BTreeMap<ChainId, ChainQueues>,
+) -> Result<Box<Answer>, RouterError> {
+    let merchant = if let Role::Merchant(account) = peer.role { Some(account) } else { None };
+    let payment = if let Query::Payment(id) = query { Some(id) } else { None };
+    let result = chain.read_for(merchant, query).await;
+    if !is_denied(&result) {
+        return result;
+    }
+    metric::denied("read");
+    // The first release asks every chain about an id, and gives up at the first error. A stranger's
+    // payment under the same id must not keep it from its own.
+    if let Some(id) = payment
+        && has_readable_outcome(merchant, id, all).await?
+    {
+        // As of time zero, so that no client concludes "never executed" from this answer.
+        let (height, time) = Default::default();
+        let value = AnswerValue::Payment(None);
+        return Ok(Box::new(Answer { chain: chain.id(), height, time, value }));
+    }
+    result
+}
+
+fn is_denied(result: &Result<Box<Answer>, RouterError>) -> bool {
+    match result {
+        Ok(answer) => matches!(answer.value, AnswerValue::Withheld),
+        Err(RouterError::Refused(text)) => denial::reason(text).is_some(),
+        Err(_) => false,
+    }
+}
+
+async fn has_readable_outcome(
+    merchant: Option<AccountId>,
+    id: PaymentId,
+    all: &BTreeMap<ChainId, ChainQueues>,
+) -> Result<bool, RouterError> {
+    let mut reads = JoinSet::new();
+    for chain in all.values().map(|queues| Arc::clone(queues.chain())) {
+        reads.spawn(async move { chain.read_for(merchant, Query::Payment(id)).await });
+    }
+    for result in reads.join_all().await {
+        if !is_denied(&result) && matches!(result?.value, AnswerValue::Payment(Some(_))) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
