@@ -76,7 +76,7 @@ fn an_old_node_stops_with_a_sentence(mixed: &MixedCluster) {
     let log = || fs::read_to_string(cluster.path().join("logs/shard-3.log")).expect("a log");
     // It meets the new rules in its checkpoint or in its log.
     wait_until("the old node stops", Duration::from_secs(30), || {
-        ["has no such page", "not a valid remembered outcome code", "is not a block body"]
+        ["has no such page", "not a valid remembered outcome code", "is no block body"]
             .iter()
             .any(|sentence| log().contains(sentence))
     });
