@@ -18,8 +18,10 @@ use metrics::Gauge;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::Batch;
-use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, OwnerSignature};
-use tributary_chain::terms::PaymentTerms;
+use tributary_chain::batch::{
+    BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX, OwnerSignature,
+};
+use tributary_chain::terms::{self, PaymentTerms};
 use tributary_types::{Hash, InstitutionId, SigningKey};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
@@ -203,6 +205,7 @@ struct BatchBuilder {
     parts: Vec<BatchedPart>,
     /// Of `joined`.
     payments_and_legs: usize,
+    terms_bytes: usize,
     /// Canonical bytes of `joined`.
     bytes: usize,
 }
@@ -226,6 +229,7 @@ impl BatchBuilder {
     fn has_room_for(&self, part: &RequestPart, bytes: usize) -> bool {
         self.joined.operations.len() + part.operations.len() <= BATCH_OPERATIONS_MAX
             && self.payments_and_legs + part.payments_and_legs() <= BATCH_PAYMENTS_MAX
+            && self.terms_bytes + terms::bytes_max(&part.terms) <= BATCH_TERMS_BYTES_MAX
             && self.bytes + bytes <= BATCH_BYTES_MAX
     }
 
@@ -237,6 +241,7 @@ impl BatchBuilder {
         }
         let (operations, payments) = (part.operations.len(), part.payments.len());
         self.bytes += bytes;
+        self.terms_bytes += terms::bytes_max(&part.terms);
         self.payments_and_legs += part.payments_and_legs();
         if self.parts.is_empty() {
             self.joined = part;

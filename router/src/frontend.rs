@@ -186,7 +186,7 @@ impl FrontEndHandler {
         batch: SealedBatch,
     ) -> Result<RouterReply, RouterError> {
         let chain_queues = self.chain_queues(batch.chain())?;
-        self.admission.take_quota(peer, batch.outcome_count())?;
+        self.admission.take_quota(peer, batch.items_and_legs())?;
         let submitted = chain_queues.forward(batch).await?.into_submitted();
         for version in submitted.receipts.iter().filter_map(moved_version) {
             metric::moved(submitted.chain);

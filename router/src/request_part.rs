@@ -49,7 +49,7 @@ impl RequestPart {
         operations
             + self.payments.len() * PaymentRecord::BYTES
             + self.owner_signatures.len() * OwnerSignature::BYTES_MIN
-            + self.terms.iter().map(|entry| entry.terms.bytes_max()).sum::<usize>()
+            + terms::bytes_max(&self.terms)
     }
 
     #[must_use]

@@ -5,7 +5,7 @@
 //! account that belongs to no chain, an operation on the wrong class of account. Whether a payment
 //! is allowed is the ledger's decision, and a block records it.
 
-use tributary_chain::batch::OwnerSignature;
+use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
 use tributary_chain::terms::{self, PaymentTerms};
 use tributary_chain::{Action, Operation};
 use tributary_routing::{RouteError, RouteTable, route, route_account};
@@ -41,12 +41,13 @@ pub fn check_payments(
 /// Checks the terms of a request with `payments` payments.
 ///
 /// # Errors
-/// [`RouterError::Malformed`] if they are out of order, or if there are too many legs.
+/// [`RouterError::Malformed`] if they are out of order, too large, or have too many legs.
 pub fn check_terms(payments: usize, list: &[PaymentTerms]) -> Result<(), RouterError> {
     if !terms::is_in_order(list, payments) {
         let rule = format!("must ascend strictly, and belong to the {payments} payments");
         return Err(malformed("terms", rule));
     }
+    check_count("bytes of terms", terms::bytes_max(list), BATCH_TERMS_BYTES_MAX)?;
     check_count("payments and legs", payments + terms::further_legs(list), REQUEST_PAYMENTS_MAX)
 }
 

@@ -26,6 +26,10 @@ pub const BATCH_PAYMENTS_MAX: usize = 8_192;
 /// Most operations in one batch.
 pub const BATCH_OPERATIONS_MAX: usize = 4_096;
 
+/// Most bytes of terms in one batch, by [`terms::bytes_max`]. With it, a block and its outcomes fit
+/// one message between nodes.
+pub const BATCH_TERMS_BYTES_MAX: usize = 1 << 20;
+
 /// An owner's signature over one payment of the batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnerSignature {
@@ -154,7 +158,7 @@ impl Encode for Batch {
         self.payments.len() * PaymentRecord::BYTES
             + self.operations.len() * 160
             + self.owner_signatures.len() * 68
-            + self.terms.iter().map(|entry| entry.terms.bytes_max()).sum::<usize>()
+            + terms::bytes_max(&self.terms)
             + 160
     }
 }

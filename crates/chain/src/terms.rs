@@ -6,7 +6,7 @@
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Amount, Domain, Hash, PaymentId, PaymentRecord, Receipt, canonical,
+    AccountId, Amount, Domain, Hash, Link, PaymentId, PaymentRecord, Receipt, canonical,
 };
 
 use crate::certificate::Certificate;
@@ -135,6 +135,19 @@ impl Terms {
             }
     }
 
+    /// What the receipt of the accepted payment says that it belongs to. `id` is the payment's.
+    #[must_use]
+    pub fn link(&self, id: PaymentId) -> Option<Link> {
+        match &self.purpose {
+            Purpose::Plain | Purpose::Hold { .. } | Purpose::Void(_) => None,
+            Purpose::Refund(refund) => {
+                PaymentId::from_bytes(*refund.original.record.id_bytes()).ok().map(Link::RefundOf)
+            }
+            Purpose::Capture(hold) => Some(Link::CaptureOf(*hold)),
+            Purpose::Split(_) => Some(Link::LegOf(id)),
+        }
+    }
+
     /// Identifies what a payment asks for. It leaves out what may differ in a repetition: the id,
     /// the time for which the key is kept, and the proof of a refunded payment.
     #[must_use]
@@ -176,6 +189,12 @@ pub fn legs(first: &Payment, further: &[Leg]) -> impl Iterator<Item = Payment> {
 #[must_use]
 pub fn further_legs(list: &[PaymentTerms]) -> usize {
     list.iter().map(|entry| entry.terms.further_legs()).sum()
+}
+
+/// The sum of [`Terms::bytes_max`].
+#[must_use]
+pub fn bytes_max(list: &[PaymentTerms]) -> usize {
+    list.iter().map(|entry| entry.terms.bytes_max()).sum()
 }
 
 /// Whether the entries ascend strictly, and each belongs to one of `payments` payments.

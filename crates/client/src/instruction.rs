@@ -16,7 +16,8 @@ pub const KEY_KEPT_MIN: Duration = Duration::from_secs(24 * 3_600);
 /// An idempotency key: any text that identifies one payment of a payer, such as an order number.
 ///
 /// While the chain keeps the key, a payment with the same key and content gets the first outcome,
-/// **a refusal too**, whatever its id. Other content is refused as `key_reused`.
+/// **a refusal too**, whatever its id. Other content is refused as `key_reused`. Where a merchant
+/// pays a user, a key holds for these two: with another user it is another key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Key(pub(crate) CallerKey);
 
@@ -79,7 +80,8 @@ impl Instruction {
         Self::new(Payment { id: new_payment_id(), ..*hold }, Purpose::Void(hold.id))
     }
 
-    /// The draft's payer pays its merchant and the further ones, all or none.
+    /// The draft's payer pays its merchant and the further ones, all or none. If the id comes from
+    /// an [`Order`](crate::Order), a retry must have the same merchant first.
     pub fn split(first: &PaymentDraft, further: Vec<Leg>) -> Self {
         Self::new(*first.payment(), Purpose::Split(further))
     }

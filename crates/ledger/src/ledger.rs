@@ -11,7 +11,7 @@
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX};
+use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX};
 use tributary_chain::terms::{self, SPLIT_LEGS_MAX};
 use tributary_chain::{Action, Batch, Delivery, DenseTree, Header, InboxError, ValidatorSet};
 use tributary_routing::RouteTable;
@@ -245,6 +245,7 @@ impl Ledger {
         if !terms::is_in_order(&batch.terms, batch.payments.len()) {
             return Err(AdmissionError::Terms);
         }
+        check_count("bytes of terms", terms::bytes_max(&batch.terms), BATCH_TERMS_BYTES_MAX)?;
         let legs = batch.terms.iter().map(|entry| entry.terms.further_legs() + 1).max();
         check_count("legs in one split", legs.unwrap_or(0), SPLIT_LEGS_MAX)
     }

@@ -78,6 +78,8 @@ fn typed_legs(arguments: &PayArguments) -> Result<Vec<TypedLeg>> {
     };
     let legs: Vec<_> = arguments.to.split(',').map(leg).collect::<Result<_>>()?;
     ensure!(legs.len() <= SPLIT_LEGS_MAX, "a split has at most {SPLIT_LEGS_MAX} legs");
+    // An order's id contains one payee. The same legs in another sequence would pay again.
+    ensure!(legs.len() == 1 || arguments.order.is_none(), "give a split --key instead of --order");
     Ok(legs)
 }
 

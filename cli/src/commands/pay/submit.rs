@@ -31,6 +31,8 @@ pub struct SubmitOptions {
     #[arg(long)]
     pub id: Option<PaymentId>,
     /// Any text, such as an order number. The same payer and key get the first answer again.
+    ///
+    /// Where a merchant pays a customer, a key holds for these two.
     #[arg(long, value_name = "TEXT", value_parser = Key::new)]
     pub key: Option<Key>,
     /// How long the chain keeps the key, such as 30d. At least 24h, which is the default.

@@ -6,7 +6,7 @@
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 
 use super::{BATCH_PAYMENTS_MAX, OwnerSignature};
-use crate::terms::PaymentTerms;
+use crate::terms::{PaymentTerms, further_legs};
 
 const HAS_TERMS: u32 = 1 << 31;
 
@@ -27,12 +27,13 @@ pub(super) fn decode(
     Ok((OwnerSignature::decode_each(&mut Reader::new(bytes), count)?, terms))
 }
 
-/// Reads over everything between the payments of a batch and its signature.
+/// Reads over everything between the payments of a batch and its signature. Returns the number of
+/// further legs.
 ///
 /// # Errors
 /// [`DecodeError`] if the bytes are not canonical.
-pub fn skip_attachments(reader: &mut Reader<'_>) -> Result<(), DecodeError> {
-    read(reader).map(drop)
+pub fn skip_attachments(reader: &mut Reader<'_>) -> Result<usize, DecodeError> {
+    read(reader).map(|(_, terms)| further_legs(&terms))
 }
 
 /// The bytes of the signatures, and the terms.

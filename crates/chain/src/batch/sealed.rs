@@ -11,12 +11,14 @@ use tributary_types::{ChainId, InstitutionId, PaymentRecord, PublicKey, Signatur
 
 use super::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, Batch, skip_attachments};
 use crate::operation::Operation;
+use crate::terms::further_legs;
 
 /// The encoded batch, with the fields that a router needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SealedBatch {
     chain: ChainId,
     outcome_count: usize,
+    further_legs: usize,
     bytes: Vec<u8>,
 }
 
@@ -32,12 +34,23 @@ impl SealedBatch {
     pub const fn outcome_count(&self) -> usize {
         self.outcome_count
     }
+
+    /// Its operations, payments and further legs.
+    #[must_use]
+    pub const fn items_and_legs(&self) -> usize {
+        self.outcome_count + self.further_legs
+    }
 }
 
 impl From<&Batch> for SealedBatch {
     fn from(batch: &Batch) -> Self {
         let (chain, outcome_count) = (batch.chain, batch.outcome_count());
-        Self { chain, outcome_count, bytes: batch.to_bytes() }
+        Self {
+            chain,
+            outcome_count,
+            further_legs: further_legs(&batch.terms),
+            bytes: batch.to_bytes(),
+        }
     }
 }
 
@@ -66,10 +79,10 @@ impl Decode for SealedBatch {
             decode_list(&mut ahead, "operations", BATCH_OPERATIONS_MAX)?;
         let payments = ahead.count("payments", BATCH_PAYMENTS_MAX, PaymentRecord::BYTES)?;
         PaymentRecord::view_each(&mut ahead, payments)?;
-        skip_attachments(&mut ahead)?;
+        let further_legs = skip_attachments(&mut ahead)?;
         Signature::decode(&mut ahead)?;
         let length = reader.remaining() - ahead.remaining();
         let bytes = reader.take(length, "signed batch")?.to_vec();
-        Ok(Self { chain, outcome_count: operations.len() + payments, bytes })
+        Ok(Self { chain, outcome_count: operations.len() + payments, further_legs, bytes })
     }
 }

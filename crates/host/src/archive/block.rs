@@ -3,7 +3,8 @@
 //! Outcomes are numbered in the order of [`BlockOutcomes`]: first the body's items, per batch its
 //! operations and then its payments, then the late outcomes.
 
-use tributary_chain::{Body, Header};
+use tributary_chain::terms::{self, Terms};
+use tributary_chain::{Batch, Body, Header};
 use tributary_ledger::outcome::{BlockOutcomes, Subject};
 use tributary_replica::store::{StorageFault, StoredBlock};
 use tributary_types::codec::decode_exact;
@@ -62,9 +63,7 @@ impl Block {
             let (record, receipt) = self.outcomes.late.get(late)?;
             return Some((Subject::Payment(record), receipt));
         }
-        let number = self.batch_starts.partition_point(|start| *start <= index).checked_sub(1)?;
-        let batch = &self.body.batches[number];
-        let offset = index - self.batch_starts[number];
+        let (batch, offset) = self.batch_of(index)?;
         let subject = match offset.checked_sub(batch.operations.len()) {
             Some(payment) => Subject::Payment(batch.payments.get(payment)?),
             None => Subject::Operation(&batch.operations[offset]),
@@ -75,9 +74,21 @@ impl Block {
     /// The institution that signed the batch of an outcome; `None` for a late outcome.
     #[must_use]
     pub fn submitter(&self, index: u32) -> Option<InstitutionId> {
-        let number =
-            self.batch_starts.partition_point(|start| *start <= index as usize).checked_sub(1)?;
-        (!self.is_late(index)).then(|| self.body.batches[number].institution)
+        let (batch, _) = self.batch_of(index as usize)?;
+        (!self.is_late(index)).then_some(batch.institution)
+    }
+
+    /// The terms of the payment at an index. A late outcome has none.
+    #[must_use]
+    pub fn terms(&self, index: u32) -> Option<&Terms> {
+        let (batch, offset) = self.batch_of(index as usize)?;
+        terms::find(&batch.terms, offset.checked_sub(batch.operations.len())?.try_into().ok()?)
+    }
+
+    /// The batch of an item of the body, and the item's index in it.
+    fn batch_of(&self, index: usize) -> Option<(&Batch, usize)> {
+        let number = self.batch_starts.partition_point(|start| *start <= index).checked_sub(1)?;
+        Some((&self.body.batches[number], index - self.batch_starts[number]))
     }
 
     /// Whether the outcome at an index is a late one: the outcome of an earlier item.
@@ -135,7 +146,7 @@ pub(crate) mod samples {
 
     use super::*;
     use crate::archive::blocks::BlockReader;
-    use tributary_chain::Batch;
+
     use tributary_replica::store::BlockStore as _;
     use tributary_storage::memory::MemoryDisk;
     use tributary_types::{

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use tributary_chain::Batch;
+use tributary_chain::terms::{Purpose, Terms};
 use tributary_ledger::outcome::Subject;
 use tributary_types::{Amount, BlockHeight, OutcomeCode, Position, Receipt};
 use tributary_wire::node::{NodeError, Submitted};
@@ -126,12 +127,29 @@ fn with_other_content(
         let block = history::block(reader, of_block[0].first.height())?;
         for duplicate in of_block {
             let repeated = subject(&block, duplicate.first.index());
-            if repeated.is_none() || repeated != subject(&own, duplicate.own) {
+            if repeated.is_none()
+                || repeated != subject(&own, duplicate.own)
+                || !has_terms(&block, duplicate.first.index(), own.terms(duplicate.own))
+            {
                 other.push(duplicate.receipt);
             }
         }
     }
     Ok(other)
+}
+
+/// Whether the item at `index` had these terms. Of a late outcome, the receipt tells what matters.
+fn has_terms(block: &Block, index: u32, terms: Option<&Terms>) -> bool {
+    let Some((Subject::Payment(record), receipt)) = block.outcome(index) else { return true };
+    if !block.is_late(index) {
+        let content = |terms: Option<&Terms>| terms.map(|terms| terms.content(record));
+        return content(block.terms(index)) == content(terms);
+    }
+    // Only these can have been pending.
+    let can_be_late =
+        terms.is_none_or(|it| matches!(it.purpose, Purpose::Plain | Purpose::Refund(_)));
+    let link = terms.and_then(|terms| terms.link(record.parse().ok()?.id));
+    can_be_late && (receipt.code.is_refused() || receipt.link() == link)
 }
 
 /// The payment or operation of an outcome; `None` if the block has none at that index.
@@ -229,5 +247,22 @@ mod tests {
         let receipts = vec![Receipt::refused(OutcomeCode::Committed, Amount::new(1)); 3];
         let (chain, height) = (ChainId::new(1), OWN);
         assert!(duplicates_of(&Submitted { chain, height, first_index: 0, receipts }).is_empty());
+    }
+
+    #[test]
+    fn the_same_record_with_other_terms_is_other_content() {
+        use crate::archive::block::samples::{committed, stored_block};
+        let id = tributary_types::PaymentId::of_bits(tributary_types::TimeMs::new(1), 1);
+        let mut block =
+            Block::decode(&stored_block(1, 1, vec![committed(id)], vec![committed(id)])).unwrap();
+        let capture = |hold| Terms { key: None, purpose: Purpose::Capture(id.leg(hold)) };
+        block.body.batches[0]
+            .terms
+            .push(tributary_chain::terms::PaymentTerms { payment: 0, terms: capture(1) });
+        let same = |index| {
+            [None, Some(capture(1)), Some(capture(2))]
+                .map(|it| has_terms(&block, index, it.as_ref()))
+        };
+        assert_eq!([same(0), same(1)], [[false, true, false], [true, false, false]]);
     }
 }

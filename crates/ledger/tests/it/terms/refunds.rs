@@ -1,5 +1,6 @@
 //! Refunds that name their payment.
 
+use tributary_chain::certificate::DESCENDANTS_MAX;
 use tributary_types::{Signature, TimeMs};
 
 use super::*;
@@ -93,4 +94,16 @@ fn a_payment_whose_sum_is_forgotten_is_never_refunded_again() {
     assert_eq!(scene.give_back(100, first.clone()).code, RefundPeriodOver);
     scene.limit(|limits| limits.refund_period_ms = u64::MAX);
     assert_eq!(scene.give_back(100, first).code, RefundPeriodOver);
+}
+
+#[test]
+fn a_batch_with_too_many_bytes_of_proofs_enters_no_block() {
+    let mut scene = Scene::new();
+    let mut long = scene.paid(100);
+    long.descendants = vec![long.header.clone(); DESCENDANTS_MAX];
+    let item = (scene.payment(1), terms(refund_of(&long, None)));
+    let admit =
+        |count| scene.world.ledger(ONE).admit_batch(&scene.batch(BANK, &vec![item.clone(); count]));
+    assert_eq!(admit(1), Ok(()));
+    assert!(admit(2).unwrap_err().to_string().contains("bytes of terms, at most 1048576"));
 }
