@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use thiserror::Error;
 use tributary_client::{
-    AskError, ChannelWaitError, CheckBooksError, ConnectError, RefundError, StatementError,
+    AskError, ChannelWaitError, CheckBooksError, ConnectError, LookupError, StatementError,
 };
 
 use crate::output::StdoutClosed;
@@ -58,6 +58,6 @@ pub fn is_unanswered(error: &anyhow::Error) -> bool {
         || matches!(error.downcast_ref(), Some(ConnectError::Ask(Unreachable { .. })))
         || matches!(error.downcast_ref(), Some(ChannelWaitError::Ask(Unreachable { .. })))
         || matches!(error.downcast_ref(), Some(CheckBooksError::Ask(Unreachable { .. })))
-        || matches!(error.downcast_ref(), Some(RefundError::Ask(Unreachable { .. })))
+        || matches!(error.downcast_ref(), Some(LookupError::Ask(Unreachable { .. })))
         || matches!(error.downcast_ref(), Some(StatementError::Ask(Unreachable { .. })))
 }

@@ -106,7 +106,7 @@ impl Shop {
         let fee = vec![Leg { merchant: self.platform, amount: Amount::new(FEE) }];
         self.once(&Instruction::split(&draft(PRICE), fee), key("split")?).await?;
 
-        let found = self.front_ends[0].with_deadline(STEP_WITHIN).refundable(paid).await?;
+        let found = self.front_ends[0].with_deadline(STEP_WITHIN).refundable(paid, None).await?;
         let refund = found.refund(Amount::new(REFUNDED), None);
         match self.race(&refund, [key("refund")?, key("rival refund")?]).await? {
             [Ok(_), Err(OutcomeCode::RefundExceedsPayment)]

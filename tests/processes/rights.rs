@@ -1,7 +1,8 @@
 //! What institutions, merchants and auditors read, and what they are denied.
 
 use tributary_client::{
-    AccountId, Amount, AskError, Client, Detail, FloatPolicy, OutcomeCode, PaymentDraft, Verdict,
+    AccountId, Amount, AskError, Client, Detail, FloatPolicy, LookupError, OutcomeCode,
+    PaymentDraft, Verdict,
 };
 
 use crate::cluster::{Cluster, SMALL, scratch, shown, text};
@@ -71,12 +72,12 @@ async fn an_institution_reads_its_own_and_pays_everybody() {
     for merchant in ["bravo/shop", "m1"] {
         let hold = cluster.json(&["hold", "c1", merchant, "1.00"]);
         let found = other
-            .find_hold(hold["id"].as_str().and_then(|id| id.parse().ok()).expect("an id"))
+            .find_hold(hold["id"].as_str().and_then(|id| id.parse().ok()).expect("an id"), None)
             .await;
         if merchant == "m1" {
-            denied(found);
+            assert!(matches!(found, Err(LookupError::Ask(AskError::Denied(_)))), "{found:?}");
         } else {
-            assert!(found.expect("a hold for its merchant").is_some());
+            assert_eq!(found.expect("a hold for its merchant").remaining.get(), 100);
         }
     }
     bravo.says("books", 0, &["balance"]);

@@ -5,8 +5,8 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tokio::task::JoinSet;
 use tributary_client::{
-    Amount, FloatPolicy, Instruction, Leg, OutcomeCode, PayError, PaymentDraft, PaymentId,
-    wall_clock,
+    Amount, FloatPolicy, Instruction, Key, Leg, OutcomeCode, PayError, PaymentDraft, PaymentId,
+    Verdict, wall_clock,
 };
 
 use crate::cluster::{Cluster, SMALL, wait_until};
@@ -123,7 +123,8 @@ async fn racing_refunds_of_two_front_ends_stop_at_the_payment() {
     let mut refunds = JoinSet::new();
     for client in [client.clone(), cluster.client().await].into_iter().cycle().take(20) {
         refunds.spawn(async move {
-            let refund = client.refundable(paid).await.unwrap().refund(Amount::new(300), None);
+            let refund =
+                client.refundable(paid, None).await.unwrap().refund(Amount::new(300), None);
             client.execute(&refund).await
         });
     }
@@ -157,7 +158,41 @@ async fn splits_fill_several_requests_and_are_found_after_their_window() {
     assert!(client.execute(&split(5).with_id(old)).await.unwrap().outcome.receipt.replay);
     let changed = client.execute(&split(6).with_id(old)).await;
     assert!(matches!(changed, Err(PayError::NotAccepted { .. })), "{changed:?}");
-    let fee = client.refundable(old.leg(1)).await.unwrap();
+    let shorter = Instruction::split(&(*split(5).payment()).into(), Vec::new()).with_id(old);
+    assert!(matches!(client.execute(&shorter).await, Err(PayError::NotAccepted { .. })));
+    let fee = client.refundable(old.leg(1), None).await.unwrap();
     client.execute(&fee.refund(fee.rest(), None)).await.unwrap();
     assert_eq!(client.account(customer).await.unwrap().unwrap().value.balance.to_string(), "9999");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_of_a_repeated_hold_is_that_of_the_first() {
+    let cluster = Cluster::up(SMALL);
+    let Shop { client, customer, merchant, asset } = Shop::open(&cluster, 100).await;
+    let hold = |minor| {
+        let draft = PaymentDraft::between(customer, merchant, Amount::new(minor), asset);
+        Instruction::hold(&draft, WAIT).with_key(Key::new("order").unwrap())
+    };
+    let status = async |minor| client.instruction_status(&hold(minor)).await.unwrap();
+    assert!(matches!(status(5).await.verdict, Verdict::NotSeen { .. }));
+    let first = client.execute(&hold(5)).await.unwrap();
+    let (same, other) = (status(5).await, status(6).await);
+    assert!(same.id == first.id && matches!(same.verdict, Verdict::Committed(_)), "{same:?}");
+    assert_eq!((other.verdict.outcome(), other.others.len()), (None, 1));
+}
+
+#[test]
+fn an_id_that_two_customers_used_is_refunded_only_with_the_customer() {
+    let cluster = market();
+    let chain = |name: &str| cluster.json(&["account", name])["chain"].clone();
+    let far = (0..64).map(|number| format!("c{number}")).find(|name| {
+        cluster.run(&["accounts", "open", name, "--currency", "GBP"]);
+        chain(name) != chain("ann")
+    });
+    let (far, id) =
+        (far.expect("a customer of the other chain"), cluster.id_of("pay ann shop 9.00"));
+    cluster.run(&["pay", "issuer", &far, "1"]);
+    cluster.run(&["pay", &far, "shop", "1", "--id", &id]);
+    cluster.says(&format!("refund {id}"), 1, &["name the customer"]);
+    cluster.says(&format!("refund {id} --customer ann"), 0, &["9.00 GBP shop ann"]);
 }

@@ -7,7 +7,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use serde_json::json;
-use tributary_client::{Access, Client, PaymentId, PaymentKind, PaymentReport, Verdict};
+use tributary_client::{
+    Access, AskError, Client, LookupError, PaymentId, PaymentKind, PaymentReport, Verdict,
+};
 
 use super::verify::{Proof, write};
 use super::{currency, if_known, payment_type, word};
@@ -79,13 +81,14 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
     }
     show(&client, root, &report, format).await?;
     if report.payment.is_none() && matches!(report.verdict, Verdict::Committed(_)) {
-        tell(&match if_known(client.find_hold(*id).await)?.flatten() {
-            Some(hold) if hold.remaining.is_zero() => "It is a hold, which has ended.".to_owned(),
-            Some(hold) => {
+        tell(&match client.find_hold(*id, None).await {
+            Ok(hold) if hold.remaining.is_zero() => "It is a hold, which has ended.".to_owned(),
+            Ok(hold) => {
                 let rest = client.money(hold.remaining, hold.payment.asset);
                 format!("It is a hold, not a payment: {rest} is held until {}.", iso(hold.until))
             }
-            None => "It is an operation or a void, not a payment.".to_owned(),
+            Err(LookupError::Ask(error @ AskError::Unreachable { .. })) => return Err(error.into()),
+            Err(_) => "It is not a payment: it moved no money.".to_owned(),
         });
     }
     let is_foreign = report.payment.is_some_and(|it| {

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use tokio::time::{Instant, timeout_at};
-use tributary_chain::batch::OwnerSignature;
-use tributary_chain::terms::{PaymentTerms, Purpose};
+use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
+use tributary_chain::terms::PaymentTerms;
 use tributary_ledger::{KeptKey, KeyScope};
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, Link, OutcomeCode, PaymentId, PaymentRecord, Receipt};
+use tributary_types::{AccountId, Amount, OutcomeCode, PaymentId, PaymentRecord};
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::{Outcome, REQUEST_PAYMENTS_MAX, RouterRequest};
 use tributary_wire::{Canonical, encode};
@@ -17,10 +17,6 @@ use crate::error::AskError;
 use crate::instruction::{Instruction, Key};
 use crate::paid::{Paid, PayError, id_reused, replay};
 use crate::undecided::{ItemError, ItemResult};
-use crate::verdict::LocatedOutcome;
-
-/// Most bytes of terms in one request. The proof in a refund takes some kilobytes.
-const REQUEST_TERMS_BYTES_MAX: usize = 1 << 20;
 
 /// The instruction was carried out, exactly once. This is final.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,25 +30,28 @@ pub struct Done {
 
 impl Client {
     /// Carries out one instruction, as [`Client::pay_one`] makes a payment. It is safe to repeat
-    /// with the same id, or with the same key while that is kept.
+    /// with the same key while that is kept. Without a key, it is always safe with the same id.
     ///
     /// # Errors
-    /// [`PayError`]. To try again after a refusal, use a new id and a new key.
+    /// [`PayError`]. To try again after a refusal, use a new id and a new key. After an unknown
+    /// outcome, repeat the call or ask [`Client::instruction_status`].
     pub async fn execute(&self, instruction: &Instruction) -> Result<Done, PayError> {
         let deadline = Instant::now() + self.deadline();
         let id = instruction.payment().id;
         let unknown = |reason: String| PayError::Unknown { id, reason };
-        let outcome = match self.execute_all(std::slice::from_ref(instruction)).await.remove(0) {
-            Ok(outcome) => outcome,
-            Err(ItemError::Unanswered { last, .. }) => return Err(unknown(last)),
-            Err(error) => {
-                return Err(PayError::NotAccepted { id, reason: error.to_string(), outcome: None });
-            }
-        };
-        let (id, outcome) = timeout_at(deadline, self.first_submission(instruction, outcome))
+        let last = self.execute_all(std::slice::from_ref(instruction)).await.remove(0);
+        if let Err(ItemError::Unanswered { last, .. }) = last {
+            return Err(unknown(last));
+        }
+        let (id, first) = timeout_at(deadline, self.first_submission(instruction, last))
             .await
             .map_err(|_| unknown("the chain did not tell its first outcome in time".to_owned()))?
             .map_err(|error| unknown(error.to_string()))?;
+        let outcome = first.map_err(|error| PayError::NotAccepted {
+            id,
+            reason: error.to_string(),
+            outcome: None,
+        })?;
         if outcome.receipt.code.is_hold_or_void() {
             return Ok(Done { id, outcome });
         }
@@ -69,7 +68,7 @@ impl Client {
         let times = instructions.iter().map(|it| it.payment().id.time()).collect();
         let fitting = instructions.iter().map(Instruction::terms).map(|terms| {
             let by_legs = REQUEST_PAYMENTS_MAX / (1 + terms.further_legs());
-            by_legs.min(REQUEST_TERMS_BYTES_MAX / terms.bytes_max()).max(1)
+            by_legs.min(BATCH_TERMS_BYTES_MAX / terms.bytes_max()).max(1)
         });
         self.submit(times, fitting.min(), |round| encode_instructions(instructions, round)).await
     }
@@ -101,60 +100,35 @@ impl Client {
     async fn first_submission(
         &self,
         instruction: &Instruction,
-        last: Outcome,
-    ) -> Result<(PaymentId, Outcome), AskError> {
-        let payment = instruction.payment();
-        if last.receipt.code == OutcomeCode::Expired {
-            return Ok((payment.id, self.outcome_before_expiry(instruction, last).await?));
+        last: ItemResult,
+    ) -> Result<(PaymentId, ItemResult), AskError> {
+        let (payment, receipt) = (instruction.payment(), last.as_ref().ok().map(|it| it.receipt));
+        // After these, the chain has not looked for an earlier submission.
+        if receipt
+            .is_none_or(|it| matches!(it.code, OutcomeCode::Expired | OutcomeCode::UnknownKey))
+        {
+            let report = match self.instruction_status(instruction).await {
+                // The refusal of the submission says best what is wrong.
+                Err(AskError::Refused(_) | AskError::Denied(_)) if last.is_err() => {
+                    return Ok((payment.id, last));
+                }
+                report => report?,
+            };
+            let first = match report.verdict.outcome() {
+                Some(first) => Ok(replay(first)),
+                None if report.others.is_empty() => last,
+                None => last.map(|last| Outcome { receipt: id_reused(), ..last }),
+            };
+            return Ok((report.id, first));
         }
-        let Some(key) = instruction.terms().key.filter(|_| last.receipt.replay) else {
+        let Some(key) = instruction.terms().key.filter(|_| receipt.is_some_and(|it| it.replay))
+        else {
             return Ok((payment.id, last));
         };
         // If the key has expired just now, the outcome still stands. An error would invite a
         // repetition, which would pay again.
         let kept = self.kept_key(Key(key), payment.debit, payment.credit).await?;
         Ok((kept.map_or(payment.id, |kept| kept.id), last))
-    }
-
-    /// After the window a chain no longer compares contents, so this does.
-    async fn outcome_before_expiry(
-        &self,
-        instruction: &Instruction,
-        expired: Outcome,
-    ) -> Result<Outcome, AskError> {
-        let (chain, payment) = (expired.chain, instruction.payment());
-        let reused = Outcome { receipt: id_reused(), ..expired };
-        let Some(found) = self.exact_outcome(chain, payment.id).await? else { return Ok(expired) };
-        let (position, time, receipt) = (found.position, found.time, found.receipt);
-        if found.payment != Some(*payment) {
-            return Ok(reused);
-        }
-        if !receipt.code.is_refused() {
-            if !has_purpose(&receipt, instruction) {
-                return Ok(reused);
-            }
-            for leg in instruction.legs().skip(1) {
-                if self.exact_outcome(chain, leg.id).await?.and_then(|it| it.payment) != Some(leg) {
-                    return Ok(reused);
-                }
-            }
-        }
-        Ok(replay(&LocatedOutcome { chain, position, time, receipt }))
-    }
-}
-
-/// Whether the instruction gets such a receipt if it is accepted.
-fn has_purpose(receipt: &Receipt, instruction: &Instruction) -> bool {
-    match (&instruction.terms().purpose, receipt.link()) {
-        (Purpose::Plain, None) => !receipt.code.is_hold_or_void(),
-        (Purpose::Hold { .. }, None) => receipt.code == OutcomeCode::Held,
-        (Purpose::Void(_), None) => receipt.code == OutcomeCode::Voided,
-        (Purpose::Capture(hold), Some(Link::CaptureOf(id))) => id == *hold,
-        (Purpose::Split(_), Some(Link::LegOf(id))) => id == instruction.payment().id,
-        (Purpose::Refund(refund), Some(Link::RefundOf(id))) => {
-            id.to_be_bytes() == *refund.original.record.id_bytes()
-        }
-        _ => false,
     }
 }
 

@@ -2,12 +2,12 @@
 
 use tributary_ledger::AccountHolds;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, ChainId, Detail, PaymentId, TimeMs};
+use tributary_types::{AccountId, Amount, ChainId, Detail, OutcomeCode, PaymentId, TimeMs};
 use tributary_wire::query::{AnswerValue, Query};
 
-use crate::chain_outcome::withheld;
 use crate::client::{AsOf, Client};
 use crate::error::AskError;
+use crate::lookup::LookupError;
 
 /// A hold that was accepted, whether it is still open or not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
@@ -24,25 +24,25 @@ pub struct HoldReport {
 }
 
 impl Client {
-    /// The hold with this id; `None` if no chain has accepted one.
+    /// The hold with this id. With its `customer`, only that one's chain is asked.
     ///
     /// # Errors
-    /// [`AskError`] if a chain does not answer.
-    pub async fn find_hold(&self, id: PaymentId) -> Result<Option<HoldReport>, AskError> {
-        let mut is_withheld = false;
-        for chain in self.routes().user_chains() {
-            let outcome = self.read_outcome(chain, Query::Outcome(id)).await?;
-            is_withheld |= outcome.is_withheld;
-            let found = outcome.answer.found.map(|found| (found.payment, found.receipt.detail()));
-            let Some((Some(payment), Detail::HeldUntil(until))) = found else { continue };
-            let open = self.read_as(chain, Query::Hold(id), "a hold", |value| match value {
-                AnswerValue::Hold(open) => Some(open),
+    /// [`LookupError`].
+    pub async fn find_hold(
+        &self,
+        id: PaymentId,
+        customer: Option<AccountId>,
+    ) -> Result<HoldReport, LookupError> {
+        let (chain, payment, receipt) = self.look_up(id, customer, OutcomeCode::Held).await?;
+        let open = self.read_as(chain, Query::Hold(id), "a hold", |value| {
+            match (value, receipt.detail()) {
+                (AnswerValue::Hold(open), Detail::HeldUntil(until)) => Some((open, until)),
                 _ => None,
-            });
-            let remaining = open.await?.value.map_or(Amount::ZERO, |hold| hold.remaining);
-            return Ok(Some(HoldReport { chain, payment, until, remaining }));
-        }
-        if is_withheld { Err(withheld(id)) } else { Ok(None) }
+            }
+        });
+        let (open, until) = open.await?.value;
+        let remaining = open.map_or(Amount::ZERO, |hold| hold.remaining);
+        Ok(HoldReport { chain, payment, until, remaining })
     }
 
     /// A user's held and available money, with the next 1,000 open holds whose ids follow `after`.

@@ -59,7 +59,7 @@
 //! | [`Client::money`] | an amount as people read it |
 //! | [`Client::statement`], [`Client::movements`] | a merchant's payments on all chains |
 //! | [`Client::sign_batches`], [`Client::submit_batch`] | signs with the caller's key, and submits |
-//! | [`Client::payment_status`] | the status of one payment |
+//! | [`Client::payment_status`], [`Client::instruction_status`] | the status of one payment or instruction |
 //! | [`Client::payment`] | the status by the id alone |
 //! | [`Client::wait_until_final`] | waits until pending payments are final |
 //! | [`Client::account`], [`Client::history`] | a user account and its payments, newest first |
@@ -120,7 +120,8 @@
 //! let paid = client.execute(&capture.with_key(Key::new("order 17, parcel 1")?)).await?;
 //! client.execute(&Instruction::void(&hold).with_key(Key::new("order 17, rest")?)).await?;
 //!
-//! let refund = client.refundable(paid.id).await?.refund(Amount::new(200), None);
+//! let refund = client.refundable(paid.id, Some(hold.debit)).await?;
+//! let refund = refund.refund(Amount::new(200), None);
 //! client.execute(&refund.with_key(Key::new("return 5")?)).await?;
 //! # Ok(())
 //! # }
@@ -167,6 +168,8 @@ pub mod draft;
 pub mod execute;
 pub mod id;
 pub mod instruction;
+mod instruction_status;
+mod lookup;
 pub mod operations;
 pub mod order;
 pub mod paid;
@@ -210,12 +213,13 @@ pub use execute::Done;
 pub use holds::HoldReport;
 pub use id::{new_payment_id, new_payment_ids, wall_clock};
 pub use instruction::{EmptyKey, Instruction, KEY_KEPT_MIN, Key};
+pub use lookup::LookupError;
 pub use money::{AmountText, AmountTextError, Money};
 pub use operations::{operation, status_change};
 pub use order::{Order, reference_of};
 pub use paid::{Paid, PayError};
 pub use proofs::{verify_balance, verify_outcome};
-pub use refunds::{RefundError, Refundable};
+pub use refunds::Refundable;
 pub use rules::{RulesChanged, RulesError, UnreadyReplica};
 pub use settings::{ClientConfig, ConfigError, load_genesis};
 pub use totals::MerchantTotals;

@@ -61,7 +61,7 @@ pub enum PayError {
         outcome: Outcome,
     },
     /// There was no answer before the deadline. **It may be paid, now or later.** Repeat the call,
-    /// or ask [`Client::payment_status`].
+    /// or ask [`Client::payment_status`]; for an instruction, [`Client::instruction_status`].
     #[error("the outcome of payment {id} is unknown: ask, or repeat with the same id ({reason})")]
     #[non_exhaustive]
     Unknown {
@@ -146,7 +146,11 @@ impl Client {
         loop {
             let report = self.payment_status(payment).await?;
             if let Some(earlier) = report.verdict.outcome() {
-                return Ok(replay(earlier));
+                // With a link, the same record was part of a split or had other terms.
+                return Ok(match earlier.receipt.link() {
+                    None => replay(earlier),
+                    Some(_) => Outcome { receipt: id_reused(), ..refusal },
+                });
             }
             // After the window a chain no longer compares contents. The same order with another
             // amount must not read as unpaid.

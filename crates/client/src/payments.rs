@@ -30,7 +30,8 @@ impl Client {
         self.judge(id, None).await
     }
 
-    /// The status of exactly this payment, whatever else was submitted under its id.
+    /// The status of exactly this payment, whatever else was submitted under its id. For the
+    /// payment of an instruction, ask [`Client::instruction_status`].
     ///
     /// This is how to find out for certain whether a payment was executed: after a crash, after
     /// a deadline, or when a submission returned `expired`. Only [`Verdict::NeverExecuted`]

@@ -3,7 +3,7 @@
 
 use tributary_ledger::genesis::Genesis;
 use tributary_ledger::proof::{OutcomeProof, ProofError, StateProof};
-use tributary_types::{AccountId, PaymentId};
+use tributary_types::{AccountId, ChainId, PaymentId};
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::client::Client;
@@ -19,6 +19,14 @@ impl Client {
         let Some(chain) = self.payment(id).await?.verdict.outcome().map(|at| at.chain) else {
             return Ok(None);
         };
+        self.prove_on(chain, id).await
+    }
+
+    pub(crate) async fn prove_on(
+        &self,
+        chain: ChainId,
+        id: PaymentId,
+    ) -> Result<Option<OutcomeProof>, AskError> {
         let pick = |value| match value {
             AnswerValue::OutcomeProof(None) => Some(None),
             AnswerValue::OutcomeProof(Some(proof)) => {

@@ -1,15 +1,15 @@
 //! Refunds that name their payment. The chain makes sure that they never exceed it.
 
-use thiserror::Error;
 use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
 use tributary_types::payment::Payment;
-use tributary_types::{Amount, ChainId, OutcomeCode, PaymentId, PaymentKind};
+use tributary_types::{AccountId, Amount, ChainId, OutcomeCode, PaymentId, PaymentKind};
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::client::Client;
 use crate::error::AskError;
 use crate::id::new_payment_id;
 use crate::instruction::Instruction;
+use crate::lookup::LookupError;
 
 /// A committed payment to a merchant, with the proof that its refunds need.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,24 +19,6 @@ pub struct Refundable {
     /// The sum of its committed and waiting refunds when it was read.
     pub refunded: Amount,
     proved: ProvedPayment,
-}
-
-/// There is nothing to refund under an id.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[non_exhaustive]
-pub enum RefundError {
-    /// No chain has an outcome.
-    #[error("there is no payment {0}")]
-    Unknown(PaymentId),
-    /// It was refused, or is a hold.
-    #[error("{0} was not paid ({1}), so there is nothing to refund")]
-    NotPaid(PaymentId, OutcomeCode),
-    /// It is an operation, or another kind of payment.
-    #[error("{0} is not a customer's payment to a merchant")]
-    OtherKind(PaymentId),
-    /// A chain did not answer.
-    #[error(transparent)]
-    Ask(#[from] AskError),
 }
 
 impl Refundable {
@@ -60,19 +42,19 @@ impl Refundable {
 }
 
 impl Client {
-    /// Reads what a refund of this payment needs.
+    /// Reads what a refund of this payment needs. With its `customer`, only that one's chain is asked.
     ///
     /// # Errors
-    /// [`RefundError`].
-    pub async fn refundable(&self, id: PaymentId) -> Result<Refundable, RefundError> {
-        let proof = self.prove_payment(id).await?.ok_or(RefundError::Unknown(id))?;
-        let proved = proof.into_payment().ok_or(RefundError::OtherKind(id))?;
-        let payment = proved.record.parse().ok().filter(|it| it.kind == PaymentKind::Payment);
-        let payment = payment.ok_or(RefundError::OtherKind(id))?;
-        if !proved.receipt.code.is_committed() {
-            return Err(RefundError::NotPaid(id, proved.receipt.code));
-        }
-        let refunded = self.refunded(proved.header.chain, id).await?;
+    /// [`LookupError`].
+    pub async fn refundable(
+        &self,
+        id: PaymentId,
+        customer: Option<AccountId>,
+    ) -> Result<Refundable, LookupError> {
+        let (chain, payment, _) = self.look_up(id, customer, OutcomeCode::Committed).await?;
+        let proved = self.prove_on(chain, id).await?.and_then(|proof| proof.into_payment());
+        let proved = proved.ok_or(AskError::OtherAnswer { asked: "the proof of a payment" })?;
+        let refunded = self.refunded(chain, id).await?;
         Ok(Refundable { payment, refunded, proved })
     }
 

@@ -4,12 +4,12 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::Subcommand;
 use serde_json::json;
-use tributary_client::{AmountText, Client, HoldReport, Instruction, PaymentDraft, PaymentId};
+use tributary_client::{AmountText, Client, HoldReport, Instruction, PaymentDraft};
 
-use super::submit::{Prepared, Request, Submission, SubmitOptions};
+use super::submit::{Earlier, Prepared, Request, Submission, SubmitOptions};
 use crate::commands::{self, currency};
 use crate::connect::connect;
 use crate::names::{Labels, Name, find_customer, find_merchant};
@@ -33,8 +33,8 @@ pub enum HoldCommand {
     },
     /// Pay the merchant out of a hold. What is left stays held.
     Capture {
-        /// The id that `hold` printed.
-        hold: PaymentId,
+        #[command(flatten)]
+        hold: Earlier,
         /// By default all that is left. Each command is a new capture unless it has --key or --id.
         #[arg(allow_hyphen_values = true)]
         amount: Option<AmountText>,
@@ -43,8 +43,8 @@ pub enum HoldCommand {
     },
     /// Release what is left of a hold.
     Void {
-        /// The id that `hold` printed.
-        hold: PaymentId,
+        #[command(flatten)]
+        hold: Earlier,
         #[command(flatten)]
         options: SubmitOptions,
     },
@@ -69,7 +69,7 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
         }
         HoldCommand::Capture { hold, amount, options } => {
             let captured = submission(options).run(async |client| {
-                let HoldReport { payment, remaining, .. } = find(client, *hold).await?;
+                let HoldReport { payment, remaining, .. } = find(client, root, hold).await?;
                 let (accounts, whole) = ((payment.debit, payment.credit), payment.amount);
                 let amount = match amount {
                     Some(text) => commands::amount(client, text, payment.asset).await?,
@@ -83,7 +83,7 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
         }
         HoldCommand::Void { hold, options } => {
             let voided = submission(options).run(async |client| {
-                let void = Instruction::void(&find(client, *hold).await?.payment);
+                let void = Instruction::void(&find(client, root, hold).await?.payment);
                 Prepared::labelled(client, root, void).await
             });
             voided.await
@@ -94,9 +94,8 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
     }
 }
 
-async fn find(client: &Client, id: PaymentId) -> Result<HoldReport> {
-    let found = client.find_hold(id).await?;
-    found.with_context(|| format!("there is no hold {id}: `holds CUSTOMER` lists the open ones"))
+async fn find(client: &Client, root: &Path, hold: &Earlier) -> Result<HoldReport> {
+    Ok(client.find_hold(hold.earlier_id, hold.customer(client, root).await?).await?)
 }
 
 async fn list(client: &Client, root: &Path, customer: &Name, format: Format) -> Result<()> {

@@ -5,16 +5,16 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::Args;
-use tributary_client::{Amount, AmountText, PaymentId};
+use tributary_client::{Amount, AmountText};
 
-use super::submit::{Prepared, Submission, SubmitOptions};
+use super::submit::{Earlier, Prepared, Submission, SubmitOptions};
 use crate::commands::amount;
 use crate::output::Format;
 
 #[derive(Debug, Args)]
 pub struct RefundArguments {
-    /// The id of a payment, of a capture, or of a leg of a split.
-    payment: PaymentId,
+    #[command(flatten)]
+    payment: Earlier,
     /// By default all that is not refunded yet.
     #[arg(allow_hyphen_values = true)]
     amount: Option<AmountText>,
@@ -29,7 +29,8 @@ pub struct RefundArguments {
 pub async fn run(root: &Path, arguments: &RefundArguments, format: Format) -> Result<ExitCode> {
     let options = &arguments.options;
     let refunded = Submission::new(root, options, format).run(async |client| {
-        let found = client.refundable(arguments.payment).await?;
+        let customer = arguments.payment.customer(client, root).await?;
+        let found = client.refundable(arguments.payment.earlier_id, customer).await?;
         let paid = found.payment;
         let before = match &arguments.refunded_before {
             Some(text) => Some(amount(client, text, paid.asset).await?),

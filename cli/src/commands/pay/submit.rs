@@ -17,7 +17,7 @@ use super::report::Report;
 use crate::arguments::parse_timeout;
 use crate::connect::connect_within;
 use crate::exit::is_unanswered;
-use crate::names::Labels;
+use crate::names::{Labels, Name, find_customer};
 use crate::output::Format;
 use crate::signals::stop_signal;
 use crate::times::parse_period;
@@ -44,6 +44,28 @@ pub struct SubmitOptions {
     /// Exit with 3 instead of 0 if a refund or transfer is still pending.
     #[arg(long)]
     pub require_final: bool,
+}
+
+/// A payment or hold that a command acts on.
+#[derive(Debug, Args)]
+pub struct Earlier {
+    /// The id of the payment, capture, leg or hold.
+    #[arg(value_name = "ID")]
+    pub earlier_id: PaymentId,
+    /// Its customer. Needed only if customers of several chains have used the id.
+    #[arg(long)]
+    customer: Option<Name>,
+}
+
+impl Earlier {
+    pub async fn customer(&self, client: &Client, root: &Path) -> Result<Option<AccountId>> {
+        let Some(name) = &self.customer else { return Ok(None) };
+        // The account of another institution's customer cannot be read.
+        match name.to_string().parse() {
+            Ok(id) => Ok(Some(id)),
+            Err(_) => Ok(Some(find_customer(client, root, name).await?.id)),
+        }
+    }
 }
 
 /// One run of a command.

@@ -1,0 +1,98 @@
+//! What became of an [`Instruction`]: found by its key or its id, and compared with its content.
+
+use tributary_chain::terms::Purpose;
+use tributary_routing::routing_account;
+use tributary_types::{ChainId, Link, OutcomeCode};
+use tributary_wire::query::{PaymentFound, Query};
+
+use crate::client::Client;
+use crate::error::AskError;
+use crate::instruction::{Instruction, Key};
+use crate::verdict::{LocatedOutcome, PaymentReport, Verdict};
+
+impl Client {
+    /// As [`Client::payment_status`], which knows nothing of keys and holds.
+    ///
+    /// While the instruction's key is kept, this reports the first submission with that key, under
+    /// that one's id. A hold or void that was carried out is [`Verdict::Committed`]. If the id or key
+    /// was used for other content, `others` has that payment.
+    ///
+    /// # Errors
+    /// [`AskError`] if the instruction's chain does not answer.
+    pub async fn instruction_status(
+        &self,
+        instruction: &Instruction,
+    ) -> Result<PaymentReport, AskError> {
+        let payment = instruction.payment();
+        let chain = self.chain_of(routing_account(payment.debit, payment.credit));
+        // The id comes first: the key is then read no earlier than the time that ends the id.
+        let answer = self.read_outcome(chain, Query::Outcome(payment.id)).await?.answer;
+        let (mut id, mut found) = (payment.id, answer.found);
+        if let Some(key) = instruction.terms().key
+            && let Some(kept) = self.kept_key(Key(key), payment.debit, payment.credit).await?
+        {
+            (id, found) = (kept.id, self.exact_outcome(chain, kept.id).await?);
+        }
+        if let Some(found) = &found
+            && self.is_outcome_of(chain, found, &instruction.clone().with_id(id)).await?
+        {
+            let PaymentFound { payment, receipt, position, time } = *found;
+            let at = LocatedOutcome { chain, position, time, receipt };
+            let verdict = match receipt.code {
+                code if code.is_pending() => Verdict::Pending(at),
+                code if code.is_refused() => Verdict::Refused(at),
+                _ => Verdict::Committed(at),
+            };
+            return Ok(PaymentReport { id, payment, verdict, others: Vec::new() });
+        }
+        let until = payment.id.time().plus_ms(self.genesis().parameters.id_window_back_ms);
+        let verdict = match answer.time > until {
+            true => Verdict::NeverExecuted,
+            false => Verdict::NotSeen { until, chains: vec![chain] },
+        };
+        let others = found.and_then(|found| found.payment).into_iter().collect();
+        Ok(PaymentReport { id: payment.id, payment: None, verdict, others })
+    }
+
+    async fn is_outcome_of(
+        &self,
+        chain: ChainId,
+        found: &PaymentFound,
+        instruction: &Instruction,
+    ) -> Result<bool, AskError> {
+        let (payment, terms, receipt) = (instruction.payment(), instruction.terms(), found.receipt);
+        if found.payment != Some(*payment) {
+            return Ok(false);
+        }
+        // A refusal does not tell its terms, and moved nothing whatever they were.
+        if receipt.code.is_refused() {
+            return Ok(true);
+        }
+        if receipt.link() != terms.link(payment.id) {
+            return Ok(false);
+        }
+        Ok(match terms.purpose {
+            Purpose::Hold { .. } => receipt.code == OutcomeCode::Held,
+            Purpose::Void(_) => receipt.code == OutcomeCode::Voided,
+            Purpose::Split(_) => self.has_exactly_its_legs(chain, instruction).await?,
+            _ => !receipt.code.is_hold_or_void(),
+        })
+    }
+
+    async fn has_exactly_its_legs(
+        &self,
+        chain: ChainId,
+        split: &Instruction,
+    ) -> Result<bool, AskError> {
+        let id = split.payment().id;
+        let expected = split.legs().map(Some).chain([None]);
+        for (number, expected) in (0..=u16::MAX).zip(expected).skip(1) {
+            let found = self.exact_outcome(chain, id.leg(number)).await?;
+            let leg = found.filter(|it| it.receipt.link() == Some(Link::LegOf(id)));
+            if leg.and_then(|leg| leg.payment) != expected {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,75 @@
+//! Finds a customer's payment or hold by its id.
+//!
+//! An id is unique on one chain only. Another institution can pay the same merchant a cent under the
+//! same id on another chain, and a refund or capture must not act on that.
+
+use thiserror::Error;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, ChainId, OutcomeCode, PaymentId, PaymentKind, Receipt};
+use tributary_wire::query::Query;
+
+use crate::chain_outcome::withheld;
+use crate::client::Client;
+use crate::error::AskError;
+
+/// An id does not lead to exactly one payment or hold of the wanted kind.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum LookupError {
+    /// The id is unknown, of another customer, or of another kind of payment.
+    #[error("{0} is not a customer's payment to a merchant, or a hold for one")]
+    Unknown(PaymentId),
+    /// It has this outcome instead of `committed`.
+    #[error("{0} was not paid ({1}), so there is nothing to refund")]
+    NotPaid(PaymentId, OutcomeCode),
+    /// It has this outcome instead of `held`.
+    #[error("{0} made no hold ({1})")]
+    NotHeld(PaymentId, OutcomeCode),
+    /// At least these two customers have used the id.
+    #[error("both {1} and {2} have used the id {0}: name the customer")]
+    Ambiguous(PaymentId, AccountId, AccountId),
+    /// A chain did not answer.
+    #[error(transparent)]
+    Ask(#[from] AskError),
+}
+
+impl Client {
+    /// The one item with this id and the outcome `wanted`, which is `committed` or `held`.
+    pub(crate) async fn look_up(
+        &self,
+        id: PaymentId,
+        customer: Option<AccountId>,
+        wanted: OutcomeCode,
+    ) -> Result<(ChainId, Payment, Receipt), LookupError> {
+        let chains =
+            customer.map_or_else(|| self.routes().user_chains(), |it| vec![self.chain_of(it)]);
+        let (mut matches, mut otherwise) = (Vec::new(), LookupError::Unknown(id));
+        for chain in chains {
+            let outcome = self.read_outcome(chain, Query::Outcome(id)).await?;
+            if outcome.is_withheld {
+                otherwise = withheld(id).into();
+            }
+            let found = outcome.answer.found.and_then(|it| Some((it.payment?, it.receipt)));
+            let found = found.filter(|(it, _)| {
+                it.kind == PaymentKind::Payment && customer.is_none_or(|payer| payer == it.debit)
+            });
+            match found {
+                Some((payment, receipt)) if receipt.code == wanted => {
+                    matches.push((chain, payment, receipt))
+                }
+                Some((_, receipt)) if wanted.is_committed() => {
+                    otherwise = LookupError::NotPaid(id, receipt.code)
+                }
+                Some((_, receipt)) => otherwise = LookupError::NotHeld(id, receipt.code),
+                None => {}
+            }
+        }
+        match matches[..] {
+            [] => Err(otherwise),
+            [only] => Ok(only),
+            [(_, one, _), (_, other, _), ..] => {
+                Err(LookupError::Ambiguous(id, one.debit, other.debit))
+            }
+        }
+    }
+}
