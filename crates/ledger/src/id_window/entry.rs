@@ -25,6 +25,12 @@ impl Fingerprint {
         Self(u64::from_le_bytes([0, a, b, c, d, e, f, g]))
     }
 
+    /// The fingerprint of a split's further legs. It differs from the split's own, so the split
+    /// under the id of a leg is no replay.
+    pub(crate) const fn of_further_legs(self) -> Self {
+        Self(!self.0 & !0xff)
+    }
+
     /// XXH3 (xxHash specification, version 0.2) of the payment record, or of all bytes of an
     /// operation.
     #[inline]

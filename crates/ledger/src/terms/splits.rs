@@ -40,7 +40,7 @@ impl UserChain {
         for (leg, credit) in legs.iter().zip(credits).skip(1) {
             let position = block.late_position();
             let receipt = self.book(core, block, debit, credit, position);
-            core.window.insert(leg.id, fingerprint, receipt.code, position, None);
+            core.window.insert(leg.id, fingerprint.of_further_legs(), receipt.code, position, None);
             block.record_late(PaymentRecord::from(leg), Receipt { detail, ..receipt });
         }
         Ok(Receipt { detail, ..first })

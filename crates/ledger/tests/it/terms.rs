@@ -143,6 +143,6 @@ fn the_header_after_every_kind_of_terms_never_changes() {
     let hash = scene.world.tick(ONE).header.hash(&scene.world.genesis.hash());
     assert_eq!(
         hash.to_string(),
-        "37f31aa749eda51d82eb7e1b3984f25f95b1c7aea002302e45b7873f76672e9c"
+        "5271fa78db6200c7276b7cf7e9653023c2f3a48b2555626dd5ae609e8647d6c8"
     );
 }

@@ -27,6 +27,15 @@ fn every_leg_is_a_payment_that_its_merchant_can_refund() {
 }
 
 #[test]
+fn the_same_split_under_the_id_of_a_leg_is_no_replay() {
+    let mut scene = Scene::new();
+    let (fee, first) = (scene.world.open_merchant("fee", float(0, 0)), scene.payment(90));
+    assert_eq!(scene.submit(first, split(fee, 10)).code, Committed);
+    let second = Payment { id: first.id.leg(1), ..first };
+    assert_eq!(scene.submit(second, split(fee, 10)).code, IdReused);
+}
+
+#[test]
 fn one_bad_leg_refuses_all() {
     let mut scene = Scene::new();
     let [fee, frozen] = ["fee", "frozen"].map(|name| scene.world.open_merchant(name, float(0, 0)));
