@@ -9,8 +9,15 @@ use anyhow::{Context, Result};
 use crate::repository::Repository;
 
 /// The simulator and all crates that it uses.
-const MEMBERS: [&str; 6] =
-    ["crates/types", "crates/chain", "crates/routing", "crates/ledger", "crates/replica", "sim"];
+const MEMBERS: [&str; 7] = [
+    "crates/types",
+    "crates/chain",
+    "crates/routing",
+    "crates/ledger",
+    "crates/replica",
+    "crates/testing",
+    "sim",
+];
 
 pub struct Tree {
     pub root: PathBuf,
@@ -95,7 +102,8 @@ mod tests {
     fn the_copy_has_only_what_the_simulator_needs() {
         let copied = manifest_of_copy("a = 1\nmembers = [\n  \"cli\",\n]\nb = 2\n").unwrap();
         let expected = "a = 1\nmembers = [\"crates/types\", \"crates/chain\", \
-                        \"crates/routing\", \"crates/ledger\", \"crates/replica\", \"sim\"]\nb = 2\n";
+                        \"crates/routing\", \"crates/ledger\", \"crates/replica\", \
+                        \"crates/testing\", \"sim\"]\nb = 2\n";
         assert_eq!(copied, expected);
         assert!(manifest_of_copy("[workspace]").is_err());
     }
