@@ -9,7 +9,7 @@ use tributary_types::OutcomeCode;
 use crate::context::Context;
 use crate::event::{Event, OrderResult};
 use crate::model::ids::is_kept;
-use crate::orders::OrderNumber;
+use crate::orders::{Order, OrderNumber, refuses_terms};
 use crate::prng::{Chance, Prng};
 use crate::trace::Place;
 use crate::workload::Workload;
@@ -80,11 +80,12 @@ impl Client {
     pub fn due(&mut self, context: &mut Context) {
         let sleeps =
             context.scenario.sleep.is_some_and(|sleep| sleep.lasts_at(context.now_us / 1_000));
+        let mut orders = self.workload.operator_orders(context);
         if !context.healing && !sleeps && self.open.len() < OPEN_ORDERS_MAX {
-            for order in self.workload.new_orders(context) {
-                self.open
-                    .insert(order, Progress { next_us: context.now_us, ..Progress::default() });
-            }
+            orders.extend(self.workload.new_orders(context));
+        }
+        for order in orders {
+            self.open.insert(order, Progress { next_us: context.now_us, ..Progress::default() });
         }
         self.submit_due(context);
         let mean_us = context.scenario.order_every_ms * 1_000;
@@ -124,10 +125,13 @@ impl Client {
             self.open.insert(order, Progress { next_us: soon_us, ..progress });
             return;
         }
-        let is_early = code == Some(OutcomeCode::FromFuture);
+        let Some(content) = context.orders.get(order) else { return };
+        let is_early = code == Some(OutcomeCode::FromFuture)
+            || code.is_none() && content.awaits_upgrade(&context.archive);
+        let is_about_terms = content.terms.is_some() && code.is_some_and(refuses_terms);
         let may_retry = progress.retries_elsewhere < RETRIES_ELSEWHERE_MAX
             && progress.retries_elsewhere_healing < RETRIES_ELSEWHERE_HEALING_MAX;
-        if code.is_none_or(may_depend_on_router) && may_retry {
+        if code.is_none_or(may_depend_on_router) && may_retry && !is_early && !is_about_terms {
             progress.retries_elsewhere += 1;
             progress.retries_elsewhere_healing += u32::from(context.healing);
             self.open.insert(order, Progress { next_us: soon_us, ..progress });
@@ -153,7 +157,10 @@ impl Client {
             context.checks.concludes(order, content, progress.known.or(code));
         }
         if let (Some(known), Some(code)) = (progress.known, code) {
-            context.checks.asked_again(order, known, code);
+            // After its time a key may get another outcome. The checker of keys knows that time.
+            if !context.orders.get(order).is_some_and(Order::has_key) {
+                context.checks.asked_again(order, known, code);
+            }
             self.open.remove(&order);
         } else if self.prng.happens(ASKS_AGAIN) && progress.known.is_none() && !context.healing {
             let next_us = context.now_us + self.prng.below(AGAIN_US_MAX);

@@ -11,7 +11,7 @@ use crate::run::{Report, run};
 use crate::scenario::{Overrides, Scenario};
 use crate::swarm::{Bounds, Outcome, swarm};
 
-const MS_PER_HOUR: f64 = 3_600_000.0;
+const MS_PER_HOUR: u64 = 3_600_000;
 
 /// Simulates a whole cluster in virtual time from one seed.
 #[derive(Debug, Parser)]
@@ -41,6 +41,9 @@ struct Args {
     /// Let some runs last many virtual minutes, with pauses of the front-ends in some.
     #[arg(long)]
     long: bool,
+    /// Whether every chain gets the newest rules; in half of the runs unless given.
+    #[arg(long)]
+    upgrades: Option<bool>,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -50,9 +53,12 @@ struct Args {
     /// Run seed after seed until the time is up or a run fails.
     #[arg(long)]
     swarm: bool,
-    /// Wall-clock minutes of a swarm.
-    #[arg(long, default_value_t = 10)]
-    minutes: u64,
+    /// Wall-clock minutes of a swarm; 10 unless this or `--hours` is given.
+    #[arg(long)]
+    minutes: Option<u64>,
+    /// Virtual hours after which a swarm ends.
+    #[arg(long)]
+    hours: Option<u64>,
     /// Largest number of seeds in a swarm.
     #[arg(long, default_value_t = u64::MAX)]
     seeds: u64,
@@ -76,6 +82,7 @@ pub fn main() -> ExitCode {
         relays: args.relays,
         profile: args.faults.as_deref().and_then(Profile::named),
         faulty_ms: args.virtual_time.map(|seconds| seconds * 1_000),
+        upgrades: args.upgrades,
         wide: args.wide,
         long: args.long,
     };
@@ -106,18 +113,17 @@ fn run_one(args: &Args, given: &Overrides) -> Result<ExitCode, String> {
 
 fn run_swarm(args: &Args, given: &Overrides) -> Result<ExitCode, String> {
     let begin = Instant::now();
+    let minutes = args.minutes.unwrap_or(if args.hours.is_some() { u64::MAX } else { 10 });
     let bounds = Bounds {
         first_seed: args.seed,
         seeds_max: args.seeds,
-        duration: Duration::from_secs(args.minutes * 60),
+        virtual_ms_max: args.hours.unwrap_or(u64::MAX).saturating_mul(MS_PER_HOUR),
+        duration: Duration::from_secs(minutes.saturating_mul(60)),
         threads: args.threads,
     };
     let print = |outcome: &Outcome| print_outcome(outcome, args, begin.elapsed());
     // An operator may interrupt a swarm at any time, so progress is printed as it goes.
     let outcome = swarm(bounds, given, print)?;
-    if args.tally {
-        print!("{}", outcome.tally);
-    }
     print(&outcome);
     println!("recovered within {} ms after the last fault", outcome.healing_ms_max);
     match &outcome.failed {
@@ -127,12 +133,17 @@ fn run_swarm(args: &Args, given: &Overrides) -> Result<ExitCode, String> {
 }
 
 fn print_outcome(outcome: &Outcome, args: &Args, elapsed: Duration) {
+    if args.tally {
+        print!("{}", outcome.tally);
+    }
     let Outcome { seeds, blocks, .. } = outcome;
     let minutes = elapsed.as_secs_f64() / 60.0;
-    let [faulty_hours, hours] = [outcome.faulty_ms, outcome.virtual_ms].map(hours);
+    let [faulty_hours, upgraded_hours, hours] =
+        [outcome.faulty_ms, outcome.upgraded_ms, outcome.virtual_ms].map(hours);
     println!(
         "{seeds} seeds from {} in {minutes:.1} minutes, {:.0} a minute, {blocks} blocks; \
-         {hours:.2} virtual hours, {faulty_hours:.2} with faults, {:.2} a minute",
+         {hours:.2} virtual hours, {faulty_hours:.2} with faults, \
+         {upgraded_hours:.2} with the newest rules on all chains, {:.2} a minute",
         args.seed,
         count(*seeds) / minutes,
         hours / minutes,
@@ -150,7 +161,7 @@ fn print_failure(scenario: &Scenario, given: &Overrides, report: &Report) -> Exi
 }
 
 fn hours(ms: u64) -> f64 {
-    count(ms) / MS_PER_HOUR
+    count(ms) / count(MS_PER_HOUR)
 }
 
 #[expect(clippy::cast_precision_loss, reason = "for people")]

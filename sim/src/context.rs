@@ -1,5 +1,6 @@
 //! The state that all parts of the simulation share: time, network, disks, trace and checkers.
 
+use crate::archive::Archive;
 use crate::check::Checks;
 use crate::cluster::Cluster;
 use crate::disk::Disk;
@@ -23,6 +24,8 @@ pub struct Context {
     /// By node number. Disks survive the processes.
     pub disks: Vec<Disk>,
     pub orders: Orders,
+    /// Empty in a run without upgrades.
+    pub archive: Archive,
     pub checks: Checks,
     /// The faults are over, and the cluster recovers.
     pub healing: bool,
@@ -47,6 +50,7 @@ impl Context {
             trace: Trace::new(prints),
             disks: (0..cluster.node_count()).map(|_| Disk::default()).collect(),
             orders: Orders::default(),
+            archive: Archive::default(),
             checks,
             healing: false,
             process_prng: root.fork("processes"),

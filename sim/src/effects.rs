@@ -102,6 +102,9 @@ impl Node {
                 let now = true_time(context.now_us);
                 let witness = Witness { node, now, ledger, disks: &context.disks };
                 context.checks.executed(&block, &witness);
+                if context.scenario.upgrades {
+                    context.archive.executed(&block, ledger, context.now_us);
+                }
             }
             Effect::Certified { header, certificate } => {
                 hosted.certified(place, header, certificate, context);
@@ -194,6 +197,7 @@ impl HostedReplica {
         );
         let ledger = self.replica.ledger();
         context.checks.certified(&header, &certificate, &context.cluster, node, ledger);
+        context.archive.certified(&header, &certificate);
         self.publish(&header, &certificate);
         context.disk(node).certified(header, certificate);
         for (to, call, answer) in self.answer_outgoing_calls() {

@@ -31,6 +31,7 @@ mod effects;
 mod idle_reads;
 mod serve;
 
+pub mod archive;
 pub mod client;
 pub mod orders;
 pub mod relay;

@@ -1,7 +1,13 @@
 //! All orders of the front-ends, by number.
 
+use std::sync::Arc;
+
 use tributary_chain::Operation;
-use tributary_types::{ChainId, InstitutionId, PaymentRecord, Signature};
+use tributary_chain::terms::Terms;
+use tributary_types::payment::Payment;
+use tributary_types::{ChainId, InstitutionId, OutcomeCode, PaymentRecord, Signature};
+
+use crate::archive::Archive;
 
 pub type OrderNumber = u32;
 
@@ -9,6 +15,8 @@ pub type OrderNumber = u32;
 #[derive(Debug, Clone)]
 pub struct Order {
     pub item: Item,
+    /// Only a payment can have terms.
+    pub terms: Option<Arc<Terms>>,
     /// The chain that owns it by the true route table.
     pub chain: ChainId,
     pub institution: InstitutionId,
@@ -24,13 +32,41 @@ pub enum Item {
 #[derive(Debug, Default)]
 pub struct Orders {
     all: Vec<Order>,
+    with_keys: Vec<OrderNumber>,
     /// Number of registered keys of an institution beyond its first.
     pub further_keys: u16,
+}
+
+impl Order {
+    /// `None` for an operation or a malformed record.
+    #[must_use]
+    pub fn payment(&self) -> Option<Payment> {
+        let Item::Pay(record, _) = &self.item else { return None };
+        record.parse().ok()
+    }
+
+    #[must_use]
+    pub const fn owner_signature(&self) -> Option<Signature> {
+        let Item::Pay(_, signature) = self.item else { return None };
+        signature
+    }
+
+    #[must_use]
+    pub fn has_key(&self) -> bool {
+        self.terms.as_ref().is_some_and(|terms| terms.key.is_some())
+    }
+
+    /// Whether it has terms that its chain does not admit yet.
+    #[must_use]
+    pub fn awaits_upgrade(&self, archive: &Archive) -> bool {
+        self.terms.is_some() && !archive.is_upgraded(self.chain)
+    }
 }
 
 impl Orders {
     pub fn add(&mut self, order: Order) -> OrderNumber {
         let number = OrderNumber::try_from(self.all.len()).unwrap_or(OrderNumber::MAX);
+        self.with_keys.extend(order.has_key().then_some(number));
         self.all.push(order);
         number
     }
@@ -38,6 +74,11 @@ impl Orders {
     #[must_use]
     pub fn get(&self, number: OrderNumber) -> Option<&Order> {
         self.all.get(usize::try_from(number).ok()?)
+    }
+
+    #[must_use]
+    pub fn with_keys(&self) -> &[OrderNumber] {
+        &self.with_keys
     }
 
     #[must_use]
@@ -49,4 +90,12 @@ impl Orders {
     pub fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
+}
+
+/// Whether this refuses the terms of one submission only. Another one under the same id may be
+/// executed: with more room, with another proof, or after the key's time.
+#[must_use]
+pub const fn refuses_terms(code: OutcomeCode) -> bool {
+    use OutcomeCode::{KeyReused, LimitReached, PeriodTooLong, ProofInvalid, TooManyKeys};
+    matches!(code, KeyReused | LimitReached | PeriodTooLong | ProofInvalid | TooManyKeys)
 }

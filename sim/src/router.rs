@@ -5,15 +5,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tributary_chain::Batch;
 use tributary_chain::batch::OwnerSignature;
+use tributary_chain::terms::PaymentTerms;
+use tributary_chain::{Action, Batch, Operation};
 use tributary_types::{ChainId, Encode, InstitutionId, OutcomeCode, Receipt};
 
-use crate::cluster::institution_key;
+use crate::cluster::{BANK, institution_key};
 use crate::context::Context;
 use crate::event::{Answer, Ask, Event, OrderResult};
 use crate::liars::{self, clients::Lie};
-use crate::orders::{Item, OrderNumber};
+use crate::orders::{Item, Order, OrderNumber};
 use crate::routes::{Routes, chain_of};
 use crate::trace::Place;
 
@@ -94,13 +95,14 @@ impl Router {
         }
         let lie = liars::routers::table(self.number, context);
         let routes = lie.as_ref().unwrap_or(self.routes.table());
-        let mut groups: BTreeMap<(ChainId, InstitutionId), Vec<OrderNumber>> = BTreeMap::new();
+        let mut groups: BTreeMap<_, Vec<OrderNumber>> = BTreeMap::new();
         for number in orders {
             let Some(order) = context.orders.get(*number) else { continue };
-            let group = (chain_of(order, routes), order.institution);
+            let own_batch = will_be_refused(order, context).then_some(*number);
+            let group = (chain_of(order, routes), order.institution, own_batch);
             groups.entry(group).or_default().push(*number);
         }
-        for ((chain, institution), orders) in groups {
+        for ((chain, institution, _), orders) in groups {
             let (orders, batch) = self.batch(chain, institution, orders, context);
             let signed = liars::routers::signed(self.number, batch, context);
             let forgery = liars::clients::remember_and_forge(&signed, context);
@@ -229,7 +231,8 @@ impl Router {
         orders: Vec<OrderNumber>,
         context: &mut Context,
     ) -> (Vec<OrderNumber>, Batch) {
-        let (mut operations, mut payments, mut owner_signatures) = (vec![], vec![], vec![]);
+        let mut batch = Batch::empty(chain, institution);
+        let Batch { operations, payments, owner_signatures, terms, .. } = &mut batch;
         let (mut operation_orders, mut payment_orders) = (vec![], vec![]);
         for number in orders {
             let Some(order) = context.orders.get(number) else { continue };
@@ -242,6 +245,8 @@ impl Router {
                     let payment = u32::try_from(payments.len()).unwrap_or(u32::MAX);
                     owner_signatures
                         .extend(signature.map(|signature| OwnerSignature { payment, signature }));
+                    let own = order.terms.as_deref().cloned();
+                    terms.extend(own.map(|terms| PaymentTerms { payment, terms }));
                     payments.push(*record);
                     payment_orders.push(number);
                 }
@@ -249,11 +254,7 @@ impl Router {
         }
         let orders = [operation_orders, payment_orders].concat();
         let key = institution_key(institution, liars::routers::key_number(institution, context));
-        let cluster = &context.cluster.hash;
-        (
-            orders,
-            Batch::sign(cluster, chain, institution, &key, operations, payments, owner_signatures),
-        )
+        (orders, batch.signed(&context.cluster.hash, &key))
     }
 
     fn attempt(&mut self, number: u64, context: &mut Context) {
@@ -307,5 +308,15 @@ impl Router {
         }
         let (from, to) = (Place::Router(self.number), Place::Client(client));
         context.send(from, to, Event::Outcomes { client, outcomes });
+    }
+}
+
+/// Whether the chain refuses a whole batch with this order. The order is sent anyway, but alone.
+fn will_be_refused(order: &Order, context: &Context) -> bool {
+    match &order.item {
+        Item::Do(Operation { action: Action::SetRules(set), .. }) => {
+            order.institution != BANK || set.chain != order.chain
+        }
+        _ => order.awaits_upgrade(&context.archive),
     }
 }

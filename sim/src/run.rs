@@ -21,6 +21,8 @@ pub struct Report {
     pub orders: usize,
     pub virtual_ms: u64,
     pub faulty_ms: u64,
+    /// Virtual time in which all chains had the newest rules.
+    pub upgraded_ms: u64,
     /// Virtual time from the end of the faults until the cluster had recovered, in ms.
     pub healing_ms: Option<u64>,
     pub tally: Tally,
@@ -47,6 +49,9 @@ pub fn run(scenario: &Scenario, prints: bool) -> Result<Report, String> {
         violation,
         last: context.trace.last().map(ToString::to_string).chain(world.describe()).collect(),
     });
+    let mut tally = context.trace.tally().clone();
+    tally.add(context.checks.tally());
+    let upgraded_at_us = context.archive.upgraded_at_us(&context.cluster.chains);
     Ok(Report {
         digest: context.trace.digest(),
         events: context.trace.events(),
@@ -54,8 +59,9 @@ pub fn run(scenario: &Scenario, prints: bool) -> Result<Report, String> {
         orders: context.orders.len(),
         virtual_ms: context.now_us / 1_000,
         faulty_ms: faulty_ms(scenario, context.now_us / 1_000),
+        upgraded_ms: upgraded_at_us.map_or(0, |at_us| (context.now_us - at_us) / 1_000),
         healing_ms: world.healing_us().map(|us| us / 1_000),
-        tally: context.trace.tally().clone(),
+        tally,
         failure,
     })
 }

@@ -2,7 +2,7 @@
 //! unless the command line gives it.
 
 use tributary_ledger::Parameters;
-use tributary_ledger::rules_version::RULES_OF_NEW_GENESIS;
+use tributary_ledger::rules_version::RULES_MAX;
 use tributary_replica::Limits;
 
 use crate::prng::{Chance, Prng};
@@ -14,6 +14,12 @@ const LONG: Chance = Chance::percent(10);
 const LONG_TIMES: u64 = 15;
 /// Share of runs in which front-ends pause: of the long runs, and of the others.
 const PAUSES: [Chance; 2] = [Chance::percent(90), Chance::percent(30)];
+/// Share of runs in which all chains get the newest rules.
+const UPGRADES: Chance = Chance::percent(50);
+/// Share of these whose genesis has them already.
+const NEWEST_GENESIS: Chance = Chance::percent(15);
+/// The last version of the rules without terms.
+const OLD_RULES_MAX: u64 = 5;
 
 /// Together with the commit, fixes every event of a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,6 +41,8 @@ pub struct Scenario {
     /// Virtual time until the faults end. The time to recover comes on top.
     pub faulty_ms: u64,
     pub parameters: Parameters,
+    /// Whether every chain gets the newest rules, and front-ends use terms.
+    pub upgrades: bool,
     pub limits: Limits,
     pub tick_ms: u64,
     /// Shortest election timeout, in ticks.
@@ -74,6 +82,7 @@ pub struct Overrides {
     pub relays: Option<u16>,
     pub profile: Option<Profile>,
     pub faulty_ms: Option<u64>,
+    pub upgrades: Option<bool>,
     /// Draw topologies of all sizes. Otherwise there are at least three chains of three replicas.
     pub wide: bool,
     /// Let some runs last many virtual minutes, most of them with pauses. Id windows pass, logs are
@@ -101,6 +110,12 @@ impl Scenario {
         let times = if is_long { LONG_TIMES } else { 1 };
         let mut sleep = root.fork("sleep");
         let sleeps = given.long && sleep.happens(PAUSES[usize::from(!is_long)]);
+        let mut rules = root.fork("rules");
+        let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES));
+        let mut parameters = parameters(&mut root.fork("parameters"));
+        if upgrades && rules.happens(NEWEST_GENESIS) {
+            parameters.rules = RULES_MAX;
+        }
         Self {
             seed,
             chains: chains.max(2),
@@ -112,12 +127,14 @@ impl Scenario {
             profile: given.profile.clone().unwrap_or(drawn),
             faulty_ms: given.faulty_ms.unwrap_or_else(|| load.between(10, 40) * 1_000 * times),
             quiet_ms: if load.happens(Chance::percent(30)) { 0 } else { 3_000 },
-            parameters: parameters(&mut root.fork("parameters")),
+            parameters,
+            upgrades,
             limits: limits(&mut root.fork("limits")),
             tick_ms: shape.between(2, 5) * 10,
             election_ticks: u32::try_from(shape.between(10, 20)).unwrap_or(20),
             users: load.between(4, 8),
-            merchants: load.between(1, 4),
+            // Splits need several merchants.
+            merchants: load.between(1, 4) + if upgrades { 2 } else { 0 },
             order_every_ms: load.between(40, 400),
             sleep: sleeps.then(|| Sleep {
                 awake_ms: sleep.between(2, 20) * 1_000,
@@ -144,6 +161,9 @@ impl Scenario {
         }
         if let Some(profile) = &given.profile {
             command.push_str(&format!(" --faults {}", profile.name));
+        }
+        if let Some(upgrades) = given.upgrades {
+            command.push_str(&format!(" --upgrades {upgrades}"));
         }
         if given.wide {
             command.push_str(" --wide");
@@ -174,7 +194,7 @@ fn parameters(prng: &mut Prng) -> Parameters {
         },
         statements_unacknowledged_max: prng.between(1, 4),
         waiting_refunds_max: prng.between(1, 20),
-        rules: prng.between(1, RULES_OF_NEW_GENESIS),
+        rules: prng.between(1, OLD_RULES_MAX),
     }
 }
 

@@ -14,6 +14,8 @@ use crate::tally::Tally;
 pub struct Bounds {
     pub first_seed: u64,
     pub seeds_max: u64,
+    /// No further seed begins after this much virtual time.
+    pub virtual_ms_max: u64,
     /// Longest wall-clock time.
     pub duration: Duration,
     /// One for each core unless given.
@@ -26,6 +28,7 @@ pub struct Outcome {
     /// Seeds that were run to the end.
     pub seeds: u64,
     pub faulty_ms: u64,
+    pub upgraded_ms: u64,
     pub virtual_ms: u64,
     pub blocks: u64,
     /// Longest virtual time to recover after the faults, in ms.
@@ -59,7 +62,10 @@ pub fn swarm(
                     let scenario = Scenario::draw(seed, given);
                     let report = run(&scenario, false);
                     let mut outcome = outcome.lock().unwrap_or_else(|poison| poison.into_inner());
-                    let ends = add(&mut outcome, scenario, report);
+                    let ends = add(&mut outcome, scenario, report)
+                        || outcome
+                            .as_ref()
+                            .is_ok_and(|sum| sum.virtual_ms >= bounds.virtual_ms_max);
                     is_over.fetch_or(ends, Ordering::Relaxed);
                     let minutes = begin.elapsed().as_secs() / 60;
                     if told_minutes.fetch_max(minutes, Ordering::Relaxed) < minutes {
@@ -89,6 +95,7 @@ fn add(
     sum.seeds += 1;
     sum.faulty_ms += report.faulty_ms;
     sum.virtual_ms += report.virtual_ms;
+    sum.upgraded_ms += report.upgraded_ms;
     sum.blocks += report.blocks;
     sum.healing_ms_max = sum.healing_ms_max.max(report.healing_ms.unwrap_or(0));
     sum.tally.add(&report.tally);

@@ -6,7 +6,11 @@
 mod accounts;
 mod mistakes;
 mod operations;
+mod operator;
 mod payments;
+mod terms;
+
+use std::collections::BTreeMap;
 
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
@@ -21,6 +25,7 @@ use crate::orders::{Item, Order, OrderNumber};
 use crate::prng::{Chance, Prng};
 
 pub use accounts::{Directory, asset_of, every_merchant, every_user, owner_of};
+pub use terms::SHORT_HOLD_MS_MAX;
 
 /// Most recent orders that are kept for repetition.
 const RECENT_MAX: usize = 60;
@@ -29,6 +34,8 @@ const FIRST_MONEY_US: u64 = 2_500_000;
 /// A front-end places several orders at once.
 const BURST: Chance = Chance::percent(8);
 const BURST_ORDERS: u64 = 12;
+/// Share of orders with terms, in a run with upgrades.
+const WITH_TERMS: Chance = Chance::percent(55);
 
 pub struct Workload {
     client: u16,
@@ -36,6 +43,8 @@ pub struct Workload {
     directory: Directory,
     /// The last orders, oldest first.
     recent: Vec<OrderNumber>,
+    /// When the operator next changes the rules of each chain.
+    rules_due_us: BTreeMap<ChainId, u64>,
     has_opened: bool,
     has_issued: bool,
 }
@@ -73,6 +82,7 @@ impl Workload {
             prng: prng.fork("workload"),
             directory: Directory::new(context),
             recent: Vec::new(),
+            rules_due_us: operator::schedule(client, &mut prng.fork("operator"), context),
             has_opened: false,
             has_issued: false,
         }
@@ -98,9 +108,15 @@ impl Workload {
     }
 
     fn draw_order(&mut self, context: &mut Context) -> Option<Order> {
-        let total = ORDER_KINDS.iter().map(|(weight, _)| weight).sum();
+        let has_terms = context.scenario.upgrades && self.prng.happens(WITH_TERMS);
+        let order = if has_terms { self.draw_with_terms(context) } else { None };
+        order.or_else(|| self.draw_from(&ORDER_KINDS, context))
+    }
+
+    fn draw_from(&mut self, kinds: &[OrderKind], context: &mut Context) -> Option<Order> {
+        let total = kinds.iter().map(|(weight, _)| weight).sum();
         let mut drawn = self.prng.below(total);
-        for (weight, draw_order) in ORDER_KINDS {
+        for &(weight, draw_order) in kinds {
             if drawn < weight {
                 return draw_order(self, context);
             }
@@ -159,7 +175,7 @@ impl Workload {
         let owner = self.directory.owner(payment.debit);
         let signature = owner.map(|key| key.sign(&record.signing_hash(&context.cluster.hash)));
         let chain = self.chain_of(context, payment);
-        Order { item: Item::Pay(record, signature), chain, institution }
+        Order { item: Item::Pay(record, signature), terms: None, chain, institution }
     }
 
     fn chain_of(&self, context: &Context, payment: &Payment) -> ChainId {

@@ -1,8 +1,9 @@
 //! The final answer that a front-end got is what the chain decided. A front-end must not count a
 //! payment as done that is in no block, nor as refused if a block has executed it.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
+use tributary_chain::terms::Terms;
 use tributary_chain::{Body, Header};
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
@@ -11,8 +12,9 @@ use tributary_types::{
     ChainId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Signature, TimeMs,
 };
 
+use super::outcomes::with_terms;
 use crate::model::ids::is_kept;
-use crate::orders::{Item, Order, OrderNumber};
+use crate::orders::{Item, Order, OrderNumber, refuses_terms};
 
 /// The outcomes of each content, by chain. Several contents may have the same id.
 type Decided = BTreeMap<Hash, BTreeMap<ChainId, OutcomeCode>>;
@@ -21,6 +23,10 @@ type Decided = BTreeMap<Hash, BTreeMap<ChainId, OutcomeCode>>;
 pub struct Concluded {
     window_back_ms: u64,
     decided: Decided,
+    /// The contents of payments that were pending, by their contents without terms.
+    pending: BTreeMap<Hash, Hash>,
+    /// Answers in blocks that leave the id unused: replays by a key, and refusals of terms.
+    undecided: BTreeSet<(Hash, OutcomeCode)>,
     times: BTreeMap<ChainId, TimeMs>,
     /// The last answer to each order; no code if the order was never admitted.
     concluded: BTreeMap<OrderNumber, Conclusion>,
@@ -38,6 +44,7 @@ struct Conclusion {
     id: PaymentId,
     content: Hash,
     code: Option<OutcomeCode>,
+    has_key: bool,
 }
 
 impl Concluded {
@@ -45,6 +52,8 @@ impl Concluded {
         Self {
             window_back_ms,
             decided: Decided::new(),
+            pending: BTreeMap::new(),
+            undecided: BTreeSet::new(),
             times: BTreeMap::new(),
             concluded: BTreeMap::new(),
             askers: BTreeMap::new(),
@@ -54,10 +63,18 @@ impl Concluded {
     /// A block was executed for the first time.
     pub fn executed(&mut self, header: &Header, body: &Body, outcomes: &BlockOutcomes) {
         self.times.insert(header.chain, header.time);
-        for (subject, receipt) in outcomes.iter(body) {
-            if is_kept(receipt.code) && !receipt.replay {
-                let decided = self.decided.entry(content(subject)).or_default();
-                decided.insert(header.chain, receipt.code);
+        for (subject, receipt, origin) in with_terms(body, outcomes) {
+            let (mut hash, code) = (content(subject, origin.terms), receipt.code);
+            if origin.institution.is_none() {
+                hash = self.pending.get(&hash).copied().unwrap_or(hash);
+            }
+            if receipt.replay && origin.has_key() || origin.terms.is_some() && refuses_terms(code) {
+                self.undecided.insert((hash, code));
+            } else if is_kept(code) && !receipt.replay {
+                self.decided.entry(hash).or_default().insert(header.chain, code);
+                if code.is_pending() {
+                    self.pending.insert(content(subject, None), hash);
+                }
             }
         }
     }
@@ -72,8 +89,9 @@ impl Concluded {
             },
             Item::Do(operation) => (operation.id, Subject::Operation(operation), None),
         };
-        let content = content(subject);
-        let conclusion = Conclusion { chain: order.chain, id, content, code };
+        let content = content(subject, order.terms.as_deref());
+        let conclusion =
+            Conclusion { chain: order.chain, id, content, code, has_key: order.has_key() };
         self.concluded.insert(number, conclusion);
         self.askers.entry(content).or_default().insert((order.institution, signature));
     }
@@ -86,7 +104,10 @@ impl Concluded {
     }
 
     fn examine(&self, conclusion: &Conclusion) -> Result<(), String> {
-        let Conclusion { chain, id, content, code } = *conclusion;
+        let Conclusion { chain, id, content, code, has_key } = *conclusion;
+        if code.is_some_and(|code| self.undecided.contains(&(content, code))) {
+            return Ok(());
+        }
         let Some(decided) = self.decided.get(&content) else {
             let is_kept = code.is_some_and(is_kept);
             return if is_kept {
@@ -102,6 +123,10 @@ impl Concluded {
             Some(OutcomeCode::Expired) if self.is_past(chain, id) => true,
             // Another front-end ordered the same content and may be authorised.
             Some(code) if is_about_asker(code) && self.askers[&content].len() > 1 => true,
+            // The last of many such refusals may be that of a damaged batch.
+            None if self.askers[&content].len() > 1 => true,
+            // The same key of another institution is another key, and so other content.
+            Some(OutcomeCode::IdReused) if has_key && self.askers[&content].len() > 1 => true,
             // Several refusals are possible, depending on which answer arrived first.
             _ => !decided.values().copied().any(moves),
         };
@@ -119,9 +144,9 @@ impl Concluded {
     }
 }
 
-fn content(subject: Subject<'_>) -> Hash {
+fn content(subject: Subject<'_>, terms: Option<&Terms>) -> Hash {
     Domain::Content.hash(&match subject {
-        Subject::Payment(record) => record.to_bytes(),
+        Subject::Payment(record) => (*record, terms.map(|it| it.content(record))).to_bytes(),
         Subject::Operation(operation) => operation.to_bytes(),
     })
 }
@@ -132,7 +157,7 @@ const fn is_about_asker(code: OutcomeCode) -> bool {
     matches!(code, OwnerSignatureInvalid | OwnerSignatureMissing | Unauthorized)
 }
 
-/// Whether money moved, or still may.
+/// Whether money moved, still may, or was held or released.
 const fn moves(code: OutcomeCode) -> bool {
-    code.is_committed() || code.is_pending()
+    code.is_committed() || code.is_pending() || code.is_hold_or_void()
 }

@@ -1,14 +1,16 @@
 //! After the faults, the cluster recovers: all orders are decided, all statements have reached the
-//! HF chain, all channels are empty, all replicas are equal, and the block time of idle chains
-//! advances on request.
+//! HF chain, all channels are empty, all replicas are equal, upgrades are complete, holds have
+//! ended without further orders, and the block time of idle chains advances on request.
 
 use std::collections::BTreeMap;
 
 use tributary_types::ChainId;
 
 use crate::client::Client;
+use crate::clock::true_time;
 use crate::context::Context;
 use crate::node::Node;
+use crate::workload::SHORT_HOLD_MS_MAX;
 
 pub struct ClusterView<'a> {
     pub nodes: &'a [Node],
@@ -25,7 +27,27 @@ pub fn unfinished(cluster: &ClusterView<'_>) -> Option<String> {
 /// What still keeps a chain busy; `None` if all chains are idle.
 #[must_use]
 pub fn under_way(cluster: &ClusterView<'_>) -> Option<String> {
-    undecided(cluster).or_else(|| unequal(cluster)).or_else(|| unsettled(cluster))
+    undecided(cluster)
+        .or_else(|| unequal(cluster))
+        .or_else(|| unsettled(cluster))
+        .or_else(|| not_upgraded(cluster.context))
+        .or_else(|| unreleased(cluster.context))
+}
+
+fn not_upgraded(context: &Context) -> Option<String> {
+    let chain =
+        context.cluster.chains.iter().find(|chain| !context.archive.is_upgraded(**chain))?;
+    context.scenario.upgrades.then(|| format!("chain {chain} has old rules"))
+}
+
+/// Finds a hold that ends soon or should have ended. No read advances block time meanwhile, so the
+/// chain must make that block by itself.
+fn unreleased(context: &Context) -> Option<String> {
+    let soon = true_time(context.now_us).plus_ms(SHORT_HOLD_MS_MAX);
+    context.checks.terms.iter().find_map(|(chain, terms)| {
+        let until = terms.next_end_of_hold().filter(|until| *until <= soon)?;
+        Some(format!("chain {chain} has not released a hold that ends at {until}"))
+    })
 }
 
 fn undecided(cluster: &ClusterView<'_>) -> Option<String> {

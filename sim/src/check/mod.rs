@@ -10,6 +10,11 @@
 //! | time | one wrong clock cannot move block time into the future |
 //! | certificates | a certificate is for an executed header, signed by a quorum of the chain |
 //! | once | an id moves money at most once; a replay returns the first outcome |
+//! | rules | only the operator changes the rules; no block before the upgrade contains terms |
+//! | keys | a key executes once while it is kept; other content is refused |
+//! | refunds | the refunds of a payment never exceed it, and it was committed |
+//! | holds | captures never exceed a hold; held money is not spent; holds end |
+//! | splits | a split pays all of its legs or none |
 //! | channels | every message arrives exactly once, in order, unchanged |
 //! | conservation | the books of each chain balance after each block, and those of all chains |
 //! | balances | only issuer and control accounts may be negative |
@@ -38,11 +43,13 @@ mod durability;
 mod liveness;
 mod model;
 mod once;
+mod outcomes;
 mod proofs;
 mod state;
+mod terms;
 mod time;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::{Body, Certificate, Header};
 use tributary_ledger::Ledger;
@@ -57,6 +64,7 @@ use crate::disk::Disk;
 use crate::orders::{Order, OrderNumber};
 use crate::prng::{Chance, Prng};
 use crate::scenario::Scenario;
+use crate::tally::Tally;
 
 pub use acknowledged::SentReceipts;
 pub use liveness::{ClusterView, under_way, unfinished};
@@ -90,6 +98,8 @@ pub struct Checks {
     agreement: agreement::Agreement,
     certificates: certificates::Certificates,
     once: once::Once,
+    terms: BTreeMap<ChainId, terms::TermsChecks>,
+    tally: Tally,
     channels: channels::Channels,
     conservation: conservation::Conservation,
     predicted: model::Predicted,
@@ -112,11 +122,14 @@ impl Checks {
     /// Checkers that have seen nothing.
     pub fn new(scenario: &Scenario, cluster: &Cluster) -> Result<Self, String> {
         let every = blocks_between(scenario);
+        let terms = || terms::TermsChecks::new(scenario.parameters.rules);
         Ok(Self {
             violation: None,
             agreement: agreement::Agreement::new(cluster),
             certificates: certificates::Certificates::default(),
             once: once::Once::default(),
+            terms: cluster.chains.iter().map(|chain| (*chain, terms())).collect(),
+            tally: Tally::default(),
             channels: channels::Channels::default(),
             conservation: conservation::Conservation::new(every),
             predicted: model::Predicted::new(cluster, every),
@@ -142,6 +155,11 @@ impl Checks {
     #[must_use]
     pub const fn blocks(&self) -> u64 {
         self.blocks
+    }
+
+    #[must_use]
+    pub const fn tally(&self) -> &Tally {
+        &self.tally
     }
 
     /// Reports a violation. Only the first one is kept.
@@ -184,6 +202,13 @@ impl Checks {
         };
         let once = self.once.executed(header.chain, &body, &block.outcomes);
         self.check("once", once);
+        if let Some(terms) = self.terms.get_mut(&header.chain) {
+            let mut checked = terms.executed(header, &body, &block.outcomes, &mut self.tally);
+            if ledger.header() == header {
+                checked = checked.and_then(|()| terms.state(ledger));
+            }
+            self.violation = self.violation.take().or(checked.err());
+        }
         let told = self.acknowledged.executed(header, &block.body, &block.outcomes, disks);
         self.check("acknowledged", told);
         let predicted = self.predicted.executed(header, &body, &block.outcomes);

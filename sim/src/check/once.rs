@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use tributary_chain::Body;
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
-use tributary_types::{ChainId, OutcomeCode, PaymentId, PaymentRecord};
+use tributary_types::{ChainId, Link, OutcomeCode, PaymentId, PaymentRecord};
 
+use super::outcomes::with_terms;
 use crate::model::ids::is_kept;
 
 #[derive(Debug, Default)]
@@ -23,7 +24,7 @@ impl Once {
         body: &Body,
         outcomes: &BlockOutcomes,
     ) -> Result<(), String> {
-        for (index, (subject, receipt)) in outcomes.iter(body).enumerate() {
+        for (index, (subject, receipt, origin)) in with_terms(body, outcomes).enumerate() {
             let id = match subject {
                 Subject::Payment(record) => match PaymentId::from_bytes(*record.id_bytes()) {
                     Ok(id) => id,
@@ -37,13 +38,15 @@ impl Once {
             // The outcome of a transfer from another chain is late too, but the id is not pending
             // here.
             let pending = self.decided.get(&own).is_some_and(|code| code.is_pending());
-            let key = (chain, id, late && !pending);
+            let is_leg = matches!(receipt.link(), Some(Link::LegOf(_)));
+            let key = (chain, id, late && !pending && !is_leg);
             let before = self.decided.get(&key).copied();
             let place = || format!("chain {chain} id {id}: {} after {before:?}", receipt.code);
             if receipt.replay {
                 // A block executes deliveries before batches, but lists their outcomes last.
                 let is_told = before == Some(receipt.code) || is_late(outcomes, id, receipt.code);
-                if !is_told {
+                // A key answers for other ids too. The checker of keys examines that.
+                if !is_told && !origin.has_key() {
                     return Err(format!("{}, as a replay", place()));
                 }
             } else if is_kept(receipt.code) {

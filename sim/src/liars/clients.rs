@@ -258,6 +258,7 @@ fn changed(mut batch: Batch, prng: &mut Prng) -> Batch {
             batch.key = institution_key(batch.institution, 0).public();
         }
         2 => batch.key = strangers_key(2).public(),
+        _ if !batch.terms.is_empty() => batch.terms.clear(),
         _ => batch.owner_signatures.clear(),
     }
     batch

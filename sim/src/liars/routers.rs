@@ -112,20 +112,16 @@ pub fn signed(router: u16, honest: Batch, context: &mut Context) -> Batch {
     if !lies || context.healing || !context.liar_prng.happens(MISSIGNS) {
         return honest;
     }
-    let Batch { mut chain, institution, operations, mut payments, mut owner_signatures, .. } =
-        honest;
-    let key = institution_key(institution, 0);
+    let mut batch = honest;
+    let key = institution_key(batch.institution, 0);
     match context.liar_prng.below(3) {
-        0 => {
-            (payments, owner_signatures) = (Vec::new(), Vec::new());
-        }
-        1 => chain = context.liar_prng.pick(&context.cluster.chains).copied().unwrap_or(chain),
+        0 => (batch.payments, batch.owner_signatures, batch.terms) = Default::default(),
+        1 => batch.chain = *context.liar_prng.pick(&context.cluster.chains).unwrap_or(&batch.chain),
         _ => {
             let signature = key.sign(&Hash::ZERO);
-            let payment = u32::try_from(payments.len()).unwrap_or(u32::MAX);
-            owner_signatures.push(OwnerSignature { payment, signature });
+            let payment = u32::try_from(batch.payments.len()).unwrap_or(u32::MAX);
+            batch.owner_signatures.push(OwnerSignature { payment, signature });
         }
     }
-    let cluster = &context.cluster.hash;
-    Batch::sign(cluster, chain, institution, &key, operations, payments, owner_signatures)
+    batch.signed(&context.cluster.hash, &key)
 }

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use tributary_chain::operation::RegistryChange;
+use tributary_chain::set_rules::SetRules;
+use tributary_chain::terms::Terms;
 use tributary_chain::{Batch, Body, Delivery, Message, Operation};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -12,18 +14,22 @@ use tributary_types::{
 };
 
 use super::channel::Channel;
+use super::current_rules::CurrentRules;
 use super::difference::Difference;
 use super::holder::{Account, Merchant, Proxy};
 use super::ids::{Content, Ids};
 use super::registry::Registry;
 use super::rules::{OWED_MAX, Rules};
 use super::settlement::Settlement;
+use super::terms::TermsState;
 
 /// A user chain or the HF chain. Fields for the other kind stay empty.
 #[derive(Debug, Clone)]
 pub struct Chain {
     pub id: ChainId,
     pub(super) rules: Arc<Rules>,
+    pub(super) current: CurrentRules,
+    pub(super) terms: TermsState,
     pub(super) registry: Registry,
     pub(super) accounts: BTreeMap<AccountId, Account>,
     /// What this chain owes other chains: the balances of its control accounts.
@@ -52,6 +58,8 @@ pub(super) struct Block {
     pub(super) late: Vec<(PaymentRecord, Receipt)>,
     /// Proxies that changed in the block.
     pub(super) touched: BTreeSet<AccountId>,
+    /// They take effect at the end of the block.
+    pub(super) new_rules: Vec<SetRules>,
 }
 
 /// The reason of a refusal, with the detail for the receipt.
@@ -68,6 +76,7 @@ pub(super) struct SignedPayment<'a> {
     pub(super) record: &'a PaymentRecord,
     pub(super) batch: &'a Batch,
     pub(super) signature: Option<&'a Signature>,
+    pub(super) terms: Option<&'a Terms>,
 }
 
 impl Chain {
@@ -77,6 +86,8 @@ impl Chain {
         let channels = peers.map(open).collect();
         let mut chain = Self {
             id,
+            current: CurrentRules { version: rules.first_version, ..CurrentRules::default() },
+            terms: TermsState::default(),
             registry: Registry::default(),
             accounts: BTreeMap::new(),
             owed: BTreeMap::new(),
@@ -115,6 +126,7 @@ impl Chain {
             ..Block::default()
         };
         self.ids.forget(TimeMs::new(time.saturating_sub(self.rules.id_window_back_ms)));
+        self.expire_terms();
     }
 
     /// Applies an accepted delivery: first the acknowledgement, then the messages.
@@ -177,7 +189,9 @@ impl Chain {
                 (Ok(_), Some(code)) => Receipt::refused(code, Amount::ZERO),
                 (Ok(payment), None) => {
                     let signature = signature.map(|entry| &entry.signature);
-                    self.run_payment(SignedPayment { payment, record, batch, signature })
+                    let terms = batch.terms.iter().find(|entry| entry.payment == index);
+                    let terms = terms.map(|entry| &entry.terms);
+                    self.run_payment(SignedPayment { payment, record, batch, signature, terms })
                 }
             };
             self.block.receipts.push(receipt);
@@ -201,6 +215,9 @@ impl Chain {
     }
 
     fn run_payment(&mut self, signed: SignedPayment<'_>) -> Receipt {
+        if let Some(terms) = signed.terms {
+            return self.run_with_terms(signed, terms).unwrap_or_else(Refused::receipt);
+        }
         let (id, content) = (signed.payment.id, Content::Payment(*signed.record));
         match self.ids.earlier_outcome(id, &content, self.block.time, &self.rules) {
             Err(refused) => return refused.receipt(),
@@ -222,7 +239,7 @@ impl Chain {
         }) {
             self.serve_refunds(proxy);
         }
-        if self.rules.version.has_funding_order {
+        if self.version().has_funding_order {
             let asking = self.proxies.iter().filter(|(_, proxy)| proxy.asking);
             let first = |(id, proxy): (&AccountId, &Proxy)| Some((proxy.waiting.front()?.id, *id));
             for proxy in asking.filter_map(first).collect::<BTreeMap<_, _>>().into_values() {
@@ -325,7 +342,7 @@ pub(super) const fn moved(code: OutcomeCode, debit: Position, credit: Position) 
 }
 
 /// The receipt of a repeated payment. It has the first outcome and its position.
-fn replay(code: OutcomeCode, position: Position) -> Receipt {
+pub(super) fn replay(code: OutcomeCode, position: Position) -> Receipt {
     let place = (position.height().get() << 24) + u64::from(position.index());
     Receipt { replay: true, ..Receipt::refused(code, Amount::new(u128::from(place))) }
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use tributary_chain::channel::{channels_root, message_hash};
-use tributary_chain::{Delivery, Message, ValidatorSet};
+use tributary_chain::{Certificate, Delivery, Header, Message, ValidatorSet};
 use tributary_types::Hash;
 
 use super::chain::Chain;
@@ -62,7 +62,12 @@ impl Chain {
         let leaf = &delivery.leaf;
         let (first, count) = (delivery.first_sequence, delivery.messages.len() as u64);
         let genuine = leaf.peer == self.id
-            && is_certified(&self.rules.cluster, delivery, &own.validators)
+            && is_certified(
+                &self.rules.cluster,
+                &delivery.header,
+                &delivery.certificate,
+                &own.validators,
+            )
             && channels_root(&delivery.channels) == delivery.header.channels_root
             && delivery.path.proves(&leaf.hash(), &delivery.channels);
         if !genuine {
@@ -93,15 +98,20 @@ impl Chain {
 }
 
 /// Whether more than half of the registered validators signed the header.
-fn is_certified(cluster: &Hash, delivery: &Delivery, registered: &ValidatorSet) -> bool {
-    let votes = &delivery.certificate.votes;
-    let header = delivery.header.hash(cluster);
+pub(super) fn is_certified(
+    cluster: &Hash,
+    header: &Header,
+    certificate: &Certificate,
+    registered: &ValidatorSet,
+) -> bool {
+    let votes = &certificate.votes;
+    let hash = header.hash(cluster);
     let ascending = votes.iter().zip(votes.iter().skip(1)).all(|(a, b)| a.validator < b.validator);
     let signed = votes.iter().all(|vote| {
         let key = registered.keys().get(usize::from(vote.validator));
-        key.is_some_and(|key| key.verifies(&header, &vote.signature))
+        key.is_some_and(|key| key.verifies(&hash, &vote.signature))
     });
-    delivery.header.validator_set == registered.hash()
+    header.validator_set == registered.hash()
         && ascending
         && signed
         && 2 * votes.len() > registered.keys().len()

@@ -1,7 +1,9 @@
 //! The connection between the model and the ledger. It reads the genesis and compares the ledger's
 //! results with the model.
 //!
-//! No other file of the model uses `ledger`.
+//! No other module of the model uses `ledger`.
+
+mod terms;
 
 use tributary_chain::channel::DELIVERY_BYTES_MAX;
 use tributary_chain::{AccountStatus, Body, Header};
@@ -12,7 +14,6 @@ use tributary_types::{AccountId, Amount, AssetId, Position, PublicKey};
 use super::chain::Chain;
 use super::difference::expect;
 use super::holder::{Account, Merchant, Proxy};
-use super::rules::Version;
 use super::{Difference, Model, Rules};
 
 impl From<&Genesis> for Rules {
@@ -20,7 +21,7 @@ impl From<&Genesis> for Rules {
         let ids = genesis.chains.iter().map(|chain| chain.id);
         let parameters = &genesis.parameters;
         Self {
-            version: Version::of(parameters.rules),
+            first_version: parameters.rules,
             cluster: genesis.hash(),
             created: genesis.created,
             chains: ids.filter_map(|id| Some((id, genesis.validator_set(id)?))).collect(),
@@ -80,6 +81,7 @@ impl Model {
         chain.compare_merchants(ledger)?;
         chain.compare_channels(ledger)?;
         chain.compare_settlement(ledger)?;
+        chain.compare_terms(ledger)?;
         for (id, known) in chain.ids.iter() {
             let found = ledger.payment(id).map(|found| (found.code, found.position));
             expect(here, format_args!("id {id}"), &Some((known.code, known.position)), &found)?;

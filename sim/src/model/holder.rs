@@ -130,7 +130,7 @@ impl Chain {
     /// An account; for a merchant, the proxy or merchant on this chain.
     pub(super) fn holder(&self, id: AccountId) -> Option<Holder> {
         if let Some(account) = self.accounts.get(&id) {
-            let balance = || account.credits - account.debits;
+            let balance = || account.credits - account.debits - self.held(id);
             return Some(Holder {
                 asset: account.asset,
                 status: account.status,

@@ -7,6 +7,7 @@ use tributary_types::{OutcomeCode, PaymentId, PaymentRecord, Position, TimeMs};
 
 use super::chain::Refused;
 use super::rules::Rules;
+use super::terms::Request;
 
 /// The outcomes of all ids in the id window.
 #[derive(Debug, Clone, Default)]
@@ -23,6 +24,9 @@ pub struct Decided {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Content {
     Payment(PaymentRecord),
+    WithTerms(Box<Request>),
+    /// A further leg of a split. No submission repeats it.
+    Leg,
     Operation(Operation),
 }
 
@@ -70,6 +74,10 @@ impl Ids {
         }
     }
 
+    pub(super) fn contains(&self, id: PaymentId) -> bool {
+        self.0.contains_key(&id)
+    }
+
     /// A pending payment was decided.
     pub(super) fn update(&mut self, id: PaymentId, code: OutcomeCode, position: Position) {
         if let Some(known) = self.0.get_mut(&id) {
@@ -88,18 +96,23 @@ impl Ids {
 #[must_use]
 pub fn is_kept(code: OutcomeCode) -> bool {
     use OutcomeCode::{
-        Expired, FromFuture, IdReused, LimitReached, Malformed, Moved, OwnerSignatureInvalid,
-        OwnerSignatureMissing, Unauthorized, UnknownKey, WrongChain,
+        Expired, FromFuture, IdReused, KeyReused, LimitReached, Malformed, Moved,
+        OwnerSignatureInvalid, OwnerSignatureMissing, PeriodTooLong, ProofInvalid, TooManyKeys,
+        Unauthorized, UnknownKey, WrongChain,
     };
     let again = [
         Expired,
         FromFuture,
         IdReused,
+        KeyReused,
         LimitReached,
         Malformed,
         Moved,
         OwnerSignatureInvalid,
         OwnerSignatureMissing,
+        PeriodTooLong,
+        ProofInvalid,
+        TooManyKeys,
         Unauthorized,
         UnknownKey,
         WrongChain,

@@ -7,13 +7,15 @@
 //! depend on relays: a message exists because the model of its sender sent it.
 //!
 //! The model has no roots and proofs, no checkpoints, no limit on the number of accounts, no
-//! rotation of validators, and no lying quorums. Other checks cover a lying quorum.
+//! fixed limits on keys, holds and refunded payments or on their expiry in one block, no rotation
+//! of validators, and no lying quorums. Other checks cover a lying quorum.
 //!
 //! Read [`chain`] first, then [`payments`].
 
 pub mod chain;
 pub mod channel;
 pub mod compare;
+mod current_rules;
 mod difference;
 pub mod holder;
 pub mod ids;
@@ -24,6 +26,7 @@ mod refunds;
 mod registry;
 pub mod rules;
 mod settlement;
+mod terms;
 mod transfers;
 
 use std::collections::BTreeMap;
@@ -112,6 +115,7 @@ impl Model {
             chain.run_batch(batch);
         }
         chain.end_block();
+        chain.apply_new_rules();
         let block = &chain.block;
         Ok(Prediction { receipts: block.receipts.clone(), late: block.late.clone(), deliveries })
     }

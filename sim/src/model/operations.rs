@@ -37,6 +37,7 @@ impl Chain {
                 self.announce_merchant(set.account, merchant)
             }
             (Action::Register(change), true) => self.register(by, change),
+            (Action::SetRules(set), _) => self.accept_rules(by, *set),
             _ => Err(OutcomeCode::WrongChain.into()),
         }
     }

@@ -1,9 +1,10 @@
 //! Payments: what each kind moves, where it runs, and what is checked.
 
 use tributary_chain::AccountStatus;
+use tributary_chain::terms::owner_message;
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountClass, AccountId, AssetId, ChainId, OutcomeCode, PaymentKind, Receipt,
+    AccountClass, AccountId, AssetId, ChainId, OutcomeCode, PaymentKind, Position, Receipt,
 };
 
 use super::chain::{Chain, Refused, SignedPayment, moved};
@@ -14,20 +15,11 @@ impl Chain {
     pub(super) fn pay(&mut self, signed: SignedPayment<'_>) -> Result<Receipt, Refused> {
         let payment = &signed.payment;
         check_shape(payment, self.is_hf())?;
-        self.check_place(payment)?;
-        self.check_asset(payment.asset)?;
-        if payment.debit.institution() != signed.batch.institution {
-            return Err(OutcomeCode::Unauthorized.into());
-        }
-        if payment.amount.get() > self.rules.version.payment_max {
-            return Err(OutcomeCode::AmountOverflow.into());
-        }
+        self.check_order(signed, payment.debit)?;
         if let Some(peer) = self.elsewhere(payment.credit) {
             return self.send_transfer(signed, peer);
         }
-        let payer = self.holder(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
-        let payee = self.holder(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
-        check_parties(payment.asset, &payer, &payee)?;
+        let (payer, payee) = self.parties(payment)?;
         self.check_owner(&payer, signed)?;
         let amount = payment.amount.get();
         let overflow: Refused = OutcomeCode::AmountOverflow.into();
@@ -43,10 +35,40 @@ impl Chain {
         if payee.room < amount {
             return Err(overflow);
         }
-        let position = self.block.position();
-        let previous_debit = self.debit(payment.debit, amount, position);
-        let previous_credit = self.credit(payment.credit, amount, position);
-        Ok(moved(OutcomeCode::Committed, previous_debit, previous_credit))
+        Ok(self.move_money(payment, self.block.position()))
+    }
+
+    /// Checks chain, asset and amount, and that the batch is of the institution of `sponsored`.
+    pub(super) fn check_order(
+        &self,
+        signed: SignedPayment<'_>,
+        sponsored: AccountId,
+    ) -> Result<(), Refused> {
+        let payment = &signed.payment;
+        self.check_place(payment)?;
+        self.check_asset(payment.asset)?;
+        if sponsored.institution() != signed.batch.institution {
+            return Err(OutcomeCode::Unauthorized.into());
+        }
+        if payment.amount.get() > self.version().payment_max {
+            return Err(OutcomeCode::AmountOverflow.into());
+        }
+        Ok(())
+    }
+
+    /// Payer and payee, if their assets and statuses allow the payment.
+    pub(super) fn parties(&self, payment: &Payment) -> Result<(Holder, Holder), Refused> {
+        let payer = self.holder(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
+        let payee = self.holder(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
+        check_parties(payment.asset, &payer, &payee)?;
+        Ok((payer, payee))
+    }
+
+    /// Commits a payment that has passed all checks.
+    pub(super) fn move_money(&mut self, payment: &Payment, position: Position) -> Receipt {
+        let previous_debit = self.debit(payment.debit, payment.amount.get(), position);
+        let previous_credit = self.credit(payment.credit, payment.amount.get(), position);
+        moved(OutcomeCode::Committed, previous_debit, previous_credit)
     }
 
     pub(super) fn is_hf(&self) -> bool {
@@ -82,7 +104,7 @@ impl Chain {
     ) -> Result<(), Refused> {
         let Some(owner) = payer.owner else { return Ok(()) };
         let signature = signed.signature.ok_or(OutcomeCode::OwnerSignatureMissing)?;
-        let hash = signed.record.signing_hash(&self.rules.cluster);
+        let hash = owner_message(&self.rules.cluster, signed.record, signed.terms);
         let good = owner.verifies(&hash, signature);
         if good { Ok(()) } else { Err(OutcomeCode::OwnerSignatureInvalid.into()) }
     }

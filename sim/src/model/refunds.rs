@@ -3,7 +3,7 @@
 use tributary_chain::Message;
 use tributary_chain::message::{Fund, FundRequest};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, OutcomeCode, PaymentRecord, Receipt};
+use tributary_types::{AccountId, Amount, OutcomeCode, Receipt};
 
 use super::chain::{Chain, NO_ENTRY, Refused, moved};
 use super::holder::{Proxy, Request};
@@ -14,7 +14,7 @@ impl Chain {
     /// Adds a refund to its proxy's queue.
     pub(super) fn await_funds(&mut self, payment: &Payment) -> Result<Receipt, Refused> {
         let mut limit = self.rules.waiting_refunds_max;
-        if !self.rules.version.limits_proxies_only {
+        if !self.version().limits_proxies_only {
             let waiting: usize = self.proxies.values().map(|proxy| proxy.waiting.len()).sum();
             limit = limit.min(WAITING_OF_CHAIN_MAX).saturating_sub(waiting as u64);
         }
@@ -32,7 +32,7 @@ impl Chain {
     /// send their requests in the order of the lowest id among their first refunds.
     pub(super) fn serve_refunds(&mut self, proxy: AccountId) {
         self.decide_refunds(proxy, false);
-        let version = self.rules.version;
+        let version = self.version();
         let Some(served) = self.proxies.get_mut(&proxy).filter(|it| !it.waiting.is_empty()) else {
             return;
         };
@@ -47,13 +47,13 @@ impl Chain {
     /// refunds and the float, or only the float if the balance is below the low mark. If the outbox
     /// has no room, the request is repeated later.
     pub(super) fn ask_for_funds(&mut self, id: AccountId) {
-        let hf_chain = self.rules.hf_chain;
+        let (hf_chain, version) = (self.rules.hf_chain, self.version());
         let requests = self.proxies.values().filter(|proxy| proxy.request.is_some()).count();
         let Some(channel) = self.channels.get_mut(&hf_chain) else { return };
         let Some(proxy) = self.proxies.get_mut(&id) else { return };
-        let amount = proxy.missing_funds(self.rules.version);
+        let amount = proxy.missing_funds(version);
         let wanted = amount > 0 && proxy.request.is_none();
-        let most = self.rules.version.fund_requests_max;
+        let most = version.fund_requests_max;
         let sent = wanted && requests < most && channel.has_room_for_request();
         if sent {
             proxy.request = Some(Request { amount, covered: proxy.waiting.len() });
@@ -88,12 +88,7 @@ impl Chain {
             let covered = proxy.request.map_or(0, |request| request.covered);
             let position = self.block.late_position();
             let receipt = match self.check_refund(&payment) {
-                Ok(()) => {
-                    let amount = payment.amount.get();
-                    let previous_debit = self.debit(payment.debit, amount, position);
-                    let previous_credit = self.credit(payment.credit, amount, position);
-                    moved(OutcomeCode::Committed, previous_debit, previous_credit)
-                }
+                Ok(()) => self.move_money(&payment, position),
                 Err(refused) => {
                     let short = refused.code == OutcomeCode::InsufficientFunds;
                     if short && !(cannot_pay && covered > 0) {
@@ -103,8 +98,7 @@ impl Chain {
                 }
             };
             self.leave_queue(id);
-            self.ids.update(payment.id, receipt.code, position);
-            self.block.late.push((PaymentRecord::from(&payment), receipt));
+            self.decide(&payment, receipt);
         }
     }
 

@@ -40,6 +40,8 @@ pub struct Version {
     pub(super) fund_requests_max: usize,
     /// Most money that one payment moves.
     pub(super) payment_max: u128,
+    /// Payments can have keys, name a payment to refund, hold money, and have several legs.
+    pub(super) has_terms: bool,
 }
 
 impl Version {
@@ -51,6 +53,7 @@ impl Version {
             has_funding_order: !is_before_5,
             fund_requests_max: UNANSWERED_MAX - if is_before_5 { 0 } else { STATEMENT_PLACES },
             payment_max: if is_before_5 { u128::MAX } else { PAYMENT_MAX },
+            has_terms: number >= 6,
         }
     }
 }
@@ -58,7 +61,8 @@ impl Version {
 /// Times are in milliseconds.
 #[derive(Debug, Clone)]
 pub struct Rules {
-    pub version: Version,
+    /// The version with which every chain begins.
+    pub first_version: u64,
     /// The hash of the cluster, which is part of everything that is signed.
     pub cluster: Hash,
     /// Block time of every chain at height 0.

@@ -3,7 +3,7 @@
 use tributary_chain::Message;
 use tributary_chain::message::{Transfer, TransferOutcome};
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, OutcomeCode, PaymentRecord, Position, Receipt};
+use tributary_types::{ChainId, OutcomeCode, Position, Receipt};
 
 use super::chain::{Chain, NO_ENTRY, Refused, SignedPayment, moved};
 use super::payments::{check_available, check_is_paid, check_pays, check_shape};
@@ -75,8 +75,7 @@ impl Chain {
             self.be_owed(source, payment.asset, amount)?;
             receipt.previous_debit = self.credit(payment.debit, amount, position);
         }
-        self.ids.update(payment.id, receipt.code, position);
-        self.block.late.push((PaymentRecord::from(&payment), receipt));
+        self.decide(&payment, receipt);
         Some(())
     }
 

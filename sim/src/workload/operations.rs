@@ -126,7 +126,7 @@ impl Workload {
         action: Action,
     ) -> Order {
         let operation = Operation { id: self.id(context), action };
-        Order { item: Item::Do(operation), chain, institution }
+        Order { item: Item::Do(operation), terms: None, chain, institution }
     }
 
     /// A random status, closed with this probability.

@@ -11,3 +11,4 @@ mod model_world;
 mod quorum;
 mod regressions;
 mod seeds;
+mod upgrades;

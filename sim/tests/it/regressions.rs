@@ -3,11 +3,16 @@
 
 use tributary_sim::scenario::Overrides;
 
-use crate::seeds::{survives, survives_with};
+use crate::seeds::survives_with;
 
-/// Options for long runs with pauses.
+/// Options for seeds that were found before chains could change their rules.
+fn old_rules() -> Overrides {
+    Overrides { upgrades: Some(false), ..Overrides::default() }
+}
+
+/// The same for long runs with pauses.
 fn long() -> Overrides {
-    Overrides { long: true, ..Overrides::default() }
+    Overrides { long: true, ..old_rules() }
 }
 
 /// A received state was still being saved when an election began. raft looked for entries between
@@ -15,7 +20,7 @@ fn long() -> Overrides {
 /// `a_follower_that_saves_a_state_stands_for_no_election`)
 #[test]
 fn an_election_while_a_received_state_is_saved_ended_the_process() {
-    survives(72);
+    survives_with(72, &old_rules());
 }
 
 /// A leader had executed fewer blocks than other replicas. It took a new acknowledgement for a
@@ -23,7 +28,7 @@ fn an_election_while_a_received_state_is_saved_ended_the_process() {
 /// settling. (`ledger`: `an_acknowledgement_that_overtakes_execution_is_worth_a_block`)
 #[test]
 fn an_acknowledgement_that_overtook_execution_was_lost() {
-    survives(10_758);
+    survives_with(10_758, &old_rules());
 }
 
 /// A bug of the simulated disk: a torn write that was whole by chance overwrote a flipped bit in
@@ -31,7 +36,7 @@ fn an_acknowledgement_that_overtook_execution_was_lost() {
 /// `a_whole_write_behind_a_flipped_bit_does_not_mend_it`)
 #[test]
 fn a_torn_write_mended_a_flipped_bit() {
-    survives(5_003_821);
+    survives_with(5_003_821, &old_rules());
 }
 
 /// A restarted validator had no vote for the last header, and the third validator was down or lied.

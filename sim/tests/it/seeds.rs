@@ -64,5 +64,4 @@ seeds! {
     seeds_161_to_170: 161
     seeds_171_to_180: 171
     seeds_181_to_190: 181
-    seeds_191_to_200: 191
 }

@@ -1,0 +1,122 @@
+//! What front-ends can look up: which chains have the newest rules, and the proofs of payments.
+//!
+//! All front-ends read the same archive, so they race for the same payments and holds. A look-up
+//! takes no time and never fails.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tributary_chain::terms::ProvedPayment;
+use tributary_chain::{Body, Certificate, Header};
+use tributary_ledger::outcome::Subject;
+use tributary_ledger::rules_version::RULES_MAX;
+use tributary_ledger::{Ledger, OutcomeProof};
+use tributary_replica::ExecutedBlock;
+use tributary_types::codec::decode_exact;
+use tributary_types::payment::Payment;
+use tributary_types::{BlockHeight, ChainId, OutcomeCode, PaymentKind, Receipt};
+
+/// The lists of payments are in the order of their certificates.
+#[derive(Default)]
+pub struct Archive {
+    chains: BTreeMap<ChainId, ArchivedChain>,
+    /// Committed payments to merchants, with captures and legs of splits.
+    pub paid: Vec<ArchivedPayment>,
+    pub holds: Vec<ArchivedPayment>,
+    /// Refusals, replays and voids of payments to merchants.
+    pub unpaid: Vec<ArchivedPayment>,
+    /// Outcomes of all other kinds of payments.
+    pub others: Vec<ArchivedPayment>,
+}
+
+#[derive(Default)]
+struct ArchivedChain {
+    height: BlockHeight,
+    uncertified: Vec<ExecutedBlock>,
+    /// When a replica first had the newest rules after a block.
+    upgraded_at_us: Option<u64>,
+}
+
+#[derive(Clone)]
+pub struct ArchivedPayment {
+    pub payment: Payment,
+    pub receipt: Receipt,
+    block: Arc<CertifiedBlock>,
+    index: u32,
+}
+
+struct CertifiedBlock {
+    block: ExecutedBlock,
+    body: Body,
+    descendants: Vec<Header>,
+    certificate: Certificate,
+}
+
+impl Archive {
+    /// A replica executed a block. Its ledger may have executed later ones already.
+    pub fn executed(&mut self, block: &ExecutedBlock, ledger: &Ledger, now_us: u64) {
+        let chain = self.chains.entry(block.header.chain).or_default();
+        if block.header.height > chain.height {
+            chain.height = block.header.height;
+            chain.uncertified.push(block.clone());
+            if ledger.rules().version == RULES_MAX {
+                chain.upgraded_at_us.get_or_insert(now_us);
+            }
+        }
+    }
+
+    /// The certificate proves this header's block and all earlier ones.
+    pub fn certified(&mut self, header: &Header, certificate: &Certificate) {
+        let waiting = &mut self.chains.entry(header.chain).or_default().uncertified;
+        let Some(last) = waiting.iter().position(|block| block.header == *header) else { return };
+        let blocks: Vec<_> = waiting.drain(..=last).collect();
+        let headers: Vec<_> = blocks.iter().map(|block| block.header.clone()).collect();
+        for (next, block) in (1..).zip(blocks).filter(|(_, block)| !block.outcomes.is_empty()) {
+            let Ok(body) = decode_exact(&block.body) else { continue };
+            let (descendants, certificate) = (headers[next..].to_vec(), certificate.clone());
+            self.list(&Arc::new(CertifiedBlock { block, body, descendants, certificate }));
+        }
+    }
+
+    #[must_use]
+    pub fn is_upgraded(&self, chain: ChainId) -> bool {
+        self.upgraded_at_us(&[chain]).is_some()
+    }
+
+    /// Since when all of these chains have the newest rules.
+    #[must_use]
+    pub fn upgraded_at_us(&self, chains: &[ChainId]) -> Option<u64> {
+        let later = |latest: u64, chain| Some(latest.max(self.chains.get(chain)?.upgraded_at_us?));
+        chains.iter().try_fold(0, later)
+    }
+
+    fn list(&mut self, block: &Arc<CertifiedBlock>) {
+        for (index, (subject, receipt)) in (0..).zip(block.block.outcomes.iter(&block.body)) {
+            let Subject::Payment(record) = subject else { continue };
+            let Ok(payment) = record.parse() else { continue };
+            let list = match (payment.kind, receipt.code, receipt.replay) {
+                (PaymentKind::Payment, OutcomeCode::Committed, false) => &mut self.paid,
+                (PaymentKind::Payment, OutcomeCode::Held, false) => &mut self.holds,
+                (PaymentKind::Payment, ..) => &mut self.unpaid,
+                _ => &mut self.others,
+            };
+            list.push(ArchivedPayment {
+                payment,
+                receipt: *receipt,
+                block: Arc::clone(block),
+                index,
+            });
+        }
+    }
+}
+
+impl ArchivedPayment {
+    #[must_use]
+    pub fn proof(&self) -> Option<ProvedPayment> {
+        let CertifiedBlock { block, body, descendants, certificate } = &*self.block;
+        let (header, after, votes) =
+            (block.header.clone(), descendants.clone(), certificate.clone());
+        OutcomeProof::from_block(header, after, votes, body, &block.outcomes, self.index)?
+            .into_payment()
+    }
+}

@@ -1,0 +1,33 @@
+//! The outcomes of a block, each with the institution and the terms of its submission.
+
+use tributary_chain::Body;
+use tributary_chain::terms::{self, Terms};
+use tributary_ledger::BlockOutcomes;
+use tributary_ledger::outcome::Subject;
+use tributary_types::{InstitutionId, Receipt};
+
+/// Empty for a late outcome.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Origin<'a> {
+    pub institution: Option<InstitutionId>,
+    pub terms: Option<&'a Terms>,
+}
+
+impl Origin<'_> {
+    pub fn has_key(&self) -> bool {
+        self.terms.is_some_and(|terms| terms.key.is_some())
+    }
+}
+
+pub fn with_terms<'a>(
+    body: &'a Body,
+    outcomes: &'a BlockOutcomes,
+) -> impl Iterator<Item = (Subject<'a>, &'a Receipt, Origin<'a>)> {
+    let mut origins = body.batches.iter().flat_map(|batch| {
+        let payments = (0..).take(batch.payments.len()).map(|at| terms::find(&batch.terms, at));
+        let all = batch.operations.iter().map(|_| None).chain(payments);
+        all.map(|terms| Origin { institution: Some(batch.institution), terms })
+    });
+    let outcomes = outcomes.iter(body);
+    outcomes.map(move |(subject, receipt)| (subject, receipt, origins.next().unwrap_or_default()))
+}

@@ -1,0 +1,102 @@
+//! Calls the checkers of rules, keys, refunds, holds and splits for one chain. They know only what
+//! blocks contain, and nothing of the reference model's state.
+
+mod holds;
+mod keys;
+mod refunds;
+mod rules;
+mod splits;
+
+use tributary_chain::terms::{Purpose, Terms};
+use tributary_chain::{Body, Header};
+use tributary_ledger::outcome::Subject;
+use tributary_ledger::{BlockOutcomes, Ledger};
+use tributary_types::payment::Payment;
+use tributary_types::{InstitutionId, Receipt, TimeMs};
+
+use super::Violation;
+use super::outcomes::with_terms;
+use crate::tally::Tally;
+
+#[derive(Debug)]
+pub struct TermsChecks {
+    rules: rules::Rules,
+    keys: keys::Keys,
+    refunds: refunds::Refunds,
+    holds: holds::Holds,
+    splits: splits::Splits,
+}
+
+/// The outcome of a well-formed payment.
+#[derive(Debug, Clone, Copy)]
+struct Outcome<'a> {
+    payment: Payment,
+    receipt: &'a Receipt,
+    /// The institution that submitted it; `None` for a late outcome.
+    institution: Option<InstitutionId>,
+    terms: Option<&'a Terms>,
+}
+
+impl Outcome<'_> {
+    const fn is_late(&self) -> bool {
+        self.institution.is_none()
+    }
+
+    const fn is_paid(&self) -> bool {
+        self.receipt.code.is_committed() && !self.receipt.replay
+    }
+
+    /// `None` for a replay, which executes nothing.
+    fn purpose(&self) -> Option<&Purpose> {
+        self.terms.filter(|_| !self.receipt.replay).map(|terms| &terms.purpose)
+    }
+}
+
+impl TermsChecks {
+    /// `version` is that of the genesis.
+    pub fn new(version: u64) -> Self {
+        let (keys, refunds, holds, splits) = Default::default();
+        Self { rules: rules::Rules::new(version), keys, refunds, holds, splits }
+    }
+
+    /// A block was executed for the first time.
+    pub fn executed(
+        &mut self,
+        header: &Header,
+        body: &Body,
+        outcomes: &BlockOutcomes,
+        tally: &mut Tally,
+    ) -> Result<(), Violation> {
+        let payments = with_terms(body, outcomes).filter_map(|(subject, receipt, origin)| {
+            let Subject::Payment(record) = subject else { return None };
+            let (institution, terms) = (origin.institution, origin.terms);
+            Some(Outcome { payment: record.parse().ok()?, receipt, institution, terms })
+        });
+        let payments: Vec<_> = payments.collect();
+        self.rules.executed(header, body, outcomes, tally).map_err(of("rules", header))?;
+        self.keys.executed(header.time, &payments, tally).map_err(of("keys", header))?;
+        self.splits.executed(&payments, tally).map_err(of("splits", header))?;
+        self.holds.expire(header.time, body.is_time_only(), tally);
+        payments.iter().try_for_each(|outcome| {
+            self.refunds.executed(outcome, tally).map_err(of("refunds", header))?;
+            self.holds.executed(header.time, outcome, tally).map_err(of("holds", header))
+        })
+    }
+
+    /// Checks the newest state of the chain.
+    pub fn state(&self, ledger: &Ledger) -> Result<(), Violation> {
+        let header = ledger.header();
+        self.rules.state(ledger).map_err(of("rules", header))?;
+        self.holds.state(ledger).map_err(of("holds", header))?;
+        self.splits.state(ledger).map_err(of("splits", header))
+    }
+
+    pub fn next_end_of_hold(&self) -> Option<TimeMs> {
+        self.holds.next_end()
+    }
+}
+
+fn of(checker: &'static str, header: &Header) -> impl Fn(String) -> Violation {
+    let Header { chain, height, .. } = *header;
+    move |text| Violation { checker, text: format!("chain {chain} height {height}: {text}") }
+}

@@ -1,0 +1,103 @@
+//! Captures never exceed their hold. Only the merchant's institution captures or voids. Held money
+//! is not spent otherwise. A hold ends with the first block that reaches its time.
+
+use std::collections::BTreeMap;
+
+use tributary_chain::terms::Purpose;
+use tributary_ledger::Ledger;
+use tributary_types::{AccountId, OutcomeCode, PaymentId, TimeMs};
+
+use super::Outcome;
+use crate::tally::Tally;
+
+#[derive(Debug, Default)]
+pub struct Holds(BTreeMap<PaymentId, OpenHold>);
+
+#[derive(Debug, Clone, Copy)]
+struct OpenHold {
+    payer: AccountId,
+    merchant: AccountId,
+    rest: u128,
+    until: TimeMs,
+}
+
+impl Holds {
+    /// A block begins.
+    pub fn expire(&mut self, time: TimeMs, is_empty: bool, tally: &mut Tally) {
+        for _ in self.0.extract_if(.., |_, hold| hold.until <= time) {
+            tally.count(if is_empty { "hold: expired on an idle chain" } else { "hold: expired" });
+        }
+    }
+
+    pub(super) fn executed(
+        &mut self,
+        time: TimeMs,
+        outcome: &Outcome<'_>,
+        tally: &mut Tally,
+    ) -> Result<(), String> {
+        let (payment, amount) = (&outcome.payment, outcome.payment.amount.get());
+        let line = match (outcome.purpose(), outcome.receipt.code) {
+            (Some(Purpose::Hold { duration_ms }), OutcomeCode::Held) => {
+                let (payer, merchant) = (payment.debit, payment.credit);
+                let until = time.plus_ms(*duration_ms);
+                self.0.insert(payment.id, OpenHold { payer, merchant, rest: amount, until });
+                "hold: made"
+            }
+            (Some(Purpose::Capture(id)), OutcomeCode::Committed) => {
+                let hold = self.take(*id, outcome)?;
+                match hold.rest.checked_sub(amount) {
+                    None => return Err(format!("{amount} captured of {hold:?}")),
+                    Some(0) => "hold: captured to the end",
+                    Some(rest) => {
+                        self.0.insert(*id, OpenHold { rest, ..hold });
+                        "hold: captured in part"
+                    }
+                }
+            }
+            (Some(Purpose::Void(id)), OutcomeCode::Voided) => {
+                self.take(*id, outcome)?;
+                "hold: voided"
+            }
+            (Some(Purpose::Hold { .. }), OutcomeCode::LimitReached) => "hold: refused, no room",
+            (Some(_), OutcomeCode::CaptureExceedsHold) => "hold: capture refused, too much",
+            (Some(_), OutcomeCode::HoldNotOpen) => "hold: not open",
+            (_, OutcomeCode::InsufficientFunds) if self.held(payment.debit) > 0 => {
+                "hold: its payer lacks money"
+            }
+            _ => return Ok(()),
+        };
+        tally.count(line);
+        Ok(())
+    }
+
+    pub fn state(&self, ledger: &Ledger) -> Result<(), String> {
+        let (open, found) = (self.0.len() as u64, ledger.rules().holds);
+        if open != found {
+            return Err(format!("{open} holds are open, the ledger has {found}"));
+        }
+        for OpenHold { payer, .. } in self.0.values() {
+            let (account, held) = (ledger.account(payer), self.held(*payer));
+            if account.as_ref().is_none_or(|it| it.credits.get() < it.debits.get() + held) {
+                return Err(format!("{held} is held of {account:?}"));
+            }
+        }
+        Ok(())
+    }
+
+    pub fn next_end(&self) -> Option<TimeMs> {
+        self.0.values().map(|hold| hold.until).min()
+    }
+
+    fn held(&self, payer: AccountId) -> u128 {
+        self.0.values().filter(|hold| hold.payer == payer).map(|hold| hold.rest).sum()
+    }
+
+    /// Removes the hold that a capture or void names.
+    fn take(&mut self, id: PaymentId, outcome: &Outcome<'_>) -> Result<OpenHold, String> {
+        let named = (outcome.payment.debit, outcome.payment.credit, outcome.institution);
+        match self.0.remove(&id) {
+            Some(it) if named == (it.payer, it.merchant, Some(it.merchant.institution())) => Ok(it),
+            other => Err(format!("{outcome:?} uses the hold {other:?}")),
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! A key executes once in the time that its caller stated. The same content gets the first outcome,
+//! and other content is refused.
+
+use std::collections::BTreeMap;
+
+use tributary_routing::routing_account;
+use tributary_types::{
+    AccountId, Hash, InstitutionId, OutcomeCode, PaymentId, PaymentRecord, TimeMs,
+};
+
+use super::Outcome;
+use crate::model::ids::is_kept;
+use crate::tally::Tally;
+
+#[derive(Debug, Default)]
+pub struct Keys {
+    /// By institution, payer, the account that determines the chain, and key.
+    uses: BTreeMap<(Option<InstitutionId>, AccountId, AccountId, u128), FirstUse>,
+    /// Final outcomes of payments that were pending, by id and payer.
+    late: BTreeMap<(PaymentId, AccountId), OutcomeCode>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct FirstUse {
+    id: PaymentId,
+    content: Hash,
+    code: OutcomeCode,
+    until: TimeMs,
+}
+
+impl Keys {
+    pub(super) fn executed(
+        &mut self,
+        time: TimeMs,
+        outcomes: &[Outcome<'_>],
+        tally: &mut Tally,
+    ) -> Result<(), String> {
+        // A late outcome may have been decided before the batches of its block.
+        for late in outcomes.iter().filter(|outcome| outcome.is_late()) {
+            self.late.insert((late.payment.id, late.payment.debit), late.receipt.code);
+        }
+        outcomes.iter().try_for_each(|outcome| self.answered(time, outcome, tally))
+    }
+
+    fn answered(
+        &mut self,
+        time: TimeMs,
+        outcome: &Outcome<'_>,
+        tally: &mut Tally,
+    ) -> Result<(), String> {
+        let Outcome { payment, receipt, institution, terms } = *outcome;
+        let Some((terms, key)) = terms.and_then(|it| Some((it, it.key?))) else { return Ok(()) };
+        let (id, code) = (payment.id, receipt.code);
+        let content = terms.content(&PaymentRecord::from(&payment));
+        let routing = routing_account(payment.debit, payment.credit);
+        let scope = (institution, payment.debit, routing, key.hash);
+        let first = self.uses.get(&scope).copied();
+        let wrong = || format!("{id} gets {receipt:?}; the key's first use is {first:?}");
+        if receipt.replay {
+            let first = first.filter(|first| first.content == content).ok_or_else(wrong)?;
+            if code != first.code && self.late.get(&(first.id, payment.debit)) != Some(&code) {
+                return Err(wrong());
+            }
+            tally.count(if id == first.id { "key: repeated" } else { "key: repeated, new id" });
+        } else if code == OutcomeCode::KeyReused {
+            first.filter(|first| first.content != content).ok_or_else(wrong)?;
+            tally.count("key: refused, other content");
+        } else if first.is_some_and(|first| time < first.until) && code != OutcomeCode::UnknownKey {
+            return Err(wrong());
+        } else if is_kept(code) {
+            tally.count(if first.is_none() { "key: kept" } else { "key: kept again after expiry" });
+            let until = time.plus_ms(key.keep_ms);
+            self.uses.insert(scope, FirstUse { id, content, code, until });
+        } else if code == OutcomeCode::TooManyKeys {
+            tally.count("key: refused, no room");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,95 @@
+//! A refund that names a payment gives back money of a committed payment between the same accounts.
+//! All refunds of a payment together never exceed it. This checker forgets no payment.
+
+use std::collections::BTreeMap;
+
+use tributary_chain::terms::Purpose;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, Link, OutcomeCode, PaymentId, PaymentKind};
+
+use super::Outcome;
+use crate::tally::Tally;
+
+#[derive(Debug, Default)]
+pub struct Refunds {
+    paid: BTreeMap<PaymentId, Paid>,
+    /// The payment that each waiting refund names, by the refund's id and merchant.
+    waiting: BTreeMap<(PaymentId, AccountId), Payment>,
+}
+
+#[derive(Debug)]
+struct Paid {
+    payment: Payment,
+    link: Option<Link>,
+    refunded: u128,
+}
+
+impl Refunds {
+    pub(super) fn executed(
+        &mut self,
+        outcome: &Outcome<'_>,
+        tally: &mut Tally,
+    ) -> Result<(), String> {
+        let Outcome { payment, receipt, .. } = *outcome;
+        if outcome.is_paid() && payment.kind == PaymentKind::Payment {
+            self.paid.insert(payment.id, Paid { payment, link: receipt.link(), refunded: 0 });
+        }
+        let refund = (payment.id, payment.debit);
+        if let Some(Purpose::Refund(terms)) = outcome.purpose() {
+            tally.count(tally_line(receipt.code));
+            let named = || terms.original.record.parse().map_err(|error| error.to_string());
+            if receipt.code.is_pending() {
+                self.waiting.insert(refund, named()?);
+            } else if outcome.is_paid() {
+                self.give_back(&payment, &named()?, tally)?;
+            }
+        } else if outcome.is_late()
+            && let Some(named) = self.waiting.remove(&refund)
+        {
+            if outcome.is_paid() {
+                tally.count("refund: paid after waiting");
+                return self.give_back(&payment, &named, tally);
+            }
+            tally.count("refund: failed after waiting");
+        }
+        Ok(())
+    }
+
+    fn give_back(
+        &mut self,
+        refund: &Payment,
+        named: &Payment,
+        tally: &mut Tally,
+    ) -> Result<(), String> {
+        let paid = self.paid.get_mut(&named.id).filter(|paid| paid.payment == *named);
+        let paid = paid.ok_or_else(|| format!("{} refunds the unpaid {named:?}", refund.id))?;
+        if (refund.debit, refund.credit) != (named.credit, named.debit) {
+            return Err(format!("{refund:?} has other accounts than {named:?}"));
+        }
+        match paid.link {
+            _ if paid.refunded > 0 => tally.count("refund: a further part"),
+            Some(Link::CaptureOf(_)) => tally.count("refund: of a capture"),
+            Some(Link::LegOf(_)) => tally.count("refund: of a leg"),
+            _ => {}
+        }
+        paid.refunded += refund.amount.get();
+        if paid.refunded > named.amount.get() {
+            return Err(format!("{} given back on {named:?}", paid.refunded));
+        }
+        Ok(())
+    }
+}
+
+const fn tally_line(code: OutcomeCode) -> &'static str {
+    match code {
+        OutcomeCode::Committed => "refund: paid at once",
+        OutcomeCode::AwaitingFunds => "refund: waits",
+        OutcomeCode::ProofInvalid => "refund: refused, invalid proof",
+        OutcomeCode::NotRefundable => "refund: refused, not refundable",
+        OutcomeCode::RefundPeriodOver => "refund: refused, too late",
+        OutcomeCode::RefundExceedsPayment => "refund: refused, too much",
+        OutcomeCode::RefundedTotalDiffers => "refund: refused, other total",
+        OutcomeCode::LimitReached => "refund: refused, no room",
+        _ => "refund: refused, other reason",
+    }
+}

@@ -1,0 +1,81 @@
+//! Only the operator changes a chain's rules. No block before the upgrade contains terms, at which
+//! an older program would stop.
+
+use tributary_chain::{Action, Body, Header, Operation};
+use tributary_ledger::outcome::Subject;
+use tributary_ledger::{BlockOutcomes, Ledger};
+use tributary_types::BlockHeight;
+
+use crate::check::outcomes::with_terms;
+use crate::cluster::BANK;
+use crate::tally::Tally;
+
+const FIRST_WITH_TERMS: u64 = 6;
+
+#[derive(Debug)]
+pub struct Rules {
+    version: u64,
+    since: BlockHeight,
+}
+
+impl Rules {
+    pub const fn new(version: u64) -> Self {
+        Self { version, since: BlockHeight::new(0) }
+    }
+
+    pub fn executed(
+        &mut self,
+        header: &Header,
+        body: &Body,
+        outcomes: &BlockOutcomes,
+        tally: &mut Tally,
+    ) -> Result<(), String> {
+        let Self { version, since } = *self;
+        if header.height.get() == 1 && version >= FIRST_WITH_TERMS {
+            tally.count("rules: terms since the genesis");
+        }
+        for (subject, receipt, origin) in with_terms(body, outcomes) {
+            if origin.terms.is_some() && version < FIRST_WITH_TERMS {
+                return Err(format!("terms in a block of version {version}"));
+            }
+            if receipt.first().is_some_and(|first| first.height() <= since) {
+                tally.count("rules: id repeated across the upgrade");
+            }
+            let Subject::Operation(Operation { action: Action::SetRules(set), .. }) = subject
+            else {
+                continue;
+            };
+            if origin.institution != Some(BANK) || set.chain != header.chain {
+                return Err(format!("{set:?} of institution {:?} in a block", origin.institution));
+            }
+            if receipt.replay || !receipt.code.is_committed() {
+                continue;
+            }
+            if set.version > self.version {
+                tally.count(upgraded_from(self.version));
+                *self = Self { version: set.version, since: header.height };
+            } else if set.limits.is_some() {
+                tally.count("rules: limits changed");
+            }
+        }
+        Ok(())
+    }
+
+    pub fn state(&self, ledger: &Ledger) -> Result<(), String> {
+        let found = ledger.rules();
+        if (found.version, found.since) == (self.version, self.since) {
+            return Ok(());
+        }
+        Err(format!("the blocks give {self:?}, the ledger has {found:?}"))
+    }
+}
+
+const fn upgraded_from(version: u64) -> &'static str {
+    match version {
+        1 => "rules: upgraded from 1",
+        2 => "rules: upgraded from 2",
+        3 => "rules: upgraded from 3",
+        4 => "rules: upgraded from 4",
+        _ => "rules: upgraded from 5",
+    }
+}

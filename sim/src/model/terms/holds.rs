@@ -1,0 +1,80 @@
+//! Holds, captures and voids.
+
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, Amount, Link, OutcomeCode, PaymentId, Receipt, TimeMs};
+
+use super::{check_period, linked};
+use crate::model::chain::{Chain, Refused, SignedPayment};
+use crate::model::payments::check_available;
+
+#[derive(Debug, Clone, Copy)]
+pub struct Hold {
+    pub payment: Payment,
+    pub rest: u128,
+    pub until: TimeMs,
+}
+
+impl Chain {
+    /// The money of an account that only captures can spend.
+    pub(in crate::model) fn held(&self, account: AccountId) -> u128 {
+        let holds = self.terms.holds.values().filter(|hold| hold.payment.debit == account);
+        holds.map(|hold| hold.rest).sum()
+    }
+
+    pub(super) fn hold(
+        &mut self,
+        signed: SignedPayment<'_>,
+        duration_ms: u64,
+    ) -> Result<Receipt, Refused> {
+        let (payment, limits) = (signed.payment, self.current.limits);
+        if duration_ms == 0 {
+            return Err(OutcomeCode::Malformed.into());
+        }
+        check_period(duration_ms, limits.hold_ms_max)?;
+        let (payer, _) = self.parties(&payment)?;
+        self.check_owner(&payer, signed)?;
+        check_available(&payer, payment.amount.get())?;
+        let sponsors = self.terms.holds.values().map(|hold| hold.payment.debit.institution());
+        if sponsors.filter(|it| *it == signed.batch.institution).count() as u64 >= limits.holds_max
+        {
+            return Err(OutcomeCode::LimitReached.into());
+        }
+        let until = self.block.time.plus_ms(duration_ms);
+        self.terms.holds.insert(payment.id, Hold { payment, rest: payment.amount.get(), until });
+        Ok(Receipt::refused(OutcomeCode::Held, Amount::new(until.get().into())))
+    }
+
+    pub(super) fn capture(&mut self, payment: &Payment, id: PaymentId) -> Result<Receipt, Refused> {
+        let (hold, amount) = (self.hold_between(payment, id)?, payment.amount.get());
+        let exceeds = Refused { code: OutcomeCode::CaptureExceedsHold, detail: hold.rest };
+        let rest = hold.rest.checked_sub(amount).ok_or(exceeds)?;
+        let (_, merchant) = self.parties(payment)?;
+        if merchant.room < amount {
+            return Err(OutcomeCode::AmountOverflow.into());
+        }
+        self.terms.holds.remove(&id);
+        if rest > 0 {
+            self.terms.holds.insert(id, Hold { rest, ..hold });
+        }
+        Ok(linked(self.move_money(payment, self.block.position()), Link::CaptureOf(id)))
+    }
+
+    /// A void repeats the amount of its hold.
+    pub(super) fn void(&mut self, payment: &Payment, id: PaymentId) -> Result<Receipt, Refused> {
+        let hold = self.hold_between(payment, id)?;
+        if payment.amount != hold.payment.amount {
+            return Err(OutcomeCode::HoldNotOpen.into());
+        }
+        self.terms.holds.remove(&id);
+        Ok(Receipt::refused(OutcomeCode::Voided, Amount::new(hold.rest)))
+    }
+
+    /// The hold, if it has the accounts and the asset of `payment`.
+    fn hold_between(&self, payment: &Payment, id: PaymentId) -> Result<Hold, Refused> {
+        let sides = |it: &Payment| (it.debit, it.credit, it.asset);
+        match self.terms.holds.get(&id) {
+            Some(hold) if sides(&hold.payment) == sides(payment) => Ok(*hold),
+            _ => Err(OutcomeCode::HoldNotOpen.into()),
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! Splits: every leg is checked before the first one is paid.
+
+use tributary_chain::terms::Leg;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountClass, Link, OutcomeCode, PaymentRecord, Receipt};
+
+use super::linked;
+use crate::model::chain::{Chain, Refused, SignedPayment};
+use crate::model::ids::Content;
+use crate::model::payments::check_available;
+
+impl Chain {
+    pub(super) fn split(
+        &mut self,
+        signed: SignedPayment<'_>,
+        further: &[Leg],
+    ) -> Result<Receipt, Refused> {
+        let first = signed.payment;
+        let mut legs = vec![first];
+        for (number, &Leg { merchant, amount }) in (1..).zip(further) {
+            let leg = Payment { id: first.id.leg(number), credit: merchant, amount, ..first };
+            self.check_leg(&leg, &legs)?;
+            legs.push(leg);
+        }
+        let (payer, _) = self.parties(&first)?;
+        for leg in &legs {
+            if self.parties(leg)?.1.room < leg.amount.get() {
+                return Err(OutcomeCode::AmountOverflow.into());
+            }
+        }
+        self.check_owner(&payer, signed)?;
+        check_available(&payer, legs.iter().map(|leg| leg.amount.get()).sum())?;
+
+        let link = Link::LegOf(first.id);
+        let receipt = linked(self.move_money(&first, self.block.position()), link);
+        for leg in &legs[1..] {
+            let position = self.block.late_position();
+            let paid = linked(self.move_money(leg, position), link);
+            self.ids.remember(leg.id, Content::Leg, paid.code, position);
+            self.block.late.push((PaymentRecord::from(leg), paid));
+        }
+        Ok(receipt)
+    }
+
+    fn check_leg(&self, leg: &Payment, earlier: &[Payment]) -> Result<(), OutcomeCode> {
+        let mistakes = [
+            (leg.amount.get() == 0, OutcomeCode::AmountZero),
+            (leg.amount.get() > self.version().payment_max, OutcomeCode::AmountOverflow),
+            (leg.credit.class() != AccountClass::Hf, OutcomeCode::KindMismatch),
+            (earlier.iter().any(|other| other.credit == leg.credit), OutcomeCode::SameAccount),
+            (self.ids.contains(leg.id), OutcomeCode::IdReused),
+        ];
+        mistakes.into_iter().find(|(is_made, _)| *is_made).map_or(Ok(()), |(_, code)| Err(code))
+    }
+}

@@ -1,0 +1,72 @@
+//! The operator upgrades each chain at a random moment. Later it raises and lowers the limits.
+
+use std::collections::BTreeMap;
+
+use tributary_chain::Action;
+use tributary_chain::set_rules::{SetRules, TermLimits};
+use tributary_ledger::rules_version::RULES_MAX;
+use tributary_types::ChainId;
+
+use super::Workload;
+use crate::cluster::{BANK, SHOPS};
+use crate::context::Context;
+use crate::orders::{Order, OrderNumber};
+use crate::prng::{Chance, Prng};
+
+/// Latest first order for a chain, also in a long run.
+const UPGRADE_US_MAX: u64 = 40_000_000;
+/// Longest wait before an upgrade is ordered again under a new id.
+const RETRY_US_MAX: u64 = 8_000_000;
+/// A limit is so small that a run reaches it.
+const SMALL: Chance = Chance::percent(35);
+
+/// When the first order for each chain is due. Only the first front-end is the operator's.
+pub(super) fn schedule(client: u16, prng: &mut Prng, context: &Context) -> BTreeMap<ChainId, u64> {
+    let latest_us = UPGRADE_US_MAX.min(context.scenario.faulty_ms * 1_000 / 2);
+    let chains = context.cluster.chains.iter().filter(|_| client == 0 && context.scenario.upgrades);
+    chains.map(|chain| (*chain, prng.below(latest_us))).collect()
+}
+
+impl Workload {
+    /// The changes of rules that are due. After the faults only missing upgrades are ordered.
+    pub fn operator_orders(&mut self, context: &mut Context) -> Vec<OrderNumber> {
+        let due = self.rules_due_us.iter().filter(|(_, due_us)| **due_us <= context.now_us);
+        let chains: Vec<_> = due.map(|(chain, _)| *chain).collect();
+        let mut numbers = Vec::new();
+        for chain in chains {
+            let longest_us = match context.archive.is_upgraded(chain) {
+                true if context.healing => continue,
+                true => context.scenario.faulty_ms * 1_000 / 3,
+                false => RETRY_US_MAX,
+            };
+            self.rules_due_us.insert(chain, context.now_us + self.prng.below(longest_us));
+            let action = self.set_rules(chain);
+            let order = self.operation(context, chain, BANK, action);
+            numbers.push(self.remember(order, context));
+        }
+        numbers
+    }
+
+    /// A change of rules by an institution that is no operator, or sent to another chain.
+    pub(super) fn wrong_rules_change(&mut self, context: &mut Context) -> Option<Order> {
+        let chain = self.directory.some_chain(&mut self.prng)?;
+        let action = self.set_rules(chain);
+        let (to, institution) = *self.prng.pick(&[(chain, SHOPS), (context.cluster.hf, BANK)])?;
+        Some(self.operation(context, to, institution, action))
+    }
+
+    fn set_rules(&mut self, chain: ChainId) -> Action {
+        let (prng, usual) = (&mut self.prng, TermLimits::default());
+        let mut draw = |small, usual| if prng.happens(SMALL) { prng.below(small) } else { usual };
+        let limits = TermLimits {
+            keys_max: draw(30, usual.keys_max),
+            key_ms_max: draw(100_000, usual.key_ms_max),
+            holds_max: draw(5, usual.holds_max),
+            hold_ms_max: draw(8_000, usual.hold_ms_max),
+            refunded_max: draw(8, usual.refunded_max),
+            refund_period_ms: draw(6_000, usual.refund_period_ms),
+        };
+        let limits = (prng.below(5) > 0).then_some(limits);
+        Action::SetRules(SetRules { chain, version: RULES_MAX, limits })
+    }
+}

@@ -1,0 +1,210 @@
+//! Orders with terms: keys, refunds of payments, holds, captures, voids and splits.
+
+mod mistakes;
+
+use std::sync::Arc;
+
+use tributary_chain::terms::{
+    CallerKey, Leg, ProvedPayment, Purpose, RefundTerms, Terms, owner_message,
+};
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, Amount, Detail, PaymentKind, PaymentRecord};
+
+use super::{ORDER_KINDS, OrderKind, Workload, asset_of};
+use crate::clock::true_time;
+use crate::cluster::BANK;
+use crate::context::Context;
+use crate::orders::{Item, Order};
+use crate::prng::Chance;
+
+/// Longest time of the holds that end within a run.
+pub const SHORT_HOLD_MS_MAX: u64 = 4_000;
+/// Time of the others.
+const LONG_HOLD_MS: u64 = 86_400_000;
+const KEY_MS_MAX: u64 = 40_000;
+/// A refund, hold, capture, void or split has a key.
+const KEYED: Chance = Chance::percent(25);
+/// An order with terms is placed although its chain has old rules.
+const TOO_EARLY: Chance = Chance::percent(5);
+
+const TERMS_KINDS: [OrderKind; 14] = [
+    (30, Workload::with_key),
+    (20, Workload::same_key),
+    (44, Workload::refund_payment),
+    (36, Workload::hold),
+    (28, Workload::capture),
+    (8, Workload::void),
+    (8, Workload::spend_held_money),
+    (20, Workload::split),
+    (6, Workload::same_key_other_content),
+    (8, Workload::refund_unpaid),
+    (8, Workload::refund_with_forged_proof),
+    (14, Workload::mistake_with_terms),
+    (2, Workload::terms_changed_after_signing),
+    (1, Workload::wrong_rules_change),
+];
+
+impl Workload {
+    pub(super) fn draw_with_terms(&mut self, context: &mut Context) -> Option<Order> {
+        let order = self.draw_from(&TERMS_KINDS, context)?;
+        if order.awaits_upgrade(&context.archive) {
+            self.prng.happens(TOO_EARLY).then_some(())?;
+            context.trace.count("rules: terms ordered before the upgrade");
+        }
+        Some(order)
+    }
+
+    /// Any payment, right or wrong, with a key.
+    fn with_key(&mut self, context: &mut Context) -> Option<Order> {
+        let payment = self.draw_from(&ORDER_KINDS, context)?.payment()?;
+        let terms = Terms { key: Some(self.key()), purpose: Purpose::Plain };
+        Some(self.order_with(context, &payment, terms))
+    }
+
+    /// An order of any front-end again, mostly under a new id.
+    fn same_key(&mut self, context: &mut Context) -> Option<Order> {
+        let (mut payment, mut terms) = self.earlier_with_key(context)?;
+        if self.prng.below(4) > 0 {
+            payment.id = self.id(context);
+            terms.key.as_mut()?.keep_ms = self.prng.below(KEY_MS_MAX);
+        }
+        Some(self.order_with(context, &payment, terms))
+    }
+
+    fn refund_payment(&mut self, context: &mut Context) -> Option<Order> {
+        let paid = self.mostly_recent(&context.archive.paid)?;
+        Some(self.refund_of(context, &paid.payment, paid.proof()?))
+    }
+
+    fn refund_of(&mut self, context: &Context, paid: &Payment, original: ProvedPayment) -> Order {
+        let refund = Payment {
+            id: self.id(context),
+            kind: PaymentKind::Refund,
+            debit: paid.credit,
+            credit: paid.debit,
+            amount: self.part_of(paid.amount),
+            ..*paid
+        };
+        let refunded_before = match self.prng.below(8) {
+            0 | 1 => Some(Amount::ZERO),
+            2 => Some(Amount::new(paid.amount.get() / 2)),
+            _ => None,
+        };
+        let purpose = Purpose::Refund(Box::new(RefundTerms { refunded_before, original }));
+        self.order_for(context, &refund, purpose)
+    }
+
+    /// Some short holds take about all of the payer's money.
+    fn hold(&mut self, context: &mut Context) -> Option<Order> {
+        let mut payment = self.pay_merchant(context)?.payment()?;
+        let mut duration_ms = self.prng.between(1, SHORT_HOLD_MS_MAX);
+        match self.prng.below(10) {
+            0 | 1 => duration_ms = LONG_HOLD_MS,
+            2..=4 => payment.amount = self.pence(700, 1_000),
+            _ => {}
+        }
+        Some(self.order_for(context, &payment, Purpose::Hold { duration_ms }))
+    }
+
+    fn capture(&mut self, context: &mut Context) -> Option<Order> {
+        let hold = self.some_hold(context)?;
+        let payment = Payment { id: self.id(context), amount: self.part_of(hold.amount), ..hold };
+        Some(self.order_for(context, &payment, Purpose::Capture(hold.id)))
+    }
+
+    fn void(&mut self, context: &mut Context) -> Option<Order> {
+        let hold = self.some_hold(context)?;
+        let payment = Payment { id: self.id(context), ..hold };
+        Some(self.order_for(context, &payment, Purpose::Void(hold.id)))
+    }
+
+    /// The payer of a hold spends about all of its money, or more, in another way.
+    fn spend_held_money(&mut self, context: &mut Context) -> Option<Order> {
+        let hold = self.some_hold(context)?;
+        let (home, other) =
+            (self.chain_of(context, &hold), self.directory.some_chain(&mut self.prng)?);
+        let (kind, credit) = match self.prng.below(4) {
+            0 => (PaymentKind::Payment, hold.credit),
+            1 => (PaymentKind::Redeem, AccountId::issuer(BANK, hold.asset, home)),
+            _ => (PaymentKind::Transfer, self.directory.some_user(other, &mut self.prng)?),
+        };
+        let pence = self.prng.between(700, 1_500);
+        let payment = self.payment(context, kind, hold.debit, credit, pence);
+        Some(self.order(context, &payment))
+    }
+
+    /// Mostly one whose time is not over.
+    fn some_hold(&mut self, context: &Context) -> Option<Payment> {
+        let (now, any) = (true_time(context.now_us), self.prng.below(8) == 0);
+        let lasts = |detail| matches!(detail, Detail::HeldUntil(until) if now < until);
+        let mut drawn = (0..6).filter_map(|_| self.mostly_recent(&context.archive.holds));
+        drawn.find(|hold| any || lasts(hold.receipt.detail())).map(|hold| hold.payment)
+    }
+
+    /// Some splits have legs that the payer can afford one by one, but not together.
+    fn split(&mut self, context: &mut Context) -> Option<Order> {
+        let payment = self.pay_merchant(context)?.payment()?;
+        let most = if self.prng.below(8) == 0 { 900 } else { 30 };
+        let mut legs = Vec::new();
+        for (merchant, _) in self.directory.merchants() {
+            let fits = merchant != payment.credit && asset_of(merchant) == payment.asset;
+            if self.prng.happens(Chance::percent(if fits { 80 } else { 2 })) {
+                legs.push(Leg { merchant, amount: self.pence(1, most) });
+            }
+        }
+        Some(self.order_for(context, &payment, Purpose::Split(legs)))
+    }
+
+    fn order_for(&mut self, context: &Context, payment: &Payment, purpose: Purpose) -> Order {
+        let key = self.prng.happens(KEYED).then(|| self.key());
+        self.order_with(context, payment, Terms { key, purpose })
+    }
+
+    /// The order of the right institution, with the owner's signature if it needs one.
+    fn order_with(&self, context: &Context, payment: &Payment, terms: Terms) -> Order {
+        let record = PaymentRecord::from(payment);
+        let (sponsored, owner) = match terms.purpose {
+            Purpose::Capture(_) | Purpose::Void(_) => (payment.credit, None),
+            _ => (payment.debit, self.directory.owner(payment.debit)),
+        };
+        let message = || owner_message(&context.cluster.hash, &record, Some(&terms));
+        Order {
+            item: Item::Pay(record, owner.map(|key| key.sign(&message()))),
+            terms: Some(Arc::new(terms)),
+            chain: self.chain_of(context, payment),
+            institution: sponsored.institution(),
+        }
+    }
+
+    /// One text is frequent, so that different payers use it.
+    fn key(&mut self) -> CallerKey {
+        let number = if self.prng.below(6) == 0 { 0 } else { self.prng.bits() };
+        CallerKey::new(&format!("order {number}"), self.prng.below(KEY_MS_MAX))
+    }
+
+    fn earlier_with_key(&mut self, context: &Context) -> Option<(Payment, Terms)> {
+        parts(context.orders.get(*self.mostly_recent(context.orders.with_keys())?)?)
+    }
+
+    /// Often all or half, so that parts sum to exactly the whole.
+    fn part_of(&mut self, whole: Amount) -> Amount {
+        match self.prng.below(5) {
+            0 => whole,
+            1 | 2 => Amount::new(whole.get() / 2),
+            _ => self.pence(1, u64::try_from(whole.get()).unwrap_or(1) + 1),
+        }
+    }
+
+    fn pence(&mut self, low: u64, high: u64) -> Amount {
+        Amount::new(self.prng.between(low, high).into())
+    }
+
+    fn mostly_recent<'a, T>(&mut self, items: &'a [T]) -> Option<&'a T> {
+        let last = *self.prng.pick(&[1, 3, 3, 10, usize::MAX])?;
+        self.prng.pick(&items[items.len().saturating_sub(last)..])
+    }
+}
+
+fn parts(order: &Order) -> Option<(Payment, Terms)> {
+    Some((order.payment()?, order.terms.as_deref()?.clone()))
+}

@@ -1,0 +1,43 @@
+//! Runs with upgrades reach what they are there for.
+
+use std::num::NonZero;
+use std::time::Duration;
+
+use tributary_sim::scenario::Overrides;
+use tributary_sim::swarm::{Bounds, swarm};
+use tributary_types::OutcomeCode;
+
+const VIRTUAL_MS: u64 = 360_000;
+
+#[test]
+fn a_swarm_with_upgrades_uses_every_feature_and_ends_after_its_virtual_time() {
+    let bounds = Bounds {
+        first_seed: 191,
+        seeds_max: 100,
+        virtual_ms_max: VIRTUAL_MS,
+        duration: Duration::MAX,
+        threads: NonZero::new(1),
+    };
+    let given = Overrides { upgrades: Some(true), ..Overrides::default() };
+    let outcome = swarm(bounds, &given, |_| {}).unwrap();
+    assert_eq!(outcome.failed, None);
+    assert!(outcome.virtual_ms >= VIRTUAL_MS && outcome.seeds < bounds.seeds_max);
+    let codes = OutcomeCode::ALL.iter().filter(|code| code.is_of_terms());
+    let wanted = codes.map(|code| code.as_str()).chain([
+        "rules: id repeated across the upgrade",
+        "rules: limits changed",
+        "key: repeated, new id",
+        "refund: a further part",
+        "refund: failed after waiting",
+        "refund: of a capture",
+        "refund: of a leg",
+        "hold: captured in part",
+        "hold: expired on an idle chain",
+        "hold: its payer lacks money",
+        "split: paid",
+        "split: refused",
+        "lie: terms changed after the owner signed",
+    ]);
+    let never: Vec<_> = wanted.filter(|what| outcome.tally.of(what) == 0).collect();
+    assert!(never.is_empty(), "{never:?} in:\n{}", outcome.tally);
+}
