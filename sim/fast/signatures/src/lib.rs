@@ -31,6 +31,12 @@ impl From<[u8; 32]> for SigningKey {
     }
 }
 
+impl AsRef<[u8]> for SigningKey {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
 impl SigningKey {
     #[must_use]
     pub fn sign(&self, message: &[u8]) -> Signature {
