@@ -71,24 +71,7 @@ impl Node {
                 }
             }
             Effect::Send { to, message } => self.send(chain, to, message, context),
-            Effect::SendSnapshot { to, message } => {
-                let home = Place::Node(context.cluster.home(chain, to));
-                let breaks = context.scenario.profile.network.loss;
-                let succeeded = !context.network.is_cut(place, home)
-                    && (context.healing || !context.process_prng.happens(breaks));
-                let delay_us = context.process_prng.between(1_000, SNAPSHOT_US_MAX);
-                let life = self.life;
-                context.after(delay_us, Event::SnapshotSent { node, life, chain, to, succeeded });
-                context.note(
-                    place,
-                    chain.get(),
-                    "sends snapshot",
-                    [u64::from(to), u64::from(succeeded)],
-                );
-                if succeeded {
-                    self.send(chain, to, message, context);
-                }
-            }
+            Effect::SendSnapshot { to, message } => self.send_snapshot(chain, to, message, context),
             Effect::Reply { request, reply } => hosted.reply(place, request, reply, context),
             Effect::Executed(block) => {
                 hosted.capture();
@@ -124,6 +107,27 @@ impl Node {
                 let text = format!("node {node} chain {chain}: {fatality}");
                 context.checks.violate("agreement", text);
             }
+        }
+    }
+
+    fn send_snapshot(
+        &mut self,
+        chain: ChainId,
+        to: u16,
+        message: PeerMessage,
+        context: &mut Context,
+    ) {
+        let (node, place) = (self.number, self.place());
+        let home = Place::Node(context.cluster.home(chain, to));
+        let breaks = context.scenario.profile.network.loss;
+        let succeeded = !context.network.is_cut(place, home)
+            && (context.healing || !context.process_prng.happens(breaks));
+        let delay_us = context.process_prng.between(1_000, SNAPSHOT_US_MAX);
+        let life = self.life;
+        context.after(delay_us, Event::SnapshotSent { node, life, chain, to, succeeded });
+        context.note(place, chain.get(), "sends snapshot", [u64::from(to), u64::from(succeeded)]);
+        if succeeded {
+            self.send(chain, to, message, context);
         }
     }
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use tributary_chain::terms::Terms;
-use tributary_chain::{Body, Header};
+use tributary_chain::{Action, Body, Header, Operation};
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
 use tributary_types::codec::Encode as _;
@@ -87,6 +87,12 @@ impl Concluded {
                 Ok(id) => (id, Subject::Payment(record), *signature),
                 Err(_) => return,
             },
+            // It was refused for going to the wrong chain. A lying router may take it to the right one.
+            Item::Do(Operation { action: Action::SetRules(set), .. })
+                if set.chain != order.chain && code.is_none() =>
+            {
+                return;
+            }
             Item::Do(operation) => (operation.id, Subject::Operation(operation), None),
         };
         let content = content(subject, order.terms.as_deref());
