@@ -83,8 +83,9 @@ fn every_code_has_its_cause() {
     codes_of_place(&mut scene);
     codes_of_operations(&mut scene);
     codes_of_limits(&mut scene);
-    let missing: Vec<_> =
-        OutcomeCode::ALL.iter().filter(|code| !scene.seen.contains(code)).collect();
+    // The module `terms` has the causes of the other codes.
+    let plain = OutcomeCode::ALL.iter().filter(|code| !code.is_of_terms());
+    let missing: Vec<_> = plain.filter(|code| !scene.seen.contains(code)).collect();
     assert!(missing.is_empty(), "no test for {missing:?}");
     scene.world.books();
 }
