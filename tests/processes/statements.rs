@@ -33,7 +33,7 @@ fn statements_add_up_in_every_format_and_period() {
     ];
     cluster.says("merchant m1 --settled", 0, &sum);
     cluster.says("statement m1", 0, &sum);
-    let newest = ["redeem issuer -7.00 GBP", "refund c1 -0.40 GBP", "`statement m1` has all"];
+    let newest = ["redeem issuer -7.00 GBP", "payout c1 -0.40 GBP", "`statement m1` has all"];
     cluster.says("merchant m1 --history", 0, &newest);
 
     let whole = movements(&cluster, &[], ["0", "499560"]);
