@@ -18,6 +18,8 @@ use crate::commands::pay::refund::RefundArguments;
 use crate::commands::payment::PaymentArguments;
 use crate::commands::registry::{AssetsCommand, InstitutionsCommand};
 use crate::commands::rules::RulesCommand;
+use crate::commands::shape::ChainCommand;
+use crate::commands::shape::operations::OperationsCommand;
 use crate::commands::statement::StatementArguments;
 use crate::commands::users::AccountArguments;
 use crate::import::plan::Opening;
@@ -146,6 +148,14 @@ pub enum UserCommand {
     },
     /// Show every chain: leader, height, channels.
     Chains,
+    /// Add a chain, or move slots between chains, while payments go on.
+    #[command(subcommand)]
+    Chain(ChainCommand),
+    /// Show the chains that join and the slots that move; or pause, resume or abort a move.
+    Operations {
+        #[command(subcommand)]
+        command: Option<OperationsCommand>,
+    },
     /// Check the books of all chains together. The exit code is 1 if money is missing.
     Books,
     /// Check a proof offline, with the genesis file alone.
@@ -263,7 +273,7 @@ pub struct ImportArguments {
 }
 
 /// An even number of replicas tolerates no more losses than the odd one below it.
-fn parse_replicas(text: &str) -> Result<u16, String> {
+pub fn parse_replicas(text: &str) -> Result<u16, String> {
     let replicas = text.parse().ok().filter(|replicas| [1, 3, 5, 7].contains(replicas));
     replicas.ok_or_else(|| format!("{text} is not 1, 3, 5 or 7"))
 }

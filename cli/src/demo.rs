@@ -77,9 +77,7 @@ async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) 
 }
 
 async fn show_chains(client: &Client, root: &Path) -> Result<()> {
-    let layout = cluster::layout::Layout::new(root);
-    let topology = tributary_service::Topology::load(&layout.topology())?;
-    chains::run(client, &topology, Format::Table).await
+    chains::run(client, root, Format::Table).await
 }
 
 /// Prints commands to try. They work in a new terminal.

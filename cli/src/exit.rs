@@ -53,11 +53,14 @@ pub fn is_denied(error: &anyhow::Error) -> bool {
 
 /// Whether a read failed because no router or no chain answered in time.
 pub fn is_unanswered(error: &anyhow::Error) -> bool {
-    use AskError::Unreachable;
-    matches!(error.downcast_ref(), Some(Unreachable { .. }))
-        || matches!(error.downcast_ref(), Some(ConnectError::Ask(Unreachable { .. })))
-        || matches!(error.downcast_ref(), Some(ChannelWaitError::Ask(Unreachable { .. })))
-        || matches!(error.downcast_ref(), Some(CheckBooksError::Ask(Unreachable { .. })))
-        || matches!(error.downcast_ref(), Some(LookupError::Ask(Unreachable { .. })))
-        || matches!(error.downcast_ref(), Some(StatementError::Ask(Unreachable { .. })))
+    use AskError::{Moved, Unreachable};
+    matches!(error.downcast_ref(), Some(Unreachable { .. } | Moved(_)))
+        || matches!(error.downcast_ref(), Some(ConnectError::Ask(Unreachable { .. } | Moved(_))))
+        || matches!(
+            error.downcast_ref(),
+            Some(ChannelWaitError::Ask(Unreachable { .. } | Moved(_)))
+        )
+        || matches!(error.downcast_ref(), Some(CheckBooksError::Ask(Unreachable { .. } | Moved(_))))
+        || matches!(error.downcast_ref(), Some(LookupError::Ask(Unreachable { .. } | Moved(_))))
+        || matches!(error.downcast_ref(), Some(StatementError::Ask(Unreachable { .. } | Moved(_))))
 }

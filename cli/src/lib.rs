@@ -28,10 +28,11 @@ use anyhow::{Context as _, Result};
 use clap::CommandFactory;
 use clap::error::ErrorKind;
 use tracing_subscriber::EnvFilter;
-use tributary_service::Topology;
 
 use arguments::{Arguments, Command, UserCommand};
-use commands::{manage, merchant, merchants, pay, payment, registry, rules, statement, users};
+use commands::{
+    manage, merchant, merchants, pay, payment, registry, rules, shape, statement, users,
+};
 use connect::connect;
 use output::{Format, print_line};
 
@@ -115,10 +116,10 @@ async fn execute(
         UserCommand::Institutions { command } => {
             registry::institutions(root, command, format).await?
         }
-        UserCommand::Chains => {
-            let root = root();
-            let topology = Topology::load(&cluster::layout::Layout::new(&root).topology())?;
-            commands::chains::run(&connect(&root).await?, &topology, format).await?;
+        UserCommand::Chains => commands::chains::run(&client().await?, &root(), format).await?,
+        UserCommand::Chain(it) => shape::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Operations { command: it } => {
+            shape::operations::run(&client().await?, it, format).await?
         }
         UserCommand::Books => commands::books::run(&client().await?, format).await?,
         UserCommand::Verify { proof, genesis } => {

@@ -12,11 +12,11 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout_at};
-use tributary_client::{Client, ItemResult, PaymentDraft, SigningKey};
+use tributary_client::{Batch, Client, ItemResult, OutcomeCode, PaymentDraft, SigningKey};
 
 use crate::arguments::{Load, Signed};
 use crate::limits::{IN_FLIGHT_PAYMENTS_MAX, IN_FLIGHT_REQUESTS_MAX};
@@ -198,6 +198,30 @@ impl RequestSource {
 }
 
 impl Sender {
+    /// Payers are grouped by chain at the start. Those that have moved since need the router.
+    async fn send_signed(&self, batches: &[Batch], drafts: &[PaymentDraft]) -> Vec<ItemResult> {
+        let client = &self.client;
+        let mut results = match batches {
+            [batch] if self.once => client.submit_batch_once(batch).await,
+            [batch] => client.submit_batch(batch).await,
+            _ => return self.send_unsigned(drafts).await,
+        };
+        let is_moved =
+            |it: &ItemResult| it.as_ref().is_ok_and(|it| it.receipt.code == OutcomeCode::Moved);
+        let moved = results.iter_mut().zip(drafts).filter(|(result, _)| is_moved(result));
+        let (places, again): (Vec<_>, Vec<PaymentDraft>) = moved.unzip();
+        if !again.is_empty() {
+            for (place, result) in places.into_iter().zip(self.send_unsigned(&again).await) {
+                *place = result;
+            }
+        }
+        results
+    }
+
+    async fn send_unsigned(&self, drafts: &[PaymentDraft]) -> Vec<ItemResult> {
+        if self.once { self.client.pay_once(drafts).await } else { self.client.pay(drafts).await }
+    }
+
     /// Sends a request. `due` is its scheduled time; `None` without a rate.
     async fn send(
         &self,
@@ -206,17 +230,8 @@ impl Sender {
     ) -> Result<AnsweredRequest> {
         let (client, sent) = (&self.client, self.begin.elapsed());
         let results = match &self.signer {
-            None if self.once => client.pay_once(drafts).await,
-            None => client.pay(drafts).await,
-            Some(signer) => {
-                let batches = client.sign_batches(signer, drafts)?;
-                let [batch] = &batches[..] else { bail!("payments of several chains") };
-                if self.once {
-                    client.submit_batch_once(batch).await
-                } else {
-                    client.submit_batch(batch).await
-                }
-            }
+            None => self.send_unsigned(drafts).await,
+            Some(signer) => self.send_signed(&client.sign_batches(signer, drafts)?, drafts).await,
         };
         let code = |result: ItemResult| result.map(|outcome| outcome.receipt.code);
         let codes = results.into_iter().map(code).collect();

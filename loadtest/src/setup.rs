@@ -74,7 +74,8 @@ fn parties(client: &Client, load: &Load, asset: AssetId, names: Names) -> Result
     let mut payers = Vec::with_capacity(load.accounts);
     for number in 0..load.accounts {
         let account = client.place_user(&names.user(load.signed, number)?, asset);
-        let chain = chains.iter().position(|chain| *chain == client.chain_of(account));
+        let home = account.slot().map(|slot| client.routes().chain_of(slot));
+        let chain = chains.iter().position(|chain| Some(*chain) == home);
         let chain = chain.context("an account belongs to a user chain")?;
         let owner = owner(load, number).map(Box::new);
         payers.push(Payer { account, chain, owner });
@@ -158,7 +159,7 @@ async fn fund(clients: &[Client], parties: &Parties) -> Result<()> {
         OutcomeCode::is_committed,
         |client, chunk: Vec<Payer>| async move {
             let draft = |payer: &Payer| {
-                let issuer = client.issuer(asset, client.chain_of(payer.account));
+                let issuer = client.issuer_of(payer.account, asset);
                 PaymentDraft::new(PaymentKind::Issue, issuer, payer.account, OPENING_BALANCE, asset)
             };
             let drafts: Vec<_> = chunk.iter().map(draft).collect();

@@ -36,6 +36,8 @@ const PAUSE_MS_MAX: u64 = 5_000;
 /// Carries the messages from one chain to another.
 pub struct ChannelRelay {
     pub source: Arc<ChainClient>,
+    /// Whether the source is not in the genesis, and so may still be joining.
+    pub is_source_added: bool,
     pub destination: Arc<ChainClient>,
     /// Leads to the task that delivers to the destination chain ([`crate::destination::run`]).
     pub delivery_queue: mpsc::Sender<PendingDelivery>,
@@ -119,7 +121,8 @@ impl ChannelRelay {
     /// and then the leader that it names. Otherwise the last known leader is asked first.
     async fn read_cursor(&self, turn: Option<usize>) -> Result<Cursor, String> {
         let source = self.source.chain();
-        let (chain, query) = (self.destination.chain(), Query::Channels);
+        let chain = self.destination.chain();
+        let query = if self.is_source_added { Query::AllChannels } else { Query::Channels };
         let request = NodeRequest::Query { chain, query };
         let reply = match turn {
             Some(turn) => self.destination.seek_leader(turn, &request).await,

@@ -26,6 +26,9 @@ const AGE_CHECK_INTERVAL_MS: u64 = 500;
 /// How long a chain may fail to answer before the relay is not ready, in ms.
 const SILENCE_MS_MAX: u64 = 15_000;
 
+/// The channels between active chains.
+pub type WatchedChannels = tokio::sync::watch::Receiver<Vec<Arc<ChannelHealth>>>;
+
 /// The state of one channel.
 pub struct ChannelHealth {
     source: ChainId,
@@ -143,13 +146,13 @@ pub fn missing(channels: &[Arc<ChannelHealth>]) -> Vec<String> {
 }
 
 /// Updates the ages and raises alarms. Never returns.
-pub async fn watch(channels: Vec<Arc<ChannelHealth>>, age_alarm_ms: u64) {
+pub async fn watch(channels: WatchedChannels, age_alarm_ms: u64) {
     let mut interval = tokio::time::interval(Duration::from_millis(AGE_CHECK_INTERVAL_MS));
     loop {
         interval.tick().await;
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let now = TimeMs::new(u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX));
-        for channel in &channels {
+        for channel in channels.borrow().iter() {
             channel.check_age(now, age_alarm_ms);
         }
     }

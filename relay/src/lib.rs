@@ -25,6 +25,7 @@
 pub mod relay;
 
 pub mod channel_relay;
+mod channels;
 pub mod cursor;
 
 pub mod verify;

@@ -31,8 +31,8 @@ async fn serve(loaded: &LoadedConfig) -> Result<(), Box<dyn std::error::Error>> 
     let observer = Observer::bind(loaded.entry.http).await?;
     let (supervisor, mut failures) = Supervisor::new();
     let relay = Relay::start(loaded, &supervisor)?;
-    let channels = relay.channels().to_vec();
-    let readiness = Arc::new(move || health::missing(&channels));
+    let channels = relay.channels().clone();
+    let readiness = Arc::new(move || health::missing(&channels.borrow()));
     let revocations = relay.revocations().clone();
     let observer = observer.with_revocations(move || revocations.to_text());
     supervisor.task("http", observer.serve(readiness, Some(metrics)));

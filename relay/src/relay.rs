@@ -1,27 +1,20 @@
-//! Starts a relay: one [`ChannelRelay`] for each ordered pair of chains, one task that delivers to
-//! each chain, and one link to each node.
+//! Starts and stops a relay.
 
-use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::Arc;
 
 use thiserror::Error;
-use tokio::sync::mpsc;
 use tributary_ledger::Genesis;
 use tributary_service::topology::{RelayEntry, TopologyError};
+use tributary_service::topology_file::TopologyFile;
 use tributary_service::{Supervisor, Topology};
 use tributary_transport::{
-    BindError, Credentials, CredentialsError, Endpoint, Expected, PeerLink, Renewal, Revocations,
-    Role, RoleKind,
+    BindError, Credentials, CredentialsError, Endpoint, NodeLinks, Renewal, Revocations, Role,
 };
 use tributary_types::ChainId;
 
-use crate::chain_client::ChainClient;
-use crate::channel_relay::ChannelRelay;
+use crate::channels::Channels;
 use crate::config::RelayConfig;
-use crate::destination::{self, DELIVERY_QUEUE_MAX};
-use crate::health::{self, ChannelHealth};
-use crate::verify::Verifier;
+use crate::health::{self, WatchedChannels};
 
 /// Why a relay does not start. Each message is one sentence.
 #[derive(Debug, Error)]
@@ -81,7 +74,7 @@ impl LoadedConfig {
 
 /// A running relay. Its tasks end with the runtime.
 pub struct Relay {
-    channels: Vec<Arc<ChannelHealth>>,
+    channels: WatchedChannels,
     endpoint: Endpoint,
 }
 
@@ -93,30 +86,12 @@ impl Relay {
     pub fn start(loaded: &LoadedConfig, supervisor: &Supervisor) -> Result<Self, StartError> {
         let LoadedConfig { config, genesis, topology, credentials, .. } = loaded;
         let endpoint = Endpoint::client(credentials)?;
-        let chains = connect_chains(&endpoint, genesis, topology);
-        let cluster = genesis.hash();
-        let mut channels = Vec::new();
-        for destination in &chains {
-            let (sender, delivery_queue) = mpsc::channel(DELIVERY_QUEUE_MAX);
-            let name = format!("delivery to chain {}", destination.chain());
-            let delivering = destination::run(Arc::clone(destination), delivery_queue);
-            run_forever(supervisor, &name, delivering);
-            for source in chains.iter().filter(|source| source.chain() != destination.chain()) {
-                let (from, to) = (source.chain(), destination.chain());
-                let Some(validators) = genesis.validator_set(from) else { continue };
-                let health = Arc::new(ChannelHealth::new(from, to));
-                channels.push(Arc::clone(&health));
-                let channel_relay = ChannelRelay {
-                    source: Arc::clone(source),
-                    destination: Arc::clone(destination),
-                    delivery_queue: sender.clone(),
-                    verifier: Verifier::new(cluster, from, to, validators),
-                    rank: config.rank,
-                    health,
-                };
-                run_forever(supervisor, &format!("channel {from} to {to}"), channel_relay.run());
-            }
-        }
+        let links = NodeLinks::new(endpoint.clone());
+        let started =
+            Channels::start(genesis, topology.clone(), config.rank, links, supervisor.clone());
+        let channels = started.watched.subscribe();
+        let file = TopologyFile::new(config.topology.clone());
+        run_forever(supervisor, "topology", started.follow(file));
         supervisor.task("certificates", Renewal::new(&endpoint, None).run());
         run_forever(
             supervisor,
@@ -140,42 +115,21 @@ impl Relay {
 
     /// The state of all channels, for the readiness check.
     #[must_use]
-    pub fn channels(&self) -> &[Arc<ChannelHealth>] {
+    pub fn channels(&self) -> &WatchedChannels {
         &self.channels
     }
 }
 
 /// Starts a task that must run as long as the process.
-fn run_forever(
+pub(crate) fn run_forever(
     supervisor: &Supervisor,
     name: &str,
     task: impl Future<Output = ()> + Send + 'static,
-) {
+) -> tokio::task::JoinHandle<()> {
     supervisor.task(name, async move {
         task.await;
         Err::<(), _>("ended before the process")
-    });
-}
-
-/// Connects to the replicas of every chain. Chains on the same node share one link.
-fn connect_chains(
-    endpoint: &Endpoint,
-    genesis: &Genesis,
-    topology: &Topology,
-) -> Vec<Arc<ChainClient>> {
-    let mut links: BTreeMap<&str, PeerLink> = BTreeMap::new();
-    for node in &topology.nodes {
-        let expected = Expected::named(RoleKind::Node, &node.name);
-        links.insert(&node.name, endpoint.connect(node.address, expected));
-    }
-    let replicas_of = |chain: ChainId| {
-        let nodes = topology.nodes_of(chain).into_iter();
-        let links = nodes.filter_map(|(validator, node)| {
-            Some((validator, links.get(node.name.as_str())?.clone()))
-        });
-        Arc::new(ChainClient::new(chain, links.collect()))
-    };
-    genesis.chains.iter().map(|chain| replicas_of(chain.id)).collect()
+    })
 }
 
 fn load_genesis(path: &Path) -> Result<Genesis, StartError> {

@@ -140,21 +140,28 @@ impl ChainClient {
     /// # Errors
     /// [`RouterError`] if no replica answered in time.
     pub async fn read(&self, query: Query) -> Result<Box<Answer>, RouterError> {
-        self.read_for(None, query).await
+        self.read_for(None, None, query).await
     }
 
     /// Reads from the leader. With a `merchant`, the answer has only what that merchant may read.
+    /// `chains` is the number of active chains that the client knows, if it tells.
     ///
     /// # Errors
     /// [`RouterError`] if no replica answered in time, or if the read is denied.
     pub async fn read_for(
         &self,
         merchant: Option<AccountId>,
+        chains: Option<u64>,
         query: Query,
     ) -> Result<Box<Answer>, RouterError> {
-        let request = Bytes::from(encode(&match merchant {
-            Some(merchant) => NodeRequest::MerchantQuery { chain: self.id, merchant, query },
-            None => NodeRequest::Query { chain: self.id, query },
+        let request = Bytes::from(encode(&match (merchant, chains) {
+            (_, Some(chains)) => {
+                NodeRequest::QueryOfChains { chain: self.id, chains, merchant, query }
+            }
+            (Some(merchant), None) => {
+                NodeRequest::MerchantQuery { chain: self.id, merchant, query }
+            }
+            (None, None) => NodeRequest::Query { chain: self.id, query },
         }));
         match self.ask_leader(&request, READ_TIMEOUT_MS).await {
             Ok(NodeReply::Answer(answer)) if answer.chain == self.id => Ok(answer),

@@ -3,13 +3,14 @@
 //! [`FrontEndHandler::request`] is the entry point. It admits and decodes the request, splits it
 //! into parts, puts each part into its batch queue, waits for all outcomes and encodes the reply.
 
-use std::collections::BTreeMap;
+mod execute;
+
 use std::num::NonZero;
 use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use tokio::sync::oneshot;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tributary_chain::SealedBatch;
 use tributary_chain::batch::OwnerSignature;
@@ -22,19 +23,16 @@ use tributary_wire::query::Query;
 use tributary_wire::router::{Outcome, RouterError, RouterReply, RouterRequest};
 use tributary_wire::{decode, encode};
 
+pub use self::execute::REROUTES_MAX;
 use crate::admission::{AdmissionControl, AdmissionPermit};
-use crate::batch_queue::PartResult;
 use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
+use crate::chains::Chains;
 use crate::metric::{self, RequestKind, RequestMetrics};
 use crate::rights;
 use crate::routes::Routes;
 use crate::split_request::{SplitRequest, moved_version};
 use crate::validation::{check_operations, check_payments, check_terms};
-
-/// How many times a request is routed again because a chain refused items as `moved`. One time is
-/// enough unless a slot moves again meanwhile.
-pub const REROUTES_MAX: u32 = 3;
 
 /// Answers the requests of all front-ends. All connections share it.
 #[derive(Debug)]
@@ -47,7 +45,7 @@ pub struct FrontEndHandler {
     /// Batch queues of each chain.
     pub queues_per_chain: NonZero<u8>,
     pub admission: AdmissionControl,
-    pub queues: BTreeMap<ChainId, ChainQueues>,
+    pub queues: watch::Receiver<Chains>,
     pub metrics: RequestMetrics,
 }
 
@@ -69,22 +67,26 @@ type EncodedReply = Result<Vec<u8>, String>;
 enum WholeRequest {
     Hello,
     Forward(SealedBatch),
-    Query { chain: ChainId, query: Query },
+    Query { chain: ChainId, chains: Option<u64>, query: Query },
     Cluster,
     Clock,
     KnownRules,
 }
 
-/// For each part in a queue: the indexes of its items in the request, and the receiver of their
-/// outcomes.
-type PendingParts = Vec<(Vec<usize>, oneshot::Receiver<PartResult>)>;
-
 impl FrontEndHandler {
     /// Why the router is not ready: one sentence for each chain without a known leader.
     #[must_use]
     pub fn missing(&self) -> Vec<String> {
-        let leaderless = self.queues.values().filter(|it| it.chain().leader().is_none());
-        leaderless.map(|it| format!("chain {} has no known leader", it.chain().id())).collect()
+        let leaderless = self.needed_chains().into_iter().filter(|it| it.leader().is_none());
+        leaderless.map(|it| format!("chain {} has no known leader", it.id())).collect()
+    }
+
+    fn chains(&self) -> Vec<Arc<ChainClient>> {
+        self.queues.borrow().values().map(|it| Arc::clone(it.chain())).collect()
+    }
+
+    fn needed_chains(&self) -> Vec<Arc<ChainClient>> {
+        self.chains().into_iter().filter(|it| self.routes.needs(it.id())).collect()
     }
 
     /// Admits and decodes a request. If that fails, the error is the reply to send.
@@ -124,7 +126,12 @@ impl FrontEndHandler {
             }
             RouterRequest::Hello => WholeRequest::Hello,
             RouterRequest::Forward(batch) => WholeRequest::Forward(batch.0),
-            RouterRequest::Query { chain, query } => WholeRequest::Query { chain, query },
+            RouterRequest::Query { chain, query } => {
+                WholeRequest::Query { chain, chains: None, query }
+            }
+            RouterRequest::QueryOfChains { chain, chains, query } => {
+                WholeRequest::Query { chain, chains: Some(chains), query }
+            }
             RouterRequest::Cluster => WholeRequest::Cluster,
             RouterRequest::Clock => WholeRequest::Clock,
             RouterRequest::KnownRules => WholeRequest::KnownRules,
@@ -172,9 +179,11 @@ impl FrontEndHandler {
                     |chain: Arc<ChainClient>, index| async move { chain.known_rules(index).await };
                 Ok(RouterReply::KnownRules(self.ask_replicas(ask).await))
             }
-            WholeRequest::Query { chain, query } => {
-                let chain = self.chain_queues(chain)?.chain();
-                rights::read(peer, chain, query, &self.queues).await.map(RouterReply::Answer)
+            WholeRequest::Query { chain, chains, query } => {
+                let (queues, all) = (self.chain_queues(chain)?, || self.needed_chains());
+                let answer = rights::read(peer, queues.chain(), chains, query, all).await;
+                self.routes.learn_from(&answer).await;
+                answer.map(RouterReply::Answer)
             }
             WholeRequest::Clock => Ok(RouterReply::Clock(wall_clock())),
         }
@@ -195,54 +204,6 @@ impl FrontEndHandler {
         Ok(RouterReply::Submitted(submitted))
     }
 
-    /// Executes a request. If a chain refuses items as `moved` because it uses a later route table,
-    /// the router fetches that table and sends the items to their new chain, at most
-    /// [`REROUTES_MAX`] times.
-    async fn execute(&self, request: &mut SplitRequest) {
-        self.send(request).await;
-        for _ in 0..REROUTES_MAX {
-            let Some(newer_version) = request.newer_version() else { return };
-            let in_use = Box::pin(self.routes.wait_for(newer_version)).await;
-            let rerouted = request.reroute_moved(in_use.table());
-            if rerouted == 0 {
-                return;
-            }
-            metric::items_rerouted(rerouted);
-            Box::pin(self.send(request)).await;
-        }
-    }
-
-    /// Puts all parts into their queues, then waits for the outcomes.
-    async fn send(&self, request: &mut SplitRequest) {
-        for (items, result) in self.enqueue(request) {
-            let stopped = |_| Err(RouterError::OutcomeUnknown("the router is stopping".to_owned()));
-            match result.await.unwrap_or_else(stopped) {
-                Ok(part) => request.set_outcomes(&items, part.outcomes()),
-                Err(error) => request.set_error(&items, &error),
-            }
-        }
-    }
-
-    /// Puts every part into its queue. The items of a part that the queue refuses get the error as
-    /// their result.
-    fn enqueue(&self, request: &mut SplitRequest) -> PendingParts {
-        let parts = request.take_parts();
-        let mut pending = Vec::with_capacity(parts.len());
-        for (queue_id, routed) in parts {
-            let queue =
-                self.queues.get(&queue_id.chain).and_then(|it| it.batch_queue(queue_id.number));
-            let enqueued = match queue {
-                Some(queue) => queue.enqueue(routed.part),
-                None => Err(unknown_chain(queue_id.chain)),
-            };
-            match enqueued {
-                Ok(result) => pending.push((routed.items, result)),
-                Err(error) => request.set_error(&routed.items, &error),
-            }
-        }
-        pending
-    }
-
     /// Asks all replicas at once. The answers ascend by chain and validator.
     async fn ask_replicas<F>(
         &self,
@@ -252,7 +213,7 @@ impl FrontEndHandler {
         F: Future<Output: Send> + Send + 'static,
     {
         let mut requests = JoinSet::new();
-        for chain in self.queues.values().map(ChainQueues::chain) {
+        for chain in &self.chains() {
             for (index, replica) in chain.replicas().iter().enumerate() {
                 let (id, validator) = (chain.id(), replica.validator);
                 let answer = ask(Arc::clone(chain), index);
@@ -264,8 +225,17 @@ impl FrontEndHandler {
         answers
     }
 
-    fn chain_queues(&self, chain: ChainId) -> Result<&ChainQueues, RouterError> {
-        self.queues.get(&chain).ok_or_else(|| unknown_chain(chain))
+    fn chain_queues(&self, chain: ChainId) -> Result<Arc<ChainQueues>, RouterError> {
+        self.queues.borrow().get(&chain).cloned().ok_or_else(|| self.unknown_chain(chain))
+    }
+
+    fn unknown_chain(&self, chain: ChainId) -> RouterError {
+        let rule = format!("chain {chain} is not in this router's topology");
+        // Another router may reach the chain, and may have sent the same payment there.
+        match self.routes.needs(chain) {
+            true => RouterError::OutcomeUnknown(rule),
+            false => RouterError::Malformed { field: "chain".to_owned(), rule },
+        }
     }
 }
 
@@ -285,7 +255,7 @@ impl Handler for FrontEndHandler {
     /// A router stores nothing. It has the revocations of every node that has answered it, and a
     /// leader has those of a quorum.
     fn knows_revocations(&self) -> bool {
-        self.queues.values().any(|queues| queues.chain().has_had_leader())
+        self.queues.borrow().values().any(|queues| queues.chain().has_had_leader())
     }
 
     fn early_reply(&self, payload: &[u8]) -> Option<Vec<u8>> {
@@ -331,11 +301,6 @@ impl Handler for FrontEndHandler {
     }
 }
 
-fn unknown_chain(chain: ChainId) -> RouterError {
-    let rule = format!("chain {chain} is not in the genesis");
-    RouterError::Malformed { field: "chain".to_owned(), rule }
-}
-
 /// Counts the error, and makes it the reply to the whole request.
 fn error_reply(error: RouterError) -> RouterReply {
     metric::errors([&error]);
@@ -358,7 +323,7 @@ const fn kind(request: &RouterRequest) -> RequestKind {
         RouterRequest::Pay { .. } | RouterRequest::PayWithTerms { .. } => RequestKind::Pay,
         RouterRequest::Operate(_) => RequestKind::Operate,
         RouterRequest::Forward(_) => RequestKind::Forward,
-        RouterRequest::Query { .. } => RequestKind::Query,
+        RouterRequest::Query { .. } | RouterRequest::QueryOfChains { .. } => RequestKind::Query,
         RouterRequest::Cluster | RouterRequest::KnownRules => RequestKind::Cluster,
         RouterRequest::Clock => RequestKind::Clock,
     }

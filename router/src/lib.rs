@@ -24,8 +24,9 @@
 //! 7. [`part_outcomes`] picks the outcomes of each part from the chain's reply. [`split_request`]
 //!    puts them into the order of the request.
 //!
-//! Two background tasks support this path: [`leader`] finds the leader of each chain, and
-//! [`routes`] keeps the route table up to date. [`process`] starts and connects all of it,
+//! Background tasks support this path: [`leader`] finds the leader of each chain, [`routes`] keeps
+//! the route table up to date, and [`chains`] follows the topology.
+//! [`process`] starts and connects all of it,
 //! [`settings`] configures it, [`metric`] lists its metrics.
 //!
 //! Guarantees:
@@ -39,9 +40,6 @@
 //! - A full queue answers `overloaded` at once. Nothing grows without bound.
 //! - The router has no durable state. Any number of routers may run, and killing one loses nothing
 //!   that was acknowledged.
-//!
-//! Limitation: the router reaches only the chains of the genesis. It accepts a proved route table
-//! that names another chain, but can send nothing there.
 
 pub mod frontend;
 
@@ -62,6 +60,7 @@ pub mod retry_state;
 
 pub mod part_outcomes;
 
+pub mod chains;
 pub mod leader;
 pub mod routes;
 

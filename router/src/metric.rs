@@ -11,6 +11,7 @@
 //! | `tributary_router_retries_total{chain}` | retries |
 //! | `tributary_router_moved_total{chain}` | outcomes that say that the chain does not own the slot |
 //! | `tributary_router_rerouted_items_total` | items sent to another chain after a route table change |
+//! | `tributary_router_redirect_seconds` | time that a request spent following moving slots |
 //! | `tributary_router_routes_refreshes_total{result}` | requests to the HF chain for the route table |
 //! | `tributary_router_routes_version` | version of the proved route table |
 //! | `tributary_router_leader_changes_total{chain}` | times that the known leader changed or was lost |
@@ -125,6 +126,11 @@ pub fn moved(chain: ChainId) {
 pub fn items_rerouted(items: usize) {
     counter!("tributary_router_rerouted_items_total")
         .increment(u64::try_from(items).unwrap_or(u64::MAX));
+}
+
+/// A request has followed moving slots for this long.
+pub fn redirected(took: Duration) {
+    histogram!("tributary_router_redirect_seconds").record(took);
 }
 
 /// The HF chain was asked for the route table.

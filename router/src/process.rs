@@ -15,20 +15,20 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use thiserror::Error;
+use tokio::sync::watch;
 use tributary_ledger::genesis::Genesis;
+use tributary_service::topology_file::TopologyFile;
 use tributary_service::{Supervisor, Topology};
 use tributary_transport::{
-    BindError, Credentials, Endpoint, Expected, Listener, PeerLink, Renewal, Role, RoleKind,
-    UnixSockets,
+    BindError, Credentials, Endpoint, Listener, NodeLinks, Renewal, Role, UnixSockets,
 };
 use tributary_types::{ChainId, InstitutionId, SigningKey};
 
 use crate::admission::AdmissionControl;
-use crate::batch_queue::{BatchSender, Signer};
-use crate::chain_client::{ChainClient, Replica};
-use crate::chain_queues::ChainQueues;
+use crate::batch_queue::Signer;
+use crate::chains::{ChainStarter, Chains};
 use crate::frontend::FrontEndHandler;
-use crate::leader;
+
 use crate::metric::RequestMetrics;
 use crate::routes::{self, Routes};
 use crate::settings::RouterLimits;
@@ -42,6 +42,8 @@ pub struct LoadedConfig {
     pub credentials: Credentials,
     pub genesis: Genesis,
     pub topology: Topology,
+    /// Where later topologies come from.
+    pub topology_file: Option<TopologyFile>,
     /// Address for front-ends.
     pub listen: SocketAddr,
     /// Whether front-ends on the same machine may connect by UNIX sockets.
@@ -84,7 +86,7 @@ impl Router {
     /// [`StartError`]. No task keeps running then.
     pub fn start(config: LoadedConfig, supervisor: &Supervisor) -> Result<Self, StartError> {
         let LoadedConfig { institution, credentials, genesis, topology, .. } = config;
-        let LoadedConfig { listen, shortcuts, limits, .. } = config;
+        let LoadedConfig { listen, shortcuts, limits, topology_file, .. } = config;
         let identity = credentials.identity();
         let (role, found) = (identity.role, identity.to_string());
         let cluster = genesis.hash();
@@ -98,19 +100,14 @@ impl Router {
             None => return Err(StartError::NoAuditor(found)),
         };
         let endpoint = Endpoint::client(&credentials)?;
-        let chains = chain_clients(&genesis, &topology, &endpoint)?;
-        let (mut queues, mut chain_tasks) = (BTreeMap::new(), Vec::new());
-        for chain in chains {
-            let (chain_queues, senders) =
-                ChainQueues::new(Arc::new(chain), signer.as_ref(), &limits);
-            chain_tasks.push((Arc::clone(chain_queues.chain()), senders));
-            queues.insert(chain_queues.chain().id(), chain_queues);
+        if let Some(spec) = genesis.chains.iter().find(|it| topology.nodes_of(it.id).is_empty()) {
+            return Err(StartError::NoReplica(spec.id));
         }
-        let queue_count = chain_tasks.iter().map(|(_, senders)| senders.len()).sum();
-        let hf_chain = genesis.hf_chain();
-        let routes = Arc::new(Routes::new(genesis));
-        let hf_queues = queues.get(&hf_chain).ok_or(StartError::NoHfChain)?;
-        let follow_routes = routes::follow(Arc::clone(&routes), Arc::clone(hf_queues.chain()));
+        let hf_chain = genesis.chain(genesis.hf_chain()).ok_or(StartError::NoHfChain)?.id;
+        let last_of_genesis = genesis.chains.last().map_or(hf_chain, |spec| spec.id);
+        let queue_count = topology.chains().len() * usize::from(limits.queues_per_chain.get());
+        let (routes, (chains, queues)) =
+            (Arc::new(Routes::new(genesis)), watch::channel(Chains::new()));
         let handler = Arc::new(FrontEndHandler {
             cluster,
             routes,
@@ -123,8 +120,21 @@ impl Router {
         let listener = Listener::bind(listen, &credentials, shortcuts, Arc::clone(&handler))?;
         let address = listener.local_addr().map_err(StartError::Address)?;
         // Nothing can fail from here on, so a failed start leaves no task behind.
-        for (chain, senders) in chain_tasks {
-            start_chain_tasks(supervisor, chain, senders);
+        let (links, leaders) = (NodeLinks::new(endpoint.clone()), BTreeMap::new());
+        let mut starter = ChainStarter {
+            links,
+            signer,
+            limits,
+            last_of_genesis,
+            chains,
+            supervisor: supervisor.clone(),
+            leaders,
+        };
+        starter.apply(&topology);
+        let hf_client = Arc::clone(handler.queues.borrow()[&hf_chain].chain());
+        let follow_routes = routes::follow(Arc::clone(&handler.routes), hf_client);
+        if let Some(file) = topology_file {
+            supervisor.task("topology", async { Err::<(), _>(starter.follow(file).await) });
         }
         supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
         supervisor.task("route table", async { Err::<(), Infallible>(follow_routes.await) });
@@ -149,41 +159,6 @@ impl Router {
         self.handler.admission.close().await;
         tokio::join!(self.listener.shutdown(), self.endpoint.close());
     }
-}
-
-fn start_chain_tasks(supervisor: &Supervisor, chain: Arc<ChainClient>, senders: Vec<BatchSender>) {
-    for sender in senders {
-        let name = format!("batch queue of chain {}", chain.id());
-        supervisor.task(&name, async move {
-            sender.run().await;
-            Ok::<(), Infallible>(())
-        });
-    }
-    let name = format!("leader of chain {}", chain.id());
-    supervisor.task(&name, async move { Err::<(), Infallible>(leader::follow(chain).await) });
-}
-
-/// Creates a client for every chain of the genesis. Chains on the same node share one link.
-fn chain_clients(
-    genesis: &Genesis,
-    topology: &Topology,
-    endpoint: &Endpoint,
-) -> Result<Vec<ChainClient>, StartError> {
-    let mut links = BTreeMap::<String, PeerLink>::new();
-    let mut chains = Vec::new();
-    for spec in &genesis.chains {
-        let nodes = topology.nodes_of(spec.id);
-        if nodes.is_empty() {
-            return Err(StartError::NoReplica(spec.id));
-        }
-        let replicas = nodes.into_iter().map(|(validator, node)| {
-            let expected = || Expected::named(RoleKind::Node, &node.name);
-            let dial = || endpoint.connect(node.address, expected());
-            Replica { validator, link: links.entry(node.name.clone()).or_insert_with(dial).clone() }
-        });
-        chains.push(ChainClient::new(spec.id, replicas.collect()));
-    }
-    Ok(chains)
 }
 
 /// Only warns: the key may have been registered after the genesis.

@@ -11,6 +11,7 @@ use tributary_router::{LoadedConfig, Router, RouterSettings};
 use tributary_service::args::exit;
 use tributary_service::observe::Observer;
 use tributary_service::shutdown::stop_signal;
+use tributary_service::topology_file::TopologyFile;
 use tributary_service::{ServiceArgs, Supervisor, Topology, keys, runtime, settings, telemetry};
 use tributary_transport::{Credentials, UnixSockets};
 
@@ -42,6 +43,7 @@ fn read_files(settings: &RouterSettings) -> anyhow::Result<(LoadedConfig, Socket
         credentials: Credentials::load(&tls.ca, &tls.certificate, &tls.key)?,
         genesis: read_genesis(&settings.genesis)?,
         topology,
+        topology_file: Some(TopologyFile::new(settings.topology.clone())),
         listen,
         shortcuts: UnixSockets::from_setting(settings.shortcuts),
         limits: settings.limits,

@@ -62,7 +62,10 @@ impl RequestPart {
     #[must_use]
     pub fn must_go_alone(&self, takes_terms: bool) -> bool {
         !self.terms.is_empty() && !takes_terms
-            || self.operations.iter().any(|it| matches!(it.action, Action::SetRules(_)))
+            || self
+                .operations
+                .iter()
+                .any(|it| matches!(it.action, Action::SetRules(_) | Action::ChangeShape(_)))
     }
 }
 

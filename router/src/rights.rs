@@ -3,18 +3,17 @@
 //! Only an institution's front-end writes. A merchant's query goes to the node with the merchant of
 //! its certificate, and the node narrows the answer to that merchant.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::task::JoinSet;
 use tributary_transport::{Identity, Role};
-use tributary_types::{AccountId, ChainId, PaymentId};
+use tributary_types::{AccountId, PaymentId};
 use tributary_wire::denial;
 use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::router::{RouterError, RouterRequest};
 
 use crate::chain_client::ChainClient;
-use crate::chain_queues::ChainQueues;
+
 use crate::metric;
 
 /// Denies the writes of merchants and auditors.
@@ -28,6 +27,7 @@ pub fn check(peer: &Identity, request: &RouterRequest) -> Result<(), RouterError
     match request {
         RouterRequest::Hello
         | RouterRequest::Query { .. }
+        | RouterRequest::QueryOfChains { .. }
         | RouterRequest::Cluster
         | RouterRequest::Clock
         | RouterRequest::KnownRules => Ok(()),
@@ -48,12 +48,13 @@ pub fn check(peer: &Identity, request: &RouterRequest) -> Result<(), RouterError
 pub async fn read(
     peer: &Identity,
     chain: &ChainClient,
+    chains: Option<u64>,
     query: Query,
-    all: &BTreeMap<ChainId, ChainQueues>,
+    all: impl FnOnce() -> Vec<Arc<ChainClient>>,
 ) -> Result<Box<Answer>, RouterError> {
     let merchant = if let Role::Merchant(account) = peer.role { Some(account) } else { None };
     let payment = if let Query::Payment(id) = query { Some(id) } else { None };
-    let result = chain.read_for(merchant, query).await;
+    let result = chain.read_for(merchant, chains, query).await;
     if !is_denied(&result) {
         return result;
     }
@@ -61,7 +62,8 @@ pub async fn read(
     // The first release asks every chain about an id, and gives up at the first error. A stranger's
     // payment under the same id must not keep it from its own.
     if let Some(id) = payment
-        && has_readable_outcome(merchant, id, all).await?
+        && chains.is_none()
+        && has_readable_outcome(merchant, id, all()).await?
     {
         // As of time zero, so that no client concludes "never executed" from this answer.
         let (height, time) = Default::default();
@@ -82,11 +84,11 @@ fn is_denied(result: &Result<Box<Answer>, RouterError>) -> bool {
 async fn has_readable_outcome(
     merchant: Option<AccountId>,
     id: PaymentId,
-    all: &BTreeMap<ChainId, ChainQueues>,
+    all: Vec<Arc<ChainClient>>,
 ) -> Result<bool, RouterError> {
     let mut reads = JoinSet::new();
-    for chain in all.values().map(|queues| Arc::clone(queues.chain())) {
-        reads.spawn(async move { chain.read_for(merchant, Query::Payment(id)).await });
+    for chain in all {
+        reads.spawn(async move { chain.read_for(merchant, None, Query::Payment(id)).await });
     }
     for result in reads.join_all().await {
         if !is_denied(&result) && matches!(result?.value, AnswerValue::Payment(Some(_))) {

@@ -21,13 +21,16 @@ use tributary_ledger::genesis::Genesis;
 use tributary_ledger::proof::{RoutesError, RoutesProof};
 use tributary_routing::RouteTable;
 use tributary_transport::RefusalLog;
-use tributary_wire::query::{AnswerValue, Query};
+use tributary_types::ChainId;
+use tributary_wire::outdated;
+use tributary_wire::query::{Answer, AnswerValue, Query};
+use tributary_wire::router::RouterError;
 
 use crate::chain_client::ChainClient;
 use crate::metric;
 
 /// Pause between two requests for the table, in ms.
-pub const REFRESH_INTERVAL_MS: u64 = 500;
+pub const REFRESH_INTERVAL_MS: u64 = 200;
 /// How long an item refused as `moved` waits for the newer table, in ms.
 pub const ROUTES_WAIT_MS_MAX: u64 = 2_000;
 
@@ -75,6 +78,12 @@ impl Routes {
         Self { genesis, in_use, reported_version: watch::Sender::new(version) }
     }
 
+    /// Whether payments can depend on this chain. A chain that only joins is not needed.
+    pub fn needs(&self, chain: ChainId) -> bool {
+        self.genesis.chain(chain).is_some()
+            || self.in_use().table().user_ranges().iter().any(|range| range.chain == chain)
+    }
+
     /// The table in use.
     #[must_use]
     pub fn in_use(&self) -> Arc<TrustedTable> {
@@ -100,6 +109,19 @@ impl Routes {
         // In both cases the caller gets the table in use.
         drop(timeout(Duration::from_millis(ROUTES_WAIT_MS_MAX), reached).await);
         self.in_use()
+    }
+
+    /// A read can show that slots have moved. Front-ends that connect next then get the new table.
+    pub async fn learn_from(&self, read: &Result<Box<Answer>, RouterError>) {
+        match read.as_ref().map(|answer| &answer.value) {
+            Ok(AnswerValue::Shape(Some(shape))) => {
+                drop(self.wait_for(shape.routes.version()).await)
+            }
+            Err(RouterError::Refused(text)) if outdated::is_one(text) => {
+                self.report_version(self.in_use().table().version().saturating_add(1));
+            }
+            _ => {}
+        }
     }
 
     /// Verifies `proof` and uses its table from now on.

@@ -6,15 +6,18 @@
 //! block under one route table, so all items of a payer in that part are refused as `moved`
 //! together.
 
+mod redirects;
+
 use std::num::NonZero;
 
 use tributary_chain::Operation;
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::terms::{self, PaymentTerms};
 use tributary_routing::RouteTable;
-use tributary_types::{ChainId, OutcomeCode, PaymentRecord, Receipt};
+use tributary_types::{ChainId, Detail, OutcomeCode, PaymentRecord, Receipt};
 use tributary_wire::router::{Outcome, RouterError};
 
+pub use self::redirects::Redirects;
 use crate::request_part::{QueueId, RoutedPart, payment_index};
 use crate::validation::{account_of_operation, chain_of_operation, chain_of_payment};
 
@@ -232,8 +235,10 @@ fn usual_part_size(count: usize, routes: &RouteTable, queues_per_chain: NonZero<
 /// outcome.
 #[must_use]
 pub fn moved_version(receipt: &Receipt) -> Option<u64> {
-    let is_moved = receipt.code == OutcomeCode::Moved;
-    u64::try_from(receipt.detail.get()).ok().filter(|_| is_moved)
+    match (receipt.code == OutcomeCode::Moved).then(|| receipt.detail())? {
+        Detail::RoutesVersion(version) | Detail::MovedTo(_, version) => Some(version),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

@@ -108,7 +108,7 @@ pub fn account_of_operation(action: &Action) -> Option<(AccountId, AccountClass)
         Action::OpenMerchant(open) => Some((open.account, AccountClass::Hf)),
         Action::SetMerchantStatus(set) => Some((set.account, AccountClass::Hf)),
         Action::SetFloat(set) => Some((set.account, AccountClass::Hf)),
-        Action::Register(_) | Action::SetRules(_) => None,
+        Action::Register(_) | Action::SetRules(_) | Action::ChangeShape(_) => None,
     }
 }
 

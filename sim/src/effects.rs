@@ -297,6 +297,7 @@ const fn refusal(error: &InboxError) -> &'static str {
     match error {
         InboxError::UnknownSource(_) => "refused: unknown source",
         InboxError::Frozen(_) => "refused: frozen",
+        InboxError::OldRules => "refused: old rules",
         InboxError::WrongDestination { .. } => "refused: wrong destination",
         InboxError::Gap { .. } => "refused: gap",
         InboxError::Length { .. } => "refused: length",

@@ -89,6 +89,6 @@ const fn subject(action: &Action) -> Option<AccountId> {
         Action::OpenMerchant(open) => Some(open.account),
         Action::SetAccountStatus(set) | Action::SetMerchantStatus(set) => Some(set.account),
         Action::SetFloat(set) => Some(set.account),
-        Action::Register(_) | Action::SetRules(_) => None,
+        Action::Register(_) | Action::SetRules(_) | Action::ChangeShape(_) => None,
     }
 }

@@ -57,7 +57,7 @@ pub async fn start(clients: &[Client], log: &Arc<Log>) -> Result<JoinSet<Result<
         let name = format!("buyer-{number}").parse()?;
         client.apply(client.account_opening(&name, asset, None)).await?;
         let customer = client.place_user(&name, asset);
-        let issuer = client.issuer(asset, client.chain_of(customer));
+        let issuer = client.issuer_of(customer, asset);
         client
             .pay_one(&PaymentDraft::between(issuer, customer, Amount::new(OPENING), asset))
             .await?;

@@ -67,7 +67,7 @@ impl Parties {
             payers.push(client.place_user(&name, asset));
         }
         let issue = |payer: &AccountId| {
-            let issuer = client.issuer(asset, client.chain_of(*payer));
+            let issuer = client.issuer_of(*payer, asset);
             PaymentDraft::new(PaymentKind::Issue, issuer, *payer, Amount::new(OPENING), asset)
         };
         let drafts: Vec<_> = payers.iter().map(issue).collect();

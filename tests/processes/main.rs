@@ -8,6 +8,7 @@
 
 mod cluster;
 mod data;
+mod growth;
 mod held;
 mod holder;
 mod kept;

@@ -37,7 +37,7 @@ impl Shop {
     }
 
     async fn top_up(&self, money: u128) {
-        let issuer = self.client.issuer(self.asset, self.client.chain_of(self.customer));
+        let issuer = self.client.issuer_of(self.customer, self.asset);
         let issue = PaymentDraft::between(issuer, self.customer, Amount::new(money), self.asset);
         self.client.pay_one(&issue).await.expect("issued");
     }

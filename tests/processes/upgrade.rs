@@ -8,7 +8,7 @@
 //! A version that changes the rules or the format on disk adds a fixture and keeps the older ones:
 //!
 //! ```console
-//! $ TRIBUTARY_FIXTURE=tests/fixtures/rules-7 \
+//! $ TRIBUTARY_FIXTURE=tests/fixtures/rules-8 \
 //!     cargo nextest run --release --locked --workspace -E 'test(a_fixture_is_written)'
 //! ```
 
@@ -31,6 +31,8 @@ use crate::kept::{check_csv, check_json};
 const FIXTURE_VARIABLE: &str = "TRIBUTARY_FIXTURE";
 /// Fixtures of later versions began with this one and were upgraded, as real clusters are.
 const RULES_OF_GENESIS: u64 = 5;
+/// From this version on, a fixture has an added chain, and slots that moved both ways.
+const RULES_WITH_SHAPE: u64 = 7;
 /// Longer than any fixture is used.
 const CENTURY: &str = "36500d";
 /// Number of imported rows in a fixture.
@@ -94,6 +96,11 @@ fn data_with_rules_5_open_and_accept_payments() {
 #[test]
 fn data_with_rules_6_open_and_accept_payments() {
     check(6);
+}
+
+#[test]
+fn data_with_rules_7_open_and_accept_payments() {
+    check(7);
 }
 
 fn check(rules: u64) {
@@ -212,6 +219,8 @@ fn a_fixture_is_written_if_one_is_asked_for() {
     let paid = cluster.json(&["pay", "issuer", "payer", "5000"]);
     let id = paid["id"].as_str().expect("id");
     let in_checkpoint = terms("checkpoint");
+    let change_shape = |line| (rules >= RULES_WITH_SHAPE).then(|| cluster.says(line, 0, &[]));
+    change_shape("chain add --take-share");
     // Enough payments for a checkpoint, and a few after it.
     for _ in 0..CHECKPOINT_BLOCKS {
         cluster.run(&["pay", "issuer", "payer", "1"]);
@@ -220,6 +229,8 @@ fn a_fixture_is_written_if_one_is_asked_for() {
         cluster.run(&["pay", "payer", "payee", "20"]);
     }
     let terms = in_checkpoint.zip(terms("log"));
+    change_shape("chain move --slots 0-99 --to 3");
+    change_shape("chain move --slots 12000-16383 --to 1");
     let expected = json!({
         "terms": terms,
         "balances": balances(&cluster),

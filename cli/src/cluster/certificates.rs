@@ -48,9 +48,18 @@ pub fn renew(root: &Path, names: &[String], days: u32) -> anyhow::Result<()> {
         authority
     } else {
         identities.retain(|one| names.contains(&one.name));
-        CertificateAuthority::load(&read(&layout.ca_certificate())?, &read(&layout.ca_key())?)?
+        authority(&layout)?
     };
     identities.iter().try_for_each(|identity| issue(&layout, &authority, identity, days))
+}
+
+pub fn issue_for_node(layout: &Layout, name: &str) -> anyhow::Result<()> {
+    let identity = Identity { role: Role::Node, name: name.to_owned() };
+    issue(layout, &authority(layout)?, &identity, VALIDITY_DAYS)
+}
+
+fn authority(layout: &Layout) -> anyhow::Result<CertificateAuthority> {
+    Ok(CertificateAuthority::load(&read(&layout.ca_certificate())?, &read(&layout.ca_key())?)?)
 }
 
 /// Keeps a certificate beside its CA, so that it can be revoked when its holder's file is gone.

@@ -29,7 +29,7 @@ pub const INSTITUTION: InstitutionId = InstitutionId::new(1);
 /// All have two decimal places.
 const ASSETS: [&str; 3] = ["GBP", "EUR", "USD"];
 /// Directory of a node's data, beside its configuration.
-const DATA: &str = "data";
+pub(super) const DATA: &str = "data";
 const ROUTER_KEY: &str = "router.key";
 /// For a front-end that signs its own batches.
 const FRONT_END_KEY: &str = "front-end.key";
@@ -76,13 +76,13 @@ fn write_all(layout: &Layout, arguments: &UpArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn new_key(layout: &Layout, name: &str) -> anyhow::Result<SigningKey> {
+pub(super) fn new_key(layout: &Layout, name: &str) -> anyhow::Result<SigningKey> {
     let seed: [u8; 32] = rand::rng().random();
     write_seed(&layout.keys().join(name), &seed)?;
     Ok(SigningKey::from_seed(seed))
 }
 
-fn validator_key_name(chain: ChainId, validator: u16) -> String {
+pub(super) fn validator_key_name(chain: ChainId, validator: u16) -> String {
     format!("chain-{chain}-validator-{validator}.key")
 }
 
@@ -120,6 +120,7 @@ fn genesis(
         }],
         routes: RouteTable::even(1, &user_chains, hf_chain)?,
         parameters: Parameters { settlement_interval_ms: interval, ..Parameters::default() },
+        added: Vec::new(),
     };
     genesis.validate()?;
     Ok(genesis)
@@ -161,7 +162,11 @@ fn topology(arguments: &UpArguments) -> anyhow::Result<Topology> {
 }
 
 /// Paths in a configuration are relative to its own directory.
-fn config(topology: &Topology, process: &Process, shortcuts: bool) -> anyhow::Result<String> {
+pub(super) fn config(
+    topology: &Topology,
+    process: &Process,
+    shortcuts: bool,
+) -> anyhow::Result<String> {
     let mut table = toml::Table::new();
     let mut set = |key: &str, value: toml::Value| table.insert(key.to_owned(), value);
     set("name", process.name.clone().into());

@@ -3,6 +3,7 @@
 pub mod certificates;
 mod create;
 pub mod files;
+pub mod grow;
 pub mod layout;
 pub mod ports;
 mod processes;

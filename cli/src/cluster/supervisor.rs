@@ -13,6 +13,7 @@ use anyhow::{Context, bail};
 use nix::sys::signal::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 use tributary_service::Topology;
+use tributary_service::topology_file::TopologyFile;
 
 use super::layout::{Layout, Process, ProcessRole, SUPERVISOR, processes};
 use super::processes;
@@ -49,7 +50,11 @@ pub async fn run(root: &Path) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut watched: Vec<_> =
         processes(&topology).into_iter().map(|process| Watched::adopt(&layout, process)).collect();
+    let mut file = TopologyFile::new(layout.topology());
     loop {
+        if let Some(topology) = file.changed() {
+            follow(&mut watched, &layout, processes(&topology)).await;
+        }
         tokio::select! {
             _ = terminate.recv() => break,
             _ = interrupt.recv() => break,
@@ -60,6 +65,19 @@ pub async fn run(root: &Path) -> anyhow::Result<()> {
     remove_pid_file(&layout, SUPERVISOR);
     drop(lock);
     Ok(())
+}
+
+/// Watches the processes that are new in the topology, and stops those that have left it.
+async fn follow(watched: &mut Vec<Watched>, layout: &Layout, mut wanted: Vec<Process>) {
+    // A file that is being written can be empty.
+    if wanted.is_empty() {
+        return;
+    }
+    let has_left = |one: &mut Watched| wanted.iter().all(|it| it.name != one.process.name);
+    let mut left: Vec<_> = watched.extract_if(.., has_left).collect();
+    stop_all(&mut left, layout).await;
+    wanted.retain(|it| watched.iter().all(|one| one.process.name != it.name));
+    watched.extend(wanted.into_iter().map(|process| Watched::adopt(layout, process)));
 }
 
 /// Stops routers and relays first, so that nodes have no work left when they stop.

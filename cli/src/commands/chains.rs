@@ -1,9 +1,13 @@
 //! `chains`: every chain with its leader, height and channels.
 
+use std::path::Path;
+
 use anyhow::Result;
 use serde::Serialize;
 use tributary_client::{ChainKind, ChannelStatus, Client};
 use tributary_service::Topology;
+
+use crate::cluster::layout::Layout;
 
 use crate::output::{Format, Rows, print};
 
@@ -80,8 +84,10 @@ pub fn rows(states: &[ChainState]) -> Rows {
 }
 
 /// Prints every chain with its channels.
-pub async fn run(client: &Client, topology: &Topology, format: Format) -> Result<()> {
-    let mut states = states(client, topology).await?;
+pub async fn run(client: &Client, root: &Path, format: Format) -> Result<()> {
+    let topology = Topology::load(&Layout::new(root).topology())?;
+
+    let mut states = states(client, &topology).await?;
     for state in &mut states {
         if state.leader.is_some() {
             state.channels =

@@ -9,6 +9,7 @@ pub mod pay;
 pub mod payment;
 pub mod registry;
 pub mod rules;
+pub mod shape;
 pub mod statement;
 pub mod users;
 pub mod verify;

@@ -58,7 +58,12 @@ pub struct PaymentArguments {
 /// Prints the status. The exit code is 1 if no chain has an outcome, and 3 without an answer.
 pub async fn run(root: &Path, arguments: &PaymentArguments, format: Format) -> Result<ExitCode> {
     let error = match tokio::time::timeout(arguments.timeout, ask(root, arguments, format)).await {
-        Ok(Err(error)) if is_unanswered(&error) => error,
+        Ok(Err(error))
+            if is_unanswered(&error)
+                || matches!(error.downcast_ref(), Some(tributary_client::AskError::Refused(_))) =>
+        {
+            error
+        }
         // Exit code 1 would tell a script that there is no such payment.
         Ok(Err(error)) if is_denied(&error) => {
             return Err(error.context(OutcomeUnknown(format!("no answer about {}", arguments.id))));
@@ -116,7 +121,7 @@ async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Form
     let (shown_type, belongs_to) = typed.map_or((None, None), |(name, id)| (Some(name), id));
     let refunded = match (&report.verdict, payment) {
         (Verdict::Committed(at), Some(paid)) if paid.kind == PaymentKind::Payment => {
-            let sum = if_known(client.refunded(at.chain, paid.id).await)?;
+            let sum = if_known(client.refunded(paid.debit, paid.id).await)?;
             sum.filter(|sum| !sum.is_zero()).map(|sum| client.money(sum, paid.asset))
         }
         _ => None,

@@ -55,12 +55,13 @@ pub async fn run(
 ) -> Result<()> {
     let period = arguments.period.range()?;
     let customer = find_customer(client, root, &arguments.name).await?;
-    let (id, name, chain) = (customer.id, &customer.label, client.chain_of(customer.id));
+    let (id, name) = (customer.id, &customer.label);
     let found = client.account(id).await?.with_context(|| format!("there is no account {name}"))?;
-    let entries =
-        client.history(chain, id).take_within(&period, arguments.history as usize).await?;
-    let (rows, entries) = history(client, root, &customer, entries).await;
-    let account = &found.value;
+    let entries = client.account_history(id, &period, arguments.history as usize).await?;
+    let (chains, entries): (Vec<_>, _) = entries.into_iter().unzip();
+    let (rows, mut entries) = history(client, root, &customer, entries).await;
+    entries.iter_mut().zip(chains).for_each(|(entry, chain)| entry.more["chain"] = json!(chain));
+    let (account, chain) = (&found.value, found.chain);
     let holds = if_known(client.holds(id, None).await)?.flatten().map(|holds| holds.value);
     if format == Format::Table {
         print_line!("{name} ({id}), {}", word(account.status))?;

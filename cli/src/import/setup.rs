@@ -103,7 +103,7 @@ fn opening_item(
     prefix: &str,
 ) -> Item {
     let reference = format!("{prefix}/{}", account.name);
-    let issuer = client.issuer(asset, client.chain_of(id));
+    let issuer = client.issuer_of(id, asset);
     let draft = PaymentDraft::new(PaymentKind::Issue, issuer, id, account.opening, asset)
         .with_reference(reference_of("opening"));
     Item { content: content_of(&draft), reference, draft }

@@ -44,6 +44,7 @@ pub const SEEN_HEADERS_MAX: usize = 64;
 
 const HASH_BYTES: usize = 32;
 const LARGEST_MESSAGE_BYTES: usize = 128 + STATEMENT_ROWS_MAX * StatementRow::BYTES_MIN;
+const _: () = assert!(crate::shape::SHAPE_MESSAGE_BYTES_MAX + 8 <= LARGEST_MESSAGE_BYTES);
 /// Most bytes of a delivery without its messages and hashes.
 pub const DELIVERY_PROOF_BYTES_MAX: usize =
     1_024 + PATH_LENGTH_MAX * HASH_BYTES + VALIDATORS_MAX * Vote::BYTES_MIN;

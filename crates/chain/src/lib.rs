@@ -18,6 +18,7 @@ pub mod merkle;
 pub mod message;
 pub mod operation;
 pub mod set_rules;
+pub mod shape;
 pub mod terms;
 
 pub use batch::{Batch, SealedBatch};

@@ -10,6 +10,7 @@ use tributary_types::{
 
 use crate::certificate::ValidatorSet;
 use crate::operation::{AccountStatus, FloatPolicy, RegistryChange};
+use crate::shape::ShapeBytes;
 
 /// Most rows of one statement. Further changed proxies wait for the next one.
 pub const STATEMENT_ROWS_MAX: usize = 4_096;
@@ -34,6 +35,8 @@ pub enum Message {
     Registry(RegistryChange),
     /// Any chain: the next validator set, certified by the old one.
     ValidatorSet(ValidatorSet),
+    /// Any chain, once an operator has added a chain or moved slots.
+    Shape(ShapeBytes),
 }
 canonical_enum!(Message, "message", {
     1 => Statement(Statement),
@@ -44,6 +47,7 @@ canonical_enum!(Message, "message", {
     6 => Merchant(MerchantNotice),
     7 => Registry(RegistryChange),
     8 => ValidatorSet(ValidatorSet),
+    9 => Shape(ShapeBytes),
 });
 
 /// The totals of a proxy since it was opened. They never decrease.

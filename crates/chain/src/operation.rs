@@ -11,6 +11,7 @@ use tributary_types::{
 };
 
 use crate::set_rules::SetRules;
+use crate::shape::ShapeChange;
 
 /// Most batch keys of one institution. The limit ensures that a registry message fits a delivery.
 pub const INSTITUTION_KEYS_MAX: usize = 64;
@@ -72,6 +73,8 @@ pub enum Action {
     Register(RegistryChange),
     /// Any chain: changes its rules.
     SetRules(SetRules),
+    /// HF chain: adds a chain or moves slots.
+    ChangeShape(ShapeChange),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -81,6 +84,7 @@ canonical_enum!(Action, "action", {
     5 => SetFloat(SetFloat),
     6 => Register(RegistryChange),
     7 => SetRules(SetRules),
+    8 => ChangeShape(ShapeChange),
 });
 
 /// Opens a user account.

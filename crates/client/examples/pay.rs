@@ -29,7 +29,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         (client.resolve_user(&customer).await?, client.resolve_merchant(&shop).await?);
 
     // Money enters through the issuer account on the customer's own chain.
-    let issuer = client.issuer(gbp, client.chain_of(customer));
+    let issuer = client.issuer_of(customer, gbp);
     let (order, price) = (Order::new(number, placed.parse()?, 1), Amount::new(1_530));
     client.pay_one(&PaymentDraft::for_order(&order, issuer, customer, price, gbp)).await?;
     let paid = client.pay_one(&PaymentDraft::for_order(&order, customer, shop, price, gbp)).await?;

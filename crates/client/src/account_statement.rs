@@ -95,14 +95,19 @@ impl Client {
         period: Range<TimeMs>,
         count: usize,
     ) -> Result<Vec<Movement>, AskError> {
-        let mut newest = Vec::new();
-        for chain in self.chain_ids() {
-            let entries = self.history(chain, merchant).take_within(&period, count).await?;
-            newest.extend(entries.into_iter().map(|entry| Movement::of(merchant, chain, entry)));
-            newest.sort_by_key(|it| std::cmp::Reverse((it.entry.time, it.chain)));
-            newest.truncate(count);
-        }
-        Ok(newest)
+        let period = &period;
+        self.following(|client| async move {
+            let mut newest = Vec::new();
+            for chain in client.chain_ids() {
+                let entries = client.history(chain, merchant).take_within(period, count).await?;
+                newest
+                    .extend(entries.into_iter().map(|entry| Movement::of(merchant, chain, entry)));
+                newest.sort_by_key(|it| std::cmp::Reverse((it.entry.time, it.chain)));
+                newest.truncate(count);
+            }
+            Ok(newest)
+        })
+        .await
     }
 
     /// The statement of a merchant for a period of block time. It first waits until everything that

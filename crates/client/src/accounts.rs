@@ -29,13 +29,21 @@ impl Client {
     /// # Errors
     /// [`AskError`] if its chain does not answer.
     pub async fn account(&self, account: AccountId) -> Result<Option<AsOf<AccountView>>, AskError> {
-        let query = Query::Account(account);
-        let answer =
-            self.read_as(self.chain_of(account), query, "an account", |value| match value {
-                AnswerValue::Account(found) => Some(found),
-                _ => None,
-            });
-        Ok(answer.await?.transpose())
+        self.following(|client| async move {
+            let query = Query::Account(account);
+            let answer =
+                client.read_as(
+                    client.chain_of(account),
+                    query,
+                    "an account",
+                    |value| match value {
+                        AnswerValue::Account(found) => Some(found),
+                        _ => None,
+                    },
+                );
+            Ok(answer.await?.transpose())
+        })
+        .await
     }
 
     /// A merchant as the HF chain knows it; `None` if it does not exist.
@@ -60,19 +68,22 @@ impl Client {
     /// # Errors
     /// [`AskError`] if a chain does not answer.
     pub async fn merchant(&self, account: AccountId) -> Result<Option<MerchantReport>, AskError> {
-        let Some(merchant) = self.settled_merchant(account).await? else {
-            return Ok(None);
-        };
-        let mut proxies = Vec::new();
-        for chain in self.routes().user_chains() {
-            let query = Query::Proxy(account);
-            let answer = self.read_as(chain, query, "a proxy", |value| match value {
-                AnswerValue::Proxy(found) => Some(found),
-                _ => None,
-            });
-            proxies.extend(answer.await?.transpose());
-        }
-        Ok(Some(MerchantReport { merchant, proxies }))
+        self.following(|client| async move {
+            let Some(merchant) = client.settled_merchant(account).await? else {
+                return Ok(None);
+            };
+            let mut proxies = Vec::new();
+            for chain in client.user_chains() {
+                let query = Query::Proxy(account);
+                let answer = client.read_as(chain, query, "a proxy", |value| match value {
+                    AnswerValue::Proxy(found) => Some(found),
+                    _ => None,
+                });
+                proxies.extend(answer.await?.transpose());
+            }
+            Ok(Some(MerchantReport { merchant, proxies }))
+        })
+        .await
     }
 
     /// The merchants that the certificate may read, page by page, oldest first.
@@ -82,8 +93,32 @@ impl Client {
         MerchantPages { client: self.clone(), chains: chains.into_iter(), current: None }
     }
 
-    /// An account's payments on one chain, page by page, newest first. A user account has all of
-    /// them on its own chain, [`Client::chain_of`]. A merchant has a history on every chain.
+    /// The newest `count` payments of a user in a period of block time, newest first, each with the
+    /// chain that executed it.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer.
+    pub async fn account_history(
+        &self,
+        account: AccountId,
+        period: &Range<TimeMs>,
+        count: usize,
+    ) -> Result<Vec<(ChainId, HistoryEntry)>, AskError> {
+        self.following(|client| async move {
+            let mut newest = Vec::new();
+            for chain in client.chains_of(account) {
+                let entries = client.history(chain, account).take_within(period, count).await?;
+                newest.extend(entries.into_iter().map(|entry| (chain, entry)));
+                newest.sort_by_key(|(_, entry)| std::cmp::Reverse(entry.time));
+                newest.truncate(count);
+            }
+            Ok(newest)
+        })
+        .await
+    }
+
+    /// An account's payments on one chain, page by page, newest first. A merchant has a history on
+    /// every chain, and a user on every chain that had its slot: see [`Client::account_history`].
     #[must_use]
     pub fn history(&self, chain: ChainId, account: AccountId) -> HistoryPages {
         HistoryPages { client: self.clone(), chain, account, before: None }

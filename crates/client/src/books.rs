@@ -7,7 +7,7 @@
 
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-use tributary_ledger::books::{BooksError, BooksReport, BooksSummary, check_books};
+use tributary_ledger::books::{BooksError, BooksReport, BooksSummary, ChannelBooks, check_books};
 use tributary_types::ChainId;
 use tributary_wire::query::{AnswerValue, Query};
 
@@ -21,25 +21,34 @@ impl Client {
     /// [`CheckBooksError`] if a chain does not answer, if the books do not balance, or if the
     /// reports still did not fit together at the client's deadline.
     pub async fn books(&self) -> Result<BooksSummary, CheckBooksError> {
-        let deadline = Instant::now() + self.deadline();
-        let mut reads = JoinSet::new();
-        for chain in self.chain_ids() {
-            let client = self.clone();
-            reads.spawn(async move { client.books_of(chain).await });
-        }
-        let reports: Result<Vec<_>, AskError> = reads.join_all().await.into_iter().collect();
-        let mut reports = reports?;
-        loop {
-            match check_books(&reports) {
-                Ok(summary) => return Ok(summary),
-                Err(BooksError::Inconsistent { chain, .. }) if Instant::now() < deadline => {
-                    let newer = self.books_of(chain).await?;
-                    reports.retain(|report| report.chain != chain);
-                    reports.push(newer);
-                }
-                Err(error) => return Err(error.into()),
+        self.following(|client| async move {
+            let deadline = Instant::now() + client.deadline();
+            let mut reads = JoinSet::new();
+            for chain in client.chain_ids() {
+                let client = client.clone();
+                reads.spawn(async move { client.books_of(chain).await });
             }
-        }
+            let reports: Result<Vec<_>, AskError> = reads.join_all().await.into_iter().collect();
+            let mut reports = reports?;
+            // A chain that is not active has never had money, and may not run.
+            let active = client.chain_ids();
+            let counts = |it: &ChannelBooks| {
+                active.contains(&it.peer) || it.control.iter().any(|(_, owed)| !owed.is_zero())
+            };
+            loop {
+                reports.iter_mut().for_each(|report| report.channels.retain(counts));
+                match check_books(&reports) {
+                    Ok(summary) => return Ok(summary),
+                    Err(BooksError::Inconsistent { chain, .. }) if Instant::now() < deadline => {
+                        let newer = client.books_of(chain).await?;
+                        reports.retain(|report| report.chain != chain);
+                        reports.push(newer);
+                    }
+                    Err(error) => return Err(error.into()),
+                }
+            }
+        })
+        .await
     }
 
     /// The books of one chain, with the money in its channels.

@@ -43,7 +43,8 @@ impl Client {
         let RouterReply::Cluster(replicas) = reply else {
             return Err(AskError::OtherAnswer { asked: "the cluster" });
         };
-        let mut overviews: Vec<_> = self.genesis().chains.iter().map(empty).collect();
+        let mut overviews: Vec<_> =
+            self.genesis().chains.iter().map(|it| empty(it.id, it.kind)).collect();
         overviews.sort_by_key(|overview| overview.chain);
         for (chain, validator, answer) in replicas {
             let status = answer.and_then(|answer| match answer.value {
@@ -52,6 +53,9 @@ impl Client {
                 }
                 _ => None,
             });
+            if overviews.last().is_some_and(|last| last.chain < chain) {
+                overviews.push(empty(chain, ChainKind::User));
+            }
             if let Some(overview) = overviews.iter_mut().find(|overview| overview.chain == chain) {
                 overview.add(validator, status);
             }
@@ -60,10 +64,10 @@ impl Client {
     }
 }
 
-fn empty(spec: &tributary_ledger::genesis::ChainSpec) -> ChainOverview {
+fn empty(chain: ChainId, kind: ChainKind) -> ChainOverview {
     ChainOverview {
-        chain: spec.id,
-        kind: spec.kind,
+        chain,
+        kind,
         leader: None,
         term: 0,
         height: BlockHeight::default(),

@@ -2,8 +2,10 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tributary_ledger::genesis::Genesis;
 use tributary_routing::{PlacementRule, RouteTable};
@@ -16,6 +18,7 @@ use crate::error::{AskError, ConnectError};
 use crate::registry::KnownAssets;
 use crate::routers::Routers;
 use crate::settings::ClientConfig;
+use crate::shape::{KnownShape, Pinned};
 
 /// How long `connect` waits for the list of assets.
 const ASSETS_WAIT: Duration = Duration::from_secs(1);
@@ -26,6 +29,8 @@ const ASSETS_WAIT: Duration = Duration::from_secs(1);
 pub struct Client {
     shared: Arc<Shared>,
     deadline: Duration,
+    /// Set within [`Client::following`].
+    pinned: Option<Arc<Pinned>>,
 }
 
 struct Shared {
@@ -34,6 +39,7 @@ struct Shared {
     genesis: Genesis,
     cluster: Hash,
     routes: RouteTable,
+    shape: watch::Sender<Arc<KnownShape>>,
     assets: KnownAssets,
     placement: Vec<PlacementRule>,
 }
@@ -87,13 +93,18 @@ impl Client {
         let shared = Shared {
             routers,
             access,
+            shape: watch::Sender::new(Arc::new(KnownShape::new(
+                &config.genesis,
+                routes.clone(),
+                None,
+            ))),
             assets: KnownAssets::new(&config.genesis.assets),
             genesis: config.genesis,
             cluster: expected,
             routes,
             placement: config.placement,
         };
-        let client = Self { shared: Arc::new(shared), deadline };
+        let client = Self { shared: Arc::new(shared), deadline, pinned: None };
         // A client must be able to connect while no chain answers, and to older routers. It then
         // knows the assets of the genesis. `find_asset` asks again and reports the error.
         _ = tokio::time::timeout(ASSETS_WAIT.min(deadline), client.assets()).await;
@@ -104,7 +115,7 @@ impl Client {
     /// retries. A call that reads from several chains can take longer.
     #[must_use]
     pub fn with_deadline(&self, deadline: Duration) -> Self {
-        Self { shared: Arc::clone(&self.shared), deadline }
+        Self { deadline, ..self.clone() }
     }
 
     /// How long each method call retries.
@@ -147,12 +158,30 @@ impl Client {
         &self.shared.routes
     }
 
-    /// The ids of all chains, ascending.
+    /// The ids of all active chains that the client knows of, ascending.
     #[must_use]
     pub fn chain_ids(&self) -> Vec<ChainId> {
-        let mut chains: Vec<_> = self.shared.genesis.chains.iter().map(|spec| spec.id).collect();
-        chains.sort_unstable();
-        chains
+        self.known_shape().chains.clone()
+    }
+
+    pub(crate) fn known_shape(&self) -> Arc<KnownShape> {
+        match &self.pinned {
+            Some(pinned) => Arc::clone(&pinned.shape),
+            None => Arc::clone(&self.shared.shape.borrow()),
+        }
+    }
+
+    pub(crate) fn latest_shape(&self) -> &watch::Sender<Arc<KnownShape>> {
+        &self.shared.shape
+    }
+
+    /// A client that keeps the present shape. Also returns its pin, unless this client had it.
+    pub(crate) fn pinned(&self) -> (Self, Option<Arc<Pinned>>) {
+        if self.pinned.is_some() {
+            return (self.clone(), None);
+        }
+        let own = Some(Arc::new(Pinned { shape: self.known_shape(), is_outdated: false.into() }));
+        (Self { pinned: own.clone(), ..self.clone() }, own)
     }
 
     pub(crate) fn placement(&self) -> &[PlacementRule] {
@@ -169,9 +198,25 @@ impl Client {
 
     /// Reads from the leader of one chain, within the client's deadline.
     pub(crate) async fn read(&self, chain: ChainId, query: Query) -> Result<Answer, AskError> {
-        let deadline = Instant::now() + self.deadline;
-        let request = RouterRequest::Query { chain, query };
-        match self.shared.routers.ask_until_answered(&request, deadline).await? {
+        let query = &query;
+        self.following(|client| async move { client.read_once(chain, query.clone()).await }).await
+    }
+
+    /// Like [`Client::read`], without following slots.
+    pub(crate) async fn read_once(&self, chain: ChainId, query: Query) -> Result<Answer, AskError> {
+        let (deadline, shape) = (Instant::now() + self.deadline, self.known_shape());
+        // Older routers know only the first form, and may run until slots move.
+        let request = match shape.has_moves {
+            false => RouterRequest::Query { chain, query },
+            true => {
+                RouterRequest::QueryOfChains { chain, chains: shape.chains.len() as u64, query }
+            }
+        };
+        let reply = self.shared.routers.ask_until_answered(&request, deadline).await;
+        if let (Err(AskError::Moved(_)), Some(pinned)) = (&reply, &self.pinned) {
+            pinned.is_outdated.store(true, Ordering::Relaxed);
+        }
+        match reply? {
             RouterReply::Answer(answer) if answer.chain == chain => Ok(*answer),
             _ => Err(AskError::OtherAnswer { asked: "a chain" }),
         }

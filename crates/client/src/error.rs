@@ -56,6 +56,9 @@ pub enum AskError {
     /// about the account or payment.
     #[error("denied: {0}")]
     Denied(String),
+    /// Slots were still moving at the deadline, or the router is too old to follow them.
+    #[error("{0}")]
+    Moved(String),
     /// The answer does not fit the request: the router or node is faulty.
     #[error("asked for {asked}, got another kind of answer")]
     OtherAnswer {

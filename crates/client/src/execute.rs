@@ -84,16 +84,19 @@ impl Client {
         payer: AccountId,
         payee: AccountId,
     ) -> Result<Option<KeptKey>, AskError> {
-        // An auditor reads the keys of the payer's institution.
-        let institution = self.access().institution().unwrap_or(payer.institution());
-        let hash = key.0.hash;
-        let query = Query::Key(KeyScope { institution, debit: payer, credit: payee, hash });
-        let chain = self.chain_of(routing_account(payer, payee));
-        let answer = self.read_as(chain, query, "a key", |value| match value {
-            AnswerValue::Key(kept) => Some(kept),
-            _ => None,
-        });
-        Ok(answer.await?.value)
+        self.following(|client| async move {
+            // An auditor reads the keys of the payer's institution.
+            let institution = client.access().institution().unwrap_or(payer.institution());
+            let hash = key.0.hash;
+            let query = Query::Key(KeyScope { institution, debit: payer, credit: payee, hash });
+            let chain = client.chain_of(routing_account(payer, payee));
+            let answer = client.read_as(chain, query, "a key", |value| match value {
+                AnswerValue::Key(kept) => Some(kept),
+                _ => None,
+            });
+            Ok(answer.await?.value)
+        })
+        .await
     }
 
     /// The id and the outcome of the submission that counts, given the outcome of the last one.
@@ -104,9 +107,9 @@ impl Client {
     ) -> Result<(PaymentId, ItemResult), AskError> {
         let (payment, receipt) = (instruction.payment(), last.as_ref().ok().map(|it| it.receipt));
         // After these, the chain has not looked for an earlier submission.
-        if receipt
-            .is_none_or(|it| matches!(it.code, OutcomeCode::Expired | OutcomeCode::UnknownKey))
-        {
+        if receipt.is_none_or(|it| {
+            matches!(it.code, OutcomeCode::Expired | OutcomeCode::UnknownKey | OutcomeCode::Moved)
+        }) {
             let report = match self.instruction_status(instruction).await {
                 // The refusal of the submission says best what is wrong.
                 Err(AskError::Refused(_) | AskError::Denied(_)) if last.is_err() => {
@@ -128,7 +131,14 @@ impl Client {
         // If the key has expired just now, the outcome still stands. An error would invite a
         // repetition, which would pay again.
         let kept = self.kept_key(Key(key), payment.debit, payment.credit).await?;
-        Ok((kept.map_or(payment.id, |kept| kept.id), last))
+        let id = kept.map_or(payment.id, |kept| kept.id);
+        // A key that has moved tells the outcome, but not where it is recorded.
+        if kept.is_some_and(|kept| kept.position.is_none())
+            && let Some(first) = self.instruction_status(instruction).await?.verdict.outcome()
+        {
+            return Ok((id, Ok(replay(first))));
+        }
+        Ok((id, last))
     }
 }
 

@@ -33,16 +33,20 @@ impl Client {
         id: PaymentId,
         customer: Option<AccountId>,
     ) -> Result<HoldReport, LookupError> {
-        let (chain, payment, receipt) = self.look_up(id, customer, OutcomeCode::Held).await?;
-        let open = self.read_as(chain, Query::Hold(id), "a hold", |value| {
-            match (value, receipt.detail()) {
-                (AnswerValue::Hold(open), Detail::HeldUntil(until)) => Some((open, until)),
-                _ => None,
-            }
-        });
-        let (open, until) = open.await?.value;
-        let remaining = open.map_or(Amount::ZERO, |hold| hold.remaining);
-        Ok(HoldReport { chain, payment, until, remaining })
+        self.following(|client| async move {
+            let (_, payment, receipt) = client.look_up(id, customer, OutcomeCode::Held).await?;
+            let chain = client.chain_of(payment.debit);
+            let open = client.read_as(chain, Query::Hold(payment.debit, id), "a hold", |value| {
+                match (value, receipt.detail()) {
+                    (AnswerValue::Hold(open), Detail::HeldUntil(until)) => Some((open, until)),
+                    _ => None,
+                }
+            });
+            let (open, until) = open.await?.value;
+            let remaining = open.map_or(Amount::ZERO, |hold| hold.remaining);
+            Ok(HoldReport { chain, payment, until, remaining })
+        })
+        .await
     }
 
     /// A user's held and available money, with the next 1,000 open holds whose ids follow `after`.
@@ -55,11 +59,15 @@ impl Client {
         account: AccountId,
         after: Option<PaymentId>,
     ) -> Result<Option<AsOf<AccountHolds>>, AskError> {
-        let query = Query::Holds { account, after };
-        let answer = self.read_as(self.chain_of(account), query, "holds", |value| match value {
-            AnswerValue::Holds(holds) => Some(holds),
-            _ => None,
-        });
-        Ok(answer.await?.transpose())
+        self.following(|client| async move {
+            let query = Query::Holds { account, after };
+            let answer =
+                client.read_as(client.chain_of(account), query, "holds", |value| match value {
+                    AnswerValue::Holds(holds) => Some(holds),
+                    _ => None,
+                });
+            Ok(answer.await?.transpose())
+        })
+        .await
     }
 }

@@ -2,13 +2,14 @@
 
 use tributary_chain::terms::Purpose;
 use tributary_routing::routing_account;
+use tributary_types::payment::Payment;
 use tributary_types::{ChainId, Link, OutcomeCode};
 use tributary_wire::query::{PaymentFound, Query};
 
 use crate::client::Client;
 use crate::error::AskError;
 use crate::instruction::{Instruction, Key};
-use crate::verdict::{LocatedOutcome, PaymentReport, Verdict};
+use crate::verdict::{ChainAnswer, LocatedOutcome, PaymentReport, Verdict};
 
 impl Client {
     /// As [`Client::payment_status`], which knows nothing of keys and holds.
@@ -23,35 +24,53 @@ impl Client {
         &self,
         instruction: &Instruction,
     ) -> Result<PaymentReport, AskError> {
-        let payment = instruction.payment();
-        let chain = self.chain_of(routing_account(payment.debit, payment.credit));
-        // The id comes first: the key is then read no earlier than the time that ends the id.
-        let answer = self.read_outcome(chain, Query::Outcome(payment.id)).await?.answer;
-        let (mut id, mut found) = (payment.id, answer.found);
-        if let Some(key) = instruction.terms().key
-            && let Some(kept) = self.kept_key(Key(key), payment.debit, payment.credit).await?
-        {
-            (id, found) = (kept.id, self.exact_outcome(chain, kept.id).await?);
-        }
-        if let Some(found) = &found
-            && self.is_outcome_of(chain, found, &instruction.clone().with_id(id)).await?
-        {
-            let PaymentFound { payment, receipt, position, time } = *found;
-            let at = LocatedOutcome { chain, position, time, receipt };
-            let verdict = match receipt.code {
-                code if code.is_pending() => Verdict::Pending(at),
-                code if code.is_refused() => Verdict::Refused(at),
-                _ => Verdict::Committed(at),
+        self.following(|client| async move {
+            let payment = instruction.payment();
+
+            // The id comes first: the key is then read no earlier than the time that ends the id.
+            let answer = client.closest_outcome(payment).await?;
+            let (mut id, mut chain, mut found) = (payment.id, answer.chain, answer.found);
+            if let Some(key) = instruction.terms().key
+                && let Some(kept) = client.kept_key(Key(key), payment.debit, payment.credit).await?
+            {
+                let first = client.closest_outcome(&Payment { id: kept.id, ..*payment }).await?;
+                (id, chain, found) = (kept.id, first.chain, first.found);
+            }
+            if let Some(found) = &found
+                && client.is_outcome_of(chain, found, &instruction.clone().with_id(id)).await?
+            {
+                let PaymentFound { payment, receipt, position, time } = *found;
+                let at = LocatedOutcome { chain, position, time, receipt };
+                let verdict = match receipt.code {
+                    code if code.is_pending() => Verdict::Pending(at),
+                    code if code.is_refused() => Verdict::Refused(at),
+                    _ => Verdict::Committed(at),
+                };
+                return Ok(PaymentReport { id, payment, verdict, others: Vec::new() });
+            }
+            let until = payment.id.time().plus_ms(client.genesis().parameters.id_window_back_ms);
+            let verdict = match answer.time > until {
+                true => Verdict::NeverExecuted,
+                false => Verdict::NotSeen { until, chains: vec![chain] },
             };
-            return Ok(PaymentReport { id, payment, verdict, others: Vec::new() });
+            let others = found.and_then(|found| found.payment).into_iter().collect();
+            Ok(PaymentReport { id: payment.id, payment: None, verdict, others })
+        })
+        .await
+    }
+
+    /// Asks every chain that may have executed the payment. The time is the earliest of them.
+    async fn closest_outcome(&self, payment: &Payment) -> Result<ChainAnswer, AskError> {
+        let mut answers = Vec::new();
+        for chain in self.chains_of(routing_account(payment.debit, payment.credit)) {
+            answers.push(self.read_outcome(chain, Query::Outcome(payment.id)).await?.answer);
         }
-        let until = payment.id.time().plus_ms(self.genesis().parameters.id_window_back_ms);
-        let verdict = match answer.time > until {
-            true => Verdict::NeverExecuted,
-            false => Verdict::NotSeen { until, chains: vec![chain] },
-        };
-        let others = found.and_then(|found| found.payment).into_iter().collect();
-        Ok(PaymentReport { id: payment.id, payment: None, verdict, others })
+        let time = answers.iter().map(|answer| answer.time).min().unwrap_or_default();
+        answers.sort_by_key(|answer| {
+            let found = answer.found.as_ref().and_then(|found| found.payment);
+            (found != Some(*payment), found.is_none_or(|it| it.debit != payment.debit))
+        });
+        Ok(ChainAnswer { time, ..answers.swap_remove(0) })
     }
 
     async fn is_outcome_of(

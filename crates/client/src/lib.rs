@@ -62,7 +62,7 @@
 //! | [`Client::payment_status`], [`Client::instruction_status`] | the status of one payment or instruction |
 //! | [`Client::payment`] | the status by the id alone |
 //! | [`Client::wait_until_final`] | waits until pending payments are final |
-//! | [`Client::account`], [`Client::history`] | a user account and its payments, newest first |
+//! | [`Client::account`], [`Client::account_history`] | a user account and its payments, newest first |
 //! | [`Client::merchant`], [`Client::merchants`] | one merchant on all chains; your merchants |
 //! | [`Client::merchant_profile`], [`Client::merchant_profiles`] | merchants of all institutions |
 //! | [`Client::wait_until_settled`] | waits until what is committed now has reached the HF chain |
@@ -133,8 +133,7 @@
 //! # Reconciliation
 //!
 //! There are no callbacks. To reconcile, read a merchant's [`Client::statement`], or the
-//! [`Client::history`] of a user account from the newest payment back to the last one that you
-//! know.
+//! [`Client::account_history`] of a user back to the last payment that you know.
 //!
 //! A proof can be verified without a cluster; it needs only the genesis file.
 //!
@@ -152,11 +151,15 @@
 //! # }
 //! ```
 //!
-//! # Limits
+//! # A cluster that grows
 //!
-//! A client keeps the route table that it got when it connected. After slots have moved to
-//! another chain, payments still arrive because the router has the newer table, but reads of
-//! moved accounts need a new client. The client stores nothing on disk.
+//! A client follows added chains and moved slots by itself. Three things are up to the caller:
+//!
+//! - Read a user's payments with [`Client::account_history`], which asks its former chains too.
+//! - Name the issuer by [`Client::issuer_of`], which a move does not change.
+//! - If you sign batches yourself, submit payments that are `moved` again with [`Client::pay`].
+//!
+//! Operators use [`Client::change_shape`] and [`Client::shape`]. The client stores nothing on disk.
 
 #![warn(missing_docs)]
 
@@ -197,6 +200,7 @@ pub mod error;
 
 mod chain_outcome;
 mod routers;
+mod shape;
 
 pub use access::Access;
 pub use account_statement::{AccountStatement, Movement, StatementError};
@@ -228,18 +232,24 @@ pub use undecided::{ItemError, ItemResult};
 pub use verdict::Located;
 pub use verdict::{LocatedOutcome, PaymentReport, Verdict};
 
-pub use tributary_chain::Batch;
 /// Operations and what they contain.
 pub use tributary_chain::operation::{
     AccountStatus, Action, AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, Operation,
     RegistryChange, SetFloat,
 };
 pub use tributary_chain::set_rules::{SetRules, TermLimits};
+pub use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
 pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};
+pub use tributary_chain::{Batch, ValidatorSet};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
 pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
-pub use tributary_ledger::proof::{OutcomeProof, ProofError, RoutesError, RoutesProof, StateProof};
+pub use tributary_ledger::proof::{
+    OutcomeProof, ProofError, RoutesError, RoutesProof, ShapeProof, StateProof,
+};
 pub use tributary_ledger::rules_version::RULES_MAX;
+pub use tributary_ledger::shape::{
+    AddedChain, ChainStatus, Group, Joining, Move, Obstacle, Phase, ShapeView, Step,
+};
 pub use tributary_ledger::{
     AccountHolds, AccountView, Balance, ChannelStatus, Hold, KeptKey, MerchantView, ProxyView,
     RulesView, SettlementStatus, is_remembered,
@@ -249,7 +259,7 @@ pub use tributary_types::payment::Payment;
 pub use tributary_types::{
     AccountClass, AccountId, AccountName, Amount, AssetCode, AssetId, BlockHeight, ChainId, Detail,
     Hash, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Position, PublicKey, Receipt,
-    Reference, SigningKey, TimeMs,
+    Reference, SigningKey, Slot, SlotRange, TimeMs,
 };
 pub use tributary_wire::query::{HistoryEntry, MerchantProfile, ReplicaStatus};
 pub use tributary_wire::router::Outcome;

@@ -41,35 +41,38 @@ impl Client {
         customer: Option<AccountId>,
         wanted: OutcomeCode,
     ) -> Result<(ChainId, Payment, Receipt), LookupError> {
-        let chains =
-            customer.map_or_else(|| self.routes().user_chains(), |it| vec![self.chain_of(it)]);
-        let (mut matches, mut otherwise) = (Vec::new(), LookupError::Unknown(id));
-        for chain in chains {
-            let outcome = self.read_outcome(chain, Query::Outcome(id)).await?;
-            if outcome.is_withheld {
-                otherwise = withheld(id).into();
-            }
-            let found = outcome.answer.found.and_then(|it| Some((it.payment?, it.receipt)));
-            let found = found.filter(|(it, _)| {
-                it.kind == PaymentKind::Payment && customer.is_none_or(|payer| payer == it.debit)
-            });
-            match found {
-                Some((payment, receipt)) if receipt.code == wanted => {
-                    matches.push((chain, payment, receipt))
+        self.following(|client| async move {
+            let chains = customer.map_or_else(|| client.user_chains(), |it| client.chains_of(it));
+            let (mut matches, mut otherwise) = (Vec::new(), LookupError::Unknown(id));
+            for chain in chains {
+                let outcome = client.read_outcome(chain, Query::Outcome(id)).await?;
+                if outcome.is_withheld {
+                    otherwise = withheld(id).into();
                 }
-                Some((_, receipt)) if wanted.is_committed() => {
-                    otherwise = LookupError::NotPaid(id, receipt.code)
+                let found = outcome.answer.found.and_then(|it| Some((it.payment?, it.receipt)));
+                let found = found.filter(|(it, _)| {
+                    it.kind == PaymentKind::Payment
+                        && customer.is_none_or(|payer| payer == it.debit)
+                });
+                match found {
+                    Some((payment, receipt)) if receipt.code == wanted => {
+                        matches.push((chain, payment, receipt))
+                    }
+                    Some((_, receipt)) if wanted.is_committed() => {
+                        otherwise = LookupError::NotPaid(id, receipt.code)
+                    }
+                    Some((_, receipt)) => otherwise = LookupError::NotHeld(id, receipt.code),
+                    None => {}
                 }
-                Some((_, receipt)) => otherwise = LookupError::NotHeld(id, receipt.code),
-                None => {}
             }
-        }
-        match matches[..] {
-            [] => Err(otherwise),
-            [only] => Ok(only),
-            [(_, one, _), (_, other, _), ..] => {
-                Err(LookupError::Ambiguous(id, one.debit, other.debit))
+            match matches[..] {
+                [] => Err(otherwise),
+                [only] => Ok(only),
+                [(_, one, _), (_, other, _), ..] => {
+                    Err(LookupError::Ambiguous(id, one.debit, other.debit))
+                }
             }
-        }
+        })
+        .await
     }
 }

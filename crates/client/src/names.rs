@@ -27,17 +27,24 @@ impl Client {
     }
 
     /// The institution's issuer account for an asset on one chain. Money enters and leaves an
-    /// account through the issuer account on the same chain; [`Client::chain_of`] returns the
-    /// chain.
+    /// account through the one of [`Client::issuer_of`].
     #[must_use]
     pub fn issuer(&self, asset: AssetId, chain: ChainId) -> AccountId {
         AccountId::issuer(self.institution(), asset, chain)
     }
 
-    /// The chain that holds an account. For a merchant it is the HF chain.
+    /// The issuer account for money to and from `account`. It stays the same when the account
+    /// moves, so a payment that is made anew for a retry has the same content. Chains refuse any other
+    /// issuer as `wrong_chain`.
+    #[must_use]
+    pub fn issuer_of(&self, account: AccountId, asset: AssetId) -> AccountId {
+        self.issuer(asset, route_account(account, &self.genesis().routes))
+    }
+
+    /// The chain that holds an account, as far as the client knows. For a merchant it is the HF chain.
     #[must_use]
     pub fn chain_of(&self, account: AccountId) -> ChainId {
-        route_account(account, self.routes())
+        route_account(account, &self.known_shape().routes)
     }
 
     /// The user account of this name at the client's institution.

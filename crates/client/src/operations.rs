@@ -170,6 +170,7 @@ fn allows_payments(action: &Action) -> bool {
         Action::OpenAccount(_)
         | Action::SetAccountStatus(_)
         | Action::SetFloat(_)
+        | Action::ChangeShape(_)
         | Action::SetRules(_) => false,
     }
 }

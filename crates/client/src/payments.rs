@@ -59,25 +59,30 @@ impl Client {
         id: PaymentId,
         wanted: Option<&Payment>,
     ) -> Result<PaymentReport, AskError> {
-        let mut reads = JoinSet::new();
-        for chain in self.chain_ids() {
-            let client = self.clone();
-            reads.spawn(async move { client.payment_on(chain, id).await });
-        }
-        let answers: Result<Vec<_>, AskError> = reads.join_all().await.into_iter().collect();
-        let answers = answers?;
-        // A withheld outcome is never that of a payment which this client may read.
-        let is_own = wanted
-            .is_some_and(|it| self.access().covers(it.debit) || self.access().covers(it.credit));
-        let may_be_withheld = answers.iter().any(|it| it.is_withheld && !(is_own && it.has_time()));
-        let mut answers: Vec<_> = answers.into_iter().map(|it| it.answer).collect();
-        answers.sort_by_key(|answer| answer.chain);
-        let window_back_ms = self.genesis().parameters.id_window_back_ms;
-        let report = judge(id, wanted, &answers, self.routes(), window_back_ms);
-        if may_be_withheld && report.verdict.outcome().is_none() {
-            return Err(withheld(id));
-        }
-        Ok(report)
+        self.following(|client| async move {
+            let mut reads = JoinSet::new();
+            for chain in client.chain_ids() {
+                let client = client.clone();
+                reads.spawn(async move { client.payment_on(chain, id).await });
+            }
+            let answers: Result<Vec<_>, AskError> = reads.join_all().await.into_iter().collect();
+            let answers = answers?;
+            // A withheld outcome is never that of a payment which this client may read.
+            let is_own = wanted.is_some_and(|it| {
+                client.access().covers(it.debit) || client.access().covers(it.credit)
+            });
+            let may_be_withheld =
+                answers.iter().any(|it| it.is_withheld && !(is_own && it.has_time()));
+            let mut answers: Vec<_> = answers.into_iter().map(|it| it.answer).collect();
+            answers.sort_by_key(|answer| answer.chain);
+            let window_back_ms = client.genesis().parameters.id_window_back_ms;
+            let report = judge(id, wanted, &answers, &client.known_shape().routes, window_back_ms);
+            if may_be_withheld && report.verdict.outcome().is_none() {
+                return Err(withheld(id));
+            }
+            Ok(report)
+        })
+        .await
     }
 
     /// Waits until payments that are `awaiting_funds` or `in_transit` are final. Returns their

@@ -43,7 +43,8 @@ impl Client {
             },
             first => first,
         };
-        Ok(answer?.value)
+        let Some(proof) = answer?.value else { return Ok(None) };
+        Ok(Some(OutcomeProof { shape: self.proof_of_chain(chain).await?, ..proof }))
     }
 
     /// A proof of the balance of an account or merchant at the last certified block of its chain;
@@ -52,16 +53,20 @@ impl Client {
     /// # Errors
     /// [`AskError`] if its chain does not answer.
     pub async fn prove_balance(&self, account: AccountId) -> Result<Option<StateProof>, AskError> {
-        let query = Query::ProveAccount(account);
-        let chain = self.chain_of(account);
-        let answer = self.read_as(chain, query, "a balance proof", |value| match value {
-            AnswerValue::StateProof(None) => Some(None),
-            AnswerValue::StateProof(Some(proof)) => {
-                (proof.leaf.account() == account).then_some(Some(*proof))
-            }
-            _ => None,
-        });
-        Ok(answer.await?.value)
+        self.following(|client| async move {
+            let query = Query::ProveAccount(account);
+            let chain = client.chain_of(account);
+            let answer = client.read_as(chain, query, "a balance proof", |value| match value {
+                AnswerValue::StateProof(None) => Some(None),
+                AnswerValue::StateProof(Some(proof)) => {
+                    (proof.leaf.account() == account).then_some(Some(*proof))
+                }
+                _ => None,
+            });
+            let Some(proof) = answer.await?.value else { return Ok(None) };
+            Ok(Some(StateProof { shape: client.proof_of_chain(chain).await?, ..proof }))
+        })
+        .await
     }
 }
 

@@ -2,7 +2,7 @@
 
 use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, ChainId, OutcomeCode, PaymentId, PaymentKind};
+use tributary_types::{AccountId, Amount, OutcomeCode, PaymentId, PaymentKind};
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::client::Client;
@@ -54,21 +54,24 @@ impl Client {
         let (chain, payment, _) = self.look_up(id, customer, OutcomeCode::Committed).await?;
         let proved = self.prove_on(chain, id).await?.and_then(|proof| proof.into_payment());
         let proved = proved.ok_or(AskError::OtherAnswer { asked: "the proof of a payment" })?;
-        let refunded = self.refunded(chain, id).await?;
+        let refunded = self.refunded(payment.debit, id).await?;
         Ok(Refundable { payment, refunded, proved })
     }
 
-    /// The sum of a payment's committed and waiting refunds. `chain` is that of its outcome. After
+    /// The sum of a payment's committed and waiting refunds. `payer` is its debit account. After
     /// the refund period the chain no longer has the sum, and this returns zero.
     ///
     /// # Errors
     /// [`AskError`] if the chain does not answer.
-    pub async fn refunded(&self, chain: ChainId, payment: PaymentId) -> Result<Amount, AskError> {
-        let answer =
-            self.read_as(chain, Query::Refunded(payment), "refunds", |value| match value {
+    pub async fn refunded(&self, payer: AccountId, payment: PaymentId) -> Result<Amount, AskError> {
+        self.following(|client| async move {
+            let (chain, query) = (client.chain_of(payer), Query::Refunded(payer, payment));
+            let answer = client.read_as(chain, query, "refunds", |value| match value {
                 AnswerValue::Refunded(found) => Some(found),
                 _ => None,
             });
-        Ok(answer.await?.value.map_or(Amount::ZERO, |found| found.refunded))
+            Ok(answer.await?.value.map_or(Amount::ZERO, |found| found.refunded))
+        })
+        .await
     }
 }

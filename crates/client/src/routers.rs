@@ -11,7 +11,7 @@ use tributary_transport::{
     Backoff, Credentials, Endpoint, Expected, PeerLink, RequestError, Role, RoleKind,
 };
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
-use tributary_wire::{decode, denial, encode};
+use tributary_wire::{decode, denial, encode, outdated};
 
 use crate::error::{AskError, ConnectError};
 
@@ -99,6 +99,9 @@ impl Routers {
                     RouterError::OutcomeUnknown(reason) => (reason, 0),
                     RouterError::Refused(ref text) if let Some(reason) = denial::reason(text) => {
                         return Err(AskError::Denied(reason.to_owned()));
+                    }
+                    RouterError::Refused(text) if outdated::is_one(&text) => {
+                        return Err(AskError::Moved(text));
                     }
                     RouterError::Malformed { .. } | RouterError::Refused(_) => {
                         return Err(AskError::Refused(error.to_string()));

@@ -62,6 +62,7 @@ impl Client {
     /// # Errors
     /// [`AskError`] if a chain does not answer. Programs of the first release refuse the request.
     pub async fn rules(&self) -> Result<Vec<AsOf<RulesView>>, AskError> {
+        self.learn_added_chains().await?;
         let mut all = Vec::new();
         for chain in self.chain_ids() {
             let answer = self.read_as(chain, Query::Rules, "rules", |value| match value {

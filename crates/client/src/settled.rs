@@ -32,18 +32,21 @@ impl Client {
     /// [`ChannelWaitError`] if a chain does not answer, or if it takes longer than the client's
     /// deadline.
     pub async fn wait_until_settled(&self) -> Result<(), ChannelWaitError> {
-        let begin = Instant::now();
-        let mut statuses = Vec::new();
-        for chain in self.routes().user_chains() {
-            let status = self.settlement(chain).await?;
-            statuses.push((chain, status.height, status));
-        }
-        let hf_chain = self.genesis().hf_chain();
-        for (chain, height, status) in statuses {
-            let sent = self.wait_until_sent(chain, height, status, begin).await?;
-            self.wait_until_received((chain, hf_chain), sent, begin).await?;
-        }
-        Ok(())
+        self.following(|client| async move {
+            let begin = Instant::now();
+            let mut statuses = Vec::new();
+            for chain in client.user_chains() {
+                let status = client.settlement(chain).await?;
+                statuses.push((chain, status.height, status));
+            }
+            let hf_chain = client.genesis().hf_chain();
+            for (chain, height, status) in statuses {
+                let sent = client.wait_until_sent(chain, height, status, begin).await?;
+                client.wait_until_received((chain, hf_chain), sent, begin).await?;
+            }
+            Ok(())
+        })
+        .await
     }
 
     /// The old name of [`Client::wait_until_settled`].

@@ -6,7 +6,8 @@
 //! - If the router is overloaded, the client waits as long as the router says, plus a random time.
 //!   If the connection is lost or the outcome is unknown, it goes on with the next router.
 //! - Items without an answer are submitted again before later ones. So on each chain the payments
-//!   of one payer keep the order given. Only merchants pay on several chains.
+//!   of one payer keep the order given. Only merchants pay on several chains. While slots move,
+//!   a merchant's payments keep their order only for each user.
 //! - One call has one request in flight. For more throughput make several calls at once, each with
 //!   its own payers.
 //! - If a chain refuses an id as `from_future` although its time has come by this machine's clock,
@@ -23,7 +24,7 @@ use tributary_chain::operation::RegistryChange;
 use tributary_chain::{Action, Batch, Operation, SealedBatch};
 use tributary_routing::{RouteError, route};
 use tributary_transport::Backoff;
-use tributary_types::{PaymentId, PaymentRecord, SigningKey, TimeMs};
+use tributary_types::{OutcomeCode, PaymentId, PaymentRecord, SigningKey, TimeMs};
 use tributary_wire::router::{
     REQUEST_OPERATIONS_MAX, REQUEST_PAYMENTS_MAX, RouterReply, RouterRequest,
 };
@@ -34,6 +35,9 @@ use crate::draft::PaymentDraft;
 use crate::id::wall_clock;
 use crate::routers::Attempt;
 use crate::undecided::{ItemResult, RoundFailure, Undecided};
+
+/// How long a refused batch waits for the new route table.
+const SHAPE_WAIT: std::time::Duration = std::time::Duration::from_secs(1);
 
 impl Client {
     /// Executes many payments. Returns one result per draft, in order. **`Ok` does not mean paid**;
@@ -94,11 +98,17 @@ impl Client {
     /// payment. If any item has no definite answer, the whole batch is submitted again.
     ///
     /// The router forwards the batch as it is. This costs the router less than collecting and
-    /// signing single payments.
+    /// signing single payments. But it cannot send payments after a slot that moves. They are
+    /// refused as `moved`: submit them again with [`Client::pay`], under the same ids.
     #[must_use = "each result can be a refusal"]
     pub async fn submit_batch(&self, batch: &Batch) -> Vec<ItemResult> {
         let request = encode_batch(batch);
-        self.submit(times_in(batch), None, |_| request.clone()).await
+        let results = self.submit(times_in(batch), None, |_| request.clone()).await;
+        if results.iter().flatten().any(|it| it.receipt.code == OutcomeCode::Moved) {
+            // For the next batches. If this fails, they are refused as `moved` and it is tried again.
+            _ = self.with_deadline(SHAPE_WAIT).prove_shape().await;
+        }
+        results
     }
 
     /// The old name of [`Client::submit_batch`].
@@ -131,9 +141,10 @@ impl Client {
         key: &SigningKey,
         drafts: &[PaymentDraft],
     ) -> Result<Vec<Batch>, RouteError> {
+        let routes = &self.known_shape().routes;
         let mut by_chain = std::collections::BTreeMap::<_, Vec<&PaymentDraft>>::new();
         for draft in drafts {
-            by_chain.entry(route(draft.payment(), self.routes())?).or_default().push(draft);
+            by_chain.entry(route(draft.payment(), routes)?).or_default().push(draft);
         }
         let mut batches = Vec::new();
         for (chain, drafts) in by_chain {

@@ -206,6 +206,13 @@ impl Undecided {
                 self.leave_open(index, reason, true);
                 return Some(0);
             }
+            // This router does not know a chain that an earlier attempt may have reached.
+            RouterError::Malformed { field, rule }
+                if field == "chain"
+                    && matches!(self.items[index], Item::Open { may_have_executed: true, .. }) =>
+            {
+                self.items[index] = Item::Decided(Err(self.refusal_error(index, rule)));
+            }
             RouterError::Malformed { field, rule } => {
                 self.items[index] = Item::Decided(Err(ItemError::Malformed { field, rule }));
             }

@@ -132,7 +132,15 @@ pub fn judge(
     let known: Vec<KnownOutcome> = answers.iter().filter_map(known_outcome).collect();
     let is_wanted =
         |known: &&KnownOutcome| wanted.is_none_or(|it| known.found.payment == Some(*it));
-    let decisive = known.iter().filter(is_wanted).min_by_key(|known| known.rank(routes));
+    // A payer may have moved since. So ranks decide only among the outcomes of one content.
+    let decides = |it: &&KnownOutcome| {
+        let mut same = known.iter().filter(|other| other.found.payment == it.found.payment);
+        same.all(|other| it.rank(routes) <= other.rank(routes))
+    };
+    let order = |it: &&KnownOutcome| {
+        (it.found.payment.is_none() || it.found.receipt.code.is_refused(), it.rank(routes))
+    };
+    let decisive = known.iter().filter(is_wanted).filter(decides).min_by_key(order);
     let payment = decisive.and_then(|decisive| decisive.found.payment);
     let mut others: Vec<Payment> = Vec::new();
     for other in known.iter().filter_map(|known| known.found.payment) {

@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use thiserror::Error;
-use tributary_ledger::{ChainKind, Genesis};
+use tributary_ledger::{ChainKind, Genesis, ShapeProof};
 use tributary_service::keys::{KeyError, read_signing_key};
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology, TopologyError};
 use tributary_types::{ChainId, Hash, SigningKey};
@@ -16,6 +16,12 @@ use crate::config::NodeConfig;
 pub enum ClusterError {
     #[error("genesis {path}: {reason}")]
     Genesis { path: String, reason: String },
+    #[error("birth file {path} proves no chains of this genesis: {reason}")]
+    Birth { path: String, reason: String },
+    #[error(
+        "chain {0} is not in the genesis: set `birth` to a new file of `tributary chain birth`"
+    )]
+    NoBirth(ChainId),
     #[error("{0}")]
     Topology(#[from] TopologyError),
     #[error("{0}")]
@@ -61,8 +67,15 @@ pub struct HostedReplica {
 
 impl Cluster {
     /// Reads genesis and topology and checks that they fit.
-    pub fn load(genesis: &Path, topology: &Path) -> Result<Self, ClusterError> {
-        let genesis = load_genesis(genesis)?;
+    pub fn load(
+        genesis: &Path,
+        birth: Option<&Path>,
+        topology: &Path,
+    ) -> Result<Self, ClusterError> {
+        let mut genesis = load_genesis(genesis)?;
+        if let Some(path) = birth {
+            genesis = with_added_chains(&genesis, path)?;
+        }
         let topology = Topology::load(topology)?;
         check_places(&genesis, &topology)?;
         Ok(Self { hash: genesis.hash(), genesis, topology })
@@ -87,6 +100,11 @@ impl Cluster {
             let (configured, placed) = (show(&configured), show(&node.replicas));
             return Err(ClusterError::OtherReplicas { name, configured, placed });
         }
+        for ReplicaPlace { chain, .. } in configured {
+            let validators =
+                self.genesis.validator_set(chain).ok_or(ClusterError::NoBirth(chain))?;
+            check_hosted(&self.topology, chain, validators.keys().len())?;
+        }
         let hosted = config.replicas.iter().map(|replica| {
             let key = read_signing_key(&replica.key)?;
             Ok(HostedReplica { place: place(replica.chain, replica.validator), key })
@@ -106,18 +124,30 @@ pub fn load_genesis(path: &Path) -> Result<Genesis, ClusterError> {
     Ok(genesis)
 }
 
+fn with_added_chains(genesis: &Genesis, path: &Path) -> Result<Genesis, ClusterError> {
+    let failed = |reason: String| ClusterError::Birth { path: path.display().to_string(), reason };
+    let text = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
+    let proof: ShapeProof =
+        serde_json::from_slice(&text).map_err(|error| failed(error.to_string()))?;
+    proof.verify(genesis).map_err(|error| failed(error.to_string()))
+}
+
 /// Checks that every placed replica exists, that every existing one is placed, and that each
 /// node hosts only chains of its role.
 fn check_places(genesis: &Genesis, topology: &Topology) -> Result<(), ClusterError> {
     for node in &topology.nodes {
         for place in &node.replicas {
             let (chain, validator) = (place.chain, place.validator);
-            let spec = genesis.chain(chain).ok_or(ClusterError::UnknownChain(chain))?;
-            let count = spec.validators.len();
+            let count = match genesis.validator_set(chain) {
+                Some(validators) => validators.keys().len(),
+                // It may have been added. Only its own nodes need to know.
+                None if genesis.chains.iter().all(|spec| spec.id < chain) => continue,
+                None => return Err(ClusterError::UnknownChain(chain)),
+            };
             if usize::from(validator) >= count {
                 return Err(ClusterError::UnknownValidator { chain, validator, count });
             }
-            let hosts = match spec.kind {
+            let hosts = match genesis.chain(chain).map_or(ChainKind::User, |spec| spec.kind) {
                 ChainKind::User => NodeRole::ShardNode,
                 ChainKind::Hf => NodeRole::HfAggregator,
             };
@@ -127,14 +157,14 @@ fn check_places(genesis: &Genesis, topology: &Topology) -> Result<(), ClusterErr
             }
         }
     }
-    for spec in &genesis.chains {
-        let validators = (0..u16::MAX).take(spec.validators.len());
-        let mut unhosted = validators.filter(|v| topology.node_of(spec.id, *v).is_none());
-        if let Some(validator) = unhosted.next() {
-            return Err(ClusterError::UnhostedValidator { chain: spec.id, validator });
-        }
+    genesis.chains.iter().try_for_each(|it| check_hosted(topology, it.id, it.validators.len()))
+}
+
+fn check_hosted(topology: &Topology, chain: ChainId, count: usize) -> Result<(), ClusterError> {
+    match (0..u16::MAX).take(count).find(|it| topology.node_of(chain, *it).is_none()) {
+        Some(validator) => Err(ClusterError::UnhostedValidator { chain, validator }),
+        None => Ok(()),
     }
-    Ok(())
 }
 
 fn same_places(configured: &[ReplicaPlace], placed: &[ReplicaPlace]) -> bool {

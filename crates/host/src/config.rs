@@ -3,6 +3,7 @@
 //! ```toml
 //! name = "node-1"                  # as in topology.toml and in the certificate
 //! genesis = "../genesis.json"      # what the cluster began with
+//! birth = "birth.json"             # only for added chains; from `tributary chain birth`
 //! topology = "../topology.toml"    # see `tributary_service::topology`
 //! data_dir = "data"                # log, checkpoints, archive; see `--create-data`
 //! shortcuts = true                 # optional: peers on this machine use UNIX sockets
@@ -43,6 +44,9 @@ pub struct NodeConfig {
     pub name: String,
     /// The genesis file (JSON).
     pub genesis: PathBuf,
+    /// The HF chain's proof of the added chains that this node hosts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub birth: Option<PathBuf>,
     pub topology: PathBuf,
     /// Directory of all durable data. One process at a time may use it.
     pub data_dir: PathBuf,
@@ -164,6 +168,7 @@ impl Limits {
 impl Settings for NodeConfig {
     fn resolve_paths(&mut self, base: &Path) {
         resolve(base, &mut self.genesis);
+        self.birth.iter_mut().for_each(|birth| resolve(base, birth));
         resolve(base, &mut self.topology);
         resolve(base, &mut self.data_dir);
         self.tls.resolve_paths(base);

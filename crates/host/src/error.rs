@@ -6,7 +6,7 @@ use tributary_service::data_dir::DataDirError;
 use tributary_service::observe::ObserveError;
 use tributary_service::shutdown::TaskFailure;
 use tributary_transport::{BindError, CredentialsError, RevocationFileError};
-use tributary_types::ChainId;
+use tributary_types::{ChainId, Hash};
 
 use crate::cluster::ClusterError;
 
@@ -19,6 +19,11 @@ pub enum StartError {
     Credentials(#[from] CredentialsError),
     #[error("the certificate belongs to {found}, this is node {expected}")]
     OtherIdentity { expected: String, found: String },
+    #[error(
+        "the data of chain {chain} are not signed for the genesis of cluster {cluster}: restore \
+         the genesis file, or mount the right disk"
+    )]
+    OtherGenesis { chain: ChainId, cluster: Hash },
     /// The QUIC port.
     #[error(transparent)]
     Bind(#[from] BindError),

@@ -23,6 +23,7 @@ pub mod wiring;
 
 mod archive;
 mod chain;
+mod identity;
 mod log;
 mod measure;
 mod network;

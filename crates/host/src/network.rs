@@ -12,50 +12,12 @@ use crossbeam_channel::Sender;
 use tokio::runtime::Handle;
 use tributary_service::Topology;
 use tributary_service::topology::ReplicaPlace;
-use tributary_transport::{Endpoint, Expected, PeerLink, RoleKind};
+use tributary_transport::{NodeLinks, PeerLink};
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::{ArchivedBlock, NodeReply, NodeRequest};
 
 use crate::archive::backfill::BlockSource;
 use crate::chain::{Completion, PeerInput};
-
-/// Links to other nodes: one per node, shared by all chains.
-#[derive(Debug)]
-pub struct NodeLinks {
-    by_name: BTreeMap<String, PeerLink>,
-}
-
-impl NodeLinks {
-    /// Dials every node that shares a chain with `own`. Needs a runtime.
-    #[must_use]
-    pub fn dial(endpoint: &Endpoint, topology: &Topology, own: &[ReplicaPlace]) -> Self {
-        let mut by_name = BTreeMap::new();
-        for place in own {
-            for (validator, node) in topology.nodes_of(place.chain) {
-                if validator != place.validator && !by_name.contains_key(&node.name) {
-                    let expected = Expected::named(RoleKind::Node, &node.name);
-                    by_name.insert(node.name.clone(), endpoint.connect(node.address, expected));
-                }
-            }
-        }
-        Self { by_name }
-    }
-
-    /// The links of one chain.
-    #[must_use]
-    pub fn of_chain(
-        &self,
-        runtime: &Handle,
-        topology: &Topology,
-        own: ReplicaPlace,
-    ) -> PeerNetwork {
-        let others = topology.nodes_of(own.chain).into_iter();
-        let links = others.filter(|(validator, _)| *validator != own.validator).filter_map(
-            |(validator, node)| Some((validator, self.by_name.get(&node.name)?.clone())),
-        );
-        PeerNetwork { chain: own.chain, runtime: runtime.clone(), links: links.collect() }
-    }
-}
 
 /// Links to the other validators of one chain.
 #[derive(Debug)]
@@ -74,6 +36,13 @@ pub struct PeerArchive {
 }
 
 impl PeerNetwork {
+    /// Needs a runtime.
+    pub fn dial(links: &mut NodeLinks, topology: &Topology, own: ReplicaPlace) -> Self {
+        let others = topology.nodes_of(own.chain).into_iter().filter(|it| it.0 != own.validator);
+        let links = others.map(|(validator, node)| (validator, links.to(&node.name, node.address)));
+        Self { chain: own.chain, runtime: Handle::current(), links: links.collect() }
+    }
+
     #[must_use]
     pub fn archives(&self) -> Vec<PeerArchive> {
         let chain = self.chain;

@@ -52,6 +52,7 @@ fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::E
         return Ok(data_dir::create(data_dir, origin, chains)?);
     }
     if arguments.service.check {
+        data_dir::check_cluster(data_dir, &checked.cluster.hash)?;
         return Ok(data_dir::check(data_dir)?);
     }
     settings::log_effective(&checked.config);

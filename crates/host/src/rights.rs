@@ -72,13 +72,16 @@ impl Reader {
             | Query::Outcome(_)
             | Query::ProvePayment(_)
             | Query::ProveOutcome(_)
-            | Query::Hold(_)
-            | Query::Refunded(_) => Ok(()),
+            | Query::Hold(..)
+            | Query::Refunded(..) => Ok(()),
             Query::Status
             | Query::Books
             | Query::Channels
+            | Query::AllChannels
+            | Query::Shape
             | Query::Settlement
             | Query::ProveRoutes
+            | Query::ProveShape
             | Query::Assets
             | Query::Institutions { .. }
             | Query::KnownRules
@@ -133,6 +136,8 @@ impl Reader {
             | AnswerValue::Settlement(_)
             | AnswerValue::StateProof(_)
             | AnswerValue::RoutesProof(_)
+            | AnswerValue::Shape(_)
+            | AnswerValue::ShapeProof(_)
             | AnswerValue::Assets(_)
             | AnswerValue::Institutions(_)
             | AnswerValue::KnownRules(_)

@@ -71,7 +71,7 @@ impl Storage {
 
     /// The newest certificate, or `None` if it is damaged. Without it a replica starts as after
     /// a power cut, which may lose it too.
-    fn last_certificate(
+    pub fn last_certificate(
         &self,
         chain: ChainId,
     ) -> Result<Option<(Header, Certificate)>, StorageFault> {

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
 use rayon::prelude::*;
-use tokio::runtime::{Handle, Runtime};
+use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tributary_chain::Header;
 use tributary_ledger::SignatureVerifier;
@@ -30,7 +30,7 @@ use tributary_replica::{Replica, ReplicaConfig};
 use tributary_service::observe::Observer;
 use tributary_service::telemetry::MetricsHandle;
 use tributary_service::{Supervisor, data_dir};
-use tributary_transport::{Endpoint, Listener, Renewal, RevocationFile, UnixSockets};
+use tributary_transport::{Endpoint, Listener, NodeLinks, Renewal, RevocationFile, UnixSockets};
 use tributary_types::ChainId;
 
 use crate::archive::backfill::{Backfill, BackfillContext};
@@ -44,8 +44,9 @@ use crate::checked::Checked;
 use crate::cluster::HostedReplica;
 use crate::error::StartError;
 use crate::host::Host;
+use crate::identity;
 use crate::log::{self, LogJob, SharedLog};
-use crate::network::{NodeLinks, PeerArchive};
+use crate::network::{PeerArchive, PeerNetwork};
 use crate::readiness::NodeReadiness;
 use crate::server::Server;
 use crate::server::duplicates::COMPARE_THREADS;
@@ -70,16 +71,17 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let observer = runtime.block_on(observer(&checked))?;
     let (storage, revocation_file) = open(&checked)?;
     let endpoint = Endpoint::client(&checked.credentials)?;
-    let links = NodeLinks::dial(&endpoint, &checked.cluster.topology, &checked.node.replicas);
+    let mut links = NodeLinks::new(endpoint.clone());
+    let confirmation = identity::confirm(&checked, &storage, &mut links)?;
 
     let (log_sender, log_jobs) = bounded(limits.log_writes_max);
     let (archive, archive_jobs) = bounded(limits.archive_writes_max);
     let (stop, refusals) = (Arc::new(Stop::default()), Arc::new(Refusals::default()));
-    let common = SharedParts {
+    let mut common = SharedParts {
         checked: &checked,
         blocks: &storage.blocks,
         links,
-        runtime: runtime.handle(),
+
         log: Arc::clone(&storage.log),
         log_jobs: log_sender,
         archive,
@@ -97,9 +99,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         Arc::new(SignaturePool::new(limits.signature_threads, limits.remembered_signatures_max)?);
     let (cluster, pool) = (Arc::clone(&checked.cluster), Arc::clone(&signatures));
     let server = Server::new(cluster, handles, limits, pool, refusals, Arc::clone(&stop));
-    let shortcuts = UnixSockets::from_setting(checked.config.shortcuts);
-    let address = checked.node.address;
-    let listener = Listener::bind(address, &checked.credentials, shortcuts, Arc::new(server))?;
+    let listener = listen(&checked, server)?;
     let replicas = restore(&checked, &storage, &signatures)?;
 
     let (supervisor, failures) = Supervisor::new();
@@ -107,6 +107,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     supervisor.task("http", observer.serve(Arc::new(readiness.clone()), metrics));
     supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
     supervisor.task("revocations", async { Err::<(), _>(revocation_file.run().await) });
+    supervisor.task("genesis", confirmation);
     start_backfills(&supervisor, &checked, &replicas, &mut wired);
     drop(entered);
     let mut host = Host {
@@ -134,6 +135,11 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     Ok(host)
 }
 
+fn listen(checked: &Checked, server: Server) -> Result<Listener, StartError> {
+    let shortcuts = UnixSockets::from_setting(checked.config.shortcuts);
+    Ok(Listener::bind(checked.node.address, &checked.credentials, shortcuts, Arc::new(server))?)
+}
+
 async fn observer(checked: &Checked) -> Result<Observer, StartError> {
     let revocations = checked.credentials.revocations().clone();
     Ok(Observer::bind(checked.node.http).await?.with_revocations(move || revocations.to_text()))
@@ -153,7 +159,7 @@ struct SharedParts<'a> {
     checked: &'a Checked,
     blocks: &'a Arc<dyn BlockStore>,
     links: NodeLinks,
-    runtime: &'a Handle,
+
     log: Arc<SharedLog>,
     log_jobs: Sender<LogJob>,
     archive: Sender<ArchiveJob>,
@@ -173,7 +179,7 @@ struct WiredChain {
 
 impl SharedParts<'_> {
     /// Makes one chain's queues.
-    fn wire(&self, hosted: &HostedReplica) -> WiredChain {
+    fn wire(&mut self, hosted: &HostedReplica) -> WiredChain {
         let (place, limits) = (hosted.place, &self.checked.config.limits);
         let (request_sender, requests) = bounded(limits.chain_inputs_max);
         let (peer_sender, peers) = bounded(limits.chain_inputs_max);
@@ -185,7 +191,7 @@ impl SharedParts<'_> {
         let blocks = Arc::clone(self.blocks);
         let reader = Arc::new(BlockReader::new(place.chain, blocks, limits.cached_payments_max));
         let missing = Arc::new(MissingBlocks::default());
-        let network = self.links.of_chain(self.runtime, &self.checked.cluster.topology, place);
+        let network = PeerNetwork::dial(&mut self.links, &self.checked.cluster.topology, place);
         network.report_ends(&peer_sender);
         let archives = network.archives();
         let outputs = Outputs {

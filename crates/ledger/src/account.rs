@@ -55,7 +55,20 @@ impl Row for Account {
     }
 }
 
+/// Marks a row whose account has moved away. The key is weak, so no account is opened with it.
+const OWNER_AFTER_LEAVING: Option<PublicKey> = Some(PublicKey::from_bytes([0; 32]));
+
 impl Account {
+    /// Empties the row. It still leads to the account's history on this chain.
+    pub(crate) const fn leave(&mut self) {
+        let empty = Self::open(self.id, self.asset, OWNER_AFTER_LEAVING);
+        *self = Self { status: AccountStatus::Closed, last: self.last, ..empty };
+    }
+
+    pub(crate) fn has_left(&self) -> bool {
+        self.owner == OWNER_AFTER_LEAVING
+    }
+
     #[must_use]
     pub const fn open(id: AccountId, asset: AssetId, owner: Option<PublicKey>) -> Self {
         Self {

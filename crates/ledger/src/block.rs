@@ -1,10 +1,13 @@
 //! The block in execution: its height, its time and its outcomes so far.
 
+use std::collections::BTreeSet;
+
 use tributary_chain::ClockReport;
 use tributary_chain::set_rules::SetRules;
-use tributary_types::{BlockHeight, PaymentRecord, Position, Receipt, TimeMs};
+use tributary_types::{AccountId, BlockHeight, PaymentRecord, Position, Receipt, TimeMs};
 
 use crate::outcome::BlockOutcomes;
+use crate::shape::NewQuestions;
 
 #[derive(Debug)]
 pub(crate) struct Block {
@@ -16,13 +19,18 @@ pub(crate) struct Block {
     outcomes: BlockOutcomes,
     /// Committed in this block. They take effect at its end.
     pub(crate) rules_changes: Vec<SetRules>,
+    /// Sent at its end.
+    pub(crate) questions: NewQuestions,
+    /// The accounts with an item in the current batch that must wait for a move.
+    pub(crate) waiting: BTreeSet<AccountId>,
 }
 
 impl Block {
     pub(crate) fn new(height: BlockHeight, time: TimeMs, body_outcomes: usize) -> Self {
         let outcomes =
             BlockOutcomes { receipts: Vec::with_capacity(body_outcomes), late: Vec::new() };
-        Self { height, time, body_outcomes, outcomes, rules_changes: Vec::new() }
+        let (rules_changes, questions, waiting) = Default::default();
+        Self { height, time, body_outcomes, outcomes, rules_changes, questions, waiting }
     }
 
     /// The position that the outcome of the current item will have.

@@ -13,8 +13,10 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::Message;
 use tributary_types::{AccountClass, Amount, AssetId, BlockHeight, ChainId, TimeMs};
 
+use crate::account::Account;
 use crate::balance::Balance;
 use crate::ledger::{ChainState, Ledger};
+use crate::shape::ShapeMessage;
 
 /// The books of one chain after one block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,7 +53,7 @@ pub struct AssetBooks {
 }
 
 /// The channels to and from one peer.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChannelBooks {
     pub peer: ChainId,
@@ -130,13 +132,10 @@ impl Ledger {
         });
         let mut books = ChannelBooks {
             peer,
-            sent: 0,
-            acknowledged: 0,
+
             received: self.core.channels.received(peer),
             control: control.collect(),
-            carried: Vec::new(),
-            transfers: Vec::new(),
-            answers: Vec::new(),
+            ..ChannelBooks::default()
         };
         if let Some(outbox) = self.core.channels.outbox(peer) {
             books.sent = outbox.sent_sequence();
@@ -150,6 +149,15 @@ impl Ledger {
                     Message::TransferOutcome(outcome) => {
                         books.answers.push((sequence, outcome.code.is_refused()));
                     }
+                    Message::Shape(bytes) => match ShapeMessage::of(bytes) {
+                        Ok(ShapeMessage::Accounts(rows)) => {
+                            for (asset, amount) in Account::balances(&rows).into_iter().flatten() {
+                                books.carried.push(CarriedMoney { sequence, asset, amount });
+                            }
+                        }
+                        Ok(ShapeMessage::TransferMoved(_)) => books.answers.push((sequence, true)),
+                        _ => {}
+                    },
                     _ => {}
                 }
             }

@@ -41,23 +41,19 @@ struct Channel {
 impl Channels {
     /// Empty channels to these peers. The peers must ascend.
     pub(crate) fn new(own: ChainId, peers: impl IntoIterator<Item = (ChainId, Inbox)>) -> Self {
-        let open =
-            |(peer, inbox)| Channel { peer, inbox, outbox: Outbox::default(), hash: Hash::ZERO };
-        let channels: Vec<Channel> = peers.into_iter().map(open).collect();
-        let numbers = (0..).zip(&channels).map(|(number, channel)| (channel.peer, number));
-        let numbers = numbers.collect();
-        let leaves = vec![Hash::ZERO; channels.len()];
-        let mut all = Self {
-            own,
-            channels,
-            numbers,
-            tree: DenseTree::from_leaves(leaves),
-            hash: Hash::ZERO,
-            touched: NumberSet::default(),
-            dirty_pages: NumberSet::default(),
-        };
-        all.touch_all();
+        let (channels, numbers, tree, touched, dirty_pages) = Default::default();
+        let mut all = Self { own, channels, numbers, tree, hash: Hash::ZERO, touched, dirty_pages };
+        peers.into_iter().for_each(|(peer, inbox)| all.add(peer, inbox));
         all
+    }
+
+    /// Opens an empty channel. The peer must be above all others.
+    pub(crate) fn add(&mut self, peer: ChainId, inbox: Inbox) {
+        let number = self.page_count();
+        self.channels.push(Channel { peer, inbox, outbox: Outbox::default(), hash: Hash::ZERO });
+        self.numbers.insert(peer, number);
+        self.tree.push(Hash::ZERO);
+        self.touched.mark(number);
     }
 
     pub(crate) fn peers(&self) -> impl Iterator<Item = ChainId> + '_ {
@@ -76,6 +72,13 @@ impl Channels {
     /// reserved for replies.
     pub(crate) fn can_send_request(&self, peer: ChainId) -> bool {
         self.outbox(peer).is_some_and(|outbox| outbox.len() < OUTBOX_REQUESTS_MAX)
+    }
+
+    /// Whether `count` new requests fit, and the outbox has at most `bytes_max` before them.
+    pub(crate) fn has_room(&self, peer: ChainId, count: usize, bytes_max: usize) -> bool {
+        self.outbox(peer).is_some_and(|outbox| {
+            outbox.len() + count <= OUTBOX_REQUESTS_MAX && outbox.bytes() <= bytes_max
+        })
     }
 
     /// Whether a reply fits the outbox. It always does if the peer keeps to its limits.
@@ -206,12 +209,6 @@ impl Channels {
         let number = *self.numbers.get(&peer)?;
         self.touched.mark(number);
         Some(&mut self.channels[number as usize])
-    }
-
-    fn touch_all(&mut self) {
-        for number in (0..).take(self.channels.len()) {
-            self.touched.mark(number);
-        }
     }
 }
 

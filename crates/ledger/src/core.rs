@@ -1,7 +1,7 @@
 //! The state that both kinds of chain have: rules, registry, accounts, id window, channels, terms.
 
-use tributary_chain::Inbox;
 use tributary_chain::operation::RegistryChange;
+use tributary_chain::{Delivery, Inbox, InboxError, Message};
 use tributary_types::{AccountId, AssetId, ChainId, InstitutionId};
 
 use crate::account::Account;
@@ -12,6 +12,7 @@ use crate::id_window::IdWindow;
 use crate::index_key::IndexKey;
 use crate::registry::Registry;
 use crate::rules::Rules;
+use crate::shape::ShapeState;
 use crate::table::Table;
 use crate::terms::TermsState;
 
@@ -24,6 +25,7 @@ pub(crate) struct Core {
     pub(crate) window: IdWindow,
     pub(crate) channels: Channels,
     pub(crate) terms: TermsState,
+    pub(crate) shape: ShapeState,
 }
 
 impl Core {
@@ -57,6 +59,7 @@ impl Core {
             accounts: Table::new(index_key),
             channels: Channels::new(chain, inboxes),
             terms: TermsState::default(),
+            shape: ShapeState::new(genesis.added_chain(chain).is_some()),
             rules,
         })
     }
@@ -67,6 +70,12 @@ impl Core {
     pub(crate) fn is_given_up(&self, peer: ChainId) -> bool {
         self.rules.version.gives_up_frozen_chains
             && self.channels.inbox(peer).is_some_and(|inbox| inbox.evidence().is_some())
+    }
+
+    /// Refuses messages that this chain's rules do not know yet.
+    pub(crate) fn check_kinds(&self, delivery: &Delivery) -> Result<(), InboxError> {
+        let is_known = |it| self.rules.version.has_shape || !matches!(it, &Message::Shape(_));
+        if delivery.messages.iter().all(is_known) { Ok(()) } else { Err(InboxError::OldRules) }
     }
 
     /// The account that holds this chain's debt to `peer`.
@@ -97,6 +106,10 @@ impl Core {
         for institution in institutions {
             self.open_issuer(institution, asset);
         }
+        self.open_controls(asset);
+    }
+
+    pub(crate) fn open_controls(&mut self, asset: AssetId) {
         let peers: Vec<_> = self.channels.peers().collect();
         for peer in peers {
             self.open_if_missing(AccountId::control(self.rules.chain, peer, asset), asset);
@@ -107,7 +120,7 @@ impl Core {
         self.open_if_missing(AccountId::issuer(institution, asset, self.rules.chain), asset);
     }
 
-    fn open_if_missing(&mut self, id: AccountId, asset: AssetId) {
+    pub(crate) fn open_if_missing(&mut self, id: AccountId, asset: AssetId) {
         if self.accounts.find(id).is_none() {
             self.accounts.insert(Account::open(id, asset, None));
         }

@@ -17,6 +17,7 @@ use crate::outcome::{Subject, receipts_root};
 use crate::owners::{BatchSignatureResults, InlineVerifier, SignatureResult, SignatureVerifier};
 use crate::payment::{PaymentContext, PaymentSignature, moved};
 use crate::refusal::{Refusal, RuleBroken, is_remembered};
+use crate::shape::Item;
 
 /// Number of payments that are hashed together.
 const CHUNK_PAYMENTS: usize = 64;
@@ -66,14 +67,16 @@ impl Ledger {
         let mut block = Block::new(self.header.height.next(), time, body_outcomes);
         self.core.window.expire(time);
         self.core.expire_terms(time);
+        self.core.expire_former_owners(time);
         let deliveries =
             body.deliveries.iter().map(|delivery| self.deliver(&mut block, delivery)).collect();
         let signature_results = self.verify(body, verifier, verify_batches);
         for (batch, signature_results) in body.batches.iter().zip(&signature_results) {
             self.run_batch(&mut block, batch, signature_results, verifier);
         }
-        if let ChainState::User(user) = &mut self.chain_state {
-            user.end_block(&mut self.core, &mut block);
+        match &mut self.chain_state {
+            ChainState::User(user) => user.end_block(&mut self.core, &mut block),
+            ChainState::Hf(hf) => hf.end_block(&mut self.core, time),
         }
         self.core.change_rules(&block);
         let has_new_rules = !block.rules_changes.is_empty();
@@ -106,6 +109,7 @@ impl Ledger {
     /// breaks a rule freezes its source: the messages before it stay applied, it and the later ones
     /// are not.
     fn deliver(&mut self, block: &mut Block, delivery: &Delivery) -> Result<u64, InboxError> {
+        self.core.check_kinds(delivery)?;
         let source = delivery.source();
         let examined = self.core.channels.examine(&self.core.rules.cluster, delivery)?;
         self.core.channels.acknowledge(delivery);
@@ -135,7 +139,7 @@ impl Ledger {
         }
         match &mut self.chain_state {
             ChainState::User(user) => user.receive(&mut self.core, block, source, message),
-            ChainState::Hf(hf) => hf.receive(&mut self.core, source, message),
+            ChainState::Hf(hf) => hf.receive(&mut self.core, source, message, block.time),
         }
     }
 
@@ -158,6 +162,7 @@ impl Ledger {
         signature_results: &BatchSignatureResults,
         verifier: &dyn SignatureVerifier,
     ) {
+        block.waiting.clear();
         let unsigned = (!signature_results.is_signed).then_some(OutcomeCode::UnknownKey);
         let refused = self.refusal_of(batch).or(unsigned);
         let mut contents = self.fingerprints(batch.operations.len());
@@ -239,6 +244,13 @@ impl Ledger {
         operation: &Operation,
         content: Fingerprint,
     ) -> Receipt {
+        if self.core.shape.has_moves()
+            && let Some(item) =
+                Item::operation(operation.id, &operation.action, content, batch.institution)
+            && let Err(refusal) = self.core.check_ownership(block, &item)
+        {
+            return refusal.into();
+        }
         let vacancy = match self.core.window.look_up(operation.id, content, block.time) {
             Ok(IdLookup::New(vacancy)) => vacancy,
             Ok(IdLookup::Replay(first)) => return Receipt::repeating(first.code, first.position),
@@ -247,7 +259,7 @@ impl Ledger {
         let (core, institution) = (&mut self.core, batch.institution);
         let done = match &mut self.chain_state {
             ChainState::User(user) => user.operate(core, institution, &operation.action),
-            ChainState::Hf(hf) => hf.operate(core, institution, &operation.action),
+            ChainState::Hf(hf) => hf.operate(core, institution, &operation.action, block.time),
         };
         if let (Ok(()), Action::SetRules(set)) = (done, &operation.action) {
             block.rules_changes.push(*set);
@@ -262,10 +274,16 @@ impl Ledger {
 
     fn run_payment(
         &mut self,
-        block: &Block,
+        block: &mut Block,
         context: &PaymentContext<'_>,
         content: Fingerprint,
     ) -> Receipt {
+        if self.core.shape.has_moves() {
+            let item = Item::payment(context.payment, content, context.institution);
+            if let Err(refusal) = self.core.check_ownership(block, &item) {
+                return refusal.into();
+            }
+        }
         let id = context.payment.id;
         let vacancy = match self.core.window.look_up(id, content, block.time) {
             Ok(IdLookup::New(vacancy)) => vacancy,

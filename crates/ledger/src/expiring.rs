@@ -5,12 +5,15 @@
 //! hash table of millions of entries would stop the chain while it grows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+use std::ops::RangeInclusive;
 
 use tributary_chain::merkle::{DenseTree, TreeCommitment};
 use tributary_types::codec::{Decode, Encode, Reader, decode_list, encode_list};
 use tributary_types::{Domain, Hash, InstitutionId, TimeMs};
 
 use crate::leaves::Leaves;
+use crate::limits::GROUP_ROWS_MAX;
 use crate::number_set::NumberSet;
 
 /// Single rows are never proved, so several share a leaf. That saves memory and hashing.
@@ -18,11 +21,12 @@ const ROWS_PER_LEAF: u32 = 8;
 const ROWS_PER_PAGE: u32 = 512;
 
 pub(crate) trait Entry: Encode + Decode + Copy {
-    /// Most entries of all institutions together.
+    type Key: Ord + Copy + Debug;
+    /// Most entries of all institutions together. Those of one hand-over may come on top.
     const COUNT_MAX: usize;
 
     /// This and the other two properties never change.
-    fn key(&self) -> u128;
+    fn key(&self) -> Self::Key;
     /// Entries expire in the order of this time.
     fn time(&self) -> TimeMs;
     /// The institution whose room the entry takes.
@@ -43,41 +47,58 @@ pub(crate) trait Paged {
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct ExpiringTable<E> {
+pub(crate) struct ExpiringTable<E: Entry> {
     rows: Vec<Option<E>>,
-    indexes: Indexes,
+    indexes: Indexes<E::Key>,
     tree: DenseTree,
     touched_leaves: NumberSet,
     dirty_pages: NumberSet,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Indexes {
-    by_key: BTreeMap<u128, u32>,
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Indexes<K> {
+    by_key: BTreeMap<K, u32>,
     by_time: BTreeSet<(TimeMs, u32)>,
     free: BTreeSet<u32>,
     /// Only institutions with entries.
     counts: BTreeMap<InstitutionId, u64>,
 }
 
-impl<E> Default for ExpiringTable<E> {
+impl<E: Entry> Default for ExpiringTable<E> {
     fn default() -> Self {
-        let (rows, indexes, tree, touched_leaves, dirty_pages) = Default::default();
+        let (by_key, by_time, free, counts) = Default::default();
+        let indexes = Indexes { by_key, by_time, free, counts };
+        let (rows, tree, touched_leaves, dirty_pages) = Default::default();
         Self { rows, indexes, tree, touched_leaves, dirty_pages }
     }
 }
 
 impl<E: Entry> ExpiringTable<E> {
-    pub(crate) fn get(&self, key: u128) -> Option<&E> {
+    pub(crate) fn get(&self, key: E::Key) -> Option<&E> {
         self.rows[*self.indexes.by_key.get(&key)? as usize].as_ref()
     }
 
-    pub(crate) fn get_mut(&mut self, key: u128) -> Option<&mut E> {
+    pub(crate) fn get_mut(&mut self, key: E::Key) -> Option<&mut E> {
         self.row_mut(*self.indexes.by_key.get(&key)?).as_mut()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &E> {
         self.rows.iter().flatten()
+    }
+
+    /// Ascending by key.
+    pub(crate) fn range(&self, keys: RangeInclusive<E::Key>) -> impl Iterator<Item = &E> {
+        self.indexes.by_key.range(keys).filter_map(|(_, row)| self.rows[*row as usize].as_ref())
+    }
+
+    pub(crate) fn take_range(&mut self, keys: RangeInclusive<E::Key>) -> Vec<E> {
+        let keys: Vec<_> = self.range(keys).map(E::key).collect();
+        keys.into_iter().filter_map(|key| self.remove(key)).collect()
+    }
+
+    /// Whether this many entries of a hand-over fit.
+    pub(crate) fn can_take(&self, count: usize) -> bool {
+        self.len() + count <= E::COUNT_MAX + GROUP_ROWS_MAX
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -101,7 +122,7 @@ impl<E: Entry> ExpiringTable<E> {
         self.fill(number, entry);
     }
 
-    pub(crate) fn remove(&mut self, key: u128) -> Option<E> {
+    pub(crate) fn remove(&mut self, key: E::Key) -> Option<E> {
         let number = self.indexes.by_key.remove(&key)?;
         let entry = self.row_mut(number).take()?;
         let Indexes { by_time, free, counts, .. } = &mut self.indexes;
@@ -197,7 +218,9 @@ impl<E: Entry> Paged for ExpiringTable<E> {
 
     fn restore_page(&mut self, number: u32, bytes: &[u8]) -> Result<(), String> {
         let before = self.rows.len();
-        if before != number as usize * ROWS_PER_PAGE as usize || before >= E::COUNT_MAX {
+        if before != number as usize * ROWS_PER_PAGE as usize
+            || before >= E::COUNT_MAX + GROUP_ROWS_MAX
+        {
             return Err(format!("{before} rows come before this page"));
         }
         let mut reader = Reader::new(bytes);

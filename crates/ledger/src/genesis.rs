@@ -21,6 +21,7 @@ use crate::limits::{
 };
 use crate::registry::{Registry, RegistryError};
 use crate::rules_version::{RULES_FIRST, RULES_MAX, RULES_OF_NEW_GENESIS};
+use crate::shape::AddedChain;
 
 /// The kind of accounts that a chain has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -143,6 +144,10 @@ pub struct Genesis {
     pub routes: RouteTable,
     #[serde(default = "parameters_first")]
     pub parameters: Parameters,
+    /// Later chains, from a verified [`ShapeProof`](crate::ShapeProof). They are part of neither
+    /// the file nor the hash.
+    #[serde(skip)]
+    pub added: Vec<AddedChain>,
 }
 
 impl Encode for Genesis {
@@ -241,7 +246,15 @@ impl Genesis {
     /// The first validator set of a chain.
     #[must_use]
     pub fn validator_set(&self, id: ChainId) -> Option<ValidatorSet> {
-        ValidatorSet::new(0, self.chain(id)?.validators.clone()).ok()
+        match self.chain(id) {
+            Some(spec) => ValidatorSet::new(0, spec.validators.clone()).ok(),
+            None => self.added_chain(id).map(|added| added.validators.clone()),
+        }
+    }
+
+    #[must_use]
+    pub fn added_chain(&self, id: ChainId) -> Option<&AddedChain> {
+        self.added.iter().find(|added| added.id == id)
     }
 
     fn validate_chains(&self) -> Result<(), GenesisError> {

@@ -16,7 +16,7 @@ mod pages;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_types::codec::Encode;
-use tributary_types::{Amount, Domain, Hash, OutcomeCode, PaymentId, Position, TimeMs};
+use tributary_types::{Domain, Hash, OutcomeCode, PaymentId, Position, TimeMs};
 
 pub(crate) use self::entry::{Fingerprint, Fingerprints};
 pub(crate) use self::pages::IdPage;
@@ -109,12 +109,11 @@ impl IdWindow {
         content: Fingerprint,
         time: TimeMs,
     ) -> Result<IdLookup, Refusal> {
-        let detail = Amount::new(u128::from(time.get()));
         if id.time() < time.minus_ms(self.back_ms) {
-            return Err(Refusal { code: OutcomeCode::Expired, detail });
+            return Err(Refusal::at(OutcomeCode::Expired, time));
         }
         if id.time() > time.plus_ms(self.ahead_ms) {
-            return Err(Refusal { code: OutcomeCode::FromFuture, detail });
+            return Err(Refusal::at(OutcomeCode::FromFuture, time));
         }
         let bucket = self.buckets.get(&self.bucket_of(id));
         match bucket.map_or(Err(None), |bucket| bucket.search(id)) {
@@ -136,6 +135,16 @@ impl IdWindow {
     /// The latest outcome of an id.
     pub(crate) fn get(&self, id: PaymentId) -> Option<StoredOutcome> {
         self.find(id).as_ref().map(Entry::outcome)
+    }
+
+    pub(crate) fn content_of(&self, id: PaymentId) -> Option<Fingerprint> {
+        self.find(id).as_ref().map(Entry::content)
+    }
+
+    /// The latest time in any id.
+    pub(crate) fn newest(&self) -> Option<TimeMs> {
+        let entries = &self.buckets.last_key_value()?.1.entries;
+        entries.range(0..entries.len()).map(|entry| entry.id.time()).max()
     }
 
     /// Stores the outcome of a new id. `vacancy` is the one that [`IdWindow::look_up`] returned.

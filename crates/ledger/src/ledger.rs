@@ -94,6 +94,8 @@ pub enum AdmissionError {
     OldRules { chain: ChainId, version: u64 },
     #[error("the rules are not changed ({0}): {reason}", reason = .0.reason())]
     RulesChange(OutcomeCode),
+    #[error("chains and slots are fixed until an operator runs `tributary rules upgrade`")]
+    FixedShape,
 }
 
 impl Ledger {
@@ -116,17 +118,16 @@ impl Ledger {
         index_key: IndexKey,
     ) -> Result<Self, GenesisError> {
         let core = Core::genesis(genesis, chain, index_key)?;
+        let created = genesis.added_chain(chain).map_or(genesis.created, |added| added.created);
         let chain_state = match core.rules.kind {
-            ChainKind::User => {
-                ChainState::User(Box::new(UserChain::genesis(&core, genesis.created)))
-            }
+            ChainKind::User => ChainState::User(Box::new(UserChain::genesis(&core, created))),
             ChainKind::Hf => ChainState::Hf(Box::new(HfChain::genesis(&core))),
         };
         let header = Header {
             chain,
             height: BlockHeight::new(0),
             parent: Hash::ZERO,
-            time: genesis.created,
+            time: created,
             validator_set: core.rules.validators.hash(),
             body_root: Hash::ZERO,
             receipts_root: receipts_root(&DenseTree::default().commitment()),
@@ -188,8 +189,8 @@ impl Ledger {
         self.core.registry.get()
     }
 
-    /// The block time from which an empty body has an effect: a settlement, the end of a hold, or
-    /// a header with a state root. `None` if none of them is waiting for time.
+    /// The block time from which an empty body has an effect: a settlement, the end of a hold, a
+    /// step of a move, or a header with a state root. `None` if none of them is waiting for time.
     #[must_use]
     pub fn next_due(&self) -> Option<TimeMs> {
         let settlement = match &self.chain_state {
@@ -197,7 +198,7 @@ impl Ledger {
             ChainState::Hf(_) => None,
         };
         let hold = self.core.terms.holds.table.first().map(|hold| hold.until);
-        [settlement, hold, self.state_root_due()].into_iter().flatten().min()
+        [settlement, hold, self.core.shape_due(), self.state_root_due()].into_iter().flatten().min()
     }
 
     /// The cheap checks of a batch: right chain, within limits, key registered. The caller must
@@ -233,6 +234,11 @@ impl Ledger {
     /// only the operator's upgrade itself may bring a new form into a block.
     fn admit_new_forms(&self, batch: &Batch) -> Result<(), AdmissionError> {
         for operation in &batch.operations {
+            if matches!(operation.action, Action::ChangeShape(_))
+                && !self.core.rules.version.has_shape
+            {
+                return Err(AdmissionError::FixedShape);
+            }
             if let Action::SetRules(set) = &operation.action {
                 let checked = self.core.check_rules_change(batch.institution, set);
                 checked.map_err(|refusal| AdmissionError::RulesChange(refusal.code))?;
@@ -255,6 +261,7 @@ impl Ledger {
     /// # Errors
     /// The [`InboxError`] that execution would return.
     pub fn admit_delivery(&self, delivery: &Delivery) -> Result<DeliveryCheck, InboxError> {
+        self.core.check_kinds(delivery)?;
         let channels = &self.core.channels;
         let source = delivery.source();
         let inbox = channels.inbox(source).ok_or(InboxError::UnknownSource(source))?;
@@ -291,7 +298,7 @@ impl Ledger {
 
     #[must_use]
     pub fn account(&self, account: &AccountId) -> Option<AccountView> {
-        self.core.accounts.get(*account).map(|account| account.view())
+        self.core.accounts.get(*account).filter(|row| !row.has_left()).map(|row| row.view())
     }
 
     /// A merchant's proxy. `None` on the HF chain.

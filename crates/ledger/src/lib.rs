@@ -21,6 +21,7 @@ pub mod owners;
 mod party;
 mod payment;
 mod rules_change;
+pub mod shape;
 mod terms;
 mod user;
 
@@ -66,7 +67,7 @@ pub use outgoing::Outgoing;
 pub use owners::{InlineVerifier, SignatureVerifier};
 pub use page::{Page, PageBytes, PageKey};
 pub use proof::{
-    OutcomeProof, ProofError, RoutesError, RoutesProof, RoutesProofParts, StateProof,
+    OutcomeProof, ProofError, RoutesError, RoutesProof, RoutesProofParts, ShapeProof, StateProof,
     StateProofParts,
 };
 pub use queue::QueueCommitment;

@@ -59,3 +59,14 @@ pub const REFUNDED_MAX: usize = 1 << 23;
 pub const HOLDS_RELEASED_PER_BLOCK_MAX: usize = 8_192;
 /// Most keys, and most refunded payments, that one block forgets: more than it can add.
 pub const EXPIRED_PER_BLOCK_MAX: usize = 16_384;
+
+/// Most unfinished orders to move slots.
+pub const MOVES_MAX: usize = 64;
+/// A group of slots has about this many accounts, holds, refunded payments and keys.
+pub const GROUP_ROWS_WANTED: u32 = 2_048;
+/// A single slot with more rows cannot move. With this, an outbox fits one page.
+pub const GROUP_ROWS_MAX: usize = 49_152;
+/// Most hand-overs within one id window that a chain remembers before it takes another.
+pub const FORMER_OWNERS_MAX: usize = 4_096;
+/// Most answers of former owners about ids that one chain keeps.
+pub const ID_ANSWERS_MAX: usize = 1 << 23;

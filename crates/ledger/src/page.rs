@@ -16,6 +16,7 @@ pub use self::bytes::PageBytes;
 pub(crate) use self::page_buffer::SpareBuffer;
 
 use self::page_buffer::PageBuffer;
+use crate::expiring::Paged as _;
 use crate::ledger::{ChainState, Ledger};
 use crate::registry::Registry;
 
@@ -79,6 +80,10 @@ pub(crate) mod section {
     pub(crate) const HOLDS: u8 = 12;
     pub(crate) const REFUNDED: u8 = 13;
     pub(crate) const PENDING_TERMS: u8 = 14;
+    /// One page, from version 7 of the rules on: chains, routes and moves.
+    pub(crate) const SHAPE: u8 = 15;
+    /// By row number.
+    pub(crate) const ID_ANSWERS: u8 = 16;
 }
 
 impl Ledger {
@@ -105,6 +110,8 @@ impl Ledger {
         for (section, table) in core.terms.tables() {
             keys.extend(numbers(section, 0..table.page_count()));
         }
+        keys.extend(core.rules.version.has_shape.then_some(key(section::SHAPE, 0)));
+        keys.extend(numbers(section::ID_ANSWERS, 0..core.shape.answers.page_count()));
         let mut pages = self.pages(keys);
         pages.retain(|page| !page.bytes.is_empty());
         pages
@@ -145,6 +152,9 @@ impl Ledger {
         for (section, table) in core.terms.tables_mut() {
             keys.extend(numbers(section, table.take_dirty_pages()));
         }
+        let has_new_shape = core.rules.version.has_shape && core.shape.take_dirty();
+        keys.extend(has_new_shape.then_some(key(section::SHAPE, 0)));
+        keys.extend(numbers(section::ID_ANSWERS, core.shape.answers.take_dirty_pages()));
         match &mut self.chain_state {
             ChainState::User(user) => {
                 small |= user.settlement.take_dirty();
@@ -218,6 +228,10 @@ impl Ledger {
                 page_buffer.put(key, |out| self.parts.root().encode(out));
             }
             (section::RULES, _) => page_buffer.put(key, |out| core.rules.state.get().encode(out)),
+            (section::SHAPE, _) => page_buffer.put(key, |out| core.encode_shape(out)),
+            (section::ID_ANSWERS, _) => {
+                page_buffer.put(key, |out| core.shape.answers.encode_page(number, out))
+            }
             (other, _) => page_buffer.put(key, |out| {
                 if let Some((_, table)) = core.terms.tables().iter().find(|it| it.0 == other) {
                     table.encode_page(number, out);

@@ -8,8 +8,10 @@
 //! A proof has exactly one JSON form. Any other form is refused.
 
 mod routes;
+mod shape;
 
 pub use routes::{RoutesError, RoutesProof, RoutesProofParts};
+pub use shape::{ShapeProof, ShapeProofParts};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -77,6 +79,9 @@ pub struct StateProof {
     pub leaf: ProvedLeaf,
     /// The path from the row to the root of its tree.
     pub path: MerklePath,
+    /// Proves the chain's validators, if the chain is not in the genesis.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "shape::in_files")]
+    pub shape: Option<Box<ShapeProof>>,
 }
 
 /// The payment or operation of an [`OutcomeProof`].
@@ -116,6 +121,9 @@ pub struct OutcomeProof {
     pub tree: TreeCommitment,
     /// The path from the outcome to the root of the receipts tree.
     pub path: MerklePath,
+    /// Proves the chain's validators, if the chain is not in the genesis.
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "shape::in_files")]
+    pub shape: Option<Box<ShapeProof>>,
 }
 
 /// Why a proof is invalid.
@@ -175,6 +183,10 @@ pub enum ProofError {
     /// The row or outcome is not in the tree.
     #[error("the path does not lead from the leaf to the root")]
     Path,
+    #[error("the list of added chains is not the certified one")]
+    AddedChains,
+    #[error("the account had moved to another chain: this row is not its balance")]
+    Moved,
 }
 
 impl StateProofParts {
@@ -187,7 +199,7 @@ impl StateProofParts {
         certificate: Certificate,
     ) -> StateProof {
         let Self { parts, leaf, path } = self;
-        StateProof { header, descendants, certificate, parts, leaf, path }
+        StateProof { header, descendants, certificate, parts, leaf, path, shape: None }
     }
 }
 
@@ -197,9 +209,16 @@ impl StateProof {
     /// # Errors
     /// [`ProofError`] for the first invalid part.
     pub fn verify(&self, genesis: &Genesis) -> Result<(), ProofError> {
-        verify_descent(genesis, &self.header, &self.descendants, &self.certificate)?;
+        let grown = self.shape.as_ref().map(|shape| shape.verify(genesis)).transpose()?;
+        verify_descent(
+            grown.as_ref().unwrap_or(genesis),
+            &self.header,
+            &self.descendants,
+            &self.certificate,
+        )?;
         verify_state(&self.header, &self.parts)?;
         let (leaf, tree) = match &self.leaf {
+            ProvedLeaf::Account(account) if account.has_left() => return Err(ProofError::Moved),
             ProvedLeaf::Account(account) => (account.leaf_hash(), &self.parts.accounts),
             ProvedLeaf::Proxy(proxy) => (proxy.leaf_hash(), &self.parts.proxies),
             ProvedLeaf::Merchant(merchant) => (merchant.leaf_hash(), &self.parts.merchants),
@@ -245,13 +264,13 @@ impl OutcomeProof {
         let path = tree.path(index)?;
         let tree = tree.commitment();
         let receipt = *receipt;
-        Some(Self { header, descendants, certificate, subject, receipt, tree, path })
+        Some(Self { header, descendants, certificate, subject, receipt, tree, path, shape: None })
     }
 
     /// The form that a refund carries. `None` for an operation.
     #[must_use]
     pub fn into_payment(self) -> Option<ProvedPayment> {
-        let Self { header, descendants, certificate, subject, receipt, tree, path } = self;
+        let Self { header, descendants, certificate, subject, receipt, tree, path, .. } = self;
         let OutcomeSubject::Payment(record) = subject else { return None };
         Some(ProvedPayment { record, receipt, path, tree, header, descendants, certificate })
     }
@@ -269,7 +288,13 @@ impl OutcomeProof {
             let first = self.receipt.first().unwrap_or_default();
             return Err(ProofError::Replay { first });
         }
-        verify_descent(genesis, &self.header, &self.descendants, &self.certificate)?;
+        let grown = self.shape.as_ref().map(|shape| shape.verify(genesis)).transpose()?;
+        verify_descent(
+            grown.as_ref().unwrap_or(genesis),
+            &self.header,
+            &self.descendants,
+            &self.certificate,
+        )?;
         let (expected, found) = (self.header.receipts_root, receipts_root(&self.tree));
         if expected != found {
             return Err(ProofError::ReceiptsRoot { expected, found });

@@ -1,7 +1,7 @@
 //! The two kinds of rejection. A [`Refusal`] concerns a payment or operation, and is recorded in
 //! the block. A [`RuleBroken`] concerns a message, and proves that its source's quorum is faulty.
 
-use tributary_types::{Amount, OutcomeCode, Receipt};
+use tributary_types::{Amount, OutcomeCode, Receipt, TimeMs};
 
 /// Why a payment or operation is refused, with the detail for the receipt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,6 +17,11 @@ impl From<OutcomeCode> for Refusal {
 }
 
 impl Refusal {
+    /// With the block time as its detail.
+    pub(crate) const fn at(code: OutcomeCode, time: TimeMs) -> Self {
+        Self { code, detail: Amount::new(time.get() as u128) }
+    }
+
     pub(crate) const fn insufficient(available: Amount) -> Self {
         Self { code: OutcomeCode::InsufficientFunds, detail: available }
     }

@@ -14,6 +14,7 @@ use tributary_types::codec::{Decode, Reader, decode_exact, decode_list};
 use tributary_types::{BlockHeight, ChainId, Hash, Position};
 
 use crate::core::Core;
+use crate::expiring::Paged;
 use crate::genesis::{ChainKind, Genesis, GenesisError};
 use crate::hashed::Hashed;
 use crate::hf::{HfChain, LastStatements};
@@ -155,6 +156,7 @@ fn restore(
 ) -> Result<ChainState, InvalidPage> {
     let key = core.index_key;
     core.accounts = restore_table(section::ACCOUNTS, sections, key)?;
+    restore_rules_and_terms(core, sections)?;
     let channels = take(sections, section::CHANNELS);
     let (found, expected) = (channels.len(), core.channels.page_count() as usize);
     if found != expected {
@@ -170,7 +172,7 @@ fn restore(
         restored.map_err(|reason| (PageKey { section: section::ID_WINDOW, number }, reason))?;
     }
     core.window.restored();
-    restore_rules_and_terms(core, sections)?;
+
     match core.rules.kind {
         ChainKind::User => {
             let settlement: Settlement = restore_small(core, sections)?;
@@ -207,7 +209,14 @@ fn restore_rules_and_terms(
         return Err((PageKey { section: section::RULES, number: 0 }, reason));
     }
     core.rules.set_state(state);
-    for (section, table) in core.terms.tables_mut() {
+    let has_shape = core.rules.version.has_shape;
+    if has_shape {
+        let restored = core.restore_shape(restore_single(section::SHAPE, sections)?);
+        restored.map_err(|reason| (PageKey { section: section::SHAPE, number: 0 }, reason))?;
+    }
+    let answers: (u8, &mut dyn Paged) = (section::ID_ANSWERS, &mut core.shape.answers);
+    for (section, table) in core.terms.tables_mut().into_iter().chain(has_shape.then_some(answers))
+    {
         for (number, bytes) in take(sections, section) {
             let restored = table.restore_page(number, &bytes);
             restored.map_err(|reason| (PageKey { section, number }, reason))?;

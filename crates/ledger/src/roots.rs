@@ -40,7 +40,7 @@ pub struct StateParts {
     /// Merchants (HF chain).
     pub merchants: TreeCommitment,
     /// Assets, institutions and their keys. From version 6 of the rules on, also the rules and the
-    /// state of terms: a further part would change the form of proofs.
+    /// state of terms, from 7 on the shape: a further part would change the form of proofs.
     pub registry: Hash,
     pub routes: Hash,
     /// The ids of recent payments and operations.
@@ -157,7 +157,8 @@ impl Ledger {
         for (_, table) in self.core.terms.tables_mut() {
             table.commit().encode(&mut bytes);
         }
-        Domain::StatePart.hash(&bytes)
+        let hash = Domain::StatePart.hash(&bytes);
+        if self.core.rules.version.has_shape { self.core.shape.commit(hash) } else { hash }
     }
 
     /// Whether some headers have no state root.

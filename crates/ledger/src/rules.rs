@@ -1,13 +1,15 @@
 //! The rules of one chain: what the genesis fixes, and what operators have changed since.
 
+use std::collections::BTreeSet;
+
 use tributary_chain::ValidatorSet;
 use tributary_chain::set_rules::TermLimits;
 use tributary_routing::RouteTable;
-use tributary_types::{BlockHeight, ChainId, Hash, TimeMs, canonical};
+use tributary_types::{BlockHeight, ChainId, Hash, SlotRange, TimeMs, canonical};
 
 use crate::genesis::{ChainKind, Genesis, GenesisError, Parameters};
 use crate::hashed::Hashed;
-use crate::rules_version::RulesVersion;
+use crate::rules_version::{RULES_OF_ADDED_CHAIN, RulesVersion};
 
 #[derive(Debug, Clone)]
 pub(crate) struct Rules {
@@ -20,6 +22,8 @@ pub(crate) struct Rules {
     /// The validators that sign this chain's headers.
     pub(crate) validators: ValidatorSet,
     pub(crate) routes: RouteTable,
+    /// A user keeps the issuer of the chain that this table gives it.
+    pub(crate) genesis_routes: RouteTable,
     /// The hash of `routes`.
     pub(crate) routes_hash: Hash,
     pub(crate) parameters: Parameters,
@@ -58,24 +62,30 @@ impl Rules {
     /// The rules of one chain. The genesis must be valid.
     pub(crate) fn of(genesis: &Genesis, chain: ChainId) -> Result<Self, GenesisError> {
         genesis.validate()?;
-        let unknown = GenesisError::UnknownChain(chain);
-        let spec = genesis.chain(chain).ok_or_else(|| unknown.clone())?;
+        let added = genesis.added_chain(chain).map(|added| added.id);
         let users = genesis.chains.iter().filter(|other| other.kind == ChainKind::User);
-        let version = genesis.parameters.rules;
+        let version = added.map_or(genesis.parameters.rules, |_| RULES_OF_ADDED_CHAIN);
         let (since, limits, refund_floor) = Default::default();
         Ok(Self {
             cluster: genesis.hash(),
             chain,
-            kind: spec.kind,
+            kind: genesis.chain(chain).map_or(ChainKind::User, |spec| spec.kind),
             hf_chain: genesis.hf_chain(),
-            user_chains: users.map(|user| user.id).collect(),
-            validators: genesis.validator_set(chain).ok_or(unknown)?,
+            user_chains: users.map(|user| user.id).chain(added).collect(),
+            validators: genesis.validator_set(chain).ok_or(GenesisError::UnknownChain(chain))?,
             routes: genesis.routes.clone(),
+            genesis_routes: genesis.routes.clone(),
             routes_hash: genesis.routes.hash(),
             parameters: genesis.parameters,
             state: Hashed::new(RulesState { version, since, limits, refund_floor }),
-            version: RulesVersion::of(version, version),
+            version: RulesVersion::of(version, genesis.parameters.rules),
         })
+    }
+
+    /// The slot fields in the ids of these slots' issuers. Version 6 filed their keys there.
+    pub(crate) fn issuer_fields(&self, slots: SlotRange) -> BTreeSet<u16> {
+        let ranges = self.genesis_routes.user_ranges().iter().filter_map(|it| it.within(slots));
+        ranges.map(|range| range.chain.get()).collect()
     }
 
     pub(crate) const fn limits(&self) -> &TermLimits {

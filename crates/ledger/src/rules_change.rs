@@ -1,7 +1,7 @@
 //! A chain changes its rules at the end of a block.
 //!
-//! Each chain has its own operation and switches at its own height. Version 6 sends no new kind of
-//! message, so chains of different versions work together.
+//! Each chain has its own operation and switches at its own height. A new kind of message waits in
+//! its channel until the receiver has switched, so chains of different versions work together.
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules, TermLimits};

@@ -13,6 +13,8 @@ pub const RULES_FIRST: u64 = 1;
 /// The version in a new genesis. Front-ends of the first release refuse a genesis with a later
 /// one, so new clusters start with this and are upgraded.
 pub const RULES_OF_NEW_GENESIS: u64 = 5;
+/// The first version of a chain that is added to a running cluster.
+pub const RULES_OF_ADDED_CHAIN: u64 = 7;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 
@@ -44,6 +46,9 @@ pub(crate) struct RulesVersion {
     pub(crate) has_terms: bool,
     /// Nodes show an institution only what concerns it. Execution does not depend on this.
     pub(crate) restricts_reads: bool,
+    /// Chains can be added and slots can move. The key of an issuer's payment to a user holds for
+    /// these two, so that it moves with the user.
+    pub(crate) has_shape: bool,
 }
 
 impl RulesVersion {
@@ -60,6 +65,7 @@ impl RulesVersion {
             payment_amount_max: if version >= 5 { PAYMENT_AMOUNT_MAX } else { u128::MAX },
             has_terms: version >= 6,
             restricts_reads: version >= 6,
+            has_shape: version >= 7,
         }
     }
 }

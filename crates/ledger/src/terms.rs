@@ -27,6 +27,7 @@ use crate::ledger::{ChainState, Ledger};
 use crate::movement::Movement;
 use crate::payment::PaymentContext;
 use crate::refusal::{Refusal, is_remembered};
+use crate::shape::Item;
 
 impl Ledger {
     /// `is_proved` tells whether the proof in a refund's terms holds.
@@ -43,12 +44,25 @@ impl Ledger {
         }
         let (id, content) = (context.payment.id, terms.content(context.record));
         let key = terms.key.map(|key| self.core.key_to_keep(key, content, context, block));
+        let (fingerprint, has_moves) =
+            (Fingerprint::of_blake3(content), self.core.shape.has_moves());
+        let item = Item {
+            has_new_key: key.is_some(),
+            further_legs: terms.further_legs(),
+            ..Item::payment(context.payment, fingerprint, context.institution)
+        };
+        // Keys move with their slot. Ids stay.
+        if has_moves && key.is_some() {
+            self.core.check_slot(item.account)?;
+        }
         if let Some(key) = &key
             && let Some(first) = self.core.terms.keys.get(key.tag)
         {
             return first.answer_to(key);
         }
-        let fingerprint = Fingerprint::of_blake3(content);
+        if has_moves {
+            self.core.check_ownership(block, &item)?;
+        }
         match self.core.window.look_up(id, fingerprint, block.time)? {
             IdLookup::New(_) => {}
             // A key outlives its id. So this one was not part of the id's first submission.

@@ -7,6 +7,7 @@
 
 pub(crate) mod funding;
 pub(crate) mod messages;
+mod moved_payees;
 pub(crate) mod operations;
 pub(crate) mod payments;
 pub(crate) mod settlement;
@@ -74,6 +75,8 @@ impl UserChain {
         if core.rules.version.has_funding_order {
             self.request_funds_for_refunds(core);
         }
+        self.send_questions(core, block);
+        self.hand_over_if_ordered(core, block);
         self.settle_if_due(core, block);
         self.send_postponed_requests(core);
         self.touched_waiting.clear();

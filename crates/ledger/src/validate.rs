@@ -6,8 +6,9 @@ use tributary_types::Amount;
 
 use crate::balance::Balance;
 use crate::books::AssetBooks;
+use crate::expiring::Paged as _;
 use crate::ledger::{ChainState, Ledger};
-use crate::limits::{ROWS_MAX, UNANSWERED_MAX};
+use crate::limits::{GROUP_ROWS_MAX, ROWS_MAX};
 use crate::merchant::Merchant;
 use crate::proxy::Proxy;
 use crate::queue::Queue;
@@ -83,7 +84,7 @@ impl Ledger {
             )?;
         }
         let rows = self.core.accounts.rows().len();
-        check("tables are within their limit", rows <= ROWS_MAX + UNANSWERED_MAX, || {
+        check("tables are within their limit", rows <= ROWS_MAX + GROUP_ROWS_MAX, || {
             rows.to_string()
         })
     }
@@ -151,6 +152,7 @@ impl Ledger {
             check("every tree matches its rows", same, || "a tree has another root".to_owned())
         };
         rebuilt(is_rebuilt(&self.core.accounts))?;
+        rebuilt(self.core.shape.answers.is_consistent())?;
         rebuilt(self.core.terms.tables().iter().all(|(_, table)| table.is_consistent()))?;
         match &self.chain_state {
             ChainState::User(user) => rebuilt(is_rebuilt(&user.proxies)),

@@ -5,6 +5,7 @@
 //! pure. Other crates store the table, prove it and follow its changes.
 
 pub mod placement;
+pub mod plan;
 pub mod route;
 pub mod table;
 

@@ -1,8 +1,8 @@
 //! Which chain executes a payment or an operation.
 //!
-//! A payment runs on the chain of its user. That is the payer's chain. If a merchant pays a user,
-//! it is the payee's chain, where the merchant's proxy is debited. Payments between HF accounts and
-//! issuers run on the HF chain. The ledger decides whether a payment is valid.
+//! A payment runs on the chain of its user. That is the payer's chain. If a merchant or issuer
+//! pays a user, it is the payee's chain. Payments between HF accounts and issuers run on the HF
+//! chain. The ledger decides whether a payment is valid.
 
 use thiserror::Error;
 use tributary_types::payment::Payment;
@@ -40,9 +40,8 @@ pub fn route(payment: &Payment, routes: &RouteTable) -> Result<ChainId, RouteErr
 #[must_use]
 #[inline]
 pub fn routing_account(debit: AccountId, credit: AccountId) -> AccountId {
-    let merchant_pays_user =
-        debit.class() == AccountClass::Hf && credit.class() == AccountClass::User;
-    if merchant_pays_user { credit } else { debit }
+    let has_no_user_slot = matches!(debit.class(), AccountClass::Hf | AccountClass::Issuer);
+    if has_no_user_slot && credit.class() == AccountClass::User { credit } else { debit }
 }
 
 /// The chain of an account. Operations on the account run there. The slot determines the chain of a

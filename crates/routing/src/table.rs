@@ -12,23 +12,12 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+pub use tributary_types::SlotRange;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
-use tributary_types::{ChainId, Domain, Hash, Slot, canonical};
+use tributary_types::{ChainId, Domain, Hash, Slot};
 
 /// Most ranges of one space: one per slot.
 pub const RANGES_MAX: usize = Slot::COUNT as usize;
-
-/// Consecutive slots of one chain.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct SlotRange {
-    pub first: Slot,
-    /// Last slot, included.
-    pub last: Slot,
-    /// The chain that owns them.
-    pub chain: ChainId,
-}
-canonical!(SlotRange { first: Slot, last: Slot, chain: ChainId });
 
 /// The accounts that a range of slots is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -151,6 +140,28 @@ impl RouteTable {
         });
         let hf = SlotRange { first: slot_at(0), last: slot_at(RANGES_MAX - 1), chain: hf_chain };
         Self::new(version, user.collect(), vec![hf])
+    }
+
+    /// The next version, in which these user slots have these owners.
+    ///
+    /// # Errors
+    /// [`RouteTableError::BothSpaces`] if an owner is an HF chain.
+    pub fn with(&self, moved: &[SlotRange]) -> Result<Self, RouteTableError> {
+        let mut owners = vec![ChainId::default(); RANGES_MAX];
+        for range in self.user.iter().chain(moved) {
+            range.slots().for_each(|slot| owners[usize::from(slot.get())] = range.chain);
+        }
+        let user = SlotRange::join((0..RANGES_MAX).map(slot_at).zip(owners));
+        Self::new(self.version.saturating_add(1), user, self.hf.clone())
+    }
+
+    /// The parts of `wanted` that another chain owns, each with that chain.
+    pub fn misplaced(&self, wanted: &[SlotRange]) -> impl Iterator<Item = (ChainId, SlotRange)> {
+        wanted.iter().flat_map(|wanted| {
+            let later = &self.user[self.user.partition_point(|own| own.last < wanted.first)..];
+            let shared = later.iter().map_while(|own| Some((own.chain, wanted.within(*own)?)));
+            shared.filter(|(owner, part)| *owner != part.chain)
+        })
     }
 
     /// The version. Every change of the table increases it.

@@ -9,6 +9,7 @@
 //! data_dir/log/               created first; without it there is no data
 //! data_dir/log/made           created with it, because the log may have its own disk
 //! data_dir/log/format         created at the first start, before the database
+//! data_dir/cluster            hash of the genesis, once it is confirmed
 //! data_dir/revocations        revoked certificates, if there are any
 //! data_dir/returning/chain-N  exists while the replica of chain N recovers from a lost
 //!                             disk
@@ -19,11 +20,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use thiserror::Error;
-use tributary_types::ChainId;
+use tributary_types::{ChainId, Hash};
 
 const LOG: &str = "log";
 const LOG_MADE: &str = "made";
 const LOG_FORMAT: &str = "format";
+const CLUSTER: &str = "cluster";
 const DATABASE: &str = "database";
 const REVOCATIONS: &str = "revocations";
 const RETURNING: &str = "returning";
@@ -49,6 +51,11 @@ pub enum DataDirError {
     /// Existing data is never overwritten.
     #[error("{0} already has data")]
     Exists(String),
+    #[error(
+        "{path} has the data of cluster {stored}, but the genesis is that of cluster {expected}: \
+         restore the genesis file, or mount the right disk"
+    )]
+    OtherCluster { path: String, stored: String, expected: Hash },
     #[error("{path}: {source}")]
     Io { path: String, source: io::Error },
 }
@@ -96,6 +103,38 @@ pub fn check(data_dir: &Path) -> Result<(), DataDirError> {
         return Err(DataDirError::Missing(log.display().to_string()));
     }
     Ok(())
+}
+
+/// Whether the data name their cluster.
+///
+/// # Errors
+/// [`DataDirError::OtherCluster`], [`DataDirError::Io`].
+pub fn check_cluster(data_dir: &Path, expected: &Hash) -> Result<bool, DataDirError> {
+    let file = data_dir.join(CLUSTER);
+    if !exists(&file)? {
+        return Ok(false);
+    }
+    let stored = fs::read_to_string(&file).map_err(at(&file))?.trim().to_owned();
+    if stored == expected.to_string() {
+        return Ok(true);
+    }
+    Err(DataDirError::OtherCluster {
+        path: data_dir.display().to_string(),
+        stored,
+        expected: *expected,
+    })
+}
+
+/// If this record is lost, the node confirms its genesis again.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn record_cluster(data_dir: &Path, cluster: &Hash) -> Result<(), DataDirError> {
+    let file = data_dir.join(CLUSTER);
+    let draft = file.with_extension("new");
+    fs::write(&draft, format!("{cluster}\n")).map_err(at(&draft))?;
+    sync(&draft)?;
+    fs::rename(&draft, &file).map_err(at(&file))
 }
 
 /// Whether there is a database without its log: the log's disk is lost or not mounted.

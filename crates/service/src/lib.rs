@@ -20,6 +20,7 @@ pub mod shutdown;
 pub mod telemetry;
 pub mod tls;
 pub mod topology;
+pub mod topology_file;
 
 pub use args::ServiceArgs;
 pub use clock::wall_clock;

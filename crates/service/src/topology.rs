@@ -26,7 +26,7 @@
 //! It has no keys and no secrets. A wrong topology can delay payments, but not forge them.
 //! Addresses are IP addresses with a port. `[[router]]` and `[[relay]]` are optional.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -184,6 +184,12 @@ impl Topology {
     #[must_use]
     pub fn relay(&self, name: &str) -> Option<&RelayEntry> {
         self.relays.iter().find(|relay| relay.name == name)
+    }
+
+    /// The chains that any node hosts.
+    #[must_use]
+    pub fn chains(&self) -> BTreeSet<ChainId> {
+        self.nodes.iter().flat_map(|node| &node.replicas).map(|place| place.chain).collect()
     }
 
     /// The nodes that host a chain, each with its validator index, in ascending order.

@@ -27,6 +27,7 @@ pub fn genesis(
         // Not the first version, so that tests can have an older one.
         routes: RouteTable::even(3, user_chains, hf_chain).expect("different chains"),
         parameters: Parameters::default(),
+        added: Vec::new(),
     }
 }
 

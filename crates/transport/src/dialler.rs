@@ -55,9 +55,14 @@ impl From<String> for NoConnection {
 
 impl Dialler {
     /// Runs until the last [`PeerLink`](crate::PeerLink) is dropped.
-    pub(crate) async fn run(self, sessions: watch::Sender<Option<Arc<Session>>>) {
+    pub(crate) async fn run(
+        mut self,
+        sessions: watch::Sender<Option<Arc<Session>>>,
+        addresses: watch::Receiver<SocketAddr>,
+    ) {
         let mut delay = RECONNECT_DELAY_MIN;
         loop {
+            self.address = *addresses.borrow();
             let probe = self.probe();
             let attempt = tokio::select! {
                 attempt = self.dial(probe.as_ref()) => attempt,

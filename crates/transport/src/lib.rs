@@ -41,6 +41,7 @@ mod identity;
 pub mod limits;
 mod link;
 mod listener;
+mod node_links;
 mod outgoing;
 mod pem;
 mod queue;
@@ -68,6 +69,7 @@ pub use fair_limit::{FairLimit, FairPermit};
 pub use identity::{Expected, Identity, IdentityError, Role, RoleKind};
 pub use link::{Endpoint, PeerLink, RequestError, SendError};
 pub use listener::{Handler, Listener};
+pub use node_links::NodeLinks;
 pub use refusals::RefusalLog;
 pub use renewal::Renewal;
 pub use revocation::{

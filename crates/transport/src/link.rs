@@ -109,10 +109,11 @@ impl Endpoint {
         let (sender, session) = watch::channel(None);
         let (ends_found, ends) = watch::channel(0);
         let (revoked_found, revoked) = watch::channel(None);
+        let (wanted, addresses) = watch::channel(address);
         let dialler =
             Dialler { endpoint: self.clone(), address, expected, ends_found, revoked_found };
-        tokio::spawn(dialler.run(sender));
-        PeerLink { address, session, ends, revoked, stats: Arc::clone(&self.stats) }
+        tokio::spawn(dialler.run(sender, addresses));
+        PeerLink { address: wanted, session, ends, revoked, stats: Arc::clone(&self.stats) }
     }
 
     /// Uses other credentials for handshakes from now on.
@@ -166,7 +167,7 @@ impl Endpoint {
 /// clone closes it.
 #[derive(Debug, Clone)]
 pub struct PeerLink {
-    address: SocketAddr,
+    address: watch::Sender<SocketAddr>,
     session: watch::Receiver<Option<Arc<Session>>>,
     ends: watch::Receiver<u64>,
     revoked: watch::Receiver<Option<String>>,
@@ -188,8 +189,13 @@ pub(crate) struct Session {
 impl PeerLink {
     /// The peer's address.
     #[must_use]
-    pub const fn address(&self) -> SocketAddr {
-        self.address
+    pub fn address(&self) -> SocketAddr {
+        *self.address.borrow()
+    }
+
+    /// An open connection stays.
+    pub(crate) fn set_address(&self, address: SocketAddr) {
+        self.address.send_replace(address);
     }
 
     #[must_use]
@@ -230,9 +236,9 @@ impl PeerLink {
             Some(true) => {}
             Some(false) => {
                 count(&self.stats.queue_full);
-                return Err(RequestError::QueueFull(self.address));
+                return Err(RequestError::QueueFull(self.address()));
             }
-            None => return Err(RequestError::NotConnected(self.address)),
+            None => return Err(RequestError::NotConnected(self.address())),
         }
         let mut guard = PendingGuard { session: &session, number, answered: false };
         let frame = Frame { kind: FrameKind::Request, number, payload };
@@ -240,9 +246,9 @@ impl PeerLink {
             Ok(()) => {}
             Err(NotQueued::Full) => {
                 count(&self.stats.queue_full);
-                return Err(RequestError::QueueFull(self.address));
+                return Err(RequestError::QueueFull(self.address()));
             }
-            Err(NotQueued::Closed) => return Err(RequestError::NotConnected(self.address)),
+            Err(NotQueued::Closed) => return Err(RequestError::NotConnected(self.address())),
         }
         let reply = reply.await;
         guard.answered = reply.is_ok();
@@ -251,7 +257,7 @@ impl PeerLink {
             Ok(frame) => {
                 Err(RequestError::Refused(String::from_utf8_lossy(&frame.payload).into_owned()))
             }
-            Err(_) => Err(RequestError::Lost(self.address)),
+            Err(_) => Err(RequestError::Lost(self.address())),
         }
     }
 
@@ -261,14 +267,14 @@ impl PeerLink {
     /// [`SendError`]. The message is not sent.
     pub fn send(&self, payload: impl Into<Bytes>) -> Result<(), SendError> {
         let session = self.session.borrow().clone();
-        let session = session.ok_or(SendError::NotConnected(self.address))?;
+        let session = session.ok_or(SendError::NotConnected(self.address()))?;
         let frame = Frame { kind: FrameKind::Message, number: 0, payload: payload.into() };
         session.messages.try_send(frame).map_err(|error| match error {
             NotQueued::Full => {
                 count(&self.stats.queue_full);
-                SendError::QueueFull(self.address)
+                SendError::QueueFull(self.address())
             }
-            NotQueued::Closed => SendError::NotConnected(self.address),
+            NotQueued::Closed => SendError::NotConnected(self.address()),
         })
     }
 
@@ -280,7 +286,7 @@ impl PeerLink {
     /// # Errors
     /// [`SendError::NotConnected`] if there is no connection or it breaks.
     pub async fn send_large(&self, payload: Bytes) -> Result<(), SendError> {
-        let lost = || SendError::NotConnected(self.address);
+        let lost = || SendError::NotConnected(self.address());
         let session = self.session.borrow().clone().ok_or_else(lost)?;
         let _permit = session.large.acquire().await.map_err(|_| lost())?;
         let mut stream = session.connection.open_uni().await.map_err(|_| lost())?;
@@ -305,8 +311,8 @@ impl PeerLink {
         let mut session = self.session.clone();
         let found = timeout(CONNECT_WAIT, session.wait_for(Option::is_some)).await;
         match found {
-            Ok(Ok(session)) => session.clone().ok_or(RequestError::NotConnected(self.address)),
-            Ok(Err(_)) | Err(_) => Err(RequestError::NotConnected(self.address)),
+            Ok(Ok(session)) => session.clone().ok_or(RequestError::NotConnected(self.address())),
+            Ok(Err(_)) | Err(_) => Err(RequestError::NotConnected(self.address())),
         }
     }
 }

@@ -16,6 +16,7 @@ pub mod name;
 pub mod payment;
 pub mod reason;
 pub mod receipt;
+pub mod slot_range;
 pub mod verify;
 
 pub use account::{AccountClass, AccountId, AccountIdError, Slot};
@@ -30,4 +31,5 @@ pub use name::{AccountName, NameError};
 pub use payment::{PaymentId, PaymentKind, PaymentRecord, Reference};
 pub use reason::Detail;
 pub use receipt::{OutcomeCode, Position, Receipt};
+pub use slot_range::SlotRange;
 pub use verify::{SignatureCheck, verify_all};

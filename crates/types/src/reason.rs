@@ -1,7 +1,7 @@
 //! What a receipt means: its code in words, and its detail with a type.
 
 use crate::amount::Amount;
-use crate::id::TimeMs;
+use crate::id::{ChainId, TimeMs};
 use crate::link::Link;
 use crate::receipt::{OutcomeCode, Position, Receipt};
 
@@ -16,6 +16,9 @@ pub enum Detail {
     BlockTime(TimeMs),
     /// For `moved`: the version of the chain's route table.
     RoutesVersion(u64),
+    /// For `moved`, in a cluster whose slots move: the chain to try next under the same id, and the
+    /// version of the route table. The same chain means: a moment later.
+    MovedTo(ChainId, u64),
     /// For a replay, whatever its code: the position of the first outcome.
     First(Position),
     /// For a committed or pending payment: the payment, hold or split that it belongs to.
@@ -31,6 +34,13 @@ pub enum Detail {
 }
 
 impl Receipt {
+    /// A receipt with [`Detail::MovedTo`].
+    #[must_use]
+    pub const fn moved_to(chain: ChainId, version: u64) -> Self {
+        let detail = 1 << 80 | (chain.get() as u128) << 64 | version as u128;
+        Self::refused(OutcomeCode::Moved, Amount::new(detail))
+    }
+
     /// The field `detail`, with the type that it has for this receipt.
     #[must_use]
     pub fn detail(&self) -> Detail {
@@ -43,6 +53,11 @@ impl Receipt {
                 Detail::BlockTime(TimeMs::new(time))
             }
             (OutcomeCode::Moved, Ok(version)) => Detail::RoutesVersion(version),
+            (OutcomeCode::Moved, Err(_)) => {
+                let [_, _, _, _, _, _, high, low, version @ ..] = self.detail.get().to_be_bytes();
+                let chain = ChainId::new(u16::from_be_bytes([high, low]));
+                Detail::MovedTo(chain, u64::from_be_bytes(version))
+            }
             (OutcomeCode::Held, Ok(time)) => Detail::HeldUntil(TimeMs::new(time)),
             (
                 OutcomeCode::Voided
@@ -78,7 +93,7 @@ impl OutcomeCode {
             Self::DebitAccountClosed => "the payer's account is closed",
             Self::CreditAccountClosed => "the payee's account is closed",
             Self::InsufficientFunds => "the payer has too little money",
-            Self::TooManyWaiting => "too many refunds wait for money",
+            Self::TooManyWaiting => "too many refunds or transfers wait",
             Self::IdReused => "the id was used with other content, which may have been executed",
             Self::Expired => "the time in the id is too long ago",
             Self::FromFuture => "the time in the id is in the future",
@@ -91,7 +106,7 @@ impl OutcomeCode {
             Self::Malformed => "a field has an impossible value",
             Self::AccountExists => "the account exists with another currency, owner or float",
             Self::AccountNotEmpty => "the account has money or waits for some",
-            Self::RegistryConflict => "it contradicts the registered assets, institutions or keys",
+            Self::RegistryConflict => "it contradicts the registry or an order under way",
             Self::LimitReached => "a limit of the chain is reached",
             Self::StatusConflict => "a closed account stays closed",
             Self::WeakKey => "signatures of this key can be forged",

@@ -139,7 +139,8 @@ outcome_codes! {
     CreditAccountClosed = 25 "credit_account_closed",
     /// There is not enough money. The receipt's detail is the available amount.
     InsufficientFunds = 30 "insufficient_funds",
-    /// Too many refunds of this merchant, or of the chain, already wait for money.
+    /// Too many refunds of this merchant, or of the chain, already wait for money. Or a transfer
+    /// could not follow a payee who moved.
     TooManyWaiting = 31 "too_many_waiting",
     /// The id was already used for a payment or operation with other content.
     IdReused = 40 "id_reused",
@@ -156,7 +157,7 @@ outcome_codes! {
     OwnerSignatureInvalid = 52 "owner_signature_invalid",
     /// The batch's key is not registered for its institution.
     UnknownKey = 53 "unknown_key",
-    /// The account's slot belongs to another chain. The detail is the version of the route table.
+    /// The account's slot belongs to another chain, or is on its way.
     Moved = 60 "moved",
     /// This kind of payment or operation does not run on this chain.
     WrongChain = 61 "wrong_chain",

@@ -16,6 +16,7 @@ pub mod denial;
 mod growing_buffer;
 pub mod node;
 mod outcomes;
+pub mod outdated;
 pub mod peer;
 pub mod query;
 pub mod router;

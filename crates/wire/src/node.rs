@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::{Batch, Certificate, Delivery, Header};
 use tributary_types::codec::{Decode, Encode};
-use tributary_types::{AccountId, BlockHeight, ChainId, Receipt};
+use tributary_types::{AccountId, BlockHeight, ChainId, Hash, Receipt};
 
 use crate::canonical::{self, Canonical};
 use crate::query::{Answer, Query};
@@ -65,6 +65,11 @@ pub enum NodeRequestOf<B> {
     },
     /// From routers: reads with the rights of one merchant of the router's institution.
     MerchantQuery { chain: ChainId, merchant: AccountId, query: Query },
+    /// From routers: as `Query` or `MerchantQuery`, for a client that knows that slots move,
+    /// and this many active chains.
+    QueryOfChains { chain: ChainId, chains: u64, merchant: Option<AccountId>, query: Query },
+    /// From nodes: asks for the hash of the genesis.
+    Cluster,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,6 +86,7 @@ pub enum NodeReply {
     Blocks(Vec<ArchivedBlock>),
     /// The request was not executed, or its outcome is unknown.
     Error(NodeError),
+    Cluster(Hash),
 }
 
 /// The outcomes of a batch.

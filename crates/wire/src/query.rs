@@ -3,7 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
-use tributary_ledger::proof::{OutcomeProof, RoutesProof, StateProof};
+use tributary_ledger::proof::{OutcomeProof, RoutesProof, ShapeProof, StateProof};
+use tributary_ledger::shape::ShapeView;
 use tributary_ledger::{
     AccountHolds, AccountView, BooksReport, ChannelStatus, Hold, KeptKey, KeyScope, MerchantView,
     ProxyView, RefundedPayment, RulesView, SettlementStatus,
@@ -48,7 +49,8 @@ pub enum Query {
     },
     /// The chain's double-entry totals, and the amounts in its channels.
     Books,
-    /// How far each channel has sent and received.
+    /// How far each channel has sent and received. The HF chain leaves out chains that are not
+    /// active, so that no client waits for them.
     Channels,
     /// What a user chain has not settled yet.
     Settlement,
@@ -73,15 +75,15 @@ pub enum Query {
     Outcome(PaymentId),
     /// As [`Query::ProvePayment`], also for outcomes that the first release does not know.
     ProveOutcome(PaymentId),
-    /// An open hold.
-    Hold(PaymentId),
+    /// An open hold of a payer.
+    Hold(AccountId, PaymentId),
     /// A user's held money, and its next [`PAGE_ENTRIES_MAX`] open holds.
     Holds {
         account: AccountId,
         after: Option<PaymentId>,
     },
-    /// The refunded sum of a payment.
-    Refunded(PaymentId),
+    /// The refunded sum of a payer's payment.
+    Refunded(AccountId, PaymentId),
     Key(KeyScope),
     /// What everyone may read of a merchant, on the HF chain.
     MerchantProfile(AccountId),
@@ -89,6 +91,29 @@ pub enum Query {
     MerchantProfiles {
         from: u32,
     },
+    /// Added chains, slots and moves, on the HF chain.
+    Shape,
+    /// The added chains and the route table with their proof, on the HF chain.
+    ProveShape,
+    /// As [`Query::Channels`], with the chains that are not active.
+    AllChannels,
+}
+
+impl Query {
+    /// Whether clients put the answers of several chains together. The result is wrong if one of
+    /// the chains is left out.
+    #[must_use]
+    pub const fn needs_all_chains(&self) -> bool {
+        matches!(
+            self,
+            Self::Payment(_)
+                | Self::Outcome(_)
+                | Self::History { .. }
+                | Self::Proxy(_)
+                | Self::Settlement
+                | Self::Books
+        )
+    }
 }
 
 /// The answer to a [`Query`], and the block whose state was read.
@@ -132,6 +157,8 @@ pub enum AnswerValue {
     MerchantProfiles(Vec<MerchantProfile>),
     /// To [`Query::Outcome`]: the id has an outcome here that the caller may not read.
     Withheld,
+    Shape(Option<Box<ShapeView>>),
+    ShapeProof(Option<Box<ShapeProof>>),
 }
 
 /// What a payer needs to know of a merchant.

@@ -51,6 +51,12 @@ pub enum RouterRequest {
     },
     /// Asks every replica for the newest version of the rules that its program knows.
     KnownRules,
+    /// As `Query`, from a client that knows that slots move, and this many active chains.
+    QueryOfChains {
+        chain: ChainId,
+        chains: u64,
+        query: Query,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

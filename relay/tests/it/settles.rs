@@ -119,7 +119,7 @@ fn payments_are_settled_and_acknowledged() {
     wait_until_received(&cluster, 210);
     wait_until_quiet(&cluster);
     eventually("the relay is ready", || {
-        health::missing(relay.relay.channels()).is_empty().then_some(())
+        health::missing(&relay.relay.channels().borrow()).is_empty().then_some(())
     });
 }
 

@@ -219,9 +219,11 @@ impl Handler for Node {
         let reply = match decode(&payload).map_err(|error| error.to_string())? {
             NodeRequest::Submit(batch) => self.submit(batch.0).await,
             NodeRequest::Query { chain, query }
+            | NodeRequest::QueryOfChains { chain, query, .. }
             | NodeRequest::MerchantQuery { chain, query, .. } => self.query(chain, &query),
             NodeRequest::Deliver { .. }
             | NodeRequest::Outgoing { .. }
+            | NodeRequest::Cluster
             | NodeRequest::Blocks { .. } => {
                 return Err("a router delivers nothing".to_owned());
             }

@@ -35,7 +35,8 @@ async fn an_unknown_chain_is_reported() {
     let cluster = Cluster::start(RouterLimits::default()).await;
     let request = RouterRequest::Query { chain: ChainId::new(77), query: Query::Books };
     let reply = cluster.front_end("a").ask(&request).await;
-    let (field, rule) = ("chain".to_owned(), "chain 77 is not in the genesis".to_owned());
+    let (field, rule) =
+        ("chain".to_owned(), "chain 77 is not in this router's topology".to_owned());
     assert_eq!(reply, RouterReply::Error(RouterError::Malformed { field, rule }));
 }
 

@@ -67,6 +67,7 @@ impl Cluster {
             nodes.push(listener);
         }
         let config = LoadedConfig {
+            topology_file: None,
             institution: Some((INSTITUTION, key.clone())),
             credentials: issue(&authority, Role::Router(INSTITUTION), "router-1"),
             genesis: genesis.clone(),
@@ -95,7 +96,7 @@ impl Cluster {
 
     /// Payments and operations that wait in the router or are under way to a chain.
     pub fn items(&self, chain: ChainId) -> usize {
-        self.router.handler().queues[&chain].items()
+        self.router.handler().queues.borrow()[&chain].items()
     }
 
     /// Starts a payment, and returns once it is in the router's queue.

@@ -87,7 +87,7 @@ fn forge(message: &mut Message, drawn: u64) -> Option<&'static str> {
             forge_registry(change);
             Some("lie: a forged registry")
         }
-        Message::ValidatorSet(_) => None,
+        Message::ValidatorSet(_) | Message::Shape(_) => None,
     }
 }
 

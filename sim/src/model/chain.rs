@@ -155,7 +155,7 @@ impl Chain {
                     self.change_registry(change);
                     Some(())
                 }
-                Message::ValidatorSet(_) => None,
+                Message::ValidatorSet(_) | Message::Shape(_) => None,
             };
             taken.ok_or_else(|| {
                 let sent = format!("{message:?} of chain {source}");

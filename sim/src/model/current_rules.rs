@@ -6,8 +6,8 @@ use tributary_types::{BlockHeight, InstitutionId, OutcomeCode, TimeMs};
 use super::chain::{Chain, Refused};
 use super::rules::Version;
 
-/// The only version that an operator can set.
-const SETTABLE: u64 = 6;
+/// The versions that an operator can set.
+const SETTABLE: [u64; 2] = [6, 7];
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct CurrentRules {
@@ -35,7 +35,7 @@ impl Chain {
     }
 
     pub(super) fn accept_rules(&mut self, by: InstitutionId, set: SetRules) -> Result<(), Refused> {
-        if set.version != SETTABLE {
+        if !SETTABLE.contains(&set.version) {
             return Err(OutcomeCode::Malformed.into());
         }
         if set.chain != self.id {
@@ -51,7 +51,7 @@ impl Chain {
     pub(super) fn apply_new_rules(&mut self) {
         let current = &mut self.current;
         for set in &self.block.new_rules {
-            if current.version != set.version {
+            if current.version < set.version {
                 (current.version, current.since) = (set.version, self.block.height);
             }
             current.limits = set.limits.unwrap_or(current.limits);

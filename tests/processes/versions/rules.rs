@@ -6,7 +6,8 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 use super::mixed::MixedCluster;
-use crate::cluster::{text, wait_until};
+use super::release::Programs;
+use crate::cluster::{Cluster, SMALL, scratch, text, wait_until};
 
 #[test]
 fn the_upgrade_waits_for_every_replica_and_old_front_ends_and_relays_go_on() {
@@ -32,6 +33,25 @@ fn the_upgrade_waits_for_every_replica_and_old_front_ends_and_relays_go_on() {
     cluster.says(&format!("pay ann shop 10.00 --id {before}"), 0, &["not paid again"]);
     old_front_ends_read_everything(&mixed, &before);
     an_old_node_stops_with_a_sentence(&mixed);
+}
+
+#[test]
+fn old_front_ends_of_a_grown_cluster_pay_and_get_no_wrong_answer() {
+    let files = scratch();
+    let Some(released) = Programs::released(files.path()) else { return };
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    cluster.says("chain add", 0, &[]);
+    cluster.says("chain move --slots 0-16383 --to 4", 0, &[]);
+    let paid = released.json(cluster.path(), &["pay", "ann", "shop", "100"]);
+    let id = paid["id"].as_str().expect("an id");
+    cluster.says(&format!("payment {id}"), 0, &["committed"]);
+    for read in [&["payment", id][..], &["account", "ann"], &["merchants", "--settled"], &["books"]]
+    {
+        let output = released.run_raw(cluster.path(), read);
+        assert!(!output.status.success(), "{read:?}");
+        assert!(text(&output.stderr).contains("slots have moved"), "{}", released.failure(&output));
+    }
 }
 
 fn proof_file(mixed: &MixedCluster) -> String {

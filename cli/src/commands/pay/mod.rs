@@ -145,7 +145,7 @@ async fn parties(
         (None, None) => names::find(client, root, to).await.context("give --currency")?.asset,
     };
     let payee = payee.or(unread.map(|id| Found { id, asset, label: id.to_string() }));
-    let issuer = client.issuer(asset, client.chain_of(account));
+    let issuer = client.issuer_of(account, asset);
     let issuer = || Found { id: issuer, asset, label: ISSUER.to_owned() };
     Ok((payer.unwrap_or_else(issuer), payee.unwrap_or_else(issuer), asset))
 }

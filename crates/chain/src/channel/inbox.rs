@@ -119,6 +119,9 @@ pub enum InboxError {
     /// The source's quorum certified a message that an honest chain never sends.
     #[error("message {sequence} breaks a rule: {rule}")]
     BrokenRule { sequence: u64, rule: String },
+    /// The delivery can be repeated after the upgrade.
+    #[error("the messages need newer rules: an operator must run `tributary rules upgrade`")]
+    OldRules,
 }
 
 /// Why a validator set cannot replace the registered one.

@@ -79,6 +79,12 @@ impl Outbox {
         self.pending.len()
     }
 
+    /// The size of the unacknowledged messages.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.pending.iter().map(|pending| pending.bytes).sum()
+    }
+
     /// Whether all messages are acknowledged.
     #[must_use]
     pub fn is_empty(&self) -> bool {

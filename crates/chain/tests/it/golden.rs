@@ -89,6 +89,7 @@ fn action_name(action: &Action) -> &'static str {
         Action::SetFloat(_) => "action set float",
         Action::Register(_) => "action register",
         Action::SetRules(_) => "action set rules",
+        Action::ChangeShape(_) => "action change shape",
     }
 }
 
@@ -111,6 +112,7 @@ fn message_name(message: &Message) -> &'static str {
         Message::Merchant(_) => "message merchant",
         Message::Registry(_) => "message registry",
         Message::ValidatorSet(_) => "message validator set",
+        Message::Shape(_) => "message shape",
     }
 }
 

@@ -7,6 +7,7 @@ use tributary_chain::operation::{
     RegistryChange, SetFloat, SetStatus,
 };
 use tributary_chain::set_rules::SetRules;
+use tributary_chain::shape::{ShapeBytes, ShapeChange};
 use tributary_chain::{
     AccountStatus, Action, Batch, Counters, Message, Operation, Statement, StatementRow,
 };
@@ -85,6 +86,7 @@ pub fn actions() -> Vec<Action> {
         Action::SetFloat(SetFloat { account: merchant(), float: float() }),
         Action::Register(registry_changes().remove(0)),
         Action::SetRules(SetRules { chain: ChainId::new(2), version: 6, limits: None }),
+        Action::ChangeShape(ShapeChange::AbortMove(3)),
     ]
 }
 
@@ -157,5 +159,6 @@ pub fn messages() -> Vec<Message> {
         }),
         Message::Registry(registry_changes().remove(2)),
         Message::ValidatorSet(validator_set(1, &[1, 2, 4])),
+        Message::Shape(ShapeBytes(vec![6, 1])),
     ]
 }

@@ -176,6 +176,9 @@ impl ChainMetrics {
 
     fn channels(&mut self, ledger: &Ledger, now: Instant) {
         for status in ledger.channel_status() {
+            if ledger.is_inactive(status.peer) {
+                continue;
+            }
             let label = &self.label;
             let channel = self.channels.entry(status.peer).or_insert_with(|| {
                 let labels = [("chain", label.clone()), ("peer", status.peer.to_string())];

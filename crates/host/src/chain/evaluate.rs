@@ -1,7 +1,9 @@
 //! Reads that the state alone answers: pure functions of the ledger.
 
 use tributary_ledger::{Ledger, MerchantView};
+use tributary_types::AccountId;
 use tributary_wire::node::NodeError;
+use tributary_wire::outdated;
 use tributary_wire::query::{AnswerValue, MerchantProfile, PAGE_ENTRIES_MAX, Query};
 
 use super::input::{AsOf, Found, StateRead};
@@ -18,11 +20,21 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
         height: header.height,
         time: header.time,
         restricts_reads: ledger.restricts_reads(),
+        chains_needed: ledger.chains_needed(),
     };
     if matches!(read, StateRead::Proof(_)) && !header.has_state_root() {
         return Err(NodeError::Unavailable("the state has moved on: ask again".to_owned()));
     }
+    if let Some(account) = account_of(read).filter(|account| ledger.is_elsewhere(*account)) {
+        let reason = format!("account {account} is not on chain {}; connect again", ledger.chain());
+        return Err(NodeError::Refused(outdated::text(&reason)));
+    }
     let found = match read {
+        StateRead::ShapeProof => Found::ShapeProof(
+            ledger
+                .prove_shape()
+                .map(|parts| Box::new(ProofCapture { header: header.clone(), parts })),
+        ),
         StateRead::State(query) => Found::State(Box::new(state(ledger, query)?)),
         StateRead::Merchants { reader, from, limit } => {
             let page = merchants(ledger, reader.under_rules(as_of.restricts_reads), *from, *limit);
@@ -34,6 +46,21 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
         StateRead::RoutesProof => Found::RoutesProof(ProofCapture::of_routes(ledger).map(Box::new)),
     };
     Ok((as_of, found))
+}
+
+/// The account whose present chain must answer.
+fn account_of(read: &StateRead) -> Option<AccountId> {
+    match read {
+        StateRead::Proof(account)
+        | StateRead::State(
+            Query::Account(account)
+            | Query::Holds { account, .. }
+            | Query::Hold(account, _)
+            | Query::Refunded(account, _),
+        ) => Some(*account),
+        StateRead::State(Query::Key(scope)) => Some(scope.routing_account()),
+        _ => None,
+    }
 }
 
 fn merchants(ledger: &Ledger, reader: Reader, from: u32, limit: u32) -> Vec<MerchantView> {
@@ -64,14 +91,19 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
             AnswerValue::Institutions(later.take(PAGE_ENTRIES_MAX as usize).cloned().collect())
         }
         Query::Books => AnswerValue::Books(Box::new(ledger.books())),
-        Query::Channels => AnswerValue::Channels(ledger.channel_status()),
+        Query::Shape => AnswerValue::Shape(ledger.shape().map(Box::new)),
+        Query::Channels => {
+            let all = ledger.channel_status().into_iter();
+            AnswerValue::Channels(all.filter(|it| !ledger.is_inactive(it.peer)).collect())
+        }
+        Query::AllChannels => AnswerValue::Channels(ledger.channel_status()),
         Query::Settlement => AnswerValue::Settlement(ledger.settlement_status()),
         Query::Rules => AnswerValue::Rules(ledger.rules()),
-        Query::Hold(id) => AnswerValue::Hold(ledger.hold(*id)),
+        Query::Hold(payer, id) => AnswerValue::Hold(ledger.hold(*payer, *id)),
         Query::Holds { account, after } => {
             AnswerValue::Holds(ledger.holds_of(*account, *after, PAGE_ENTRIES_MAX as usize))
         }
-        Query::Refunded(id) => AnswerValue::Refunded(ledger.refunded(*id)),
+        Query::Refunded(payer, id) => AnswerValue::Refunded(ledger.refunded(*payer, *id)),
         Query::Key(scope) => AnswerValue::Key(ledger.kept_key(scope)),
         Query::Status
         | Query::Merchants { .. }
@@ -82,6 +114,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::History { .. }
         | Query::ProveAccount(_)
         | Query::ProvePayment(_)
+        | Query::ProveShape
         | Query::ProveRoutes => {
             return Err(NodeError::Refused("not a query of the state".to_owned()));
         }

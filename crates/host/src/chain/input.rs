@@ -11,7 +11,7 @@ use std::time::Instant;
 use tokio::sync::oneshot;
 use tributary_chain::channel::OutboxSlice;
 use tributary_chain::{Batch, Delivery};
-use tributary_ledger::proof::{RoutesProofParts, StateProofParts};
+use tributary_ledger::proof::{RoutesProofParts, ShapeProofParts, StateProofParts};
 use tributary_replica::PeerMessage;
 use tributary_types::{AccountId, BlockHeight, ChainId, PaymentId, Position, PublicKey, TimeMs};
 use tributary_wire::node::{NodeError, Submitted};
@@ -117,6 +117,8 @@ pub enum StateRead {
     Proof(AccountId),
     /// The proof of the route table. Only the HF chain has one; all its headers have a state root.
     RoutesProof,
+    /// The same for the added chains.
+    ShapeProof,
 }
 
 /// The state that a read was answered from.
@@ -124,6 +126,8 @@ pub enum StateRead {
 pub struct AsOf {
     /// Whether its rules show an institution only what concerns it.
     pub restricts_reads: bool,
+    /// A reader that knows fewer active chains may leave some out.
+    pub chains_needed: u64,
     pub height: BlockHeight,
     /// Block time.
     pub time: TimeMs,
@@ -141,4 +145,5 @@ pub enum Found {
     Proof(Option<Box<ProofCapture<StateProofParts>>>),
     /// `None` on a user chain.
     RoutesProof(Option<Box<ProofCapture<RoutesProofParts>>>),
+    ShapeProof(Option<Box<ProofCapture<ShapeProofParts>>>),
 }

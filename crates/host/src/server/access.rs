@@ -7,6 +7,7 @@
 //! | query | router, relay, node, auditor; [`crate::rights`] limits the answer |
 //! | merchant's query | router, for its own institution's merchants |
 //! | blocks | node; from rules 6 only one that hosts the chain |
+//! | cluster | node |
 //! | peer frame | node, as the validator that the topology places there |
 
 use tributary_service::Topology;
@@ -28,13 +29,16 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
             Err(NodeError::Refused(sentence))
         }
         (NodeRequest::Deliver { .. } | NodeRequest::Outgoing { .. }, Role::Relay)
-        | (NodeRequest::Query { .. }, Role::Router(_) | Role::Relay | Role::Node | Role::Auditor)
-        | (NodeRequest::Blocks { .. }, Role::Node) => Ok(()),
-        (NodeRequest::MerchantQuery { merchant, .. }, Role::Router(institution))
-            if Reader::Institution(institution).covers(*merchant) =>
-        {
-            Ok(())
-        }
+        | (
+            NodeRequest::Query { .. } | NodeRequest::QueryOfChains { merchant: None, .. },
+            Role::Router(_) | Role::Relay | Role::Node | Role::Auditor,
+        )
+        | (NodeRequest::Blocks { .. } | NodeRequest::Cluster, Role::Node) => Ok(()),
+        (
+            NodeRequest::MerchantQuery { merchant, .. }
+            | NodeRequest::QueryOfChains { merchant: Some(merchant), .. },
+            Role::Router(institution),
+        ) if Reader::Institution(institution).covers(*merchant) => Ok(()),
         _ => Err(NodeError::Forbidden(peer.role.kind().to_string())),
     }
 }

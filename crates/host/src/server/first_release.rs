@@ -32,6 +32,8 @@ pub fn reword(value: AnswerValue) -> Result<AnswerValue, NodeError> {
 const fn is_newer(proof: &OutcomeProof) -> bool {
     match &proof.subject {
         OutcomeSubject::Payment(_) => proof.receipt.code.is_of_terms(),
-        OutcomeSubject::Operation(operation) => matches!(operation.action, Action::SetRules(_)),
+        OutcomeSubject::Operation(operation) => {
+            matches!(operation.action, Action::SetRules(_) | Action::ChangeShape(_))
+        }
     }
 }

@@ -24,10 +24,10 @@ use tributary_replica::PeerMessage;
 use tributary_transport::{FairLimit, FairPermit, Handler, Identity, Role};
 use tributary_types::ChainId;
 use tributary_types::codec::decode_shared;
-use tributary_wire::Canonical;
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::Query;
+use tributary_wire::{Canonical, outdated};
 
 use crate::archive::search::IdWindow;
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, PeerInput};
@@ -119,11 +119,16 @@ impl Server {
                 Ok(NodeReply::Outgoing(found.map(|delivery| Box::new(Canonical(delivery)))))
             }
             NodeRequest::Query { chain, query } => {
-                self.query(caller, Reader::of(caller.role), chain, query).await
+                self.query(caller, Reader::of(caller.role), 0, chain, query).await
             }
             NodeRequest::MerchantQuery { chain, merchant, query } => {
-                self.query(caller, Reader::Merchant(merchant), chain, query).await
+                self.query(caller, Reader::Merchant(merchant), 0, chain, query).await
             }
+            NodeRequest::QueryOfChains { chain, chains, merchant, query } => {
+                let reader = merchant.map_or(Reader::of(caller.role), Reader::Merchant);
+                self.query(caller, reader, chains, chain, query).await
+            }
+            NodeRequest::Cluster => Ok(NodeReply::Cluster(self.cluster.hash)),
             NodeRequest::Blocks { chain, from, to } => {
                 let (chain, reads) = (self.chain(chain)?, &self.queries.archive);
                 if chain.published.get().is_some_and(|it| it.restricts_reads)
@@ -143,6 +148,7 @@ impl Server {
         &self,
         caller: &Arc<Identity>,
         reader: Reader,
+        chains: u64,
         chain: ChainId,
         query: Query,
     ) -> Result<NodeReply, NodeError> {
@@ -152,7 +158,7 @@ impl Server {
             Query::Status | Query::KnownRules => None,
             _ => Some(self.waiter(caller, chain.chain)?),
         };
-        Ok(NodeReply::Answer(Box::new(self.queries.answer(chain, reader, query).await?)))
+        Ok(NodeReply::Answer(Box::new(self.queries.answer(chain, reader, chains, query).await?)))
     }
 
     fn chain(&self, chain: ChainId) -> Result<&ChainHandle, NodeError> {
@@ -226,7 +232,9 @@ impl Handler for Server {
         };
         drop(payload);
         let reply = self.answer(&peer, request).await.unwrap_or_else(|error| {
-            if matches!(error, NodeError::Refused(_) | NodeError::Forbidden(_)) {
+            // Every client learns of moved slots by a refusal.
+            let is_usual = matches!(&error, NodeError::Refused(text) if outdated::is_one(text));
+            if matches!(error, NodeError::Refused(_) | NodeError::Forbidden(_)) && !is_usual {
                 self.refusals.note(&peer.to_string(), &error.to_string());
             }
             NodeReply::Error(error)

@@ -56,6 +56,23 @@ pub async fn routes(
     Ok((as_of, AnswerValue::RoutesProof(Some(Box::new(proof)))))
 }
 
+/// As [`routes`], with the added chains.
+pub async fn shape(
+    queries: &Queries,
+    chain: &ChainHandle,
+) -> Result<(AsOf, AnswerValue), NodeError> {
+    let (as_of, Found::ShapeProof(capture)) = chain.read_state(StateRead::ShapeProof).await? else {
+        return Err(wrong_reply_kind());
+    };
+    let Some(capture) = capture.filter(|_| as_of.height > BlockHeight::new(0)) else {
+        return Ok((as_of, AnswerValue::ShapeProof(None)));
+    };
+    let Certified { header, descendants, certificate } =
+        certified(queries, chain, capture.header.height).await?;
+    let proof = capture.parts.certified(header, descendants, certificate);
+    Ok((as_of, AnswerValue::ShapeProof(Some(Box::new(proof)))))
+}
+
 /// Proves the latest outcome of a payment or operation.
 pub async fn payment(
     queries: &Queries,

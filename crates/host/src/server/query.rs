@@ -4,9 +4,9 @@
 use tributary_ledger::rules_version::RULES_MAX;
 use tributary_types::AccountId;
 use tributary_types::Position;
-use tributary_wire::denial;
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query, ReplicaStatus};
+use tributary_wire::{denial, outdated};
 
 use super::archive_reads::ArchiveReads;
 use super::{first_release, payment, prove};
@@ -25,11 +25,12 @@ pub struct Queries {
 }
 
 impl Queries {
-    /// Answers with what `reader` may see.
+    /// Answers with what `reader` may see. It knows `chains` active chains; 0 if it did not say.
     pub async fn answer(
         &self,
         chain: &ChainHandle,
         reader: Reader,
+        chains: u64,
         query: Query,
     ) -> Result<Answer, NodeError> {
         let check = |as_of: AsOf| {
@@ -40,6 +41,11 @@ impl Queries {
         let (as_of, value) = self.read(chain, reader, query.clone()).await?;
         // The replica may have been behind the upgrade of its rules at the first check.
         let reader = check(as_of)?;
+        if query.needs_all_chains() && chains < as_of.chains_needed {
+            return Err(NodeError::Refused(outdated::text(
+                "this read needs a client and a router that follow them (rules version 7)",
+            )));
+        }
         let submitter = match reader {
             Reader::Institution(_) => payment::submitter(self, chain, &value).await?,
             _ => None,
@@ -72,9 +78,9 @@ impl Queries {
             Query::KnownRules => (status(chain)?.0, AnswerValue::KnownRules(RULES_MAX)),
             Query::Account(_)
             | Query::Rules
-            | Query::Hold(_)
+            | Query::Hold(..)
             | Query::Holds { .. }
-            | Query::Refunded(_)
+            | Query::Refunded(..)
             | Query::Key(_)
             | Query::Proxy(_)
             | Query::Merchant(_)
@@ -84,6 +90,8 @@ impl Queries {
             | Query::Institutions { .. }
             | Query::Books
             | Query::Channels
+            | Query::AllChannels
+            | Query::Shape
             | Query::Settlement => state(chain, StateRead::State(query)).await?,
             Query::Merchants { from, limit } => {
                 state(chain, StateRead::Merchants { reader, from, limit }).await?
@@ -99,6 +107,7 @@ impl Queries {
             Query::ProvePayment(id) | Query::ProveOutcome(id) => {
                 prove::payment(self, chain, id).await?
             }
+            Query::ProveShape => prove::shape(self, chain).await?,
             Query::ProveRoutes => prove::routes(self, chain).await?,
         })
     }
@@ -165,6 +174,7 @@ fn status(chain: &ChainHandle) -> Result<(AsOf, AnswerValue), NodeError> {
             height: status.height,
             time: published.time,
             restricts_reads: published.restricts_reads,
+            chains_needed: 0,
         },
         value,
     ))

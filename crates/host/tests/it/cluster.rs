@@ -127,6 +127,7 @@ impl Cluster {
             key: seed_path(&self.dir, place.chain, place.validator),
         };
         NodeConfig {
+            birth: None,
             name: entry.name.clone(),
             genesis: path("genesis.json"),
             topology: path("topology.toml"),

@@ -106,7 +106,7 @@ fn files_that_do_not_fit_together_are_named() {
     let cluster = Cluster::new(1);
     let map = toml::to_string(&cluster.topology).unwrap();
     for (from, to, expected) in [
-        ("chain = 2", "chain = 3", "topology: chain 3 is not in the genesis"),
+        ("chain = 2", "chain = 0", "topology: chain 0 is not in the genesis"),
         ("validator = 0", "validator = 5", "chain 1 has 1 validators, there is no number 5"),
         (
             "\"hf-aggregator\"",

@@ -117,7 +117,8 @@ pub fn check_books(reports: &[BooksReport]) -> Result<BooksSummary, BooksError> 
         }
         for channel in &report.channels {
             let peer = by_chain.get(&channel.peer).ok_or(BooksError::Missing(channel.peer))?;
-            if report.chain < channel.peer {
+            if report.chain < channel.peer || peer.channels.iter().all(|it| it.peer != report.chain)
+            {
                 check_pair(report, channel, peer, &mut summaries)?;
             }
         }
@@ -150,7 +151,9 @@ fn check_pair(
     summaries: &mut BTreeMap<AssetId, AssetSummary>,
 ) -> Result<(), BooksError> {
     let second_channel = second.channels.iter().find(|channel| channel.peer == first.chain);
-    let second_channel = second_channel.ok_or(BooksError::Missing(first.chain))?;
+    // A chain that has not learnt of an added one has exchanged nothing with it.
+    let unopened = ChannelBooks::default();
+    let second_channel = second_channel.unwrap_or(&unopened);
     check_age(first, first_channel, second, second_channel)?;
     check_age(second, second_channel, first, first_channel)?;
     let mut in_flight = BTreeMap::new();

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use tributary_chain::message::{Fund, FundRequest, Statement, StatementRow};
 use tributary_chain::{AccountStatus, Counters, Message};
-use tributary_types::{Amount, AssetId, ChainId};
+use tributary_types::{Amount, AssetId, ChainId, TimeMs};
 
 use crate::account::ControlTotals;
 use crate::core::Core;
@@ -16,6 +16,7 @@ use crate::hf::{HfChain, LastStatement};
 use crate::limits::PROXY_TOTAL_MAX;
 use crate::merchant::Merchant;
 use crate::refusal::RuleBroken;
+use crate::shape::ShapeMessage;
 use crate::table::ROWS_AHEAD;
 
 /// A merchant's new totals after one checked row.
@@ -37,10 +38,12 @@ impl HfChain {
         core: &mut Core,
         source: ChainId,
         message: &Message,
+        time: TimeMs,
     ) -> Result<(), RuleBroken> {
         match message {
             Message::Statement(statement) => self.credit(core, source, statement),
             Message::FundRequest(request) => self.answer(core, source, request),
+            Message::Shape(bytes) => core.receive_report(source, &ShapeMessage::of(bytes)?, time),
             _ => Err(RuleBroken("message that user chains never send to the HF chain")),
         }
     }

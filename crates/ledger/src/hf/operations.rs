@@ -6,7 +6,7 @@ use tributary_chain::message::MerchantNotice;
 use tributary_chain::operation::{
     Action, FloatPolicy, OpenMerchant, RegistryChange, SetFloat, SetStatus,
 };
-use tributary_types::{AccountClass, ChainId, InstitutionId, OutcomeCode};
+use tributary_types::{AccountClass, InstitutionId, OutcomeCode, TimeMs};
 
 use crate::core::Core;
 use crate::hf::HfChain;
@@ -25,6 +25,7 @@ impl HfChain {
         core: &mut Core,
         institution: InstitutionId,
         action: &Action,
+        time: TimeMs,
     ) -> Result<(), Refusal> {
         match action {
             Action::OpenMerchant(open) => self.open_merchant(core, institution, open),
@@ -32,6 +33,7 @@ impl HfChain {
             Action::SetFloat(set) => self.set_float(core, institution, set),
             Action::Register(change) => register(core, institution, change),
             Action::SetRules(set) => core.check_rules_change(institution, set),
+            Action::ChangeShape(change) => self.change_shape(core, institution, change, time),
             Action::OpenAccount(_) | Action::SetAccountStatus(_) => {
                 Err(OutcomeCode::WrongChain.into())
             }
@@ -58,7 +60,7 @@ impl HfChain {
         if !check_opening(&self.merchants, open.account, is_same)? {
             return Ok(());
         }
-        announce(core, &Message::Merchant(merchant.notice()))?;
+        core.announce(&Message::Merchant(merchant.notice()))?;
         self.merchants.insert(merchant);
         Ok(())
     }
@@ -103,7 +105,7 @@ impl HfChain {
     ) -> Result<(), Refusal> {
         let mut changed = self.merchants.row(number).clone();
         change(&mut changed);
-        announce(core, &Message::Merchant(changed.notice()))?;
+        core.announce(&Message::Merchant(changed.notice()))?;
         *self.merchants.row_mut(number) = changed;
         Ok(())
     }
@@ -111,7 +113,7 @@ impl HfChain {
 
 impl Merchant {
     /// The merchant's properties that user chains need.
-    const fn notice(&self) -> MerchantNotice {
+    pub(crate) const fn notice(&self) -> MerchantNotice {
         MerchantNotice {
             account: self.id,
             asset: self.asset,
@@ -137,21 +139,8 @@ fn register(
         _ => OutcomeCode::RegistryConflict,
     })?;
     if changes {
-        announce(core, &Message::Registry(change.clone()))?;
+        core.announce(&Message::Registry(change.clone()))?;
         core.change_registry(change);
-    }
-    Ok(())
-}
-
-/// Sends a message to every user chain that is not given up. Sends nothing if an outbox is full.
-fn announce(core: &mut Core, message: &Message) -> Result<(), Refusal> {
-    let is_active = |chain: &ChainId| !core.is_given_up(*chain);
-    let chains: Vec<_> = core.rules.user_chains.iter().copied().filter(is_active).collect();
-    if !chains.iter().all(|chain| core.channels.can_send_request(*chain)) {
-        return Err(OutcomeCode::LimitReached.into());
-    }
-    for chain in chains {
-        core.channels.send(chain, message.clone());
     }
     Ok(())
 }

@@ -20,6 +20,10 @@ use crate::view::StoredOutcome;
 pub(crate) struct Fingerprint(u64);
 
 impl Fingerprint {
+    pub(crate) const fn bits(self) -> u64 {
+        self.0
+    }
+
     pub(crate) fn of_blake3(hash: Hash) -> Self {
         let [a, b, c, d, e, f, g, ..] = *hash.as_bytes();
         Self(u64::from_le_bytes([0, a, b, c, d, e, f, g]))

@@ -3,7 +3,7 @@
 //! Held money stays in the payer's balance, but only a capture can spend it. So a hold, its void
 //! and its expiry move no money. A capture is an ordinary payment in books and histories.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tributary_types::{
@@ -68,14 +68,15 @@ struct Payers {
     held: BTreeMap<u32, u128>,
     /// Whether a payer is in `held`. Payments of all other payers read only this.
     bits: Vec<u64>,
-    ids: BTreeSet<(u32, u128)>,
 }
 
 impl Entry for Hold {
+    /// Payer and id. Payers from different chains may have used the same id.
+    type Key = (u128, u128);
     const COUNT_MAX: usize = HOLDS_MAX;
 
-    fn key(&self) -> u128 {
-        self.id.get()
+    fn key(&self) -> Self::Key {
+        (self.payer.get(), self.id.get())
     }
 
     fn time(&self) -> TimeMs {
@@ -111,7 +112,6 @@ impl Payers {
 
     fn add(&mut self, payer: u32, hold: &Hold) {
         self.set_held(payer, self.held(payer) + hold.remaining.get());
-        self.ids.insert((payer, hold.key()));
     }
 }
 
@@ -211,6 +211,16 @@ impl Core {
         }
     }
 
+    /// Adds a hold from another chain. `false` if it exists or is not covered.
+    pub(crate) fn adopt_hold(&mut self, hold: Hold) -> bool {
+        let Holds { table, payers } = &self.terms.holds;
+        let payer = self.covering_payer(payers, &hold).filter(|_| table.get(hold.key()).is_none());
+        let Some(payer) = payer else { return false };
+        self.terms.holds.table.insert(hold);
+        self.terms.holds.payers.add(payer, &hold);
+        true
+    }
+
     /// Derives the sums of the payers after a restore. `false` if a hold is not covered.
     pub(crate) fn restore_held_sums(&mut self) -> bool {
         self.derived_payers().map(|payers| self.terms.holds.payers = payers).is_some()
@@ -219,19 +229,21 @@ impl Core {
     /// Whether every hold is covered by its payer's balance and counted in its sum.
     pub(crate) fn are_holds_consistent(&self) -> bool {
         let known = &self.terms.holds.payers;
-        self.derived_payers().is_some_and(|it| it.held == known.held && it.ids == known.ids)
+        self.derived_payers().is_some_and(|it| it.held == known.held)
     }
 
     fn derived_payers(&self) -> Option<Payers> {
         let mut payers = Payers::default();
         for hold in self.terms.holds.table.iter() {
-            let payer = self.accounts.find(hold.payer)?;
-            if hold.remaining.is_zero() || hold.remaining > self.available(&payers, payer) {
-                return None;
-            }
-            payers.add(payer, hold);
+            payers.add(self.covering_payer(&payers, hold)?, hold);
         }
         Some(payers)
+    }
+
+    /// The payer's row, if its available money covers a further hold.
+    fn covering_payer(&self, payers: &Payers, hold: &Hold) -> Option<u32> {
+        let payer = self.accounts.find(hold.payer).filter(|_| !hold.remaining.is_zero())?;
+        (hold.remaining <= self.available(payers, payer)).then_some(payer)
     }
 
     #[inline(never)]
@@ -250,20 +262,19 @@ impl Core {
     ) -> Result<Hold, Refusal> {
         let payment = context.payment;
         let named = (payment.debit, payment.credit, payment.asset);
-        let hold = self.terms.holds.table.get(id.get()).copied();
+        let hold = self.terms.holds.table.get((payment.debit.get(), id.get())).copied();
         let hold = hold.filter(|hold| (hold.payer, hold.merchant, hold.asset) == named);
         // A hold can be over before its turn to be released has come.
         hold.filter(|hold| block.time < hold.until).ok_or(OutcomeCode::HoldNotOpen.into())
     }
 
     /// Ends the reservation of `amount`, which must not exceed the rest of the hold.
-    fn release(&mut self, hold: Hold, amount: Amount) {
+    pub(crate) fn release(&mut self, hold: Hold, amount: Amount) {
         let payer = self.accounts.find(hold.payer).expect("accounts are never removed");
         let Holds { table, payers } = &mut self.terms.holds;
         payers.set_held(payer, payers.held(payer) - amount.get());
         if amount == hold.remaining {
             table.remove(hold.key());
-            payers.ids.remove(&(payer, hold.key()));
         } else if let Some(open) = table.get_mut(hold.key()) {
             open.remaining = Amount::new(hold.remaining.get() - amount.get());
         }
@@ -273,8 +284,8 @@ impl Core {
 impl Ledger {
     /// `None` once the hold is captured in full, voided or released by time.
     #[must_use]
-    pub fn hold(&self, id: PaymentId) -> Option<Hold> {
-        self.core.terms.holds.table.get(id.get()).copied()
+    pub fn hold(&self, payer: AccountId, id: PaymentId) -> Option<Hold> {
+        self.core.terms.holds.table.get((payer.get(), id.get())).copied()
     }
 
     /// With at most `limit` holds whose ids follow `after`. `None` if there is no such account.
@@ -288,12 +299,12 @@ impl Ledger {
         let payer = self.core.accounts.find(account)?;
         let Holds { table, payers } = &self.core.terms.holds;
         let first = after.map_or(0, |id| id.get() + 1);
-        let ids = payers.ids.range((payer, first)..=(payer, u128::MAX)).take(limit);
+        let holds = table.range((account.get(), first)..=(account.get(), u128::MAX));
         let held = Amount::new(payers.held(payer));
         Some(AccountHolds {
             held,
             available: self.core.accounts.row(payer).balance().minus(held.into()),
-            holds: ids.filter_map(|(_, id)| table.get(*id).copied()).collect(),
+            holds: holds.take(limit).copied().collect(),
         })
     }
 }

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::terms::CallerKey;
 use tributary_routing::routing_account;
 use tributary_types::{
-    AccountId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Position, Receipt, TimeMs,
-    canonical,
+    AccountClass, AccountId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Position,
+    Receipt, TimeMs, canonical,
 };
 
 use crate::block::Block;
@@ -19,8 +19,8 @@ use crate::limits::KEYS_MAX;
 use crate::payment::PaymentContext;
 use crate::refusal::Refusal;
 
-/// Identifies a key. Keys of different institutions or payers never meet. Where a merchant pays a
-/// user, that user counts too, because it determines the chain.
+/// Identifies a key. Keys of different institutions or payers never meet. Where a merchant or
+/// issuer pays a user, that user counts too, because it determines the chain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyScope {
     /// The institution that submitted the payment.
@@ -39,6 +39,7 @@ pub struct KeptKey {
     pub institution: InstitutionId,
     pub id: PaymentId,
     pub code: OutcomeCode,
+    /// [`Position::NONE`] once the key has moved to another chain.
     pub position: Position,
     /// From this block time on the chain may forget the key.
     pub until: TimeMs,
@@ -55,6 +56,7 @@ canonical!(KeptKey {
 });
 
 impl Entry for KeptKey {
+    type Key = u128;
     const COUNT_MAX: usize = KEYS_MAX;
 
     fn key(&self) -> u128 {
@@ -71,15 +73,26 @@ impl Entry for KeptKey {
 }
 
 impl KeyScope {
+    /// The account whose chain keeps the key.
+    #[must_use]
+    pub fn routing_account(&self) -> AccountId {
+        routing_account(self.debit, self.credit)
+    }
+
     /// The slot, then 112 bits of a hash. So the keys of a slot can be found.
-    fn tag(&self) -> u128 {
-        let routing = routing_account(self.debit, self.credit);
+    fn tag(&self, has_shape: bool) -> u128 {
+        let by_issuer = !has_shape && self.debit.class() == AccountClass::Issuer;
+        let routing = if by_issuer { self.debit } else { self.routing_account() };
         let scope = ((self.institution, self.hash), (self.debit, routing));
         u128::from(routing.slot_field()) << 112 | Domain::KeyTag.hash_value(&scope).short() >> 16
     }
 }
 
 impl KeptKey {
+    pub(crate) const fn slot_field(&self) -> u16 {
+        (self.tag >> 112) as u16
+    }
+
     /// The answer to a later payment with this key.
     pub(super) fn answer_to(&self, later: &Self) -> Result<Receipt, Refusal> {
         if later.content != self.content {
@@ -92,11 +105,18 @@ impl KeptKey {
 impl Ledger {
     #[must_use]
     pub fn kept_key(&self, scope: &KeyScope) -> Option<KeptKey> {
-        self.core.terms.keys.get(scope.tag()).copied()
+        self.core.terms.keys.get(self.core.tag_of(scope)).copied()
     }
 }
 
 impl Core {
+    /// An issuer's key from before version 7 of the rules keeps its tag.
+    fn tag_of(&self, scope: &KeyScope) -> u128 {
+        let is_old = scope.debit.class() == AccountClass::Issuer
+            && self.terms.keys.get(scope.tag(false)).is_some();
+        scope.tag(self.rules.version.has_shape && !is_old)
+    }
+
     /// The entry for a payment's key, if the payment commits. It outlives the payment's id.
     pub(super) fn key_to_keep(
         &self,
@@ -110,7 +130,7 @@ impl Core {
         let parameters = &self.rules.parameters;
         let window_ms = parameters.id_window_back_ms + parameters.id_window_ahead_ms;
         KeptKey {
-            tag: KeyScope { institution, debit, credit, hash: key.hash }.tag(),
+            tag: self.tag_of(&KeyScope { institution, debit, credit, hash: key.hash }),
             content: content.short(),
             institution,
             id: payment.id,

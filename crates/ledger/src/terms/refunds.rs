@@ -46,10 +46,12 @@ canonical!(RefundedPayment {
 });
 
 impl Entry for RefundedPayment {
+    /// Payer and id. Payers from different chains may have used the same id.
+    type Key = (u128, u128);
     const COUNT_MAX: usize = REFUNDED_MAX;
 
-    fn key(&self) -> u128 {
-        self.id.get()
+    fn key(&self) -> Self::Key {
+        (self.payer.get(), self.id.get())
     }
 
     fn time(&self) -> TimeMs {
@@ -75,11 +77,12 @@ impl UserChain {
         }
         let (refund, paid) = (context.payment, terms.original.header.time);
         let original = refundable(&terms.original, refund).ok_or(OutcomeCode::NotRefundable)?;
-        if paid <= core.rules.state.get().refund_cutoff(block.time) {
+        if paid <= core.refund_cutoff(block.time, |slots| slots.has_user(original.debit)) {
             return Err(OutcomeCode::RefundPeriodOver.into());
         }
         let (id, table) = (original.id, &core.terms.refunded);
-        let known = table.get(id.get()).map(|entry| entry.refunded);
+        let key = (original.debit.get(), id.get());
+        let known = table.get(key).map(|entry| entry.refunded);
         let before = known.unwrap_or_default();
         if terms.refunded_before.is_some_and(|stated| stated != before) {
             return Err(Refusal { code: OutcomeCode::RefundedTotalDiffers, detail: before });
@@ -94,7 +97,7 @@ impl UserChain {
         }
         let receipt = self.pay_back(core, block, context)?;
         let refunded = Amount::new(before.get() + refund.amount.get());
-        if let Some(entry) = core.terms.refunded.get_mut(id.get()) {
+        if let Some(entry) = core.terms.refunded.get_mut(key) {
             entry.refunded = refunded;
         } else {
             let (payer, merchant) = (original.debit, original.credit);
@@ -114,10 +117,10 @@ fn refundable(proved: &ProvedPayment, refund: &Payment) -> Option<Payment> {
 }
 
 impl Core {
-    /// A waiting refund of `amount` has failed.
-    pub(super) fn free_refund(&mut self, original: PaymentId, amount: Amount) {
-        if let Some(entry) = self.terms.refunded.get_mut(original.get()) {
-            entry.refunded = entry.refunded.checked_sub(amount).unwrap_or_default();
+    /// A waiting refund has failed.
+    pub(super) fn free_refund(&mut self, original: PaymentId, refund: &Payment) {
+        if let Some(entry) = self.terms.refunded.get_mut((refund.credit.get(), original.get())) {
+            entry.refunded = entry.refunded.checked_sub(refund.amount).unwrap_or_default();
         }
     }
 }
@@ -125,8 +128,8 @@ impl Core {
 impl Ledger {
     /// `None` if the payment has no refunds, or is older than the refund period.
     #[must_use]
-    pub fn refunded(&self, payment: PaymentId) -> Option<RefundedPayment> {
-        self.core.terms.refunded.get(payment.get()).copied()
+    pub fn refunded(&self, payer: AccountId, payment: PaymentId) -> Option<RefundedPayment> {
+        self.core.terms.refunded.get((payer.get(), payment.get())).copied()
     }
 
     /// For each entry: whether it is a refund whose proof holds. All signatures are verified
@@ -159,13 +162,20 @@ impl Ledger {
         let ProvedPayment { record, receipt, path, tree, header, descendants, certificate } =
             proved;
         let rules = &self.core.rules;
-        let is_in_block = header.chain == rules.chain
-            && !receipt.replay
+        let validators = match self.core.channels.inbox(header.chain) {
+            None if header.chain == rules.chain => &rules.validators,
+            // The payer may have moved here since.
+            Some(inbox) if self.core.shape.has_moves() && inbox.evidence().is_none() => {
+                inbox.validators()
+            }
+            _ => return None,
+        };
+        let is_in_block = !receipt.replay
             && header.receipts_root == receipts_root(tree)
             && path.proves(&outcome_leaf(Subject::Payment(record), receipt), tree);
         if !is_in_block {
             return None;
         }
-        certificate.descent_checks(&rules.cluster, header, descendants, &rules.validators).ok()
+        certificate.descent_checks(&rules.cluster, header, descendants, validators).ok()
     }
 }

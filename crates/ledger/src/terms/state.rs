@@ -32,6 +32,7 @@ canonical!(PendingTerms { id: PaymentId, key: Option<u128>, refund_of: Option<Pa
 
 /// These never expire and take no institution's room: the queues of pending payments limit them.
 impl Entry for PendingTerms {
+    type Key = u128;
     const COUNT_MAX: usize = ROWS_MAX;
 
     fn key(&self) -> u128 {
@@ -96,7 +97,7 @@ impl Core {
                 Some(original) if receipt.code.is_committed() => {
                     receipt.detail = Link::RefundOf(original).to_detail();
                 }
-                Some(original) => self.free_refund(original, payment.amount),
+                Some(original) => self.free_refund(original, payment),
                 None => {}
             }
         }

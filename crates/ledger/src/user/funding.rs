@@ -137,7 +137,7 @@ impl UserChain {
         let proxy = self.proxies.row(number);
         let waiting = self.waiting_amount(number);
         let needed = if waiting.is_zero() {
-            if proxy.balance() >= proxy.float.low_mark {
+            if proxy.balance() >= proxy.float.low_mark || !core.shape.keeps_floats() {
                 return Amount::ZERO;
             }
             proxy.float.target

@@ -8,6 +8,7 @@ use crate::block::Block;
 use crate::core::Core;
 use crate::proxy::Proxy;
 use crate::refusal::RuleBroken;
+use crate::shape::ShapeMessage;
 use crate::user::UserChain;
 
 impl UserChain {
@@ -36,6 +37,9 @@ impl UserChain {
             Message::TransferOutcome(outcome) if !of_hf_chain => {
                 self.apply_transfer_reply(core, block, source, outcome)
             }
+            Message::Shape(bytes) => {
+                self.receive_shape(core, block, source, ShapeMessage::of(bytes)?)
+            }
             _ => Err(RuleBroken("message that its source never sends to a user chain")),
         }
     }
@@ -61,7 +65,7 @@ impl UserChain {
                 let (id, asset) = (notice.account, notice.asset);
                 let proxy = Proxy::open(id, asset, notice.status, notice.float);
                 let number = self.proxies.insert(proxy);
-                if !notice.float.low_mark.is_zero() {
+                if !notice.float.low_mark.is_zero() && core.shape.keeps_floats() {
                     self.unsettled_mut(number, block);
                 }
             }
@@ -74,7 +78,7 @@ impl UserChain {
                     return Err(RuleBroken("merchant notice that contradicts an earlier one"));
                 }
                 // A new float takes effect at the next settlement.
-                let float_changed = proxy.float != notice.float;
+                let float_changed = proxy.float != notice.float && core.shape.keeps_floats();
                 let proxy = if float_changed {
                     self.unsettled_mut(number, block)
                 } else {

@@ -27,6 +27,7 @@ impl UserChain {
             Action::OpenMerchant(_)
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)
+            | Action::ChangeShape(_)
             | Action::Register(_) => Err(OutcomeCode::WrongChain.into()),
         }
     }

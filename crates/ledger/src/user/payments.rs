@@ -25,7 +25,10 @@ impl UserChain {
         movement: UserMovement,
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
-        movement.check_chain(context.payment, &core.rules)?;
+        // With moves, the slot was checked before the id.
+        if !core.shape.has_moves() {
+            movement.check_chain(context.payment, &core.rules)?;
+        }
         context.check_authority(core)?;
         context.check_amount(core)?;
         match movement {
@@ -39,6 +42,9 @@ impl UserChain {
                 }
             }
             UserMovement::IssuerToUser | UserMovement::UserToIssuer => {
+                if core.shape.has_moves() {
+                    core.open_issuer_of(context.payment)?;
+                }
                 pay_between_accounts(core, context)
             }
         }

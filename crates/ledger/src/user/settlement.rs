@@ -180,7 +180,8 @@ impl UserChain {
         let proxy = self.proxies.row_mut(number);
         proxy.unsettled = false;
         let (account, asset) = (proxy.id, proxy.asset);
-        let excess = proxy.balance().checked_sub(proxy.float.target).unwrap_or(Amount::ZERO);
+        let target = if core.shape.keeps_floats() { proxy.float.target } else { Amount::ZERO };
+        let excess = proxy.balance().checked_sub(target).unwrap_or(Amount::ZERO);
         if proxy.waiting.is_none() && !excess.is_zero() {
             let hf_chain = core.rules.hf_chain;
             let swept = swept.entry(asset).or_insert_with(|| Swept {

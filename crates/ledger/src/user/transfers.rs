@@ -12,7 +12,8 @@ use tributary_chain::{AccountStatus, Message};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Amount, ChainId, Domain, Hash, OutcomeCode, PaymentRecord, Position, Receipt,
+    AccountId, Amount, ChainId, Domain, Hash, OutcomeCode, PaymentId, PaymentRecord, Position,
+    Receipt,
 };
 
 use crate::block::Block;
@@ -23,6 +24,7 @@ use crate::party::{Party, check_debit, check_parties};
 use crate::payment::{PaymentContext, moved};
 use crate::queue::Queue;
 use crate::refusal::{Refusal, RuleBroken};
+use crate::shape::{ShapeMessage, TransferMoved};
 use crate::user::UserChain;
 
 /// Unanswered transfers, by the payee's chain.
@@ -72,6 +74,16 @@ impl Transfers {
     /// Whether an account has unanswered transfers.
     pub(crate) fn has_payer(&self, account: AccountId) -> bool {
         self.payers.contains_key(&account)
+    }
+
+    /// The accounts with unanswered transfers.
+    pub(crate) fn payers(&self) -> impl Iterator<Item = AccountId> {
+        self.payers.keys().copied()
+    }
+
+    pub(crate) fn add_peer(&mut self, peer: ChainId) {
+        self.queues.entry(peer).or_default();
+        self.stale = true;
     }
 
     /// Updates and returns the hash.
@@ -134,14 +146,14 @@ impl Transfers {
         self.queues.get(&peer).map_or(0, Queue::len)
     }
 
-    fn push(&mut self, peer: ChainId, payment: Payment) {
+    pub(super) fn push(&mut self, peer: ChainId, payment: Payment) {
         *self.payers.entry(payment.debit).or_insert(0) += 1;
         self.queues.entry(peer).or_default().push(InTransit { payment });
         self.stale = true;
         self.dirty.insert(peer);
     }
 
-    fn pop(&mut self, peer: ChainId) {
+    pub(super) fn pop(&mut self, peer: ChainId) {
         let popped = self.queues.get_mut(&peer).and_then(Queue::pop);
         if let Some(InTransit { payment }) = popped {
             if let Some(count) = self.payers.get_mut(&payment.debit) {
@@ -157,6 +169,23 @@ impl Transfers {
 }
 
 impl UserChain {
+    /// Whether another user chain may be sent a message that it must answer.
+    pub(crate) fn can_ask(&self, core: &Core, peer: ChainId) -> bool {
+        self.transfers.unanswered(peer) + core.open_questions(peer) < UNANSWERED_MAX
+            && core.channels.can_send_request(peer)
+            && !core.is_given_up(peer)
+    }
+
+    /// The transfer that a reply of `peer` is about.
+    pub(super) fn oldest_transfer(
+        &self,
+        peer: ChainId,
+        id: PaymentId,
+    ) -> Result<Payment, RuleBroken> {
+        let oldest = self.transfers.to(peer).next().copied().filter(|payment| payment.id == id);
+        oldest.ok_or(RuleBroken("reply to a transfer that is not the oldest"))
+    }
+
     /// Debits a payer and sends the transfer to the payee's chain.
     pub(crate) fn transfer_out(
         &mut self,
@@ -178,9 +207,7 @@ impl UserChain {
         payer.credits_after(Amount::ZERO)?;
         let overflow = OutcomeCode::AmountOverflow;
         let owed = core.accounts.row(control).after_owing(payment.amount).ok_or(overflow)?;
-        let has_room = self.transfers.unanswered(peer) < UNANSWERED_MAX
-            && core.channels.can_send_request(peer);
-        if !has_room || core.is_given_up(peer) {
+        if !self.can_ask(core, peer) {
             return Err(OutcomeCode::LimitReached.into());
         }
         let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
@@ -209,6 +236,12 @@ impl UserChain {
         if !core.channels.can_send_reply(source) {
             return Err(RuleBroken("too many unanswered transfers"));
         }
+        let to = core.owner_of(payment.credit);
+        if core.shape.has_moves() && to != core.rules.chain {
+            let reply = ShapeMessage::TransferMoved(TransferMoved { id: payment.id, to });
+            core.channels.send(source, reply.into());
+            return Ok(());
+        }
         let position = block.late_position();
         let receipt = match credit_transfer(core, source, &payment, position) {
             Ok(previous_credit) => moved(OutcomeCode::Committed, Position::NONE, previous_credit),
@@ -232,9 +265,7 @@ impl UserChain {
         source: ChainId,
         outcome: &TransferOutcome,
     ) -> Result<(), RuleBroken> {
-        let oldest = self.transfers.to(source).next().copied();
-        let payment = oldest.filter(|payment| payment.id == outcome.id);
-        let payment = payment.ok_or(RuleBroken("reply to a transfer that is not the oldest"))?;
+        let payment = self.oldest_transfer(source, outcome.id)?;
         if outcome.code.is_pending() {
             return Err(RuleBroken("reply that is not final"));
         }
@@ -252,7 +283,7 @@ impl UserChain {
 }
 
 /// Credits the payee. Returns the position of the previous entry in its history.
-fn credit_transfer(
+pub(super) fn credit_transfer(
     core: &mut Core,
     source: ChainId,
     payment: &Payment,
@@ -275,7 +306,7 @@ fn credit_transfer(
 
 /// Returns the money to the payer, whatever the account's status. The account cannot have been
 /// closed in the meantime. Returns the position of the previous entry in its history.
-fn return_money(
+pub(super) fn return_money(
     core: &mut Core,
     source: ChainId,
     payment: &Payment,

@@ -51,6 +51,8 @@ pub struct World {
     pages: BTreeMap<ChainId, BTreeMap<PageKey, Page>>,
     /// The time of every validator's clock.
     pub now: TimeMs,
+    /// How far the clocks of a chain are ahead of that.
+    pub ahead_ms: BTreeMap<ChainId, u64>,
     next_id: u64,
 }
 
@@ -129,6 +131,7 @@ impl World {
             bodies: BTreeMap::new(),
             pages: BTreeMap::new(),
             now: CREATED,
+            ahead_ms: BTreeMap::new(),
             next_id: 0,
         }
     }
@@ -248,7 +251,8 @@ impl World {
         batches: Vec<Batch>,
         deliveries: Vec<Delivery>,
     ) -> BlockResult {
-        let clocks = (0..VALIDATORS).map(|validator| ClockReport { validator, time: self.now });
+        let time = self.now.plus_ms(self.ahead_ms.get(&chain).copied().unwrap_or(0));
+        let clocks = (0..VALIDATORS).map(|validator| ClockReport { validator, time });
         let body = Body { clocks: clocks.collect(), deliveries, batches };
         let bytes = body.to_bytes();
         let body: Body = decode_exact(&bytes).unwrap();

@@ -21,5 +21,6 @@ mod relay_faults;
 mod restore;
 mod roots;
 mod settlement;
+mod shape;
 mod terms;
 mod transfers;

@@ -35,7 +35,12 @@ impl Chain {
             let Payment { id, debit: payer, credit: merchant, .. } = known.payment;
             let refunded = Amount::new(known.sum());
             let expected = RefundedPayment { id, payer, merchant, refunded, paid: known.paid };
-            expect(here, format_args!("refunds of {id}"), &Some(expected), &ledger.refunded(id))?;
+            expect(
+                here,
+                format_args!("refunds of {id}"),
+                &Some(expected),
+                &ledger.refunded(payer, id),
+            )?;
         }
         self.compare_holds(ledger)
     }
@@ -47,7 +52,7 @@ impl Chain {
             let Payment { id, debit: payer, credit: merchant, asset, amount, .. } = hold.payment;
             let (remaining, until) = (Amount::new(hold.rest), hold.until);
             let expected = Hold { id, payer, merchant, asset, amount, remaining, until };
-            expect(here, format_args!("hold {id}"), &Some(expected), &ledger.hold(id))?;
+            expect(here, format_args!("hold {id}"), &Some(expected), &ledger.hold(payer, id))?;
             all.push(expected);
         }
         for id in self.accounts.keys().copied() {

@@ -13,7 +13,7 @@ use crate::model::ids::is_kept;
 pub struct Scope {
     pub institution: InstitutionId,
     pub payer: AccountId,
-    /// The payee, if a merchant pays a user.
+    /// The payee, if a merchant or issuer pays a user.
     pub user: Option<AccountId>,
     pub hash: u128,
 }
@@ -29,7 +29,10 @@ pub struct Key {
 
 fn scope(signed: SignedPayment<'_>, key: CallerKey) -> Scope {
     let (payer, payee) = (signed.payment.debit, signed.payment.credit);
-    let pays_user = (payer.class(), payee.class()) == (AccountClass::Hf, AccountClass::User);
+    let pays_user = matches!(
+        (payer.class(), payee.class()),
+        (AccountClass::Hf | AccountClass::Issuer, AccountClass::User)
+    );
     let institution = signed.batch.institution;
     Scope { institution, payer, user: pays_user.then_some(payee), hash: key.hash }
 }

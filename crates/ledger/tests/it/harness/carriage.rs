@@ -45,6 +45,20 @@ impl World {
         self.deliver(to, delivery)
     }
 
+    /// The channels with messages to carry.
+    pub fn busy_channels(&self) -> Vec<(ChainId, ChainId)> {
+        let pairs = self.ledgers.keys().flat_map(|from| self.ledgers.keys().map(|to| (*from, *to)));
+        pairs.filter(|(from, to)| self.is_busy(*from, *to)).collect()
+    }
+
+    fn is_busy(&self, from: ChainId, to: ChainId) -> bool {
+        let end =
+            |own, peer| self.ledger(own).channel_status().into_iter().find(|it| it.peer == peer);
+        end(from, to)
+            .zip(end(to, from))
+            .is_some_and(|(from, to)| from.frozen.is_none() && from.sent > to.received)
+    }
+
     /// Carries messages between all chains until none are left.
     pub fn relay(&mut self) {
         let chains = self.chains();
@@ -52,9 +66,7 @@ impl World {
             let mut moved = false;
             for from in &chains {
                 for to in chains.iter().filter(|to| *to != from) {
-                    let pending = self.ledger(*from).channel_status();
-                    let pending = pending.iter().find(|status| status.peer == *to).unwrap();
-                    if pending.frozen.is_none() && pending.sent > self.received(*to, *from) {
+                    if self.is_busy(*from, *to) {
                         self.carry(*from, *to).unwrap();
                         self.carry(*to, *from).unwrap();
                         moved = true;

@@ -88,7 +88,7 @@ fn the_owner_signs_the_hold_and_the_merchants_institution_ends_it() {
     assert_eq!(scene.pay(9, terms(Purpose::Void(hold.id))).code, Unauthorized);
     let capture = scene.payment(9);
     assert_eq!(scene.submit_as(OTHER, capture, terms(Purpose::Capture(hold.id))).code, Committed);
-    assert_eq!(scene.world.ledger(ONE).hold(hold.id), None);
+    assert_eq!(scene.world.ledger(ONE).hold(scene.ann, hold.id), None);
 }
 
 #[test]

@@ -1,0 +1,154 @@
+//! `chain add` and `chain cancel`.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::Args;
+use tributary_client::{
+    AddedChain, ChainId, ChainStatus, Client, NewChain, PublicKey, ShapeChange, ShapeView,
+    ValidatorSet,
+};
+
+use super::moves::{self, Wanted};
+use super::{Options, check_rules, operations, order, read, watch};
+use crate::arguments::parse_replicas;
+use crate::cluster::grow::LocalCluster;
+use crate::exit::tell;
+use crate::output::Format;
+
+#[derive(Debug, Args)]
+pub struct AddArguments {
+    /// The chain's id, above all earlier ones. With it, a repeated command never adds a second chain.
+    #[arg(long)]
+    id: Option<ChainId>,
+    /// Nodes to start on a local cluster: 1, 3, 5 or 7. By default as many as the first chain has.
+    #[arg(long, value_name = "N", value_parser = parse_replicas, conflicts_with = "validators")]
+    nodes: Option<u16>,
+    /// Public keys of nodes that you start yourself, in order. The command then only registers.
+    #[arg(long, value_name = "KEYS", value_delimiter = ',', conflicts_with = "take_share")]
+    validators: Vec<PublicKey>,
+    /// Then move slots from the fullest chains, until the new one has as many.
+    #[arg(long)]
+    take_share: bool,
+    #[command(flatten)]
+    options: Options,
+}
+
+pub async fn run(
+    client: &Client,
+    root: &Path,
+    arguments: &AddArguments,
+    format: Format,
+) -> Result<()> {
+    let shape = read(client).await?.value;
+    check_rules(client).await?;
+    let remote = "`cluster up` does not run this cluster here: give the keys by --validators";
+    let local = arguments.validators.is_empty().then(|| LocalCluster::open(root)?.context(remote));
+    let local = local.transpose()?;
+    let (id, known) = arguments.chain(client, &shape, local.as_ref())?;
+    let usual = known.map_or(&client.genesis().chains[0].validators[..], |it| it.validators.keys());
+    let count = match local {
+        Some(_) => arguments.nodes.unwrap_or(usual.len().try_into()?),
+        None => arguments.validators.len().try_into()?,
+    };
+    if arguments.options.dry_run {
+        tell(&format!("Chain {id} would join. Validators: {count}."));
+        let share = arguments.take_share.then_some(Wanted::Share(id));
+        return moves::show_plan(&shape, share.as_ref(), format);
+    }
+    let keys = match &local {
+        Some(local) => {
+            local.set_unfinished(Some(id))?;
+            local.validator_keys(id, count)?
+        }
+        None => arguments.validators.clone(),
+    };
+    let validators = ValidatorSet::new(0, keys)?;
+    ensure!(
+        known.is_none_or(|known| known.validators == validators),
+        "chain {id} exists with other validators"
+    );
+    order(client, ShapeChange::AddChain(NewChain { id, validators })).await?;
+    let Some(local) = local else {
+        tell(&format!(
+            "Chain {id} is registered. Write its birth file with `chain birth FILE`, add its nodes \
+             to topology.toml on every machine, and start them."
+        ));
+        return moves::show_slots(client, format).await;
+    };
+    tell(&format!("Chain {id} is registered. Its nodes are starting."));
+    local.add_nodes(id, count, &birth(client).await?)?;
+    local.unlock()?;
+    wait_until_active(client, &local, id).await?;
+    match arguments.take_share {
+        true => moves::run(client, &Wanted::Share(id), &arguments.options, format).await?,
+        false => moves::show_slots(client, format).await?,
+    }
+    local.set_unfinished(None)
+}
+
+impl AddArguments {
+    /// The id, and the chain if an earlier run of this command has registered it.
+    fn chain<'a>(
+        &self,
+        client: &Client,
+        shape: &'a ShapeView,
+        local: Option<&LocalCluster>,
+    ) -> Result<(ChainId, Option<&'a AddedChain>)> {
+        let is_meant = |chain: &&AddedChain| match (self.id, local) {
+            _ if chain.status == ChainStatus::Cancelled => false,
+            (Some(id), _) => id == chain.id,
+            (None, None) => chain.validators.keys() == self.validators,
+            (None, Some(local)) => local.unfinished() == Some(chain.id),
+        };
+        if let Some(known) = shape.added.iter().find(is_meant) {
+            return Ok((known.id, Some(known)));
+        }
+        let all = client.chain_ids().into_iter().chain(shape.added.iter().map(|it| it.id));
+        let last = all.max().unwrap_or_default();
+        let id = self.id.unwrap_or(ChainId::new(last.get().saturating_add(1)));
+        ensure!(id > last, "the id of a new chain must be above {last}");
+        Ok((id, None))
+    }
+}
+
+async fn wait_until_active(client: &Client, local: &LocalCluster, id: ChainId) -> Result<()> {
+    watch(async || {
+        local.check_nodes(id)?;
+        let shape = read(client).await?.value;
+        let joining = shape.joining.iter().find(|joining| joining.chain == id);
+        Ok(joining.map(|joining| operations::of_joining(&shape, joining).to_string()))
+    })
+    .await?;
+    let status = status_of(client, id).await?;
+    ensure!(status == Some(ChainStatus::Active), "chain {id} was cancelled");
+    watch(async || {
+        let is_led = client.chains().await?.iter().any(|it| it.chain == id && it.leader.is_some());
+        Ok((!is_led).then(|| format!("The router does not reach chain {id} yet.")))
+    })
+    .await?;
+    tell(&format!("Chain {id} is active."));
+    Ok(())
+}
+
+pub async fn cancel(client: &Client, root: &Path, id: ChainId) -> Result<()> {
+    match status_of(client, id).await? {
+        None => bail!("no chain {id} was added"),
+        Some(ChainStatus::Active) => bail!("chain {id} is active: `chain drain {id}` empties it"),
+        Some(_) => order(client, ShapeChange::CancelChain(id)).await?,
+    }
+    if let Some(local) = LocalCluster::open(root)? {
+        local.remove_nodes(id)?;
+    }
+    tell(&format!("Chain {id} is cancelled. It never had money, and its nodes are not needed."));
+    Ok(())
+}
+
+pub async fn birth(client: &Client) -> Result<String> {
+    let proof = client.prove_shape().await?.filter(|proof| !proof.added.is_empty());
+    Ok(proof.context("no chain was added: `chain add` comes first")?.to_json()?)
+}
+
+async fn status_of(client: &Client, id: ChainId) -> Result<Option<ChainStatus>> {
+    Ok(read(client).await?.value.added.iter().find(|it| it.id == id).map(|it| it.status))
+}

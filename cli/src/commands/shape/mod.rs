@@ -1,0 +1,150 @@
+//! `chain` and `operations`: add chains and move slots while payments go on.
+//!
+//! A command only gives the HF chain an order and watches. It may be killed and repeated.
+
+mod add;
+mod moves;
+pub mod operations;
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use clap::{Args, Subcommand};
+use tributary_client::{
+    AsOf, ChainId, ChainKind, ChainStatus, Client, ItemError, OperationError, ShapeChange,
+    ShapeView, Slot,
+};
+
+use self::moves::Wanted;
+use crate::exit::{OutcomeUnknown, tell};
+use crate::output::Format;
+
+const POLL: Duration = Duration::from_millis(100);
+/// Time between two lines about the progress.
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+const RULES_NEEDED: u64 = 7;
+
+#[derive(Debug, Subcommand)]
+pub enum ChainCommand {
+    /// Add a user chain. On a local cluster, also start its nodes.
+    Add(add::AddArguments),
+    /// Move slots of a chain to another, until both have as many.
+    Split {
+        chain: ChainId,
+        /// The chain that takes them.
+        #[arg(long, value_name = "CHAIN")]
+        into: ChainId,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Move these slots to a chain.
+    Move {
+        /// Such as 100-199 or 7,100-199. Slots are 0 to 16383.
+        #[arg(long, required = true, value_delimiter = ',', value_parser = moves::parse_slots)]
+        slots: Vec<(Slot, Slot)>,
+        /// The chain that takes them.
+        #[arg(long, value_name = "CHAIN")]
+        to: ChainId,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Move all slots and money of a chain to the others. It keeps its history, and must stay on.
+    Drain {
+        chain: ChainId,
+        /// The chains that take them. By default all that have slots.
+        #[arg(long, value_name = "CHAINS", value_delimiter = ',')]
+        into: Vec<ChainId>,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Give up a chain that is still joining.
+    Cancel { chain: ChainId },
+    /// Show the slots of every chain.
+    Slots,
+    /// Write the file from which the nodes of added chains start.
+    Birth { file: PathBuf },
+}
+
+#[derive(Debug, Args)]
+pub struct Options {
+    /// Most accounts that move per second.
+    #[arg(long, default_value_t = 5_000, value_parser = clap::value_parser!(u32).range(1..))]
+    rate: u32,
+    /// Show the plan, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not wait until the slots have moved. `operations` shows the progress.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+pub async fn run(
+    client: &Client,
+    root: &Path,
+    command: ChainCommand,
+    format: Format,
+) -> Result<()> {
+    let (wanted, options) = match command {
+        ChainCommand::Add(it) => return add::run(client, root, &it, format).await,
+        ChainCommand::Cancel { chain } => return add::cancel(client, root, chain).await,
+        ChainCommand::Slots => return moves::show_slots(client, format).await,
+        ChainCommand::Birth { file } => {
+            let written = std::fs::write(&file, add::birth(client).await?);
+            return written.with_context(|| format!("cannot write {}", file.display()));
+        }
+        ChainCommand::Split { chain, into, options } => (Wanted::Split { chain, into }, options),
+        ChainCommand::Move { slots, to, options } => (Wanted::Slots { slots, to }, options),
+        ChainCommand::Drain { chain, into, options } => (Wanted::Drain { chain, into }, options),
+    };
+    moves::run(client, &wanted, &options, format).await
+}
+
+async fn read(client: &Client) -> Result<AsOf<ShapeView>> {
+    let old =
+        "chains and slots are fixed: upgrade all programs, then run `tributary rules upgrade`";
+    super::if_known(client.shape().await)?.flatten().context(old)
+}
+
+/// Messages about the shape would block the channel to a chain with older rules.
+async fn check_rules(client: &Client) -> Result<()> {
+    for rules in client.rules().await? {
+        let (chain, version) = (rules.chain, rules.value.version);
+        ensure!(
+            version >= RULES_NEEDED,
+            "chain {chain} has rules version {version}: run `tributary rules upgrade` first"
+        );
+    }
+    Ok(())
+}
+
+async fn order(client: &Client, change: ShapeChange) -> Result<()> {
+    client.change_shape(change).await.map_err(|error| match error {
+        OperationError::NoOutcome(ItemError::Unanswered {
+            may_have_executed: true, last, ..
+        }) => {
+            OutcomeUnknown(format!("the order may be recorded ({last}): repeat the command")).into()
+        }
+        error => error.into(),
+    })
+}
+
+/// Every user chain, ascending.
+fn user_chains(client: &Client, shape: &ShapeView) -> Vec<(ChainId, ChainStatus)> {
+    let first = client.genesis().chains.iter().filter(|chain| chain.kind == ChainKind::User);
+    let added = shape.added.iter().map(|chain| (chain.id, chain.status));
+    first.map(|chain| (chain.id, ChainStatus::Active)).chain(added).collect()
+}
+
+/// Polls while `unfinished` returns a line, and shows that from time to time.
+async fn watch(mut unfinished: impl AsyncFnMut() -> Result<Option<String>>) -> Result<()> {
+    let mut reported = Instant::now();
+    while let Some(line) = unfinished().await.context("the order stands: see `operations`")? {
+        if reported.elapsed() >= REPORT_INTERVAL {
+            tell(&line);
+            reported = Instant::now();
+        }
+        tokio::time::sleep(POLL).await;
+    }
+    Ok(())
+}

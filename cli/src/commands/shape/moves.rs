@@ -1,0 +1,175 @@
+//! `chain split`, `move`, `drain` and `slots`.
+//!
+//! A plan starts from the table as it will be after the moves under way. So a repeated command orders
+//! nothing new, and only waits.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context, Result, bail, ensure};
+use serde_json::json;
+use tributary_client::{
+    ChainId, ChainStatus, Client, Move, MoveSlots, ShapeChange, ShapeView, Slot, SlotRange,
+};
+use tributary_routing::{RouteTable, plan};
+
+use super::{Options, check_rules, operations, order, read, user_chains, watch};
+use crate::commands::word;
+use crate::exit::tell;
+use crate::output::{Format, Rows, print};
+
+pub enum Wanted {
+    Share(ChainId),
+    Split { chain: ChainId, into: ChainId },
+    Slots { slots: Vec<(Slot, Slot)>, to: ChainId },
+    Drain { chain: ChainId, into: Vec<ChainId> },
+}
+
+impl Wanted {
+    /// The chain that the command is about, and the further ones that it names.
+    fn chains(&self) -> (ChainId, &[ChainId]) {
+        match self {
+            Self::Share(chain) | Self::Slots { to: chain, .. } => (*chain, &[]),
+            Self::Split { chain, into } => (*into, std::slice::from_ref(chain)),
+            Self::Drain { chain, into } => (*chain, into),
+        }
+    }
+
+    /// What must be ordered besides the moves under way.
+    fn plan(&self, shape: &ShapeView) -> Result<Vec<SlotRange>> {
+        ensure!(
+            shape.step.is_none_or(|step| shape.moves.iter().any(|it| it.number == step.order)),
+            "the last group of an aborted move is on its way: see `operations`, then repeat"
+        );
+        let future = future_table(shape)?;
+        let owners = future.user_chains();
+        let ranges = match self {
+            Self::Share(chain) => plan::share(&future, &owners, *chain),
+            Self::Split { chain, into } => plan::share(&future, &[*chain], *into),
+            Self::Slots { slots, to } => {
+                let ranges =
+                    slots.iter().map(|&(first, last)| SlotRange { first, last, chain: *to });
+                let slots: BTreeSet<_> = ranges.flat_map(SlotRange::slots).collect();
+                let others = slots.into_iter().filter(|slot| !future.owns(*to, *slot));
+                SlotRange::join(others.map(|slot| (slot, *to)))
+            }
+            Self::Drain { chain, into } => {
+                plan::drain(&future, *chain, if into.is_empty() { &owners } else { into })
+                    .context("no other chain has slots: name one by --into")?
+            }
+        };
+        if let Some(Move { number, .. }) = shape.moves.iter().find(|it| it.contradicts(&ranges)) {
+            bail!(
+                "move {number} takes some of these slots elsewhere: wait for it, or run \
+                 `operations abort {number}`"
+            );
+        }
+        Ok(ranges)
+    }
+}
+
+pub async fn run(
+    client: &Client,
+    wanted: &Wanted,
+    options: &Options,
+    format: Format,
+) -> Result<()> {
+    let shape = read(client).await?.value;
+    let (chain, others) = wanted.chains();
+    ensure!(!others.contains(&chain), "chain {chain} cannot give slots to itself");
+    for id in others.iter().chain([&chain]) {
+        match user_chains(client, &shape).into_iter().find(|known| known.0 == *id) {
+            Some((_, ChainStatus::Active)) => {}
+            Some((_, status)) => bail!("chain {id} is {}, not active", word(status)),
+            None => bail!("there is no user chain {id}: `chain add` adds one"),
+        }
+    }
+    check_rules(client).await?;
+    if options.dry_run {
+        return show_plan(&shape, Some(wanted), format);
+    }
+    let ranges = wanted.plan(&shape)?;
+    let future = future_table(&shape)?.with(&ranges)?;
+    let changes = shape.routes.misplaced(future.user_ranges());
+    let own = changes.filter(|(from, slots)| [*from, slots.chain].contains(&chain));
+    let awaited: Vec<_> = own.map(|(_, slots)| slots).collect();
+    if ranges.is_empty() {
+        tell("No further slots need to move.");
+    } else {
+        let accounts_per_second = options.rate;
+        order(client, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second })).await?;
+    }
+    if !options.no_wait {
+        wait_until_moved(client, &awaited).await?;
+        if matches!(wanted, Wanted::Drain { .. }) {
+            wait_until_empty(client, chain).await?;
+        }
+    }
+    show_slots(client, format).await
+}
+
+async fn wait_until_moved(client: &Client, awaited: &[SlotRange]) -> Result<()> {
+    let mut rest = Vec::new();
+    watch(async || {
+        let shape = read(client).await?.value;
+        rest = shape.routes.misplaced(awaited).map(|(_, slots)| slots).collect();
+        let is_awaited = |slots: &SlotRange| rest.iter().any(|it| it.within(*slots).is_some());
+        let open = shape.moves.iter().find(|open| open.ranges.iter().any(is_awaited));
+        Ok(open.map(|open| operations::of_move(&shape, open).to_string()))
+    })
+    .await?;
+    ensure!(rest.is_empty(), "the move was aborted: `chain slots` shows where the slots are");
+    Ok(())
+}
+
+async fn wait_until_empty(client: &Client, chain: ChainId) -> Result<()> {
+    watch(async || {
+        let owners = future_table(&read(client).await?.value)?.user_chains();
+        ensure!(!owners.contains(&chain), "another order gives slots to chain {chain}");
+        let books = client.books_of(chain).await?;
+        let is_empty = books.assets.iter().all(|it| it.users.is_zero() && it.proxies.is_zero())
+            && books.channels.iter().all(|it| it.sent == it.acknowledged);
+        Ok((!is_empty).then(|| format!("Chain {chain} still has money or messages to send.")))
+    })
+    .await?;
+    tell(&format!(
+        "Chain {chain} has no accounts and no money. Do not switch it off: only its nodes have the \
+         payments that it executed."
+    ));
+    Ok(())
+}
+
+fn future_table(shape: &ShapeView) -> Result<RouteTable> {
+    let ordered: Vec<_> = shape.moves.iter().flat_map(|open| open.ranges.clone()).collect();
+    Ok(shape.routes.with(&ordered)?)
+}
+
+pub fn show_plan(shape: &ShapeView, wanted: Option<&Wanted>, format: Format) -> Result<()> {
+    let ranges = wanted.map(|wanted| wanted.plan(shape)).transpose()?.unwrap_or_default();
+    let (mut rows, mut documents) = (Rows::new(&["slots", "count", "from", "to"]), Vec::new());
+    for (from, slots) in shape.routes.misplaced(&ranges) {
+        let (text, count, to) = (slots.to_string(), slots.count(), slots.chain);
+        documents.push(json!({ "slots": text, "count": count, "from": from, "to": to }));
+        rows.push(vec![text, count.to_string(), from.to_string(), to.to_string()]);
+    }
+    print(format, &rows, &documents)
+}
+
+pub async fn show_slots(client: &Client, format: Format) -> Result<()> {
+    let shape = read(client).await?.value;
+    let (mut rows, mut documents) = (Rows::new(&["chain", "status", "count", "slots"]), Vec::new());
+    for (chain, status) in user_chains(client, &shape) {
+        let own = shape.routes.user_ranges().iter().filter(|range| range.chain == chain);
+        let count: u32 = own.clone().map(|range| range.count()).sum();
+        let slots: Vec<_> = own.map(SlotRange::to_string).collect();
+        rows.push(vec![chain.to_string(), word(status), count.to_string(), slots.join(",")]);
+        documents.push(json!({ "chain": chain, "status": status, "count": count, "slots": slots }));
+    }
+    print(format, &rows, &documents)
+}
+
+pub fn parse_slots(text: &str) -> Result<(Slot, Slot), String> {
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    let slot = |text: &str| text.trim().parse().ok().and_then(Slot::new);
+    let range = slot(first).zip(slot(last)).filter(|(first, last)| first <= last);
+    range.ok_or_else(|| "expected a slot or an ascending range within 0-16383".to_owned())
+}

@@ -1,0 +1,79 @@
+//! A chain joins, takes money only with slots, and gives all back without them.
+
+use tributary_chain::InboxError;
+use tributary_chain::operation::OpenMerchant;
+use tributary_ledger::{ProofError, StateProof};
+
+use super::*;
+
+#[test]
+fn a_chain_that_is_down_blocks_no_merchant_and_gets_all_when_it_comes() {
+    let mut world = World::upgraded(1, Parameters::default());
+    world.order(adding(NEW));
+    for part in 0..3 {
+        let open = |number| {
+            let name = format!("m{part}-{number}");
+            let (account, name) = (world.merchant(&name), name.parse().unwrap());
+            let open = OpenMerchant { account, name, asset: GBP, float: float(0, 0) };
+            Item::Do(world.operation(Action::OpenMerchant(open)))
+        };
+        let items: Vec<_> = (0..2_800).map(open).collect();
+        assert!(world.submit(HF, &items).iter().all(|receipt| receipt.code == Committed));
+        world.relay();
+    }
+    assert_eq!(world.shape().joining[0].copied, None);
+    world.start(NEW);
+    world.relay();
+    assert_eq!(world.shape().added[0].status, ChainStatus::Active);
+    assert!(world.ledger(HF).merchants().all(|it| world.ledger(NEW).proxy(&it.account).is_some()));
+    assert_eq!(world.order(ShapeChange::CancelChain(NEW)), RegistryConflict);
+}
+
+#[test]
+fn a_chain_keeps_floats_only_while_it_has_slots() {
+    let (mut world, _, shop) = scene();
+    world.fund_merchant(shop, 1_000);
+    world.set_float(shop, float(100, 50));
+    world.order(adding(NEW));
+    world.start(NEW);
+    world.relay();
+    for (owner, expected) in [(ONE, 0), (NEW, 100), (TWO, 0)] {
+        world.move_slots(slots(0, 5, owner));
+        world.settle();
+        assert_eq!(world.ledger(NEW).proxy(&shop).unwrap().balance.get(), expected);
+        assert_eq!(world.available(shop), 700 - expected);
+    }
+}
+
+#[test]
+fn a_balance_on_an_added_chain_is_proved_from_the_genesis_alone() {
+    let (mut world, ann, _) = scene();
+    let genesis = world.genesis.clone();
+    world.order(adding(NEW));
+    world.start(NEW);
+    world.relay();
+    world.move_slots(slots(0, 0, NEW));
+    let header = world.tick(NEW).header;
+    let (parts, certificate) = (world.ledger(NEW).prove_account(&ann), certify(&genesis, &header));
+    let bare = parts.unwrap().certified(header, Vec::new(), certificate);
+    assert!(matches!(bare.verify(&genesis), Err(ProofError::UnknownChain(NEW))));
+
+    let mut proof = StateProof { shape: Some(Box::new(world.shape_proof())), ..bare.clone() };
+    StateProof::from_json(&proof.to_json().unwrap()).unwrap().verify(&genesis).unwrap();
+    assert_eq!(postcard::to_stdvec(&proof), postcard::to_stdvec(&bare));
+    proof.shape.as_mut().unwrap().added[0].validators = genesis.validator_set(ONE).unwrap();
+    assert!(matches!(proof.verify(&genesis), Err(ProofError::AddedChains)));
+}
+
+#[test]
+fn a_chain_with_older_rules_takes_the_news_after_its_upgrade() {
+    let mut world = World::new(1);
+    assert_eq!(world.order(adding(NEW)), Malformed);
+    world.upgrade(HF, 7);
+    world.upgrade(ONE, 6);
+    world.order(adding(NEW));
+    assert_eq!(world.carry(HF, ONE), Err(InboxError::OldRules));
+    world.upgrade(ONE, 7);
+    assert_eq!(world.carry(HF, ONE), Ok(1));
+    world.restart(ONE);
+}

@@ -1,0 +1,27 @@
+//! One link for each node, shared by all its chains.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+
+use crate::{Endpoint, Expected, PeerLink, RoleKind};
+
+#[derive(Debug)]
+pub struct NodeLinks {
+    endpoint: Endpoint,
+    by_name: BTreeMap<String, PeerLink>,
+}
+
+impl NodeLinks {
+    #[must_use]
+    pub const fn new(endpoint: Endpoint) -> Self {
+        Self { endpoint, by_name: BTreeMap::new() }
+    }
+
+    /// The link to a node. If it had another address, its next connection goes to this one.
+    pub fn to(&mut self, name: &str, address: SocketAddr) -> PeerLink {
+        let dial = || self.endpoint.connect(address, Expected::named(RoleKind::Node, name));
+        let link = self.by_name.entry(name.to_owned()).or_insert_with(dial);
+        link.set_address(address);
+        link.clone()
+    }
+}

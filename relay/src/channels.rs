@@ -1,0 +1,164 @@
+//! Starts one [`ChannelRelay`] for each ordered pair of chains, and one task that delivers to each
+//! chain. A chain is added once the topology names all its nodes and the HF chain its validators.
+//!
+//! The HF chain's answer needs no proof: with wrong validators, a relay only leaves the check of the
+//! signatures to the destination.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
+use tributary_chain::ValidatorSet;
+use tributary_ledger::Genesis;
+use tributary_ledger::shape::{AddedChain, ChainStatus};
+use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
+use tributary_service::{Supervisor, Topology};
+use tributary_transport::{NodeLinks, RefusalLog};
+use tributary_types::ChainId;
+use tributary_wire::node::{NodeReply, NodeRequest};
+use tributary_wire::query::{AnswerValue, Query};
+
+use crate::chain_client::ChainClient;
+use crate::channel_relay::ChannelRelay;
+use crate::destination::{self, DELIVERY_QUEUE_MAX, PendingDelivery};
+use crate::health::ChannelHealth;
+use crate::relay::run_forever;
+use crate::verify::Verifier;
+
+pub(crate) struct Channels {
+    genesis: Genesis,
+    topology: Topology,
+    rank: u32,
+    links: NodeLinks,
+    supervisor: Supervisor,
+    chains: BTreeMap<ChainId, Chain>,
+    channels: Vec<Channel>,
+    /// The chains that are active or cancelled.
+    decided: BTreeSet<ChainId>,
+    /// The channels between active chains. Only these count for readiness and alarms.
+    pub(crate) watched: watch::Sender<Vec<Arc<ChannelHealth>>>,
+}
+
+struct Chain {
+    client: Arc<ChainClient>,
+    validators: ValidatorSet,
+    deliveries: mpsc::Sender<PendingDelivery>,
+}
+
+struct Channel {
+    ends: [ChainId; 2],
+    health: Arc<ChannelHealth>,
+    task: JoinHandle<()>,
+}
+
+impl Channels {
+    /// Starts the channels between the chains of the genesis.
+    pub(crate) fn start(
+        genesis: &Genesis,
+        topology: Topology,
+        rank: u32,
+        links: NodeLinks,
+        supervisor: Supervisor,
+    ) -> Self {
+        let (chains, channels, watched) = Default::default();
+        let decided: BTreeSet<_> = genesis.chains.iter().map(|chain| chain.id).collect();
+        let sets = decided.iter().filter_map(|id| Some((*id, genesis.validator_set(*id)?)));
+        let (sets, genesis): (Vec<_>, _) = (sets.collect(), genesis.clone());
+        let mut all =
+            Self { genesis, topology, rank, links, supervisor, chains, channels, decided, watched };
+        sets.into_iter().for_each(|(id, validators)| all.add(id, validators));
+        all.publish();
+        all
+    }
+
+    /// Follows added chains and changed addresses. Never returns.
+    pub(crate) async fn follow(mut self, mut file: TopologyFile) {
+        let log = RefusalLog::default();
+        loop {
+            if let Some(topology) = file.changed() {
+                topology.nodes.iter().for_each(|it| drop(self.links.to(&it.name, it.address)));
+                self.topology = topology;
+            }
+            let named = self.topology.chains();
+            if named.iter().chain(self.chains.keys()).any(|id| !self.decided.contains(id)) {
+                match self.added_chains().await {
+                    Ok(added) => added.into_iter().for_each(|chain| self.update(chain)),
+                    Err(reason) => log.warn("added chains", &reason),
+                }
+                self.publish();
+            }
+            tokio::time::sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    async fn added_chains(&self) -> Result<Vec<AddedChain>, String> {
+        let chain = self.genesis.hf_chain();
+        let request = NodeRequest::Query { chain, query: Query::Shape };
+        let reply = self.chains[&chain].client.ask_leader(&request).await;
+        if let NodeReply::Answer(answer) = reply.map_err(|error| error.to_string())?
+            && let AnswerValue::Shape(Some(shape)) = answer.value
+        {
+            return Ok(shape.added);
+        }
+        Err("the topology names a chain that the HF chain does not know".to_owned())
+    }
+
+    fn update(&mut self, AddedChain { id, validators, status, .. }: AddedChain) {
+        if self.decided.contains(&id) {
+            return;
+        }
+        if status == ChainStatus::Cancelled {
+            let ended = self.channels.extract_if(.., |channel| channel.ends.contains(&id));
+            ended.for_each(|channel| channel.task.abort());
+            self.chains.remove(&id);
+        } else if self.topology.nodes_of(id).len() < validators.keys().len() {
+            return;
+        } else if !self.chains.contains_key(&id) {
+            self.add(id, validators);
+        }
+        if status != ChainStatus::Joining {
+            self.decided.insert(id);
+        }
+    }
+
+    fn add(&mut self, id: ChainId, validators: ValidatorSet) {
+        let nodes = self.topology.nodes_of(id).into_iter();
+        let links = nodes.map(|(number, node)| (number, self.links.to(&node.name, node.address)));
+        let client = Arc::new(ChainClient::new(id, links.collect()));
+        let (deliveries, queue) = mpsc::channel(DELIVERY_QUEUE_MAX);
+        let delivering = destination::run(Arc::clone(&client), queue);
+        self.supervisor.task(&format!("delivery to chain {id}"), async move {
+            delivering.await;
+            Ok::<(), String>(())
+        });
+        let new = Chain { client, validators, deliveries };
+        for other in self.chains.values() {
+            let both = [self.start_channel(&new, other), self.start_channel(other, &new)];
+            self.channels.extend(both);
+        }
+        self.chains.insert(id, new);
+    }
+
+    fn start_channel(&self, source: &Chain, destination: &Chain) -> Channel {
+        let (from, to) = (source.client.chain(), destination.client.chain());
+        let health = Arc::new(ChannelHealth::new(from, to));
+        let relay = ChannelRelay {
+            source: Arc::clone(&source.client),
+            is_source_added: self.genesis.chain(from).is_none(),
+            destination: Arc::clone(&destination.client),
+            delivery_queue: destination.deliveries.clone(),
+            verifier: Verifier::new(self.genesis.hash(), from, to, source.validators.clone()),
+            rank: self.rank,
+            health: Arc::clone(&health),
+        };
+        let task = run_forever(&self.supervisor, &format!("channel {from} to {to}"), relay.run());
+        Channel { ends: [from, to], health, task }
+    }
+
+    fn publish(&self) {
+        let is_active = |it: &&Channel| it.ends.iter().all(|end| self.decided.contains(end));
+        let active = self.channels.iter().filter(is_active);
+        self.watched.send_replace(active.map(|it| Arc::clone(&it.health)).collect());
+    }
+}

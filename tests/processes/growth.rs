@@ -1,0 +1,179 @@
+//! An operator adds chains and moves slots while a cluster runs.
+
+use std::fs;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use tributary_client::{Amount, Instruction, Key, PaymentDraft, SigningKey, Verdict};
+use tributary_service::Topology;
+
+use crate::cluster::{Cluster, SMALL, scratch, shown, text, wait_until};
+use crate::data::payments;
+use crate::import::check_totals;
+
+const WAIT: Duration = Duration::from_secs(120);
+
+#[test]
+fn an_import_is_right_to_the_penny_while_slots_move_and_processes_die() {
+    let files = scratch();
+    let data = payments(files.path());
+    let cluster = Cluster::up(&["--chains", "2"]);
+    cluster.says("chain add", 0, &["Chain 4 is active"]);
+    let mut import = cluster.spawn(&["--output", "json", "import", shown(&data.path)]);
+    let steps = [
+        ("split 1 --into 4", "relay-1"),
+        ("drain 2", "shard-4-1"),
+        ("move --slots 0-5000,9000-12000 --to 2", "hf-1"),
+        ("drain 4", "shard-1"),
+    ];
+    for (number, (order, victim)) in steps.iter().cycle().enumerate() {
+        if number >= steps.len() && import.try_wait().expect("a child").is_some() {
+            break;
+        }
+        cluster.says(&format!("chain {order} --rate 2000 --no-wait"), 0, &[]);
+        if number < steps.len() {
+            cluster.signal(victim, Signal::SIGKILL);
+        }
+        wait_until(order, WAIT, || {
+            cluster.run(&["books"]);
+            cluster.json(&["operations"]).as_array().expect("a list").is_empty()
+        });
+    }
+    let output = import.wait_with_output().expect("the import ends");
+    assert!(output.status.success(), "{}", text(&output.stderr));
+    check_totals(&cluster, &data.totals);
+    let again = cluster.json(&["import", shown(&data.path)]);
+    assert_eq!(again["submitted"], 0, "{again}");
+    assert_eq!(again["outcomes"]["committed"], data.rows, "{again}");
+}
+
+#[test]
+fn everything_of_an_account_works_after_its_move_and_a_restart() {
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    let [paid, keyed, hold] =
+        ["pay ann shop 10.00", "pay ann shop 1.00 --key k", "hold ann shop 5.00"]
+            .map(|line| cluster.id_of(line));
+    cluster.says(&format!("refund {paid} 4.00"), 0, &[]);
+    cluster.says(
+        "chain add --take-share --dry-run",
+        0,
+        &["Chain 4 would join", "5462-8191 2730 1 4"],
+    );
+    for _ in 0..2 {
+        cluster.says("chain add --take-share --id 4", 0, &["4 active 5461"]);
+    }
+    cluster.says("chain drain 1", 0, &["no accounts and no money", "4 active 8192"]);
+    cluster.says("chain drain 2", 0, &["4 active 16384 0-16383"]);
+    cluster.says("chain drain 4", 1, &["no other chain has slots"]);
+    cluster.stop();
+    cluster.start(&[]);
+
+    cluster.says(&format!("pay ann shop 10.00 --id {paid}"), 0, &["not paid again"]);
+    assert_eq!(cluster.id_of("pay ann shop 1.00 --key k"), keyed);
+    cluster.says(&format!("refund {paid} 7.00 --refunded-before 4.00"), 1, &["6.00 GBP is left"]);
+    cluster.says(&format!("refund {paid} 6.00 --refunded-before 4.00"), 0, &[]);
+    cluster.says("pay issuer ann 0.50", 0, &[]);
+    let captured = cluster.id_of(&format!("capture {hold} 2.00"));
+    cluster.says("account ann", 0, &["balance 97.50 GBP", "of chain 4", "held 3.00 GBP"]);
+    assert_eq!(cluster.json(&["account", "ann"])["history"].as_array().map(Vec::len), Some(7));
+    cluster.says("statement shop", 0, &["3.00"]);
+    let proof = format!("{}/proof.json", cluster.dir());
+    for id in [paid, captured] {
+        cluster.says(&format!("payment {id} --proof {proof}"), 0, &[]);
+        cluster.says(&format!("verify {proof}"), 0, &["committed"]);
+    }
+    cluster.says("books", 0, &["4 chains balance"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn clients_from_before_follow_a_new_chain_and_its_new_address() {
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    let [payer, first, second, third] = [
+        cluster.client().await,
+        cluster.client().await,
+        cluster.client().await,
+        cluster.client().await,
+    ];
+    let ann = payer.resolve_user(&"ann".parse().unwrap()).await.unwrap();
+    let shop = payer.resolve_merchant(&"shop".parse().unwrap()).await.unwrap();
+    let draft = || PaymentDraft::between(ann, shop, Amount::new(7), payer.genesis().assets[0].id);
+    let (old, keyed) = (draft(), Instruction::keyed(&draft(), Key::new("k").unwrap()));
+    cluster.says("pay ann shop 1", 0, &[]);
+    cluster.says("chain add", 0, &[]);
+    cluster.says("chain move --slots 0-16383 --to 4", 0, &[]);
+
+    let path = cluster.path().join("topology.toml");
+    let before = Topology::load(&path).unwrap().node("shard-4-1").unwrap().address;
+    let after = format!("127.0.0.2:{}", before.port());
+    fs::write(&path, fs::read_to_string(&path).unwrap().replace(&before.to_string(), &after))
+        .unwrap();
+    cluster.signal("shard-4-1", Signal::SIGKILL);
+
+    assert_eq!(payer.pay_one(&old).await.unwrap().outcome.chain.get(), 4);
+    payer.execute(&keyed).await.unwrap();
+    for report in
+        [first.payment_status(old.payment()).await, second.instruction_status(&keyed).await]
+    {
+        assert!(matches!(report.unwrap().verdict, Verdict::Committed(at) if at.chain.get() == 4));
+    }
+    third.prove_balance(ann).await.unwrap().unwrap().verify(payer.genesis()).unwrap();
+    payer.wait_until_settled().await.unwrap();
+    assert_eq!(payer.settled_merchant(shop).await.unwrap().unwrap().value.received.get(), 15);
+}
+
+#[test]
+fn a_chain_that_never_comes_and_wrong_orders_end_in_a_sentence() {
+    let cluster = Cluster::up(SMALL);
+    let add = format!("chain add --validators {}", SigningKey::from_seed([7; 32]).public());
+    for _ in 0..2 {
+        cluster.says(&add, 0, &["Chain 4 is registered", "4 joining 0"]);
+    }
+    cluster.open_market();
+    for (line, code, sentence) in [
+        ("books", 0, "3 chains balance"),
+        ("merchants --settled", 0, "shop"),
+        ("operations", 0, "the nodes of chain 4"),
+        ("chain split 1 --into 4", 1, "chain 4 is joining"),
+        ("chain split 1 --into 3", 1, "no user chain 3"),
+        ("chain split 1 --into 1", 1, "to itself"),
+        ("chain move --slots 9-16384 --to 1", 2, "0-16383"),
+        ("chain cancel 4", 0, "cancelled"),
+        ("chain add --id 4", 1, "above 4"),
+        ("operations abort 1", 1, "no move 1"),
+    ] {
+        cluster.says(line, code, &[sentence]);
+    }
+    cluster.signal("relay-1", Signal::SIGSTOP);
+    cluster.says("chain move --slots 0-99 --to 2 --no-wait", 0, &[]);
+    cluster.says("operations", 0, &["move 1 0 100 slots", "chain 2 to be ready"]);
+    cluster.says("chain move --slots 50 --to 1", 1, &["operations abort 1"]);
+    cluster.says("operations pause 1", 0, &["operations resume 1"]);
+    cluster.says("operations resume 1 --rate 9", 0, &["to be ready"]);
+    cluster.says("operations abort 1", 0, &["Nothing is under way"]);
+    cluster.signal("relay-1", Signal::SIGCONT);
+    cluster.says("chain move --slots 7 --to 2", 0, &["1 active 8191 0-6,8-8191"]);
+}
+
+#[test]
+fn a_node_with_another_genesis_is_refused_by_its_data_and_by_its_peers() {
+    let cluster = Cluster::up(&["--chains", "1", "--relays", "1"]);
+    let (node, log) = (cluster.path().join("shard-3"), cluster.path().join("logs/shard-3.log"));
+    wait_until("the data name their cluster", WAIT, || node.join("data/cluster").exists());
+    let right = fs::read_to_string(node.join("data/cluster")).unwrap();
+    let genesis = fs::read_to_string(cluster.path().join("genesis.json")).unwrap();
+    fs::write(node.join("other.json"), genesis.replace(": 65536", ": 65535")).unwrap();
+    let config = node.join("config.toml");
+    let wrong = fs::read_to_string(&config).unwrap().replace("../genesis.json", "other.json");
+    fs::write(&config, &wrong).unwrap();
+    let run = format!("run shard-node --config {}", shown(&config));
+    cluster.says(&format!("{run} --check"), 1, &["has the data of cluster", right.trim()]);
+
+    fs::write(&config, wrong.replace("\"data\"", "\"new-disk\"")).unwrap();
+    cluster.says(&format!("{run} --create-data replacement"), 0, &[]);
+    cluster.signal("shard-3", Signal::SIGKILL);
+    let sentence = format!("shard-1 is in cluster {0}, shard-2 is in cluster {0}", right.trim());
+    wait_until("the node stops", WAIT, || fs::read_to_string(&log).unwrap().contains(&sentence));
+    assert!(!node.join("new-disk/cluster").exists());
+}
