@@ -53,7 +53,7 @@ impl Receipt {
                 Detail::BlockTime(TimeMs::new(time))
             }
             (OutcomeCode::Moved, Ok(version)) => Detail::RoutesVersion(version),
-            (OutcomeCode::Moved, Err(_)) => {
+            (OutcomeCode::Moved, Err(_)) if self.detail.get() >> 80 == 1 => {
                 let [_, _, _, _, _, _, high, low, version @ ..] = self.detail.get().to_be_bytes();
                 let chain = ChainId::new(u16::from_be_bytes([high, low]));
                 Detail::MovedTo(chain, u64::from_be_bytes(version))

@@ -84,7 +84,11 @@ impl KeyScope {
         let by_issuer = !has_shape && self.debit.class() == AccountClass::Issuer;
         let routing = if by_issuer { self.debit } else { self.routing_account() };
         let scope = ((self.institution, self.hash), (self.debit, routing));
-        u128::from(routing.slot_field()) << 112 | Domain::KeyTag.hash_value(&scope).short() >> 16
+        // Without this mark an issuer's key for a merchant would pass for one from before version 7,
+        // and so answer for the same key with every user.
+        let mark = u128::from(has_shape && routing.class() == AccountClass::Issuer);
+        let hash = Domain::KeyTag.hash_value(&scope).short() >> 16;
+        u128::from(routing.slot_field()) << 112 | (hash ^ mark)
     }
 }
 
