@@ -412,25 +412,24 @@ mod tests {
             request.set_outcomes(&routed.items, codes);
         }
         assert_eq!(request.newer_version(), Some(2));
-        // In the newer table `near` stays on its chain and `far` moves. The issuer's chain does not
-        // change.
+        // In the newer table `near` stays on its chain and `far` moves. An issue follows its user.
         let chains = [1, 2].map(ChainId::new);
         let slots = [0, Slot::COUNT / 4, Slot::COUNT / 4 - 1, Slot::COUNT - 1];
         let [first, middle, last, end] = slots.map(|slot| Slot::new(slot).unwrap());
         let ranges = [(first, last, chains[0]), (middle, end, chains[1])];
         let ranges = ranges.map(|(first, last, chain)| SlotRange { first, last, chain });
         let newer = RouteTable::new(2, ranges.to_vec(), routes().hf_ranges().to_vec()).unwrap();
-        assert_eq!(request.reroute_moved(&newer), 2);
+        assert_eq!(request.reroute_moved(&newer), 3);
         let parts = request.take_parts();
         let items: Vec<_> =
             parts.iter().map(|(queue_id, routed)| (queue_id.chain, &routed.items)).collect();
-        assert_eq!(items, [(chains[1], &vec![1, 4])]);
+        assert_eq!(items, [(chains[1], &vec![1, 2, 4])]);
         let part = &parts[0].1.part;
-        assert_eq!(part.owner_signatures, [OwnerSignature { payment: 1, signature }]);
-        request.set_error(&[1, 4], &RouterError::Overloaded { retry_after_ms: 1 });
+        assert_eq!(part.owner_signatures, [OwnerSignature { payment: 2, signature }]);
+        request.set_error(&[1, 2, 4], &RouterError::Overloaded { retry_after_ms: 1 });
         assert_eq!(request.newer_version(), None, "it was already routed by the chain's own table");
         let results = request.finish();
-        assert_eq!(results[2], Ok(outcome(1, OutcomeCode::Moved, 2)));
+        assert_eq!(results[5], Ok(outcome(1, OutcomeCode::Moved, u128::MAX)));
         assert_eq!(results[4], Err(RouterError::Overloaded { retry_after_ms: 1 }));
     }
 }
