@@ -18,8 +18,7 @@ use crate::commands::pay::refund::RefundArguments;
 use crate::commands::payment::PaymentArguments;
 use crate::commands::registry::{AssetsCommand, InstitutionsCommand};
 use crate::commands::rules::RulesCommand;
-use crate::commands::shape::ChainCommand;
-use crate::commands::shape::operations::OperationsCommand;
+use crate::commands::shape::ShapeCommand;
 use crate::commands::statement::StatementArguments;
 use crate::commands::users::AccountArguments;
 use crate::import::plan::Opening;
@@ -148,14 +147,8 @@ pub enum UserCommand {
     },
     /// Show every chain: leader, height, channels.
     Chains,
-    /// Add a chain, or move slots between chains, while payments go on.
-    #[command(subcommand)]
-    Chain(ChainCommand),
-    /// Show the chains that join and the slots that move; or pause, resume or abort a move.
-    Operations {
-        #[command(subcommand)]
-        command: Option<OperationsCommand>,
-    },
+    #[command(flatten)]
+    Shape(ShapeCommand),
     /// Check the books of all chains together. The exit code is 1 if money is missing.
     Books,
     /// Check a proof offline, with the genesis file alone.

@@ -117,10 +117,7 @@ async fn execute(
             registry::institutions(root, command, format).await?
         }
         UserCommand::Chains => commands::chains::run(&client().await?, &root(), format).await?,
-        UserCommand::Chain(it) => shape::run(&client().await?, &root(), it, format).await?,
-        UserCommand::Operations { command: it } => {
-            shape::operations::run(&client().await?, it, format).await?
-        }
+        UserCommand::Shape(it) => shape::run(&client().await?, &root(), it, format).await?,
         UserCommand::Books => commands::books::run(&client().await?, format).await?,
         UserCommand::Verify { proof, genesis } => {
             print_line!("{}", verify(&proof, genesis, cluster)?)?;

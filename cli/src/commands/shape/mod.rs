@@ -4,7 +4,7 @@
 
 mod add;
 mod moves;
-pub mod operations;
+mod operations;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -24,6 +24,18 @@ const POLL: Duration = Duration::from_millis(100);
 /// Time between two lines about the progress.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 const RULES_NEEDED: u64 = 7;
+
+#[derive(Debug, Subcommand)]
+pub enum ShapeCommand {
+    /// Add a chain, or move slots between chains, while payments go on.
+    #[command(subcommand)]
+    Chain(ChainCommand),
+    /// Show the chains that join and the slots that move; or pause, resume or abort a move.
+    Operations {
+        #[command(subcommand)]
+        command: Option<operations::OperationsCommand>,
+    },
+}
 
 #[derive(Debug, Subcommand)]
 pub enum ChainCommand {
@@ -82,9 +94,16 @@ pub struct Options {
 pub async fn run(
     client: &Client,
     root: &Path,
-    command: ChainCommand,
+    command: ShapeCommand,
     format: Format,
 ) -> Result<()> {
+    match command {
+        ShapeCommand::Chain(command) => chain(client, root, command, format).await,
+        ShapeCommand::Operations { command } => operations::run(client, command, format).await,
+    }
+}
+
+async fn chain(client: &Client, root: &Path, command: ChainCommand, format: Format) -> Result<()> {
     let (wanted, options) = match command {
         ChainCommand::Add(it) => return add::run(client, root, &it, format).await,
         ChainCommand::Cancel { chain } => return add::cancel(client, root, chain).await,
