@@ -7,8 +7,9 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use tokio::task::JoinSet;
 use tributary_client::{
-    AccountId, Action, Amount, AssetId, Client, FloatPolicy, ItemResult, Operation, OutcomeCode,
-    PaymentDraft, PaymentKind, ResolveError, SetFloat, SigningKey, operation,
+    AccountId, Action, Amount, AskError, AssetId, Client, FloatPolicy, ItemResult, NewUser,
+    Operation, OutcomeCode, PaymentDraft, PaymentKind, ResolveError, SetFloat, SigningKey,
+    operation,
 };
 
 use crate::arguments::{Load, Setup, Signed};
@@ -33,15 +34,18 @@ pub async fn open(clients: &[Client], load: &Load) -> Result<Parties> {
     let code = load.asset;
     let entry = client.asset(code);
     let asset = entry.with_context(|| format!("the cluster has no asset {code}"))?.id;
+    let is_placed = has_placement(client).await.context("reading the placement rules")?;
     if load.setup == Setup::Done {
         let names = existing_names(client, load).await.context("looking for the accounts")?;
-        return parties(client, load, asset, names);
+        return parties(client, load, asset, names, is_placed).await;
     }
-    let parties = parties(client, load, asset, Names::Current)?;
+    let parties = parties(client, load, asset, Names::Current, is_placed).await?;
     let merchants = merchants_opening(client, load, asset)?;
     announce(clients, &merchants, is_open).await.context("opening merchants")?;
-    let users = users_opening(client, load, asset)?;
-    operate(clients, &users, OutcomeCode::is_committed).await.context("opening accounts")?;
+    if !is_placed {
+        let users = users_opening(client, load, asset)?;
+        operate(clients, &users, OutcomeCode::is_committed).await.context("opening accounts")?;
+    }
     let floats = floats(&parties, load);
     announce(clients, &floats, OutcomeCode::is_committed).await.context("setting floats")?;
     fund(clients, &parties).await.context("giving opening money")?;
@@ -68,12 +72,52 @@ async fn existing_names(client: &Client, load: &Load) -> Result<Names> {
     Ok(Names::Current)
 }
 
-/// Computes the ids of all accounts, whether they are open yet or not.
-fn parties(client: &Client, load: &Load, asset: AssetId, names: Names) -> Result<Parties> {
+async fn has_placement(client: &Client) -> Result<bool, AskError> {
+    match client.prove_shape().await {
+        // Programs that do not know the request have no rules.
+        Err(AskError::Refused(_)) => Ok(false),
+        shape => Ok(shape?.is_some_and(|shape| !shape.placement.is_empty())),
+    }
+}
+
+fn user(load: &Load, asset: AssetId, names: Names, number: usize) -> Result<NewUser> {
+    let owner = owner(load, number).map(|key| key.public());
+    Ok(NewUser { owner, ..NewUser::new(names.user(load.signed, number)?, asset) })
+}
+
+/// Under placement rules only the chains know the ids. Opening tells them, also for open accounts.
+async fn user_ids(
+    client: &Client,
+    load: &Load,
+    asset: AssetId,
+    names: Names,
+    is_placed: bool,
+) -> Result<Vec<AccountId>> {
+    if !is_placed {
+        let usual = |number| Ok(client.place_user(&names.user(load.signed, number)?, asset));
+        return (0..load.accounts).map(usual).collect();
+    }
+    let mut ids = Vec::with_capacity(load.accounts);
+    while ids.len() < load.accounts {
+        let numbers = (ids.len()..load.accounts).take(CHUNK_ITEMS);
+        let users = numbers.map(|it| user(load, asset, names, it)).collect::<Result<Vec<_>>>()?;
+        for opened in client.open_users(&users).await {
+            ids.push(opened.context("opening accounts")?);
+        }
+    }
+    Ok(ids)
+}
+
+async fn parties(
+    client: &Client,
+    load: &Load,
+    asset: AssetId,
+    names: Names,
+    is_placed: bool,
+) -> Result<Parties> {
     let chains = client.routes().user_chains();
     let mut payers = Vec::with_capacity(load.accounts);
-    for number in 0..load.accounts {
-        let account = client.place_user(&names.user(load.signed, number)?, asset);
+    for (number, account) in (0..).zip(user_ids(client, load, asset, names, is_placed).await?) {
         let home = account.slot().map(|slot| client.routes().chain_of(slot));
         let chain = chains.iter().position(|chain| Some(*chain) == home);
         let chain = chain.context("an account belongs to a user chain")?;
@@ -102,8 +146,8 @@ fn merchants_opening(client: &Client, load: &Load, asset: AssetId) -> Result<Vec
 
 fn users_opening(client: &Client, load: &Load, asset: AssetId) -> Result<Vec<Operation>> {
     let open = |number| {
-        let owner = owner(load, number).map(|key| key.public());
-        Ok(client.account_opening(&Names::Current.user(load.signed, number)?, asset, owner))
+        let NewUser { name, owner, .. } = user(load, asset, Names::Current, number)?;
+        Ok(client.account_opening(&name, asset, owner))
     };
     (0..load.accounts).map(open).collect()
 }

@@ -11,9 +11,9 @@
 
 use std::num::NonZero;
 
+use tributary_chain::Operation;
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::terms::{self, PaymentTerms};
-use tributary_chain::{Action, Operation};
 use tributary_types::{AccountId, ChainId, Decode as _, Encode as _, PaymentRecord};
 
 /// Identifies a batch queue.
@@ -62,10 +62,7 @@ impl RequestPart {
     #[must_use]
     pub fn must_go_alone(&self, takes_terms: bool) -> bool {
         !self.terms.is_empty() && !takes_terms
-            || self
-                .operations
-                .iter()
-                .any(|it| matches!(it.action, Action::SetRules(_) | Action::ChangeShape(_)))
+            || self.operations.iter().any(|it| !it.action.is_of_first_release())
     }
 }
 

@@ -104,6 +104,7 @@ pub fn chain_of_operation(
 pub fn account_of_operation(action: &Action) -> Option<(AccountId, AccountClass)> {
     match action {
         Action::OpenAccount(open) => Some((open.account, AccountClass::User)),
+        Action::PlaceAccount(place) => Some((place.open.account, AccountClass::User)),
         Action::SetAccountStatus(set) => Some((set.account, AccountClass::User)),
         Action::OpenMerchant(open) => Some((open.account, AccountClass::Hf)),
         Action::SetMerchantStatus(set) => Some((set.account, AccountClass::Hf)),

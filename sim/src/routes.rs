@@ -86,6 +86,7 @@ pub fn chain_of(order: &Order, routes: &RouteTable) -> ChainId {
 const fn subject(action: &Action) -> Option<AccountId> {
     match action {
         Action::OpenAccount(open) => Some(open.account),
+        Action::PlaceAccount(place) => Some(place.open.account),
         Action::OpenMerchant(open) => Some(open.account),
         Action::SetAccountStatus(set) | Action::SetMerchantStatus(set) => Some(set.account),
         Action::SetFloat(set) => Some(set.account),

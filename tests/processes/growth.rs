@@ -1,5 +1,7 @@
 //! An operator adds chains and moves slots while a cluster runs.
 
+mod placement;
+
 use std::fs;
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{
     AccountClass, AccountName, AccountStatus, Action, AmountText, AssetCode, AssetId, Client,
-    FloatPolicy, ItemError, Operation, OperationError, PublicKey, SetFloat, operation,
+    FloatPolicy, ItemError, NewUser, Operation, OperationError, PublicKey, SetFloat, operation,
     status_change,
 };
 
@@ -25,6 +25,9 @@ pub enum AccountsCommand {
         /// A public key that must sign every payment from the account.
         #[arg(long, value_name = "KEY")]
         owner: Option<PublicKey>,
+        /// Selects the placement rules for this purpose: see `placement list`.
+        #[arg(long, value_name = "WORD")]
+        purpose: Option<AccountName>,
     },
     #[command(flatten)]
     Status(StatusCommand),
@@ -94,12 +97,16 @@ pub async fn accounts(
     format: Format,
 ) -> Result<()> {
     let Found { id, asset, label } = match command {
-        AccountsCommand::Open { account, owner } => {
+        AccountsCommand::Open { account, owner, purpose } => {
             let (name, asset) =
                 (account.name, check_new(client, &account, AccountClass::User).await?);
-            apply(client, client.account_opening(&name, asset, owner)).await?;
+            if let Some(purpose) = purpose {
+                super::shape::check_purpose(client, purpose).await?;
+            }
+            let user = NewUser { name, asset, owner, purpose };
+            let id = definite(client.open_users(&[user]).await.remove(0))?;
             customers::remember(root, [name]);
-            Found { id: client.place_user(&name, asset), asset, label: name.to_string() }
+            Found { id, asset, label: name.to_string() }
         }
         AccountsCommand::Status(command) => {
             let (name, status) = command.parts();
@@ -173,9 +180,13 @@ pub async fn merchants(
 
 const DONE: &str = "the change was made, but the account cannot be read";
 
-/// Executes an operation. Without a definite answer the exit code is that of an unknown outcome.
 pub async fn apply(client: &Client, operation: Operation) -> Result<()> {
-    match client.apply(operation).await {
+    definite(client.apply(operation).await)
+}
+
+/// Without a definite answer the exit code is that of an unknown outcome.
+fn definite<T>(result: Result<T, OperationError>) -> Result<T> {
+    match result {
         Err(OperationError::NoOutcome(ItemError::Unanswered { last, .. })) => {
             bail!(OutcomeUnknown(format!("the outcome is unknown ({last}); repeat the command")))
         }
@@ -206,7 +217,7 @@ async fn check_new(client: &Client, account: &NewAccount, class: AccountClass) -
     // A chain answers `committed` for an account that exists, even a closed one.
     let status = match class {
         AccountClass::User => {
-            client.account(client.place_user(name, asset)).await?.map(|it| it.value.status)
+            client.placed_account(client.place_user(name, asset)).await?.map(|it| it.value.status)
         }
         _ => client
             .settled_merchant(client.place_merchant(name, asset))

@@ -20,7 +20,7 @@ use super::journal::Journal;
 use super::no_journal;
 use super::plan::plan;
 use super::rows::{BadRow, Row, RowKind, Rows, read};
-use super::setup::{asset, open, openings};
+use super::setup::{asset, open, openings, use_placed_id};
 use super::submit::{Item, submit};
 use crate::arguments::ImportArguments;
 use crate::names::customers;
@@ -70,8 +70,8 @@ pub async fn run(
         client.assets().await.with_context(|| format!("cannot look up the asset {code}"))?;
     }
 
-    let items = rows.rows.iter().map(|row| item(&client, row)).collect::<Result<Vec<_>>>()?;
-    let funding = openings(&client, &plan, openings_wanted, &digest(&rows.rows))?;
+    let mut items = rows.rows.iter().map(|row| item(&client, row)).collect::<Result<Vec<_>>>()?;
+    let mut funding = openings(&client, &plan, openings_wanted, &digest(&rows.rows))?;
     check_known(&journal, &rows.rows, &items, &funding)?;
     if journal.is_empty() {
         no_journal::warn(&client, &plan, arguments.yes).await?;
@@ -80,7 +80,8 @@ pub async fn run(
     let is_stopped = move || stopped.load(Ordering::Relaxed);
 
     let start = Instant::now();
-    open(&client, &plan).await.context("opening accounts")?;
+    let placed = open(&client, &plan).await.context("opening accounts")?;
+    items.iter_mut().chain(&mut funding).for_each(|item| use_placed_id(&client, &placed, item));
     customers::remember(&root, plan.customers.iter().map(|customer| customer.name));
     let hidden = ProgressBar::hidden();
     let funded = submit(&client, &mut journal, &funding, &hidden, &is_stopped).await?;

@@ -1,9 +1,11 @@
 //! Opens the accounts of a file and gives them their opening money.
 
+use std::collections::HashMap;
+
 use anyhow::{Context, Error, Result, anyhow, bail};
 use tributary_client::{
-    AccountId, AssetCode, AssetId, Client, FloatPolicy, Operation, OutcomeCode, PaymentDraft,
-    PaymentKind, reference_of,
+    AccountId, AccountName, AssetCode, AssetId, Client, FloatPolicy, NewUser, OperationError,
+    OutcomeCode, Payment, PaymentDraft, PaymentKind, reference_of,
 };
 
 use super::plan::{Opening, Plan, PlannedAccount};
@@ -19,51 +21,66 @@ pub fn asset(client: &Client, code: AssetCode) -> Result<AssetId> {
 /// no more while too many announcements are under way.
 const MERCHANTS_AT_ONCE: usize = 4_096;
 
+/// The customers' ids that placement rules chose, by their usual ids.
+pub type PlacedIds = HashMap<AccountId, AccountId>;
+
 /// Opens every account of the plan. An account that exists stays as it is.
-pub async fn open(client: &Client, plan: &Plan) -> Result<()> {
+pub async fn open(client: &Client, plan: &Plan) -> Result<PlacedIds> {
     for merchants in plan.merchants.chunks(MERCHANTS_AT_ONCE) {
-        let opening = |merchant: &PlannedAccount, asset| {
-            client.merchant_opening(&merchant.name, asset, FloatPolicy::default())
-        };
-        for merchant in open_all(client, merchants, opening).await? {
-            // Its float may have changed since, so only the asset is compared.
-            let asset = asset(client, merchant.currency)?;
-            let found = client.merchant(client.place_merchant(&merchant.name, asset)).await?;
-            if found.is_none_or(|found| found.merchant.value.asset != asset) {
-                return Err(conflict(merchant));
-            }
-        }
+        open_merchants(client, merchants).await?;
         client.wait_until_announced().await?;
     }
-    let opening =
-        |customer: &PlannedAccount, asset| client.account_opening(&customer.name, asset, None);
-    match open_all(client, &plan.customers, opening).await?.first() {
-        Some(customer) => Err(conflict(customer)),
-        None => Ok(()),
+    let user = |it: &PlannedAccount| Ok(NewUser::new(it.name, asset(client, it.currency)?));
+    let users = plan.customers.iter().map(user).collect::<Result<Vec<_>>>()?;
+    let mut placed = PlacedIds::new();
+    for (user, result) in users.iter().zip(client.open_users(&users).await) {
+        if let Err(OperationError::Refused { code: OutcomeCode::AccountExists, .. }) = result {
+            return Err(conflict(user.name));
+        }
+        let id = result.with_context(|| user.name.to_string())?;
+        let usual = client.place_user(&user.name, user.asset);
+        placed.extend((id != usual).then_some((usual, id)));
     }
+    Ok(placed)
 }
 
-/// Opens these accounts. Returns those that exist with other properties.
-async fn open_all<'a>(
-    client: &Client,
-    accounts: &'a [PlannedAccount],
-    opening: impl Fn(&PlannedAccount, AssetId) -> Operation,
-) -> Result<Vec<&'a PlannedAccount>> {
-    let operation = |account| Ok(opening(account, asset(client, account.currency)?));
-    let operations = accounts.iter().map(operation).collect::<Result<Vec<_>>>()?;
-    let mut others = Vec::new();
-    for (account, result) in accounts.iter().zip(client.operate(&operations).await) {
-        let name = account.name;
+/// Changes a payment to the id that its customer has. The digest keeps the usual id, which is known
+/// before any account is opened.
+pub fn use_placed_id(client: &Client, placed: &PlacedIds, item: &mut Item) {
+    let Payment { kind, debit, credit, amount, asset, reference, .. } = *item.draft.payment();
+    let (debit, credit) = match (placed.get(&debit), placed.get(&credit)) {
+        (Some(payer), _) => (*payer, credit),
+        (_, Some(payee)) if kind == PaymentKind::Issue => (client.issuer_of(*payee, asset), *payee),
+        (_, Some(payee)) => (debit, *payee),
+        (None, None) => return,
+    };
+    item.draft = PaymentDraft::new(kind, debit, credit, amount, asset).with_reference(reference);
+}
+
+async fn open_merchants(client: &Client, merchants: &[PlannedAccount]) -> Result<()> {
+    let opening = |it: &PlannedAccount| {
+        Ok(client.merchant_opening(&it.name, asset(client, it.currency)?, FloatPolicy::default()))
+    };
+    let operations = merchants.iter().map(opening).collect::<Result<Vec<_>>>()?;
+    for (merchant, result) in merchants.iter().zip(client.operate(&operations).await) {
+        let name = merchant.name;
         match result.with_context(|| name.to_string())?.receipt.code {
             OutcomeCode::Committed => {}
-            OutcomeCode::AccountExists => others.push(account),
+            OutcomeCode::AccountExists => {
+                // Its float may have changed since, so only the asset is compared.
+                let asset = asset(client, merchant.currency)?;
+                let found = client.merchant(client.place_merchant(&name, asset)).await?;
+                if found.is_none_or(|found| found.merchant.value.asset != asset) {
+                    return Err(conflict(name));
+                }
+            }
             code => bail!("{name}: {code}"),
         }
     }
-    Ok(others)
+    Ok(())
 }
 
-fn conflict(PlannedAccount { name, .. }: &PlannedAccount) -> Error {
+fn conflict(name: AccountName) -> Error {
     anyhow!("{name} exists with other properties than in the file, perhaps another currency")
 }
 

@@ -11,6 +11,7 @@ use std::str::FromStr;
 use anyhow::{Context, Result, anyhow, bail};
 use tributary_client::{
     Access, AccountClass, AccountId, AccountName, AskError, AssetCode, AssetEntry, AssetId, Client,
+    InstitutionId,
 };
 
 use super::{ISSUER, Labels, customers};
@@ -97,12 +98,19 @@ pub async fn own(
     class: AccountClass,
     name: &AccountName,
 ) -> Result<Option<Found>> {
-    for id in client.candidates(class, name) {
-        if let Some(asset) = asset_of(client, id).await? {
+    for usual in client.candidates(class, name) {
+        if let Some((id, asset)) = existing(client, usual).await? {
             return Ok(Some(Found { id, asset, label: name.to_string() }));
         }
     }
     Ok(None)
+}
+
+/// The institutions with this number or name.
+pub async fn institutions(client: &Client, text: &str) -> Result<Vec<InstitutionId>> {
+    let all = client.institutions().await?.into_iter();
+    let named = all.filter(|entry| text.parse() == Ok(entry.id) || entry.name.as_str() == text);
+    Ok(named.map(|entry| entry.id).collect())
 }
 
 /// A currency in any letter case.
@@ -124,8 +132,8 @@ async fn find_in_order(
     classes: [AccountClass; 2],
 ) -> Result<Found> {
     if let Some(id) = name.id() {
-        let asset = asset_of(client, id).await?;
-        let asset = asset.with_context(|| format!("there is no account {id}"))?;
+        let found = existing(client, id).await?;
+        let (id, asset) = found.with_context(|| format!("there is no account {id}"))?;
         return Ok(Found { id, asset, label: Labels::new(client, root).of(id).await? });
     }
     if let Ok(name) = name.0.parse::<AccountName>() {
@@ -155,11 +163,9 @@ async fn at_institution(
     let Some((at, Ok(name))) = wanted.split_once('/').map(|(at, name)| (at, name.parse())) else {
         return Ok(None);
     };
-    let mut named = client.institutions().await?;
-    named.retain(|entry| at.parse() == Ok(entry.id) || entry.name.as_str() == at);
-    let [institution] = named.as_slice() else { return Ok(None) };
-    for id in classes.iter().flat_map(|class| client.candidates_at(institution.id, *class, &name)) {
-        if let Some(asset) = asset_of(client, id).await? {
+    let [institution] = institutions(client, at).await?[..] else { return Ok(None) };
+    for id in classes.iter().flat_map(|class| client.candidates_at(institution, *class, &name)) {
+        if let Some((id, asset)) = existing(client, id).await? {
             return Ok(Some(Found { id, asset, label: wanted.to_owned() }));
         }
     }
@@ -215,11 +221,14 @@ fn next_step(wanted: &str, names: &[String]) -> String {
     format!("did you mean {}?", nearest.take(SUGGESTIONS_MAX).collect::<Vec<_>>().join(" or "))
 }
 
-/// The asset of an account; `None` if the account does not exist.
-async fn asset_of(client: &Client, account: AccountId) -> Result<Option<AssetId>, AskError> {
+/// The id and asset of an account, also by its usual id; `None` if the account does not exist.
+async fn existing(
+    client: &Client,
+    account: AccountId,
+) -> Result<Option<(AccountId, AssetId)>, AskError> {
     Ok(match account.class() {
-        AccountClass::Hf => client.merchant_profile(account).await?.map(|it| it.asset),
-        _ => client.account(account).await?.map(|it| it.value.asset),
+        AccountClass::Hf => client.merchant_profile(account).await?.map(|it| (account, it.asset)),
+        _ => client.placed_account(account).await?.map(|it| (it.value.account, it.value.asset)),
     })
 }
 

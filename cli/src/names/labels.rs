@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::path::Path;
 
 use anyhow::Result;
+use tributary_chain::placement::without_slot;
 use tributary_client::{
     AccountClass, AccountId, AccountName, Client, InstitutionEntry, InstitutionId,
 };
@@ -14,7 +15,8 @@ use super::{ISSUER, customers};
 pub struct Labels<'a> {
     client: &'a Client,
     root: &'a Path,
-    customers: Option<HashMap<AccountId, AccountName>>,
+    /// By id without the slot, which a placement rule may have chosen.
+    customers: Option<HashMap<u128, AccountName>>,
     merchants: HashMap<AccountId, String>,
     institutions: Option<Vec<InstitutionEntry>>,
 }
@@ -71,9 +73,10 @@ impl<'a> Labels<'a> {
 
     fn customer(&mut self, account: AccountId) -> Option<AccountName> {
         let accounts = |name: AccountName| {
-            self.client.candidates(AccountClass::User, &name).into_iter().map(move |id| (id, name))
+            let ids = self.client.candidates(AccountClass::User, &name);
+            ids.into_iter().map(move |id| (without_slot(id), name))
         };
         let read = || customers::read(self.root).into_iter().flat_map(accounts).collect();
-        self.customers.get_or_insert_with(read).get(&account).copied()
+        self.customers.get_or_insert_with(read).get(&without_slot(account)).copied()
     }
 }

@@ -4,7 +4,9 @@ pub mod customers;
 mod find;
 mod labels;
 
-pub use find::{Found, Name, asset, find, find_customer, find_merchant, own, parse_currency};
+pub use find::{
+    Found, Name, asset, find, find_customer, find_merchant, institutions, own, parse_currency,
+};
 pub use labels::Labels;
 
 /// Stands for the institution's issuer account, by which money enters and leaves.

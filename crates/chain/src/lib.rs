@@ -17,6 +17,7 @@ pub mod header;
 pub mod merkle;
 pub mod message;
 pub mod operation;
+pub mod placement;
 pub mod set_rules;
 pub mod shape;
 pub mod terms;

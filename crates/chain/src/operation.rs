@@ -10,6 +10,7 @@ use tributary_types::{
     PaymentId, PublicKey, Reader, canonical, canonical_enum,
 };
 
+use crate::placement::PlaceAccount;
 use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
 
@@ -75,6 +76,8 @@ pub enum Action {
     SetRules(SetRules),
     /// HF chain: adds a chain or moves slots.
     ChangeShape(ShapeChange),
+    /// User chain: opens a user account where the placement rules want it.
+    PlaceAccount(PlaceAccount),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -85,7 +88,25 @@ canonical_enum!(Action, "action", {
     6 => Register(RegistryChange),
     7 => SetRules(SetRules),
     8 => ChangeShape(ShapeChange),
+    9 => PlaceAccount(PlaceAccount),
 });
+
+impl Action {
+    /// The user account that it opens.
+    #[must_use]
+    pub const fn opening(&self) -> Option<&OpenAccount> {
+        match self {
+            Self::OpenAccount(open) | Self::PlaceAccount(PlaceAccount { open, .. }) => Some(open),
+            _ => None,
+        }
+    }
+
+    /// Whether programs of the first release can decode it.
+    #[must_use]
+    pub const fn is_of_first_release(&self) -> bool {
+        !matches!(self, Self::SetRules(_) | Self::ChangeShape(_) | Self::PlaceAccount(_))
+    }
+}
 
 /// Opens a user account.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

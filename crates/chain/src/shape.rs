@@ -5,6 +5,7 @@ use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, e
 use tributary_types::{ChainId, SlotRange, canonical, canonical_enum};
 
 use crate::certificate::ValidatorSet;
+use crate::placement::Placement;
 
 /// Most bytes of a [`ShapeBytes`]: less than the largest statement.
 pub const SHAPE_MESSAGE_BYTES_MAX: usize = 320 << 10;
@@ -23,6 +24,9 @@ pub enum ShapeChange {
     /// Slots that have moved stay where they are. A group that its chain was told to hand over
     /// may still move.
     AbortMove(u64),
+    AddPlacement(Box<Placement>),
+    /// Ends the rule of this number. Its accounts stay where they are.
+    EndPlacement(u64),
 }
 
 canonical_enum!(ShapeChange, "shape change", {
@@ -32,6 +36,8 @@ canonical_enum!(ShapeChange, "shape change", {
     4 => PauseMove(u64),
     5 => ResumeMove(u64),
     6 => AbortMove(u64),
+    7 => AddPlacement(Box<Placement>),
+    8 => EndPlacement(u64),
 });
 
 /// A further user chain.

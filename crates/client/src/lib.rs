@@ -219,6 +219,7 @@ pub use id::{new_payment_id, new_payment_ids, wall_clock};
 pub use instruction::{EmptyKey, Instruction, KEY_KEPT_MIN, Key};
 pub use lookup::LookupError;
 pub use money::{AmountText, AmountTextError, Money};
+pub use names::NewUser;
 pub use operations::{operation, status_change};
 pub use order::{Order, reference_of};
 pub use paid::{Paid, PayError};
@@ -237,6 +238,7 @@ pub use tributary_chain::operation::{
     AccountStatus, Action, AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, Operation,
     RegistryChange, SetFloat,
 };
+pub use tributary_chain::placement::{Placement, PlacementEntry};
 pub use tributary_chain::set_rules::{SetRules, TermLimits};
 pub use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
 pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};

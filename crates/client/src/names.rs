@@ -1,20 +1,29 @@
 //! Finds the account of a name.
 //!
-//! An account's id is computed from its institution, its name and a slot. The placement rules chose
-//! the slot when the account was opened. They can have changed since, so a name has one id for each
-//! slot that the rules could have chosen. The client asks the chains which of these exists.
+//! An account's id is computed from its institution, its name and a slot. The client computes a
+//! name's *usual id*. If a placement rule of the cluster chose another slot, the chain of the usual id
+//! tells the account's id.
+//!
+//! A client with rules of its own ([`ClientConfig::placement`](crate::ClientConfig::placement)) has one
+//! usual id for each slot that they could have chosen, and asks about each.
 
+mod opening;
+
+use tributary_ledger::AccountView;
 use tributary_routing::placement::{candidates, place};
 use tributary_routing::route_account;
 use tributary_types::{AccountClass, AccountId, AccountName, AssetId, ChainId, InstitutionId};
+use tributary_wire::placed;
 
+pub use self::opening::NewUser;
 use crate::access::Access;
-use crate::client::Client;
+use crate::client::{AsOf, Client};
 use crate::error::{AskError, ResolveError};
 use crate::id::wall_clock;
 
 impl Client {
-    /// The id that a user account of this name would get if it were opened now.
+    /// The usual id of a user account of this name. A placement rule of the cluster can give the
+    /// account another one, which [`Client::open_users`] and [`Client::resolve_user`] return.
     #[must_use]
     pub fn place_user(&self, name: &AccountName, asset: AssetId) -> AccountId {
         self.place(AccountClass::User, name, asset)
@@ -77,7 +86,23 @@ impl Client {
         }
     }
 
-    /// The ids that an account of this name can have: a single one if no placement rule applies.
+    /// Like [`Client::account`], for a name's usual id. The result has the account's own id.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain of either id does not answer.
+    pub async fn placed_account(
+        &self,
+        usual: AccountId,
+    ) -> Result<Option<AsOf<AccountView>>, AskError> {
+        match self.account(usual).await {
+            Err(AskError::Refused(ref text)) if let Some(id) = placed::account(text) => {
+                self.account(id).await
+            }
+            found => found,
+        }
+    }
+
+    /// The usual ids of a name: a single one unless the client has placement rules of its own.
     #[must_use]
     pub fn candidates(&self, class: AccountClass, name: &AccountName) -> Vec<AccountId> {
         self.candidates_at(self.institution(), class, name)
@@ -108,17 +133,17 @@ impl Client {
         name: &AccountName,
     ) -> Result<Option<AccountId>, AskError> {
         for account in self.candidates(class, name) {
-            if self.exists(account).await? {
+            if let Some(account) = self.existing(account).await? {
                 return Ok(Some(account));
             }
         }
         Ok(None)
     }
 
-    async fn exists(&self, account: AccountId) -> Result<bool, AskError> {
+    async fn existing(&self, account: AccountId) -> Result<Option<AccountId>, AskError> {
         Ok(match account.class() {
-            AccountClass::Hf => self.merchant_profile(account).await?.is_some(),
-            _ => self.account(account).await?.is_some(),
+            AccountClass::Hf => self.merchant_profile(account).await?.map(|_| account),
+            _ => self.placed_account(account).await?.map(|found| found.value.account),
         })
     }
 }

@@ -49,6 +49,9 @@ impl Client {
 
     /// The operation that opens a user account by name. If it has an `owner`, every debit needs a
     /// signature with that key.
+    ///
+    /// [`Client::apply`] follows the cluster's placement rules, and [`Client::resolve_user`] then
+    /// tells the id. [`Client::operate`] does not: open many accounts with [`Client::open_users`].
     #[must_use]
     pub fn account_opening(
         &self,
@@ -139,7 +142,7 @@ impl Client {
         operation: Operation,
     ) -> Result<Outcome, OperationError> {
         let id = operation.id;
-        let outcome = self.operate(&[operation]).await.remove(0)?;
+        let outcome = self.operate_and_place(&mut [operation]).await.remove(0)?;
         let code = outcome.receipt.code;
         if !code.is_committed() {
             return Err(OperationError::Refused { code, reason: reason(id, &outcome.receipt) });
@@ -149,7 +152,7 @@ impl Client {
 
     async fn operate_one(&self, operation: Operation) -> ItemResult {
         let must_wait = allows_payments(&operation.action);
-        let outcome = self.operate(&[operation]).await.remove(0)?;
+        let outcome = self.operate_and_place(&mut [operation]).await.remove(0)?;
         if must_wait && outcome.receipt.code.is_committed() {
             self.wait_until_announced().await.map_err(|error| ItemError::Unanswered {
                 attempts: 1,
@@ -168,6 +171,7 @@ fn allows_payments(action: &Action) -> bool {
         Action::SetMerchantStatus(set) => set.status == AccountStatus::Open,
         Action::Register(change) => !matches!(change, RegistryChange::RevokeKey(_)),
         Action::OpenAccount(_)
+        | Action::PlaceAccount(_)
         | Action::SetAccountStatus(_)
         | Action::SetFloat(_)
         | Action::ChangeShape(_)

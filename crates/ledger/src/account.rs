@@ -5,8 +5,9 @@ use std::slice::from_ref;
 use prefetch_index::prefetch_index;
 use serde::{Deserialize, Serialize};
 use tributary_chain::operation::AccountStatus;
+use tributary_chain::placement::in_slot;
 use tributary_types::{
-    AccountId, Amount, AssetId, Domain, OutcomeCode, Position, PublicKey, canonical,
+    AccountId, Amount, AssetId, Domain, OutcomeCode, Position, PublicKey, Slot, canonical,
 };
 
 use crate::balance::Balance;
@@ -57,8 +58,38 @@ impl Row for Account {
 
 /// Marks a row whose account has moved away. The key is weak, so no account is opened with it.
 const OWNER_AFTER_LEAVING: Option<PublicKey> = Some(PublicKey::from_bytes([0; 32]));
+/// Marks a pointer. This key is weak too.
+const OWNER_OF_POINTER: Option<PublicKey> = {
+    let mut identity = [0; 32];
+    identity[0] = 1;
+    Some(PublicKey::from_bytes(identity))
+};
 
 impl Account {
+    /// The row of a name's usual id, if its account is in another slot. Both totals are that slot's
+    /// number, so it has no balance.
+    pub(crate) const fn pointer(usual: AccountId, asset: AssetId, slot: Slot) -> Self {
+        let (empty, slot) =
+            (Self::open(usual, asset, OWNER_OF_POINTER), Amount::new(slot.get() as u128));
+        Self { status: AccountStatus::Closed, debits: slot, credits: slot, ..empty }
+    }
+
+    #[inline]
+    pub(crate) fn is_pointer(&self) -> bool {
+        self.status == AccountStatus::Closed && self.owner == OWNER_OF_POINTER
+    }
+
+    /// The id that a pointer leads to.
+    pub(crate) fn placed_id(&self) -> Option<AccountId> {
+        let slot = u16::try_from(self.credits.get()).ok().and_then(Slot::new);
+        slot.filter(|_| self.is_pointer()).map(|slot| in_slot(self.id, slot))
+    }
+
+    /// Whether the row is an account of this chain.
+    pub(crate) fn is_live(&self) -> bool {
+        !self.has_left() && !self.is_pointer()
+    }
+
     /// Empties the row. It still leads to the account's history on this chain.
     pub(crate) const fn leave(&mut self) {
         let empty = Self::open(self.id, self.asset, OWNER_AFTER_LEAVING);

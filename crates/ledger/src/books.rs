@@ -90,7 +90,7 @@ impl Ledger {
     pub fn books(&self) -> BooksReport {
         let assets = self.registry().assets().map(|asset| (asset.id, AssetBooks::new(asset.id)));
         let mut assets: BTreeMap<AssetId, AssetBooks> = assets.collect();
-        for account in self.core.accounts.rows() {
+        for account in self.core.accounts.rows().iter().filter(|row| row.is_live()) {
             if let Some(books) = assets.get_mut(&account.asset) {
                 let class = account.id.class();
                 books.add(account.debits, account.credits, |books| books.of_class(class));

@@ -258,7 +258,9 @@ impl Ledger {
         };
         let (core, institution) = (&mut self.core, batch.institution);
         let done = match &mut self.chain_state {
-            ChainState::User(user) => user.operate(core, institution, &operation.action),
+            ChainState::User(user) => {
+                user.operate(core, institution, &operation.action, block.time)
+            }
             ChainState::Hf(hf) => hf.operate(core, institution, &operation.action, block.time),
         };
         if let (Ok(()), Action::SetRules(set)) = (done, &operation.action) {

@@ -234,7 +234,7 @@ impl Ledger {
     /// only the operator's upgrade itself may bring a new form into a block.
     fn admit_new_forms(&self, batch: &Batch) -> Result<(), AdmissionError> {
         for operation in &batch.operations {
-            if matches!(operation.action, Action::ChangeShape(_))
+            if matches!(operation.action, Action::ChangeShape(_) | Action::PlaceAccount(_))
                 && !self.core.rules.version.has_shape
             {
                 return Err(AdmissionError::FixedShape);
@@ -298,7 +298,7 @@ impl Ledger {
 
     #[must_use]
     pub fn account(&self, account: &AccountId) -> Option<AccountView> {
-        self.core.accounts.get(*account).filter(|row| !row.has_left()).map(|row| row.view())
+        self.core.accounts.get(*account).filter(|row| row.is_live()).map(|row| row.view())
     }
 
     /// A merchant's proxy. `None` on the HF chain.

@@ -72,7 +72,7 @@ impl Ledger {
         if !self.header.has_state_root() {
             return None;
         }
-        let (row, path) = self.core.accounts.prove(*account).filter(|(row, _)| !row.has_left())?;
+        let (row, path) = self.core.accounts.prove(*account).filter(|(row, _)| row.is_live())?;
         let leaf = ProvedLeaf::Account(row.clone());
         Some(StateProofParts { parts: self.parts, leaf, path })
     }

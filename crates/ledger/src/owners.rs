@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use tributary_chain::{Action, Batch, Body, terms};
+use tributary_chain::{Batch, Body, terms};
 use tributary_types::{AccountId, PublicKey, SignatureCheck, verify_all};
 
 use crate::ledger::Ledger;
@@ -128,7 +128,7 @@ fn owners_opened(body: &Body) -> BTreeMap<AccountId, PublicKey> {
     let operations = body.batches.iter().flat_map(|batch| &batch.operations);
     let mut owners = BTreeMap::new();
     for operation in operations {
-        if let Action::OpenAccount(open) = &operation.action
+        if let Some(open) = operation.action.opening()
             && let Some(owner) = open.owner
         {
             owners.entry(open.account).or_insert(owner);

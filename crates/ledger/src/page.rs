@@ -80,7 +80,7 @@ pub(crate) mod section {
     pub(crate) const HOLDS: u8 = 12;
     pub(crate) const REFUNDED: u8 = 13;
     pub(crate) const PENDING_TERMS: u8 = 14;
-    /// One page, from version 7 of the rules on: chains, routes and moves.
+    /// One page, from version 7 of the rules on: chains, routes, placement and moves.
     pub(crate) const SHAPE: u8 = 15;
     /// By row number.
     pub(crate) const ID_ANSWERS: u8 = 16;
@@ -228,7 +228,7 @@ impl Ledger {
                 page_buffer.put(key, |out| self.parts.root().encode(out));
             }
             (section::RULES, _) => page_buffer.put(key, |out| core.rules.state.get().encode(out)),
-            (section::SHAPE, _) => page_buffer.put(key, |out| core.encode_shape(out)),
+            (section::SHAPE, _) => page_buffer.put(key, |out| core.shape_page().encode(out)),
             (section::ID_ANSWERS, _) => {
                 page_buffer.put(key, |out| core.shape.answers.encode_page(number, out))
             }

@@ -103,6 +103,7 @@ impl Core {
         row_hint: Option<u32>,
     ) -> Result<u32, Refusal> {
         let found = self.accounts.find_with_hint(id, row_hint);
+        let found = found.filter(|number| !self.accounts.row(*number).is_pointer());
         found.ok_or_else(|| OutcomeCode::UnknownDebitAccount.into())
     }
 
@@ -113,6 +114,7 @@ impl Core {
         row_hint: Option<u32>,
     ) -> Result<u32, Refusal> {
         let found = self.accounts.find_with_hint(id, row_hint);
+        let found = found.filter(|number| !self.accounts.row(*number).is_pointer());
         found.ok_or_else(|| OutcomeCode::UnknownCreditAccount.into())
     }
 

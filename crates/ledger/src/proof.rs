@@ -183,9 +183,9 @@ pub enum ProofError {
     /// The row or outcome is not in the tree.
     #[error("the path does not lead from the leaf to the root")]
     Path,
-    #[error("the list of added chains is not the certified one")]
+    #[error("the added chains or the placement rules are not the certified ones")]
     AddedChains,
-    #[error("the account had moved to another chain: this row is not its balance")]
+    #[error("the account had moved or was placed elsewhere: this row is not its balance")]
     Moved,
 }
 
@@ -209,16 +209,16 @@ impl StateProof {
     /// # Errors
     /// [`ProofError`] for the first invalid part.
     pub fn verify(&self, genesis: &Genesis) -> Result<(), ProofError> {
-        let grown = self.shape.as_ref().map(|shape| shape.verify(genesis)).transpose()?;
         verify_descent(
-            grown.as_ref().unwrap_or(genesis),
+            genesis,
+            self.shape.as_deref(),
             &self.header,
             &self.descendants,
             &self.certificate,
         )?;
         verify_state(&self.header, &self.parts)?;
         let (leaf, tree) = match &self.leaf {
-            ProvedLeaf::Account(account) if account.has_left() => return Err(ProofError::Moved),
+            ProvedLeaf::Account(account) if !account.is_live() => return Err(ProofError::Moved),
             ProvedLeaf::Account(account) => (account.leaf_hash(), &self.parts.accounts),
             ProvedLeaf::Proxy(proxy) => (proxy.leaf_hash(), &self.parts.proxies),
             ProvedLeaf::Merchant(merchant) => (merchant.leaf_hash(), &self.parts.merchants),
@@ -288,9 +288,9 @@ impl OutcomeProof {
             let first = self.receipt.first().unwrap_or_default();
             return Err(ProofError::Replay { first });
         }
-        let grown = self.shape.as_ref().map(|shape| shape.verify(genesis)).transpose()?;
         verify_descent(
-            grown.as_ref().unwrap_or(genesis),
+            genesis,
+            self.shape.as_deref(),
             &self.header,
             &self.descendants,
             &self.certificate,
@@ -328,10 +328,13 @@ impl OutcomeProof {
 /// Checks that the chain's quorum signed the header or a descendant.
 fn verify_descent(
     genesis: &Genesis,
+    shape: Option<&ShapeProof>,
     header: &Header,
     descendants: &[Header],
     certificate: &Certificate,
 ) -> Result<(), ProofError> {
+    let grown = shape.map(|shape| shape.verify(genesis)).transpose()?;
+    let genesis = grown.as_ref().unwrap_or(genesis);
     let set = genesis.validator_set(header.chain).ok_or(ProofError::UnknownChain(header.chain))?;
     let descent = certificate.verify_descent(&genesis.hash(), header, descendants, &set);
     descent.map_err(|error| match error {

@@ -1,7 +1,7 @@
 //! The two kinds of rejection. A [`Refusal`] concerns a payment or operation, and is recorded in
 //! the block. A [`RuleBroken`] concerns a message, and proves that its source's quorum is faulty.
 
-use tributary_types::{Amount, OutcomeCode, Receipt, TimeMs};
+use tributary_types::{AccountId, Amount, OutcomeCode, Receipt, TimeMs};
 
 /// Why a payment or operation is refused, with the detail for the receipt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,6 +20,11 @@ impl Refusal {
     /// With the block time as its detail.
     pub(crate) const fn at(code: OutcomeCode, time: TimeMs) -> Self {
         Self { code, detail: Amount::new(time.get() as u128) }
+    }
+
+    /// The opening belongs under this other id.
+    pub(crate) const fn placed(account: AccountId) -> Self {
+        Self { code: OutcomeCode::WrongChain, detail: Amount::new(account.get()) }
     }
 
     pub(crate) const fn insufficient(available: Amount) -> Self {

@@ -12,6 +12,8 @@
 //! At every moment an account is live on the giver ([`give`]), in the channel, or live on the
 //! receiver ([`take`]). Nothing undoes a hand-over. Ids stay where they were used: the receiver asks
 //! about each id that is old enough to have been used before ([`former_owners`], [`ownership`]).
+//!
+//! [`placement`] rules choose the slots of new accounts.
 
 mod former_owners;
 mod give;
@@ -19,6 +21,7 @@ mod joining;
 mod message;
 mod orders;
 mod ownership;
+mod placement;
 mod receive;
 mod state;
 mod steps;
@@ -150,6 +153,7 @@ canonical!(Joining { chain: ChainId, copied: Option<u32>, last_message: Option<u
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
     pub number: u64,
+    /// Ascending in a [`ShapeView`]. The state has them in the order in which they are tried.
     pub ranges: Vec<SlotRange>,
     pub accounts_per_second: u32,
     pub started: TimeMs,
@@ -244,7 +248,11 @@ impl Ledger {
             added: self.core.shape.added.get().clone(),
             joining: plan.joining.clone(),
             merchants: hf.merchants.rows().len() as u64,
-            moves: plan.moves.clone(),
+            moves: plan
+                .moves
+                .iter()
+                .map(|it| Move { ranges: orders::ascending(&it.ranges), ..it.clone() })
+                .collect(),
             step: plan.step,
         })
     }

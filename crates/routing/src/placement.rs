@@ -1,4 +1,5 @@
-//! Placement: which slot an account gets when it is opened.
+//! The slot that a client chooses for a name, by rules of its own. The rules of the cluster, which
+//! chains apply to that choice, are in `tributary_chain::placement`.
 //!
 //! The rules are an ordered list. The first rule that matches gives a range of slots. A hash of the
 //! account's name selects the slot in that range. If no rule matches, the range is the whole slot

@@ -18,6 +18,7 @@ pub mod node;
 mod outcomes;
 pub mod outdated;
 pub mod peer;
+pub mod placed;
 pub mod query;
 pub mod router;
 

@@ -1,10 +1,11 @@
-//! `chain` and `operations`: add chains and move slots while payments go on.
+//! `chain`, `placement` and `operations`: change chains and slots while payments go on.
 //!
 //! A command only gives the HF chain an order and watches. It may be killed and repeated.
 
 mod add;
 mod moves;
 mod operations;
+mod placement;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -17,6 +18,7 @@ use tributary_client::{
 };
 
 use self::moves::Wanted;
+pub use self::placement::check_purpose;
 use crate::exit::{OutcomeUnknown, tell};
 use crate::output::Format;
 
@@ -24,12 +26,17 @@ const POLL: Duration = Duration::from_millis(100);
 /// Time between two lines about the progress.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 const RULES_NEEDED: u64 = 7;
+const OLD_RULES: &str =
+    "chains and slots are fixed: upgrade all programs, then run `tributary rules upgrade`";
 
 #[derive(Debug, Subcommand)]
 pub enum ShapeCommand {
     /// Add a chain, or move slots between chains, while payments go on.
     #[command(subcommand)]
     Chain(ChainCommand),
+    /// Choose the chains of new customers' accounts.
+    #[command(subcommand)]
+    Placement(placement::PlacementCommand),
     /// Show the chains that join and the slots that move; or pause, resume or abort a move.
     Operations {
         #[command(subcommand)]
@@ -99,6 +106,7 @@ pub async fn run(
 ) -> Result<()> {
     match command {
         ShapeCommand::Chain(command) => chain(client, root, command, format).await,
+        ShapeCommand::Placement(command) => placement::run(client, root, command, format).await,
         ShapeCommand::Operations { command } => operations::run(client, command, format).await,
     }
 }
@@ -120,9 +128,7 @@ async fn chain(client: &Client, root: &Path, command: ChainCommand, format: Form
 }
 
 async fn read(client: &Client) -> Result<AsOf<ShapeView>> {
-    let old =
-        "chains and slots are fixed: upgrade all programs, then run `tributary rules upgrade`";
-    super::if_known(client.shape().await)?.flatten().context(old)
+    super::if_known(client.shape().await)?.flatten().context(OLD_RULES)
 }
 
 /// Messages about the shape would block the channel to a chain with older rules.

@@ -138,7 +138,7 @@ async fn wait_until_empty(client: &Client, chain: ChainId) -> Result<()> {
     Ok(())
 }
 
-fn future_table(shape: &ShapeView) -> Result<RouteTable> {
+pub fn future_table(shape: &ShapeView) -> Result<RouteTable> {
     let ordered: Vec<_> = shape.moves.iter().flat_map(|open| open.ranges.clone()).collect();
     Ok(shape.routes.with(&ordered)?)
 }

@@ -141,9 +141,9 @@ fn of_step(step: &Step) -> String {
 
 const fn of_obstacle(obstacle: Obstacle) -> &'static str {
     match obstacle {
-        Obstacle::PendingPayments => "open transfers or refunds of the next slots",
+        Obstacle::PendingPayments => "open transfers or refunds of some slots",
         Obstacle::Channel => "a full or frozen channel between the two chains: see `chains`",
-        Obstacle::SlotTooLarge => "an abort: the next slot has too many accounts and keys to move",
+        Obstacle::SlotTooLarge => "an abort once the rest has moved: a slot is too large to move",
         Obstacle::Full => "room on the receiving chain",
         Obstacle::NewAsset => "a new asset to reach both chains",
         Obstacle::Contradiction => "an abort: the chains disagree about their slots",

@@ -90,6 +90,7 @@ fn action_name(action: &Action) -> &'static str {
         Action::Register(_) => "action register",
         Action::SetRules(_) => "action set rules",
         Action::ChangeShape(_) => "action change shape",
+        Action::PlaceAccount(_) => "action place account",
     }
 }
 

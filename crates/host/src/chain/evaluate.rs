@@ -3,8 +3,8 @@
 use tributary_ledger::{Ledger, MerchantView};
 use tributary_types::AccountId;
 use tributary_wire::node::NodeError;
-use tributary_wire::outdated;
 use tributary_wire::query::{AnswerValue, MerchantProfile, PAGE_ENTRIES_MAX, Query};
+use tributary_wire::{outdated, placed};
 
 use super::input::{AsOf, Found, StateRead};
 use super::proof::ProofCapture;
@@ -28,6 +28,10 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
     if let Some(account) = account_of(read).filter(|account| ledger.is_elsewhere(*account)) {
         let reason = format!("account {account} is not on chain {}; connect again", ledger.chain());
         return Err(NodeError::Refused(outdated::text(&reason)));
+    }
+    let named = if let StateRead::LastEntry(id) = read { Some(*id) } else { account_of(read) };
+    if let Some(account) = named.and_then(|usual| ledger.placed_id(usual)) {
+        return Err(NodeError::Refused(placed::text(account)));
     }
     let found = match read {
         StateRead::ShapeProof => Found::ShapeProof(

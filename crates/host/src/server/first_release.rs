@@ -1,7 +1,6 @@
 //! Answers to `Payment` and `ProvePayment`, which programs of the first release ask. They could not
 //! decode a newer code or operation. Newer programs follow up with `Outcome` and `ProveOutcome`.
 
-use tributary_chain::Action;
 use tributary_ledger::proof::{OutcomeProof, OutcomeSubject};
 use tributary_types::{Amount, OutcomeCode, Receipt};
 use tributary_wire::node::NodeError;
@@ -32,8 +31,6 @@ pub fn reword(value: AnswerValue) -> Result<AnswerValue, NodeError> {
 const fn is_newer(proof: &OutcomeProof) -> bool {
     match &proof.subject {
         OutcomeSubject::Payment(_) => proof.receipt.code.is_of_terms(),
-        OutcomeSubject::Operation(operation) => {
-            matches!(operation.action, Action::SetRules(_) | Action::ChangeShape(_))
-        }
+        OutcomeSubject::Operation(operation) => !operation.action.is_of_first_release(),
     }
 }

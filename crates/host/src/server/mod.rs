@@ -27,7 +27,7 @@ use tributary_types::codec::decode_shared;
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::Query;
-use tributary_wire::{Canonical, outdated};
+use tributary_wire::{Canonical, outdated, placed};
 
 use crate::archive::search::IdWindow;
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, PeerInput};
@@ -232,8 +232,9 @@ impl Handler for Server {
         };
         drop(payload);
         let reply = self.answer(&peer, request).await.unwrap_or_else(|error| {
-            // Every client learns of moved slots by a refusal.
-            let is_usual = matches!(&error, NodeError::Refused(text) if outdated::is_one(text));
+            // Every client learns of moved slots and placed accounts by a refusal.
+            let is_usual = matches!(&error, NodeError::Refused(text)
+                if outdated::is_one(text) || placed::account(text).is_some());
             if matches!(error, NodeError::Refused(_) | NodeError::Forbidden(_)) && !is_usual {
                 self.refusals.note(&peer.to_string(), &error.to_string());
             }

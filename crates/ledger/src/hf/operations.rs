@@ -34,7 +34,7 @@ impl HfChain {
             Action::Register(change) => register(core, institution, change),
             Action::SetRules(set) => core.check_rules_change(institution, set),
             Action::ChangeShape(change) => self.change_shape(core, institution, change, time),
-            Action::OpenAccount(_) | Action::SetAccountStatus(_) => {
+            Action::OpenAccount(_) | Action::PlaceAccount(_) | Action::SetAccountStatus(_) => {
                 Err(OutcomeCode::WrongChain.into())
             }
         }

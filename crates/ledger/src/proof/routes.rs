@@ -73,7 +73,7 @@ impl RoutesProof {
         if expected != found {
             return Err(ProofError::WrongChain { expected, found });
         }
-        verify_descent(genesis, &self.header, &self.descendants, &self.certificate)?;
+        verify_descent(genesis, None, &self.header, &self.descendants, &self.certificate)?;
         verify_state(&self.header, &self.parts)?;
         let (expected, found) = (self.parts.routes, self.routes.hash());
         if expected == found {

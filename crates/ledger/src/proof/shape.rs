@@ -1,6 +1,7 @@
-//! The chains that were added to a cluster, and its route table, certified by the HF chain.
+//! A cluster's added chains, route table and placement rules, certified by the HF chain.
 
 use serde::{Deserialize, Serialize};
+use tributary_chain::placement::PlacementEntry;
 use tributary_chain::{Certificate, Header};
 use tributary_types::{Domain, Hash};
 
@@ -15,6 +16,7 @@ pub struct ShapeProofParts {
     routes: RoutesProofParts,
     added: Vec<AddedChain>,
     rest: Hash,
+    placement: Vec<PlacementEntry>,
 }
 
 /// The shape as of one block of the HF chain. A node of an added chain starts from one: its birth
@@ -24,8 +26,9 @@ pub struct ShapeProofParts {
 pub struct ShapeProof {
     pub routes: RoutesProof,
     pub added: Vec<AddedChain>,
-    /// With the added chains, it gives the part `registry` of the state.
+    /// With the added chains and the placement rules, it gives the part `registry` of the state.
     pub rest: Hash,
+    pub placement: Vec<PlacementEntry>,
 }
 
 impl Ledger {
@@ -34,7 +37,12 @@ impl Ledger {
     pub fn prove_shape(&self) -> Option<ShapeProofParts> {
         let routes = self.prove_routes().filter(|_| self.core.rules.version.has_shape)?;
         let shape = &self.core.shape;
-        Some(ShapeProofParts { routes, added: shape.added.get().clone(), rest: shape.rest })
+        Some(ShapeProofParts {
+            routes,
+            added: shape.added.get().clone(),
+            rest: shape.rest,
+            placement: shape.placement.get().clone(),
+        })
     }
 }
 
@@ -47,8 +55,13 @@ impl ShapeProofParts {
         descendants: Vec<Header>,
         certificate: Certificate,
     ) -> ShapeProof {
-        let Self { routes, added, rest } = self;
-        ShapeProof { routes: routes.certified(header, descendants, certificate), added, rest }
+        let Self { routes, added, rest, placement } = self;
+        ShapeProof {
+            routes: routes.certified(header, descendants, certificate),
+            added,
+            rest,
+            placement,
+        }
     }
 }
 
@@ -60,7 +73,8 @@ impl ShapeProof {
     pub fn verify(&self, genesis: &Genesis) -> Result<Genesis, ProofError> {
         self.routes.verify(genesis)?;
         let added = Domain::StatePart.hash_value(&self.added);
-        if ShapeState::root(self.rest, added) != self.routes.parts.registry {
+        let placement = Domain::StatePart.hash_value(&self.placement);
+        if ShapeState::root(self.rest, added, placement) != self.routes.parts.registry {
             return Err(ProofError::AddedChains);
         }
         Ok(Genesis { added: self.added.clone(), ..genesis.clone() })

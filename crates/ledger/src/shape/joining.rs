@@ -5,6 +5,7 @@
 
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::{Message, Outbox};
+use tributary_routing::placement::PLACEMENT_RULES_MAX;
 use tributary_types::{ChainId, OutcomeCode};
 
 use super::{ChainStatus, Joining, ShapeMessage};
@@ -15,7 +16,9 @@ use crate::refusal::Refusal;
 
 /// Merchants fill an outbox only this far, which leaves room for announcements.
 const COPY_MESSAGES_MAX: usize = OUTBOX_REQUESTS_MAX / 4;
-const _: () = assert!(1 + CHAINS_MAX + ASSETS_MAX + INSTITUTIONS_MAX < OUTBOX_REQUESTS_MAX);
+const _: () = assert!(
+    1 + CHAINS_MAX + ASSETS_MAX + INSTITUTIONS_MAX + PLACEMENT_RULES_MAX < OUTBOX_REQUESTS_MAX
+);
 
 impl Core {
     /// Sends a message to every user chain. Sends nothing if the outbox of an active one is full.
@@ -59,10 +62,11 @@ impl Core {
     fn copy_registry(&mut self, chain: ChainId) {
         let registry = self.registry.get();
         let chains = self.shape.added.get().iter().cloned().map(ShapeMessage::Chain);
+        let placement = self.shape.placement.get().iter().cloned().map(ShapeMessage::Placement);
         let assets = registry.assets().cloned().map(RegistryChange::Asset);
         let institutions = registry.institutions().cloned().map(RegistryChange::Institution);
         let entries = assets.chain(institutions).map(Message::Registry);
-        for message in chains.map(Message::from).chain(entries) {
+        for message in chains.chain(placement).map(Message::from).chain(entries) {
             self.channels.send(chain, message);
         }
     }

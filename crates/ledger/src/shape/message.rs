@@ -1,6 +1,7 @@
 //! The messages between chains about the shape.
 
 use tributary_chain::Message;
+use tributary_chain::placement::PlacementEntry;
 use tributary_chain::set_rules::TermLimits;
 use tributary_chain::shape::ShapeBytes;
 use tributary_routing::RouteTable;
@@ -19,6 +20,7 @@ pub(crate) enum ShapeMessage {
     Chain(AddedChain),
     Limits(TermLimits),
     Routes(RouteTable),
+    Placement(PlacementEntry),
     /// This and `Give` have the table before the step.
     Expect((Group, RouteTable)),
     Give((Group, RouteTable)),
@@ -61,6 +63,7 @@ canonical_enum!(ShapeMessage, "shape message", {
     15 => IdQuestions(Vec<IdQuestion>),
     16 => IdAnswers(Vec<(IdQuestion, IdUse)>),
     17 => TransferMoved(TransferMoved),
+    18 => Placement(PlacementEntry),
 });
 
 /// All rows are sent. The receiver owns the group's slots up to `last`.
@@ -87,7 +90,8 @@ canonical!(TransferMoved { id: PaymentId, to: ChainId });
 impl ShapeMessage {
     /// Whether a message is [`ShapeMessage::IdAnswers`], without decoding it.
     pub(super) fn is_answers(message: &Message) -> bool {
-        matches!(message, Message::Shape(bytes) if bytes.0.first() == Some(&16))
+        let Message::Shape(bytes) = message else { return false };
+        bytes.0.first() == Self::IdAnswers(Vec::new()).to_bytes().first()
     }
 
     pub(crate) fn of(bytes: &ShapeBytes) -> Result<Self, RuleBroken> {

@@ -29,6 +29,8 @@ impl HfChain {
             ShapeChange::AddChain(new) => self.add_chain(core, new, time),
             ShapeChange::CancelChain(chain) => core.cancel_chain(*chain),
             ShapeChange::MoveSlots(order) => core.order_move(order, time),
+            ShapeChange::AddPlacement(rule) => core.add_placement(rule),
+            ShapeChange::EndPlacement(number) => core.end_placement(*number),
             ShapeChange::PauseMove(number) => core.set_paused(*number, true),
             ShapeChange::ResumeMove(number) => core.set_paused(*number, false),
             ShapeChange::AbortMove(number) => {
@@ -88,7 +90,8 @@ impl Core {
         {
             return Err(OutcomeCode::RegistryConflict.into());
         }
-        if let Some(same) = moves.iter().position(|open| open.ranges == ranges) {
+        let joined = ascending(&ranges);
+        if let Some(same) = moves.iter().position(|open| ascending(&open.ranges) == joined) {
             self.shape.plan.change().moves[same].accounts_per_second = accounts_per_second;
             return Ok(());
         }
@@ -129,10 +132,25 @@ impl Move {
     /// Whether it gives any of these slots to another chain.
     #[must_use]
     pub fn contradicts(&self, ranges: &[SlotRange]) -> bool {
+        let own = ascending(&self.ranges);
         ranges.iter().any(|range| {
-            let later = &self.ranges[self.ranges.partition_point(|own| own.last < range.first)..];
+            let later = &own[own.partition_point(|own| own.last < range.first)..];
             let mut shared = later.iter().take_while(|own| own.first <= range.last);
             shared.any(|own| own.chain != range.chain)
         })
     }
+}
+
+/// The same slots in the fewest ascending ranges.
+pub(super) fn ascending(ranges: &[SlotRange]) -> Vec<SlotRange> {
+    let mut sorted = ranges.to_vec();
+    sorted.sort_unstable_by_key(|range| range.first);
+    sorted.dedup_by(|next, open| {
+        let continues = (open.chain, open.last.get() + 1) == (next.chain, next.first.get());
+        if continues {
+            open.last = next.last;
+        }
+        continues
+    });
+    sorted
 }

@@ -52,6 +52,7 @@ impl UserChain {
             ShapeMessage::Limits(limits) if !core.shape.keeps_floats() => {
                 core.rules.set_state(RulesState { limits, ..*core.rules.state.get() });
             }
+            ShapeMessage::Placement(entry) => core.learn_placement(entry)?,
             ShapeMessage::Routes(routes) => self.learn_routes(core, block, &routes),
             ShapeMessage::Expect((group, routes)) if group.slots.chain == own => {
                 if self.agrees(core, block, group, &routes)? {

@@ -1,8 +1,8 @@
 //! What a chain stores about the shape, and how it learns of chains and route tables.
 
 use tributary_chain::Inbox;
+use tributary_chain::placement::PlacementEntry;
 use tributary_routing::{RouteTable, route_account};
-use tributary_types::codec::Encode as _;
 use tributary_types::{AccountId, ChainId, Domain, Hash, SlotRange, TimeMs, canonical};
 
 use super::former_owners::{FormerOwner, IdAnswer};
@@ -18,11 +18,12 @@ use crate::limits::CHAINS_MAX;
 pub(crate) struct ShapeState {
     /// Ascending, without this chain itself.
     pub(crate) added: Hashed<Vec<AddedChain>>,
+    pub(crate) placement: Hashed<Vec<PlacementEntry>>,
     pub(super) plan: Hashed<Plan>,
     pub(super) slots: Hashed<Slots>,
     pub(crate) answers: ExpiringTable<IdAnswer>,
     pub(super) rows_by_slot: RowsBySlot,
-    /// As of the last commit: the hash of all in `StateParts::registry` but the added chains.
+    /// As of the last commit: the hash of all in `StateParts::registry` but `added` and `placement`.
     pub(crate) rest: Hash,
 }
 
@@ -80,18 +81,26 @@ canonical!(Slots {
 
 pub(crate) struct ShapePage {
     added: Vec<AddedChain>,
+    placement: Vec<PlacementEntry>,
     plan: Plan,
     slots: Slots,
     routes: RouteTable,
 }
 
-canonical!(ShapePage { added: Vec<AddedChain>, plan: Plan, slots: Slots, routes: RouteTable });
+canonical!(ShapePage {
+    added: Vec<AddedChain>,
+    placement: Vec<PlacementEntry>,
+    plan: Plan,
+    slots: Slots,
+    routes: RouteTable,
+});
 
 impl ShapeState {
     pub(crate) fn new(is_added: bool) -> Self {
         let slots = Slots { has_moves: is_added, is_empty: is_added, ..Slots::default() };
         Self {
             added: Hashed::new(Vec::new()),
+            placement: Hashed::new(Vec::new()),
             plan: Hashed::new(Plan::default()),
             slots: Hashed::new(slots),
             answers: ExpiringTable::default(),
@@ -117,16 +126,19 @@ impl ShapeState {
     pub(crate) fn commit(&mut self, before: Hash) -> Hash {
         let own = ((self.plan.commit(), self.slots.commit()), self.answers.commit());
         self.rest = Domain::StatePart.hash_value(&(before, own));
-        Self::root(self.rest, self.added.commit())
+        Self::root(self.rest, self.added.commit(), self.placement.commit())
     }
 
-    pub(crate) fn root(rest: Hash, added: Hash) -> Hash {
-        Domain::StatePart.hash_value(&(rest, added))
+    pub(crate) fn root(rest: Hash, added: Hash, placement: Hash) -> Hash {
+        Domain::StatePart.hash_value(&(rest, (added, placement)))
     }
 
     /// Whether the page changed since the last call.
     pub(crate) const fn take_dirty(&mut self) -> bool {
-        self.added.take_dirty() | self.plan.take_dirty() | self.slots.take_dirty()
+        self.added.take_dirty()
+            | self.placement.take_dirty()
+            | self.plan.take_dirty()
+            | self.slots.take_dirty()
     }
 }
 
@@ -179,15 +191,18 @@ impl Core {
         leaving.or_else(|| self.next_group().map(|(order, _)| order.not_before))
     }
 
-    pub(crate) fn encode_shape(&self, out: &mut Vec<u8>) {
-        self.shape.added.get().encode(out);
-        self.shape.plan.get().encode(out);
-        self.shape.slots.get().encode(out);
-        self.rules.routes.encode(out);
+    pub(crate) fn shape_page(&self) -> ShapePage {
+        ShapePage {
+            added: self.shape.added.get().clone(),
+            placement: self.shape.placement.get().clone(),
+            plan: self.shape.plan.get().clone(),
+            slots: self.shape.slots.get().clone(),
+            routes: self.rules.routes.clone(),
+        }
     }
 
     pub(crate) fn restore_shape(&mut self, page: ShapePage) -> Result<(), String> {
-        let ShapePage { added, plan, slots, routes } = page;
+        let ShapePage { added, placement, plan, slots, routes } = page;
         for added in added {
             if !self.can_add(added.id) {
                 return Err(format!("chain {} is out of order, or one too many", added.id));
@@ -195,6 +210,7 @@ impl Core {
             self.add_peer(added);
         }
         self.set_routes(routes);
+        self.shape.placement = Hashed::new(placement);
         (self.shape.plan, self.shape.slots) = (Hashed::new(plan), Hashed::new(slots));
         Ok(())
     }

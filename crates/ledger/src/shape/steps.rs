@@ -5,7 +5,7 @@
 
 use tributary_types::{ChainId, SlotRange, TimeMs};
 
-use super::{ChainStatus, Group, Move, Phase, ShapeMessage, Step};
+use super::{ChainStatus, Group, Move, Obstacle, Phase, ShapeMessage, Step};
 use crate::core::Core;
 use crate::hf::HfChain;
 use crate::limits::GROUP_ROWS_WANTED;
@@ -113,6 +113,7 @@ impl Core {
             | (Declined((_, obstacle)), Phase::Ordered, true, _) => {
                 if let Some(order) = self.end_step(&step) {
                     (order.obstacle, order.not_before) = (Some(*obstacle), time.plus_ms(RETRY_MS));
+                    order.postpone(slots, *obstacle);
                 }
                 return Ok(());
             }
@@ -146,5 +147,25 @@ impl Core {
         let plan = self.shape.plan.change();
         plan.step = None;
         plan.moves.iter_mut().find(|order| order.number == step.order)
+    }
+}
+
+impl Move {
+    /// Puts declined slots last, so that they do not stop the others. If one of them may be the
+    /// reason, they are tried in two halves: after at most 14 attempts that slot is alone.
+    fn postpone(&mut self, declined: SlotRange, obstacle: Obstacle) {
+        let place = self.ranges.iter().position(|range| range.contains(declined.first));
+        let Some(whole) = place.map(|place| self.ranges.remove(place)) else { return };
+        let (first, end) = (declined.first.get(), declined.last.get() + 1);
+        let middle = match obstacle {
+            Obstacle::PendingPayments | Obstacle::SlotTooLarge => first.midpoint(end),
+            Obstacle::Channel | Obstacle::Full | Obstacle::NewAsset | Obstacle::Contradiction => {
+                end
+            }
+        };
+        for part in [0..first, end..u16::MAX, middle..end, first..middle] {
+            let slots = whole.slots().filter(|slot| part.contains(&slot.get()));
+            self.ranges.extend(SlotRange::join(slots.map(|slot| (slot, whole.chain))));
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! Operations on a user chain open user accounts and change their status.
 
 use tributary_chain::operation::{AccountStatus, Action, OpenAccount, SetStatus};
-use tributary_types::{AccountClass, InstitutionId, OutcomeCode};
+use tributary_chain::placement::{PlaceAccount, in_slot};
+use tributary_types::{AccountClass, InstitutionId, OutcomeCode, TimeMs};
 
 use crate::account::Account;
 use crate::core::Core;
@@ -13,15 +14,17 @@ impl UserChain {
     /// Executes an operation whose id was checked.
     ///
     /// # Errors
-    /// [`Refusal`]. Then nothing is changed.
+    /// [`Refusal`]. Then nothing is changed, except that a [`PlaceAccount`] may reserve its name.
     pub(crate) fn operate(
         &mut self,
         core: &mut Core,
         institution: InstitutionId,
         action: &Action,
+        time: TimeMs,
     ) -> Result<(), Refusal> {
         match action {
-            Action::OpenAccount(open) => open_account(core, institution, open),
+            Action::OpenAccount(open) => open_account(core, institution, open, time),
+            Action::PlaceAccount(place) => place_account(core, institution, place, time),
             Action::SetAccountStatus(set) => self.set_status(core, institution, set),
             Action::SetRules(set) => core.check_rules_change(institution, set),
             Action::OpenMerchant(_)
@@ -57,16 +60,55 @@ fn open_account(
     core: &mut Core,
     institution: InstitutionId,
     open: &OpenAccount,
+    time: TimeMs,
 ) -> Result<(), Refusal> {
-    check_account(&core.rules, institution, open.account, AccountClass::User)?;
-    core.check_asset(open.asset)?;
-    let is_same = |known: &Account| (known.asset, known.owner) == (open.asset, open.owner);
-    if !check_opening(&core.accounts, open.account, is_same)? {
+    if !is_new(core, institution, open)? {
         return Ok(());
     }
-    if open.owner.is_some_and(|owner| owner.is_weak()) {
-        return Err(OutcomeCode::WeakKey.into());
+    if let Some(slot) = core.other_slot(open, None, time) {
+        return Err(Refusal::placed(in_slot(open.account, slot)));
     }
     core.accounts.insert(Account::open(open.account, open.asset, open.owner));
     Ok(())
+}
+
+fn place_account(
+    core: &mut Core,
+    institution: InstitutionId,
+    place: &PlaceAccount,
+    time: TimeMs,
+) -> Result<(), Refusal> {
+    let open = &place.open;
+    if !core.rules.version.has_shape {
+        return Err(OutcomeCode::Malformed.into());
+    }
+    if !is_new(core, institution, open)? {
+        return Ok(());
+    }
+    if place.is_reserved {
+        if !core.may_be_reserved(open) {
+            return Err(OutcomeCode::WrongChain.into());
+        }
+    } else if let Some(slot) = core.other_slot(open, place.purpose, time) {
+        core.accounts.insert(Account::pointer(open.account, open.asset, slot));
+        return Err(Refusal::placed(in_slot(open.account, slot)));
+    }
+    core.accounts.insert(Account::open(open.account, open.asset, open.owner));
+    Ok(())
+}
+
+/// Checks an opening, apart from the placement rules. `false` if the same account exists.
+fn is_new(core: &Core, institution: InstitutionId, open: &OpenAccount) -> Result<bool, Refusal> {
+    check_account(&core.rules, institution, open.account, AccountClass::User)?;
+    core.check_asset(open.asset)?;
+    let known = core.accounts.get(open.account).filter(|known| known.asset == open.asset);
+    if let Some(placed) = known.and_then(Account::placed_id) {
+        return Err(Refusal::placed(placed));
+    }
+    let is_same = |known: &Account| (known.asset, known.owner) == (open.asset, open.owner);
+    let is_new = check_opening(&core.accounts, open.account, is_same)?;
+    if is_new && open.owner.is_some_and(|owner| owner.is_weak()) {
+        return Err(OutcomeCode::WeakKey.into());
+    }
+    Ok(is_new)
 }

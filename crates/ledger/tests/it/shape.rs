@@ -4,6 +4,7 @@ mod ids;
 mod joining;
 mod liars;
 mod moves;
+mod placement;
 mod random;
 
 use tributary_chain::operation::OpenAccount;
@@ -174,6 +175,6 @@ fn the_headers_after_a_birth_and_a_move_never_change() {
     world.settle();
     assert_eq!(
         world.tick(HF).header.hash(&world.genesis.hash()).to_string(),
-        "1e721ddb669beee3bd8efe4b540ac23714c199d6ced6352a1e6a4c971bb28886"
+        "2c633024ff4bc37ec40edc4bafe6fcc336a926532902a0d4f259f98fbf9bf32e"
     );
 }

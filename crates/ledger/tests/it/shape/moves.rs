@@ -90,6 +90,30 @@ fn a_group_with_an_open_transfer_stays_and_moves_later() {
 }
 
 #[test]
+fn a_blocked_slot_does_not_stop_the_rest_of_its_move() {
+    let (mut world, ann, _) = scene();
+    let (blocked, bob, all) = (user(0, 37), world.open("bob", THREE, 0), slots(0, 99, TWO));
+    world.open_all(ONE, &[blocked]);
+    world.pay(ONE, PaymentKind::Transfer, ann, blocked, 5);
+    assert_eq!(world.pay(ONE, PaymentKind::Transfer, blocked, bob, 5).code, InTransit);
+    let away = world.ledgers.remove(&THREE).unwrap();
+    for _ in 0..20 {
+        assert_eq!(world.order(moving(all, u32::MAX)), Committed);
+        world.tick(ONE);
+        world.relay();
+        world.advance(3_000);
+    }
+    let shape = world.shape();
+    assert_eq!(Vec::from_iter(shape.routes.misplaced(&[all])), [(ONE, slots(37, 37, TWO))]);
+    assert_eq!((shape.moves.len(), &shape.moves[0].ranges), (1, &vec![all]));
+    assert_eq!(world.order(moving(slots(37, 37, THREE), 1)), RegistryConflict);
+    world.ledgers.insert(THREE, away);
+    world.relay();
+    world.advance(3_000);
+    world.move_slots(all);
+}
+
+#[test]
 fn a_move_keeps_its_rate_and_a_large_slot_takes_several_messages() {
     let (mut world, ..) = scene();
     let accounts = (0..3_200).map(|it| user(it, 1)).chain((2..10).map(|slot| user(0, slot)));
