@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use tributary_service::data_dir::{self, DataDirError};
 use tributary_service::topology::{NodeEntry, NodeRole};
 use tributary_transport::{Credentials, Role};
 
@@ -36,5 +37,23 @@ impl Checked {
             return Err(StartError::OtherIdentity { expected, found });
         }
         Ok(Self { config, cluster: Arc::new(cluster), node, hosted, credentials })
+    }
+
+    /// The other nodes that host one of this node's chains.
+    #[must_use]
+    pub fn peers(&self) -> Vec<&NodeEntry> {
+        let is_own = |chain| self.node.replicas.iter().any(|own| own.chain == chain);
+        let others = self.cluster.topology.nodes.iter().filter(|it| it.name != self.node.name);
+        others.filter(|it| it.replicas.iter().any(|place| is_own(place.chain))).collect()
+    }
+
+    /// Whether a replica still recovers from a lost disk.
+    ///
+    /// # Errors
+    /// [`DataDirError::Io`].
+    pub fn is_replacement(&self) -> Result<bool, DataDirError> {
+        self.node.replicas.iter().try_fold(false, |found, place| {
+            Ok(found || data_dir::recovering_lost_disk(&self.config.data_dir, place.chain)?)
+        })
     }
 }

@@ -86,7 +86,10 @@ fn ask_peers(
 }
 
 /// `None` without an answer. `Some(None)` if the peer's program does not know the question.
-async fn cluster_of(link: &PeerLink) -> Option<Option<Hash>> {
+pub async fn cluster_of(link: &PeerLink) -> Option<Option<Hash>> {
+    if link.is_of_first_release().await.ok()? {
+        return Some(None);
+    }
     let request = link.request(tributary_wire::encode(&NodeRequest::Cluster));
     match timeout(ASK_WAIT, request).await.ok()? {
         Err(RequestError::Refused(_)) => Some(None),

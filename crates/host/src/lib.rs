@@ -19,10 +19,12 @@ pub mod error;
 pub mod host;
 pub mod program;
 pub mod signatures;
+pub mod survey;
 pub mod wiring;
 
 mod archive;
 mod chain;
+mod generation;
 mod identity;
 mod log;
 mod measure;

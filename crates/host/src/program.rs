@@ -7,11 +7,12 @@ use clap::{Args as _, Command, FromArgMatches as _};
 use tributary_service::args::exit;
 use tributary_service::data_dir::{self, Origin};
 use tributary_service::topology::NodeRole;
-use tributary_service::{ServiceArgs, settings, telemetry};
+use tributary_service::{ServiceArgs, runtime, settings, telemetry};
 
 use crate::checked::Checked;
 use crate::config::NodeConfig;
 use crate::host::Host;
+use crate::survey::create_data;
 
 /// The command line of such a program.
 #[derive(Debug, Clone, clap::Args)]
@@ -48,8 +49,7 @@ fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::E
     let checked = Checked::load(config, role)?;
     let data_dir = &checked.config.data_dir;
     if let Some(origin) = arguments.create_data {
-        let chains = checked.hosted.iter().map(|hosted| hosted.place.chain);
-        return Ok(data_dir::create(data_dir, origin, chains)?);
+        return Ok(runtime::builder().build()?.block_on(create_data(&checked, origin))?);
     }
     if arguments.service.check {
         data_dir::check_cluster(data_dir, &checked.cluster.hash)?;

@@ -43,6 +43,7 @@ use crate::chain::{ChainDriver, ChainHandle, Outputs, Published, Queues};
 use crate::checked::Checked;
 use crate::cluster::HostedReplica;
 use crate::error::StartError;
+use crate::generation::Generations;
 use crate::host::Host;
 use crate::identity;
 use crate::log::{self, LogJob, SharedLog};
@@ -73,6 +74,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let endpoint = Endpoint::client(&checked.credentials)?;
     let mut links = NodeLinks::new(endpoint.clone());
     let confirmation = identity::confirm(&checked, &storage, &mut links)?;
+    let generations = Generations::load(&checked, &mut links)?;
 
     let (log_sender, log_jobs) = bounded(limits.log_writes_max);
     let (archive, archive_jobs) = bounded(limits.archive_writes_max);
@@ -81,7 +83,6 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         checked: &checked,
         blocks: &storage.blocks,
         links,
-
         log: Arc::clone(&storage.log),
         log_jobs: log_sender,
         archive,
@@ -91,14 +92,13 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     drop(common);
     let handles: BTreeMap<ChainId, ChainHandle> =
         wired.iter().map(|wired| (wired.handle.chain, wired.handle.clone())).collect();
-    let space_wanted =
-        wired.iter().map(|wired| (wired.handle.chain, wired.space_wanted.clone())).collect();
+    let space_wanted = wired.iter().map(|it| (it.handle.chain, it.space_wanted.clone())).collect();
 
     let readiness = NodeReadiness::new(handles.values(), Arc::clone(&stop));
     let signatures =
         Arc::new(SignaturePool::new(limits.signature_threads, limits.remembered_signatures_max)?);
-    let (cluster, pool) = (Arc::clone(&checked.cluster), Arc::clone(&signatures));
-    let server = Server::new(cluster, handles, limits, pool, refusals, Arc::clone(&stop));
+    let (cluster, pool, known) = (checked.cluster.clone(), signatures.clone(), generations.clone());
+    let server = Server::new(cluster, handles, limits, pool, refusals, known, Arc::clone(&stop));
     let listener = listen(&checked, server)?;
     let replicas = restore(&checked, &storage, &signatures)?;
 
@@ -108,6 +108,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
     supervisor.task("revocations", async { Err::<(), _>(revocation_file.run().await) });
     supervisor.task("genesis", confirmation);
+    generations.start(&supervisor);
     start_backfills(&supervisor, &checked, &replicas, &mut wired);
     drop(entered);
     let mut host = Host {

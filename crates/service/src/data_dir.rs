@@ -9,22 +9,31 @@
 //! data_dir/log/               created first; without it there is no data
 //! data_dir/log/made           created with it, because the log may have its own disk
 //! data_dir/log/format         created at the first start, before the database
+//! data_dir/log/generation     a number that grows while the node runs; old data have a lower one
+//! data_dir/log/outdated       exists if a peer has seen a higher number; names that peer
+//! data_dir/peers              the generations of the other nodes
 //! data_dir/cluster            hash of the genesis, once it is confirmed
 //! data_dir/revocations        revoked certificates, if there are any
 //! data_dir/returning/chain-N  exists while the replica of chain N recovers from a lost
 //!                             disk
 //! ```
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use thiserror::Error;
 use tributary_types::{ChainId, Hash};
 
 const LOG: &str = "log";
 const LOG_MADE: &str = "made";
 const LOG_FORMAT: &str = "format";
+const GENERATION: &str = "log/generation";
+const OUTDATED: &str = "log/outdated";
+const PEERS: &str = "peers";
 const CLUSTER: &str = "cluster";
 const DATABASE: &str = "database";
 const REVOCATIONS: &str = "revocations";
@@ -56,6 +65,16 @@ pub enum DataDirError {
          restore the genesis file, or mount the right disk"
     )]
     OtherCluster { path: String, stored: String, expected: Hash },
+    #[error(
+        "this node is not new, {peer} has seen it run: mount its disk, or if that is lost, use \
+         `--create-data replacement`"
+    )]
+    NotNew { peer: String },
+    #[error(
+        "{path} {what}, {peer} has seen later data of this node: mount the right disk, or if that \
+         is lost, move the directory away and use `--create-data replacement`"
+    )]
+    Outdated { path: String, what: &'static str, peer: String },
     #[error("{path}: {source}")]
     Io { path: String, source: io::Error },
 }
@@ -93,7 +112,7 @@ pub fn create(
 /// Checks that a node may start from this directory.
 ///
 /// # Errors
-/// [`DataDirError::Missing`], [`DataDirError::Io`].
+/// [`DataDirError::Missing`], [`DataDirError::Outdated`], [`DataDirError::Io`].
 pub fn check(data_dir: &Path) -> Result<(), DataDirError> {
     let log = data_dir.join(LOG);
     if !exists(&log)? {
@@ -102,7 +121,82 @@ pub fn check(data_dir: &Path) -> Result<(), DataDirError> {
     if has_lost_log(data_dir)? {
         return Err(DataDirError::Missing(log.display().to_string()));
     }
-    Ok(())
+    match read(&data_dir.join(OUTDATED))? {
+        Some(peer) => Err(outdated(data_dir, peer.trim(), generation(data_dir)?)),
+        None => Ok(()),
+    }
+}
+
+/// Whether data were created here.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn has_data(data_dir: &Path) -> Result<bool, DataDirError> {
+    Ok(exists(&data_dir.join(LOG))? || was_used(data_dir)?)
+}
+
+/// Whether a node has started from this directory.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn was_used(data_dir: &Path) -> Result<bool, DataDirError> {
+    exists(&data_dir.join(DATABASE))
+}
+
+/// The generation of the data. It is 0 for new data, and for those of the first release.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn generation(data_dir: &Path) -> Result<u64, DataDirError> {
+    let file = data_dir.join(GENERATION);
+    let Some(text) = read(&file)? else { return Ok(0) };
+    text.trim().parse().map_err(io::Error::other).map_err(at(&file))
+}
+
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn record_generation(data_dir: &Path, generation: u64) -> Result<(), DataDirError> {
+    replace(&data_dir.join(GENERATION), &format!("{generation}\n"))?;
+    sync(&data_dir.join(LOG))
+}
+
+/// What the other nodes have told, by their names.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn peer_generations<T: DeserializeOwned>(
+    data_dir: &Path,
+) -> Result<BTreeMap<String, T>, DataDirError> {
+    let file = data_dir.join(PEERS);
+    let table = toml::from_str(&read(&file)?.unwrap_or_default());
+    table.map_err(|error| io::Error::other(error.message().to_owned())).map_err(at(&file))
+}
+
+/// If this record is lost, the one before it stays.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn record_peer_generations<T: Serialize>(
+    data_dir: &Path,
+    all: &BTreeMap<String, T>,
+) -> Result<(), DataDirError> {
+    let file = data_dir.join(PEERS);
+    replace(&file, &toml::to_string(all).map_err(io::Error::other).map_err(at(&file))?)
+}
+
+/// Makes [`check`] refuse the data from now on.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn mark_outdated(data_dir: &Path, peer: &str) -> Result<(), DataDirError> {
+    replace(&data_dir.join(OUTDATED), &format!("{peer}\n"))
+}
+
+/// The error for data of this generation, if `peer` has seen a later one.
+#[must_use]
+pub fn outdated(data_dir: &Path, peer: &str, generation: u64) -> DataDirError {
+    let what = if generation == 0 { "is new or an old copy" } else { "is an old copy" };
+    DataDirError::Outdated { path: data_dir.display().to_string(), what, peer: peer.to_owned() }
 }
 
 /// Whether the data name their cluster.
@@ -130,11 +224,20 @@ pub fn check_cluster(data_dir: &Path, expected: &Hash) -> Result<bool, DataDirEr
 /// # Errors
 /// [`DataDirError::Io`].
 pub fn record_cluster(data_dir: &Path, cluster: &Hash) -> Result<(), DataDirError> {
-    let file = data_dir.join(CLUSTER);
+    replace(&data_dir.join(CLUSTER), &format!("{cluster}\n"))
+}
+
+/// `None` if there is no such file.
+fn read(file: &Path) -> Result<Option<String>, DataDirError> {
+    exists(file)?.then(|| fs::read_to_string(file).map_err(at(file))).transpose()
+}
+
+/// After a crash the file has its old or its new content.
+fn replace(file: &Path, content: &str) -> Result<(), DataDirError> {
     let draft = file.with_extension("new");
-    fs::write(&draft, format!("{cluster}\n")).map_err(at(&draft))?;
+    fs::write(&draft, content).map_err(at(&draft))?;
     sync(&draft)?;
-    fs::rename(&draft, &file).map_err(at(&file))
+    fs::rename(&draft, file).map_err(at(file))
 }
 
 /// Whether there is a database without its log: the log's disk is lost or not mounted.

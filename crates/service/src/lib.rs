@@ -6,7 +6,8 @@
 //! and tasks, and stops the process in order ([`shutdown`]).
 //!
 //! Secrets are in files that the configuration names ([`tls`], [`keys`]). Of a node's data
-//! directory, this crate only knows whether it exists and whether its disk was lost ([`data_dir`]).
+//! directory, this crate only knows whether it exists, is outdated, or replaces a lost disk
+//! ([`data_dir`]).
 
 pub mod args;
 mod clock;

@@ -203,6 +203,15 @@ impl PeerLink {
         self.session.borrow().is_some()
     }
 
+    /// Whether the peer's program is of the first release, which knows no later requests. Waits
+    /// for a connection at most [`CONNECT_WAIT`].
+    ///
+    /// # Errors
+    /// [`RequestError::NotConnected`].
+    pub async fn is_of_first_release(&self) -> Result<bool, RequestError> {
+        Ok(!crate::revocation::exchange::is_supported(&self.connected().await?.connection))
+    }
+
     /// The reason, if the last attempt to connect failed because this end's or the peer's
     /// certificate is revoked.
     #[must_use]

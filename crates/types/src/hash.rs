@@ -200,6 +200,8 @@ domains! {
     SignedTerms = "tributary 2026 signed terms v1",
     /// Leaf of a table of keys, holds, refunded or pending payments.
     Entries = "tributary 2026 entries leaf v1",
+    /// The generation of a node's data. The node signs this hash.
+    Generation = "tributary 2026 data generation v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::{Batch, Certificate, Delivery, Header};
 use tributary_types::codec::{Decode, Encode};
-use tributary_types::{AccountId, BlockHeight, ChainId, Hash, Receipt};
+use tributary_types::{AccountId, BlockHeight, ChainId, Hash, Receipt, Signature, TimeMs};
 
 use crate::canonical::{self, Canonical};
 use crate::query::{Answer, Query};
@@ -70,6 +70,8 @@ pub enum NodeRequestOf<B> {
     QueryOfChains { chain: ChainId, chains: u64, merchant: Option<AccountId>, query: Query },
     /// From nodes: asks for the hash of the genesis.
     Cluster,
+    /// From nodes: tells the generation of the caller's data, or only asks for the stored one.
+    Generation(Option<Generation>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,6 +89,19 @@ pub enum NodeReply {
     /// The request was not executed, or its outcome is unknown.
     Error(NodeError),
     Cluster(Hash),
+    Generation {
+        /// The last one that the caller told before.
+        known: Option<Generation>,
+        /// The wall clock of the node that answers.
+        clock: TimeMs,
+    },
+}
+
+/// A number that grows while a node runs on the same data, signed by that node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Generation {
+    pub number: u64,
+    pub signature: Signature,
 }
 
 /// The outcomes of a batch.

@@ -224,6 +224,7 @@ impl Handler for Node {
             NodeRequest::Deliver { .. }
             | NodeRequest::Outgoing { .. }
             | NodeRequest::Cluster
+            | NodeRequest::Generation(_)
             | NodeRequest::Blocks { .. } => {
                 return Err("a router delivers nothing".to_owned());
             }

@@ -7,7 +7,7 @@
 //! | query | router, relay, node, auditor; [`crate::rights`] limits the answer |
 //! | merchant's query | router, for its own institution's merchants |
 //! | blocks | node; from rules 6 only one that hosts the chain |
-//! | cluster | node |
+//! | cluster, generation | node |
 //! | peer frame | node, as the validator that the topology places there |
 
 use tributary_service::Topology;
@@ -33,7 +33,10 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
             NodeRequest::Query { .. } | NodeRequest::QueryOfChains { merchant: None, .. },
             Role::Router(_) | Role::Relay | Role::Node | Role::Auditor,
         )
-        | (NodeRequest::Blocks { .. } | NodeRequest::Cluster, Role::Node) => Ok(()),
+        | (
+            NodeRequest::Blocks { .. } | NodeRequest::Cluster | NodeRequest::Generation(_),
+            Role::Node,
+        ) => Ok(()),
         (
             NodeRequest::MerchantQuery { merchant, .. }
             | NodeRequest::QueryOfChains { merchant: Some(merchant), .. },

@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tributary_replica::PeerMessage;
+use tributary_service::wall_clock;
 use tributary_transport::{FairLimit, FairPermit, Handler, Identity, Role};
 use tributary_types::ChainId;
 use tributary_types::codec::decode_shared;
@@ -33,6 +34,7 @@ use crate::archive::search::IdWindow;
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, PeerInput};
 use crate::cluster::Cluster;
 use crate::config::Limits;
+use crate::generation::Generations;
 use crate::measure;
 use crate::rights::Reader;
 use crate::server::archive_reads::ArchiveReads;
@@ -57,6 +59,7 @@ pub struct Server {
     queries: Queries,
     waiters: Arc<FairLimit>,
     refusals: Arc<Refusals>,
+    generations: Arc<Generations>,
     stop: Arc<Stop>,
 }
 
@@ -69,6 +72,7 @@ impl Server {
         limits: &Limits,
         signatures: Arc<SignaturePool>,
         refusals: Arc<Refusals>,
+        generations: Arc<Generations>,
         stop: Arc<Stop>,
     ) -> Self {
         let parameters = cluster.genesis.parameters;
@@ -88,6 +92,7 @@ impl Server {
             queries,
             waiters: FairLimit::new(limits.waiters_max),
             refusals,
+            generations,
             stop,
         }
     }
@@ -129,6 +134,11 @@ impl Server {
                 self.query(caller, reader, chains, chain, query).await
             }
             NodeRequest::Cluster => Ok(NodeReply::Cluster(self.cluster.hash)),
+            NodeRequest::Generation(told) => {
+                let known = self.generations.note(&caller.name, told).await;
+                let known = known.map_err(NodeError::Unavailable)?;
+                Ok(NodeReply::Generation { known, clock: wall_clock() })
+            }
             NodeRequest::Blocks { chain, from, to } => {
                 let (chain, reads) = (self.chain(chain)?, &self.queries.archive);
                 if chain.published.get().is_some_and(|it| it.restricts_reads)
@@ -184,6 +194,9 @@ impl Server {
         let Some(chain) = self.chains.get(&frame.chain) else {
             return Err(format!("chain {} has no replica here", frame.chain));
         };
+        if self.generations.awaits(&peer.name) {
+            return Ok(());
+        }
         if !chain.put_peer(PeerInput::Message { from: frame.from, message }) {
             measure::peer_message_lost(frame.chain, "incoming");
         }

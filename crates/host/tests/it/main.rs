@@ -6,6 +6,7 @@ mod backfill;
 mod cluster;
 mod commits;
 mod disk_full;
+mod old_data;
 mod owners;
 mod payments;
 mod reads;

@@ -98,7 +98,7 @@ async fn tell(revocations: &Revocations, connection: &Connection) -> Option<()> 
     }
 }
 
-pub(super) fn is_supported(connection: &Connection) -> bool {
+pub(crate) fn is_supported(connection: &Connection) -> bool {
     let data = connection.handshake_data().and_then(|any| any.downcast::<HandshakeData>().ok());
     data.is_some_and(|data| data.protocol.as_deref() == Some(PROTOCOL_WITH_REVOCATIONS))
 }

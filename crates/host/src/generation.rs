@@ -1,0 +1,246 @@
+//! Detects a node that starts from an old copy of its data, or with new data although it ran
+//! before. Such a node has forgotten votes and confirmations, and must not take part in consensus.
+//!
+//! The *generation* of a node's data is a number that only grows: after each start, and every
+//! [`INTERVAL`]. The node makes it durable, then signs it and tells its peers, which store it. After
+//! a start it asks each peer for that number, and ignores the peer's frames until the answer. A
+//! number above the one that it started with proves that data were lost. A dishonest peer cannot
+//! forge that proof.
+//!
+//! Not detected: a copy from the last [`INTERVAL`] of the last run, and data that only unreachable
+//! peers or peers of the first release know to be old.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::{Notify, watch};
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+use tributary_service::Supervisor;
+use tributary_service::data_dir::{self, DataDirError};
+use tributary_transport::{NodeLinks, PeerLink, RequestError};
+use tributary_types::{Domain, Hash, SigningKey, TimeMs};
+use tributary_wire::node::{Generation, NodeReply, NodeRequest};
+
+use crate::checked::Checked;
+
+const INTERVAL: Duration = Duration::from_secs(10);
+const ASK_WAIT: Duration = Duration::from_secs(2);
+const RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// A replacement goes on this far above what a peer knows, so also above what silent peers know.
+const REPLACEMENT_STEP: u64 = 1 << 32;
+
+/// This node's generation, and those of its peers.
+pub struct Generations {
+    data_dir: PathBuf,
+    signer: Signer,
+    /// `None` for the replacement of a lost disk, which is known to have forgotten.
+    at_start: Option<u64>,
+    /// Locked while the file is written.
+    durable: Mutex<u64>,
+    /// `None` until this process has raised the number.
+    to_tell: watch::Sender<Option<Generation>>,
+    first_answer: Notify,
+    peers: BTreeMap<String, Peer>,
+    /// Locked while the file is written.
+    of_peers: Mutex<BTreeMap<String, Generation>>,
+}
+
+struct Peer {
+    link: PeerLink,
+    has_answered: AtomicBool,
+}
+
+/// Signs and verifies the generations of one node.
+pub struct Signer {
+    cluster: Hash,
+    /// At least one.
+    keys: Vec<SigningKey>,
+}
+
+pub enum Answer {
+    /// What the peer had stored of this node, and its wall clock.
+    Known(Option<Generation>, TimeMs),
+    /// The peer's program knows no generations.
+    OldProgram,
+}
+
+impl Generations {
+    /// Needs a runtime.
+    pub fn load(checked: &Checked, links: &mut NodeLinks) -> Result<Arc<Self>, DataDirError> {
+        let data_dir = checked.config.data_dir.clone();
+        let durable = data_dir::generation(&data_dir)?;
+        let peers = checked.peers().into_iter().map(|node| {
+            let link = links.to(&node.name, node.address);
+            (node.name.clone(), Peer { link, has_answered: AtomicBool::new(false) })
+        });
+        Ok(Arc::new(Self {
+            signer: Signer::of(checked),
+            at_start: (!checked.is_replacement()?).then_some(durable),
+            durable: Mutex::new(durable),
+            to_tell: watch::Sender::new(None),
+            first_answer: Notify::new(),
+            peers: peers.collect(),
+            of_peers: Mutex::new(data_dir::peer_generations(&data_dir)?),
+            data_dir,
+        }))
+    }
+
+    /// Starts the tasks that talk to the peers. Needs a runtime.
+    pub fn start(self: Arc<Self>, supervisor: &Supervisor) {
+        for peer in self.peers.keys() {
+            supervisor.task("generation", Arc::clone(&self).exchange(peer.clone()));
+        }
+        supervisor.task("generation", self.count());
+    }
+
+    /// Whether this peer's frames must be ignored for now.
+    pub fn awaits(&self, peer: &str) -> bool {
+        self.peers.get(peer).is_some_and(|it| !it.has_answered.load(Ordering::Acquire))
+    }
+
+    /// Stores what a peer tells. Returns what was stored before.
+    pub async fn note(
+        self: &Arc<Self>,
+        peer: &str,
+        told: Option<Generation>,
+    ) -> Result<Option<Generation>, String> {
+        if told.is_some_and(|told| i64::try_from(told.number).is_err()) {
+            return Err("the generation is out of range".to_owned());
+        }
+        let (this, peer) = (Arc::clone(self), peer.to_owned());
+        let stored = spawn_blocking(move || {
+            let mut all = this.of_peers.lock().unwrap_or_else(PoisonError::into_inner);
+            let Some(told) = told else { return all.get(&peer).copied() };
+            let before = all.insert(peer, told);
+            if let Err(error) = data_dir::record_peer_generations(&this.data_dir, &all) {
+                tracing::warn!("the generations of the peers are not saved: {error}");
+            }
+            before
+        });
+        stored.await.map_err(|error| error.to_string())
+    }
+
+    /// Raises the number from the first answer on. Before that, old data would hide their age.
+    async fn count(self: Arc<Self>) -> Result<(), String> {
+        self.first_answer.notified().await;
+        loop {
+            if let Err(error) = self.raise_above(0).await {
+                tracing::warn!("the generation of the data is not raised: {error}");
+            }
+            sleep(INTERVAL).await;
+        }
+    }
+
+    async fn raise_above(self: &Arc<Self>, floor: u64) -> Result<(), String> {
+        let this = Arc::clone(self);
+        let raised = spawn_blocking(move || {
+            let mut durable = this.durable.lock().unwrap_or_else(PoisonError::into_inner);
+            let next = floor.max(*durable).saturating_add(1);
+            data_dir::record_generation(&this.data_dir, next).map_err(|error| error.to_string())?;
+            *durable = next;
+            this.to_tell.send_replace(Some(this.signer.sign(next)));
+            Ok(())
+        });
+        raised.await.map_err(|error| error.to_string())?
+    }
+
+    /// Checks what one peer knows, then tells it every new number.
+    async fn exchange(self: Arc<Self>, peer: String) -> Result<(), String> {
+        let Peer { link, has_answered } = &self.peers[&peer];
+        if let Answer::Known(known, _) = ask_until_answered(link, || None).await {
+            match (self.signer.verified(known), self.at_start) {
+                (Some(known), Some(own)) if known > own => return Err(self.refuse(&peer, own)),
+                (Some(known), None) => {
+                    self.raise_above(known.saturating_add(REPLACEMENT_STEP)).await?;
+                }
+                _ => {}
+            }
+        }
+        has_answered.store(true, Ordering::Release);
+        self.first_answer.notify_one();
+        let mut to_tell = self.to_tell.subscribe();
+        loop {
+            ask_until_answered(link, || *to_tell.borrow_and_update()).await;
+            to_tell.changed().await.map_err(|error| error.to_string())?;
+        }
+    }
+
+    /// Later starts are refused too, also while this peer is away.
+    fn refuse(&self, peer: &str, own: u64) -> String {
+        if let Err(error) = data_dir::mark_outdated(&self.data_dir, peer) {
+            tracing::warn!("the data are not marked as outdated: {error}");
+        }
+        data_dir::outdated(&self.data_dir, peer, own).to_string()
+    }
+}
+
+impl Signer {
+    pub fn of(checked: &Checked) -> Self {
+        let keys = checked.hosted.iter().map(|hosted| hosted.key.clone()).collect();
+        Self { cluster: checked.cluster.hash, keys }
+    }
+
+    /// The number, if this node has signed it.
+    pub fn verified(&self, generation: Option<Generation>) -> Option<u64> {
+        let Generation { number, signature } = generation?;
+        let hash = self.hash(number);
+        self.keys.iter().any(|key| key.public().verifies(&hash, &signature)).then_some(number)
+    }
+
+    fn sign(&self, number: u64) -> Generation {
+        Generation { number, signature: self.keys[0].sign(&self.hash(number)) }
+    }
+
+    fn hash(&self, number: u64) -> Hash {
+        Domain::Generation.hash_parts(&[self.cluster.as_bytes(), &number.to_le_bytes()])
+    }
+}
+
+async fn ask_until_answered(
+    link: &PeerLink,
+    mut told: impl FnMut() -> Option<Generation>,
+) -> Answer {
+    loop {
+        match ask(link, told()).await {
+            Some(answer) => return answer,
+            None => sleep(RETRY_PAUSE).await,
+        }
+    }
+}
+
+/// `None` without an answer.
+pub async fn ask(link: &PeerLink, told: Option<Generation>) -> Option<Answer> {
+    if link.is_of_first_release().await.ok()? {
+        return Some(Answer::OldProgram);
+    }
+    let request = link.request(tributary_wire::encode(&NodeRequest::Generation(told)));
+    match timeout(ASK_WAIT, request).await.ok()? {
+        Err(RequestError::Refused(_)) => Some(Answer::OldProgram),
+        reply => match tributary_wire::decode(&reply.ok()?).ok()? {
+            NodeReply::Generation { known, clock } => Some(Answer::Known(known, clock)),
+            _ => None,
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_number_that_this_node_signed_for_this_cluster_counts() {
+        let signer = |cluster: &[u8], seeds: &[u8]| Signer {
+            cluster: Domain::Genesis.hash(cluster),
+            keys: seeds.iter().map(|seed| SigningKey::from_seed([*seed; 32])).collect(),
+        };
+        let signed = signer(b"a", &[1]).sign(7);
+        assert_eq!(signer(b"a", &[2, 1]).verified(Some(signed)), Some(7));
+        assert_eq!(signer(b"a", &[1]).verified(Some(Generation { number: 8, ..signed })), None);
+        assert_eq!(signer(b"a", &[2]).verified(Some(signed)), None);
+        assert_eq!(signer(b"b", &[1]).verified(Some(signed)), None);
+    }
+}
