@@ -21,6 +21,7 @@ use crate::commands::rules::RulesCommand;
 use crate::commands::shape::ShapeCommand;
 use crate::commands::statement::StatementArguments;
 use crate::commands::users::AccountArguments;
+use crate::deploy::DeployCommand;
 use crate::import::plan::Opening;
 use crate::output::Format;
 use crate::run::Role;
@@ -89,6 +90,9 @@ pub enum UserCommand {
     /// Run a cluster on this machine.
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Set up a cluster on several machines. --cluster is /etc/tributary by default.
+    #[command(subcommand)]
+    Deploy(DeployCommand),
     /// Issue a certificate for a merchant, auditor or front-end; or revoke one.
     #[command(alias = "certificate")]
     Certificates(CertificatesArguments),

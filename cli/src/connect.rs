@@ -14,7 +14,7 @@ const CONNECT_WAIT: Duration = Duration::from_secs(3);
 const CONNECT_WAIT_PER_ROUTER: Duration = Duration::from_millis(1_200);
 const CLOCK_WAIT: Duration = Duration::from_secs(1);
 /// A larger difference between the clocks gets a warning.
-const CLOCK_OFFSET_MAX: Duration = Duration::from_secs(10);
+pub const CLOCK_OFFSET_MAX: Duration = Duration::from_secs(10);
 
 pub async fn connect(root: &Path) -> Result<Client> {
     connect_within(root, Duration::MAX).await

@@ -10,6 +10,7 @@ mod cluster;
 mod commands;
 mod connect;
 mod demo;
+mod deploy;
 mod exit;
 mod import;
 mod names;
@@ -84,6 +85,7 @@ async fn execute(
     let client = async || connect(&root()).await;
     match command {
         UserCommand::Cluster(command) => cluster::run(command, cluster, format).await?,
+        UserCommand::Deploy(it) => deploy::run(cluster, it, format).await?,
         UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,
         UserCommand::Import(arguments) => {
             let root = root();
@@ -124,12 +126,7 @@ async fn execute(
         }
         UserCommand::Sample { payments, seed } => print_sample(payments, seed)?,
         UserCommand::Demo { once } => demo::run(once).await?,
-        UserCommand::Completions { shell } => {
-            // Generated in memory, because the generator panics if it cannot write.
-            let mut script = Vec::new();
-            clap_complete::generate(shell, &mut Arguments::command(), "tributary", &mut script);
-            output::write(&String::from_utf8(script)?)?;
-        }
+        UserCommand::Completions { shell } => print_completions(shell)?,
         UserCommand::Manual { directory } => {
             let pages = clap_mangen::generate_to(Arguments::command(), &directory);
             pages.with_context(|| format!("cannot write to {}", directory.display()))?;
@@ -154,6 +151,13 @@ fn verify(proof: &Path, genesis: Option<PathBuf>, cluster: Option<PathBuf>) -> R
         (None, None) => misused("against which genesis? Give --genesis or --cluster"),
     };
     commands::verify::run(proof, &genesis)
+}
+
+fn print_completions(shell: clap_complete::Shell) -> Result<()> {
+    // Generated in memory, because the generator panics if it cannot write.
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Arguments::command(), "tributary", &mut script);
+    output::write(&String::from_utf8(script)?)
 }
 
 fn print_sample(payments: u64, seed: u64) -> Result<()> {

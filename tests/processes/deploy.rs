@@ -1,17 +1,147 @@
-//! The example configuration of a cluster of three machines is one that the
-//! programs take, and agrees with its topology.
+//! The commands of deploy/README.md and docs/GROWTH.md work as written, and the example
+//! configuration is one that the programs take.
+
+mod machine;
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::path::PathBuf;
 
+use serde_json::Value;
 use tributary_host::NodeConfig;
 use tributary_relay::RelayConfig;
 use tributary_router::RouterSettings;
 use tributary_service::Topology;
 use tributary_service::settings::{Settings, load_from};
 
+use self::machine::{Machine, Site};
 use crate::cluster::{scratch, shown};
 use crate::data::tests_folder;
+
+const FOUNDERS: [&str; 3] = ["alpha", "bravo", "charlie"];
+const NEWCOMERS: [&str; 3] = ["delta", "echo", "foxtrot"];
+/// Most commands until the first payment, on all machines together.
+const COMMANDS_MAX: usize = 15;
+
+/// The commands in a section of a page, each with its comment.
+fn commands(page: &str, heading: &str) -> Vec<(String, String)> {
+    let page = fs::read_to_string(tests_folder().join("..").join(page)).expect("the page");
+    let section = page.split_once(heading).expect("the heading").1.split("\n##").next();
+    let blocks = section.expect("a section").split("```").skip(1).step_by(2);
+    let lines = blocks.flat_map(|block| block.lines().skip(1)).map(|line| {
+        let (command, comment) = line.split_once(" # ").expect("a comment");
+        (command.trim_start_matches("$ ").trim().to_owned(), comment.to_owned())
+    });
+    lines.collect()
+}
+
+#[test]
+fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
+    let site = Site::new();
+    let mut old = FOUNDERS.map(|name| site.machine(name));
+    let (mut typed, mut said) = (0, String::new());
+    for (line, comment) in commands("deploy/README.md", "## Set up") {
+        let place = comment.strip_prefix("on ").expect("a machine");
+        for machine in old.iter_mut().filter(|it| place == "each" || place == it.name) {
+            typed += 1;
+            said = if line.starts_with("sudo apt ") { said } else { machine.says(&line, 0, "") };
+        }
+    }
+    assert!(typed <= COMMANDS_MAX, "{typed} commands");
+    assert!(said.contains("committed"), "{said}");
+    old[0].says("tributary certificates issue auditor anna --out ../anna", 0, "");
+    fs::copy(site.mail().join("bundle.json"), site.mail().join("first.json")).expect("copied");
+
+    let mut new = NEWCOMERS.map(|name| site.machine(name));
+    add_chain(&mut old, &mut new);
+    old[0].says("tributary chain split 1 --into 5", 0, "5 active 2730");
+    old[1].says("tributary books", 0, "");
+    old[1].says("tributary deploy join first.json", 1, "the bundle lacks delta-shard");
+    old.iter().chain(&new).for_each(Machine::assert_secrets_stayed);
+
+    let charlie = &mut old[2];
+    charlie.stop();
+    charlie.says("tributary deploy check", 3, "shard-node waiting not ready");
+    fs::remove_dir_all(charlie.data().join("shard-node")).expect("removed");
+    charlie.says("tributary deploy join bundle.json", 0, "");
+    charlie.says("tributary deploy check", 1, "is its disk mounted?");
+    let create = "tributary run shard-node --config /etc/tributary/shard-node.toml --create-data";
+    charlie.says(&format!("{create} new"), 1, "is not new, alpha-shard has seen it run");
+    charlie.says(&format!("{create} replacement"), 0, "");
+    charlie.says("tributary deploy check", 3, "alpha-shard ok");
+    charlie.edit("/etc/tributary/genesis.json", |genesis| genesis["cluster"] = "other".into());
+    charlie.says("tributary deploy check", 1, "alpha-shard wrong it is in cluster");
+}
+
+fn add_chain<'a>(old: &mut [Machine<'a>], new: &mut [Machine<'a>]) {
+    let lines = commands("docs/GROWTH.md", "## A new chain on other machines");
+    let [init, add, admit, join, check] = &lines[..] else { panic!("five commands: {lines:?}") };
+    let key = |machine: &mut Machine<'_>| {
+        let said = machine.says(&init.0.replace("delta", machine.name), 0, "");
+        said.split(' ').find(|word| word.len() == 64).expect("a key").to_owned()
+    };
+    let keys = new.iter_mut().map(key).collect::<Vec<_>>().join(",");
+    let add = add.0.replace("KEY,KEY,KEY", &keys);
+    old[0].says(&admit.0, 1, add.trim_start_matches("tributary "));
+    old[0].says(&add, 0, "");
+    old[0].says("tributary deploy admit delta.json", 1, "also needs the request with the key");
+    old[0].says(&admit.0, 0, "");
+    for machine in old.iter_mut().chain(new.iter_mut()) {
+        machine.says(&join.0, 0, "");
+    }
+    new[0].says(&check.0, 0, "foxtrot-shard ok");
+    crate::cluster::wait_until("the chain is active", std::time::Duration::from_secs(60), || {
+        old[0].says("tributary chain slots", 0, "").contains("5 active")
+    });
+}
+
+#[test]
+fn a_wrong_bundle_clock_or_disk_is_named_and_changes_nothing() {
+    let site = Site::new();
+    let [mut alpha, mut bravo] = ["alpha", "bravo"].map(|name| site.machine(name));
+    let (create, join) = ("tributary deploy create --currency GBP:2", "tributary deploy join");
+    let init = |name| format!("tributary deploy init {name} --address 10.20.1.10");
+    alpha.says(&init("alpha"), 0, "");
+    bravo.says(&(init("bravo") + " --chains 2"), 0, "");
+    alpha.says(&format!("{create} alpha.json bravo.json"), 1, "2 is not 1, 3, 5 or 7");
+    alpha.says(&format!("{create} alpha.json bravo.json bravo.json"), 1, "different chains");
+    alpha.says(&format!("{create} alpha.json"), 0, "");
+    alpha.says(&format!("{create} alpha.json"), 1, "would be another cluster");
+    alpha.says(&format!("{create} alpha.json --out other.json"), 0, "");
+    alpha.says(&format!("{join} alpha.json"), 1, "alpha.json is no bundle");
+    bravo.says(&format!("{join} bundle.json"), 1, "without the request of bravo");
+    bravo.says(&(init("alpha") + " --out twin.json"), 0, "");
+    bravo.says(&format!("{join} bundle.json"), 1, "alpha-shard cannot use the bundle");
+
+    let mut refuses = |change: fn(&mut Value), sentence| {
+        fs::copy(site.mail().join("bundle.json"), site.mail().join("bad.json")).expect("copied");
+        alpha.edit("bad.json", change);
+        alpha.says(&format!("{join} bad.json"), 1, sentence);
+    };
+    refuses(|it| it["written"] = 4_000_000_000_000_u64.into(), "behind that of the CA's machine");
+    refuses(
+        |it| {
+            it["genesis"]["chains"][0]["validators"] =
+                it["genesis"]["chains"][1]["validators"].clone()
+        },
+        "another key for alpha-shard on chain 1",
+    );
+    let disk = alpha.data().join("hf-aggregator");
+    fs::create_dir_all(disk.join("database")).expect("created");
+    alpha.says(&format!("{join} bundle.json"), 1, "has the data of an earlier node");
+    fs::write(disk.join("cluster"), "0123").expect("written");
+    alpha.says(&format!("{join} bundle.json"), 1, "has the data of cluster 0123");
+    alpha.says("tributary deploy check", 1, "has no process");
+    fs::remove_dir_all(disk).expect("removed");
+
+    alpha.says(&format!("{join} bundle.json"), 0, "alpha has joined");
+    alpha.says(&format!("{join} other.json"), 1, "but the bundle is of");
+    alpha.says(&init("alpha"), 1, "belongs to a cluster already");
+    fs::copy(alpha.etc().join("chain-2.seed"), alpha.etc().join("chain-1.seed")).expect("copied");
+    fs::copy(alpha.etc().join("relay.pem"), alpha.etc().join("router.pem")).expect("copied");
+    let said = alpha.says("tributary deploy check", 1, "the seed for chain 1 is not that of");
+    assert!(said.contains("router wrong certificate and private key cannot be used"), "{said}");
+}
 
 fn example() -> PathBuf {
     tests_folder().join("../deploy/three-institutions")

@@ -54,7 +54,7 @@ pub async fn process_states(layout: &Layout, topology: &Topology) -> Vec<Process
 }
 
 /// Reads `/readyz`. Returns `None` if the process is ready, else the reason.
-async fn probe(http: SocketAddr) -> Option<String> {
+pub async fn probe(http: SocketAddr) -> Option<String> {
     match http_get(http, "readyz").await {
         Ok((200, _)) => None,
         Ok((status, body)) => Some(format!("{status}: {}", body.trim())),

@@ -28,7 +28,7 @@ fn currency(client: &Client, asset: AssetId) -> String {
 }
 
 /// The word for a kind or a status.
-fn word(value: impl std::fmt::Debug) -> String {
+pub fn word(value: impl std::fmt::Debug) -> String {
     format!("{value:?}").to_lowercase()
 }
 

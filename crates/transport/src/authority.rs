@@ -5,8 +5,9 @@
 //! server and client.
 
 use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, SanType,
+    BasicConstraints, CertificateParams, CertificateSigningRequestParams, DistinguishedName,
+    DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, PublicKeyData,
+    SanType,
 };
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
@@ -153,6 +154,32 @@ impl CertificateAuthority {
         not_before: OffsetDateTime,
         not_after: OffsetDateTime,
     ) -> Result<Issued, AuthorityError> {
+        let key = KeyPair::generate()?;
+        let certificate_pem = self.sign(identity, &key, (not_before, not_after))?;
+        Ok(Issued { certificate_pem, key_pem: key.serialize_pem() })
+    }
+
+    /// A certificate for the key of a [`signing_request`], valid from now. All else that the
+    /// request asks for is ignored.
+    ///
+    /// # Errors
+    /// [`AuthorityError`] if the text is no request, or its key has not signed it.
+    pub fn issue_on_request(
+        &self,
+        identity: &Identity,
+        request_pem: &str,
+        validity_days: u32,
+    ) -> Result<String, AuthorityError> {
+        let request = CertificateSigningRequestParams::from_pem(request_pem)?;
+        self.sign(identity, &request.public_key, from_now(validity_days))
+    }
+
+    fn sign(
+        &self,
+        identity: &Identity,
+        key: &impl PublicKeyData,
+        (not_before, not_after): (OffsetDateTime, OffsetDateTime),
+    ) -> Result<String, AuthorityError> {
         let mut params = params(&identity.name, not_before, not_after);
         params.subject_alt_names = vec![
             SanType::DnsName(SERVER_NAME.try_into()?),
@@ -161,9 +188,7 @@ impl CertificateAuthority {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        let key = KeyPair::generate()?;
-        let certificate_pem = params.signed_by(&key, &self.issuer)?.pem();
-        Ok(Issued { certificate_pem, key_pem: key.serialize_pem() })
+        Ok(params.signed_by(key, &self.issuer)?.pem())
     }
 
     /// Revokes a certificate of this CA, and tells whose it is. If an intermediate CA issued it,
@@ -180,6 +205,22 @@ impl CertificateAuthority {
         }
         Ok((Identity::of_certificate(&chain[0])?, Revocation::sign(key, &own, self.issuer.key())?))
     }
+}
+
+/// A new private key for a certificate, as PEM.
+///
+/// # Errors
+/// [`AuthorityError`] if the system's entropy fails.
+pub fn new_key() -> Result<String, AuthorityError> {
+    Ok(KeyPair::generate()?.serialize_pem())
+}
+
+/// Asks for a certificate of this key, in PKCS #10 as PEM. It contains no secret.
+///
+/// # Errors
+/// [`AuthorityError`] if the text is no key.
+pub fn signing_request(key_pem: &str) -> Result<String, AuthorityError> {
+    Ok(CertificateParams::default().serialize_request(&key_pair(key_pem)?)?.pem()?)
 }
 
 /// At least one.

@@ -1,0 +1,155 @@
+//! `deploy create`: CA, genesis, topology and certificates of a new cluster. Each machine is one
+//! institution, with a replica of every chain, a router and a relay.
+
+use std::fs;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result, ensure};
+use clap::Args;
+use tributary_client::{
+    AssetCode, AssetEntry, AssetId, ChainId, ChainKind, ChainSpec, Genesis, InstitutionEntry,
+    InstitutionId, Parameters, wall_clock,
+};
+use tributary_routing::RouteTable;
+use tributary_service::topology::{RelayEntry, ReplicaPlace, RouterEntry, Topology};
+use tributary_transport::Role;
+use tributary_transport::authority::CertificateAuthority;
+
+use super::files::{Bundle, CA, CA_KEY, Holder, Issuer, Request, write_json};
+use crate::arguments::parse_replicas;
+use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, replace};
+use crate::cluster::layout::Layout;
+use crate::exit::tell;
+use crate::names::parse_currency;
+use crate::output::Format;
+
+const CA_VALIDITY_DAYS: u32 = 3_650;
+
+#[derive(Debug, Args)]
+pub struct CreateArguments {
+    /// The requests of 1, 3, 5 or 7 machines. The first one's institution is the operator.
+    #[arg(required = true, value_name = "REQUEST")]
+    requests: Vec<PathBuf>,
+    /// The cluster's name, for people.
+    #[arg(long, default_value = "tributary")]
+    name: String,
+    /// A currency and its decimal places, such as GBP:2 or JPY:0. Repeat the option for several.
+    #[arg(long = "currency", required = true, value_name = "CODE:DECIMALS")]
+    #[arg(value_parser = parse_asset)]
+    currencies: Vec<(AssetCode, u8)>,
+    #[command(flatten)]
+    files: Files,
+}
+
+#[derive(Debug, Args)]
+pub struct Files {
+    /// Directory with the CA's ca.pem and ca.key.pem. By default ca in the cluster's directory.
+    #[arg(long, value_name = "DIR")]
+    pub ca: Option<PathBuf>,
+    /// The bundle's file.
+    #[arg(long, value_name = "FILE", default_value = "bundle.json")]
+    pub out: PathBuf,
+}
+
+pub fn run(layout: &Layout, arguments: &CreateArguments, format: Format) -> Result<()> {
+    let out = &arguments.files.out;
+    for made in [out, &layout.genesis()] {
+        let made_shown = made.display();
+        ensure!(!made.exists(), "{made_shown} exists: a second genesis would be another cluster");
+    }
+    let requests = arguments.requests.iter().map(|path| Request::load(path));
+    let requests = requests.collect::<Result<Vec<_>>>()?;
+    let counted = parse_replicas(&requests.len().to_string());
+    counted.map_err(anyhow::Error::msg).context("the number of machines")?;
+    let genesis = genesis(arguments, &requests)?;
+    let issuer = issuer(arguments.files.ca.clone().unwrap_or_else(|| layout.ca()), &genesis)?;
+    let ca = issuer.authority.certificate_pem().to_owned();
+    let mut bundle = Bundle::new(genesis, Topology::default(), ca);
+    for (validator, request) in (0..).zip(&requests) {
+        add_machine(&mut bundle, &issuer, request, validator)?;
+    }
+    bundle.topology.validate()?;
+    write_json(out, &bundle)?;
+    let (cluster, out) = (bundle.genesis.hash(), out.display());
+    tell(&format!("This is cluster {cluster}. Take {out} to every machine, for `deploy join`."));
+    bundle.print_replicas(&requests, format)
+}
+
+fn genesis(arguments: &CreateArguments, requests: &[Request]) -> Result<Genesis> {
+    let ids: Vec<ChainId> = requests[0].validator_keys.keys().copied().collect();
+    let mut institutions = Vec::new();
+    for (number, request) in (1..).zip(requests) {
+        let name = &request.name;
+        let key = request.institution_key.with_context(|| {
+            format!("{name} asks to join a running cluster: `deploy admit` does that")
+        })?;
+        ensure!(
+            request.validator_keys.keys().eq(&ids),
+            "{name} and {} have keys for different chains: repeat `deploy init` with the same \
+             --chains",
+            requests[0].name
+        );
+        let is_once = requests.iter().filter(|other| other.name == *name).count() == 1;
+        ensure!(is_once, "two requests are of {name}");
+        let (id, name) = (InstitutionId::new(number), name.parse()?);
+        institutions.push(InstitutionEntry { id, name, keys: vec![key], operator: number == 1 });
+    }
+    let (hf_chain, user_chains) = ids.split_last().context("the requests have no chains")?;
+    let chain = |id: &ChainId| ChainSpec {
+        id: *id,
+        kind: if id == hf_chain { ChainKind::Hf } else { ChainKind::User },
+        validators: requests.iter().map(|request| request.validator_keys[id]).collect(),
+    };
+    let asset = |(number, &(code, scale))| AssetEntry { id: AssetId::new(number), code, scale };
+    let genesis = Genesis {
+        cluster: arguments.name.clone(),
+        created: wall_clock(),
+        chains: ids.iter().map(chain).collect(),
+        assets: (1..).zip(&arguments.currencies).map(asset).collect(),
+        institutions,
+        routes: RouteTable::even(1, user_chains, *hf_chain)?,
+        parameters: Parameters::default(),
+        added: Vec::new(),
+    };
+    genesis.validate()?;
+    Ok(genesis)
+}
+
+/// Creates the CA unless the directory has one.
+fn issuer(directory: PathBuf, genesis: &Genesis) -> Result<Issuer> {
+    let (certificate, key) = (directory.join(CA), directory.join(CA_KEY));
+    if !certificate.exists() && !key.exists() {
+        let created = fs::create_dir_all(&directory);
+        created.with_context(|| format!("cannot create {}", directory.display()))?;
+        let authority = CertificateAuthority::create(&genesis.cluster, CA_VALIDITY_DAYS)?;
+        replace(&key, &authority.key_pem(), PRIVATE_MODE)?;
+        replace(&certificate, authority.certificate_pem(), PUBLIC_MODE)?;
+    }
+    Issuer::load(directory)
+}
+
+fn add_machine(
+    bundle: &mut Bundle,
+    issuer: &Issuer,
+    request: &Request,
+    validator: u16,
+) -> Result<()> {
+    let places = request.validator_keys.keys().map(|&chain| ReplicaPlace { chain, validator });
+    bundle.add_nodes(issuer, request, &places.collect::<Vec<_>>())?;
+    let institution = InstitutionId::new(u32::from(validator) + 1);
+    let (name, (address, http)) =
+        (request.name_of(Holder::Router), request.addresses(Holder::Router));
+    bundle.topology.routers.push(RouterEntry { name, institution, address, http });
+    let (name, (_, http)) = (request.name_of(Holder::Relay), request.addresses(Holder::Relay));
+    bundle.topology.relays.push(RelayEntry { name, http });
+    bundle.certify(issuer, request, Holder::Router, Role::Router(institution))?;
+    bundle.certify(issuer, request, Holder::Relay, Role::Relay)?;
+    bundle.certify(issuer, request, Holder::FrontEnd, Role::Institution(institution))
+}
+
+fn parse_asset(text: &str) -> Result<(AssetCode, u8), String> {
+    let form = || "expected a currency and at most 18 decimal places, such as GBP:2".to_owned();
+    let (code, decimals) = text.split_once(':').ok_or_else(form)?;
+    let decimals = decimals.parse().ok().filter(|decimals| *decimals <= 18).ok_or_else(form)?;
+    Ok((parse_currency(code)?, decimals))
+}

@@ -1,0 +1,252 @@
+//! The two files that travel between machines, and the names of those that stay.
+//!
+//! ```text
+//! machine.json                  this machine's request
+//! chain-N.seed institution.seed signing keys
+//! HOLDER.pem HOLDER.key.pem     certificate and key of each process, and of the command line
+//! ROLE.toml client.toml         their configuration
+//! ca.pem genesis.json topology.toml birth.json    from the bundle
+//! ca/                           on the CA's machine: its key, and copies of the certificates
+//! ```
+
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tributary_client::{ChainId, Genesis, PublicKey, ShapeProof, TimeMs, wall_clock};
+use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology};
+use tributary_transport::authority::CertificateAuthority;
+use tributary_transport::{Identity, Role};
+
+use crate::cluster::certificates::{VALIDITY_DAYS, keep_copy};
+use crate::cluster::files::{PUBLIC_MODE, read, replace};
+use crate::output::{Format, Rows, print};
+
+pub const MACHINE: &str = "machine.json";
+pub const BIRTH: &str = "birth.json";
+pub const CA: &str = "ca.pem";
+pub const CA_KEY: &str = "ca.key.pem";
+pub const INSTITUTION_SEED: &str = "institution.seed";
+/// How far the highest port of a machine is from its first one.
+pub const PORT_OFFSET_MAX: u16 = 1_200;
+const HTTP_OFFSET: u16 = 1_000;
+/// Leaves room for the suffixes of processes within the name in a certificate.
+const NAME_BYTES_MAX: usize = 48;
+
+/// The holder of a certificate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Holder {
+    ShardNode,
+    HfAggregator,
+    Router,
+    Relay,
+    FrontEnd,
+}
+
+/// What a machine tells about itself.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Request {
+    pub name: String,
+    pub address: Ipv4Addr,
+    pub first_port: u16,
+    pub validator_keys: BTreeMap<ChainId, PublicKey>,
+    /// `None` for a machine that joins a running cluster, with nodes only.
+    pub institution_key: Option<PublicKey>,
+    /// PKCS #10, as PEM.
+    pub signing_requests: BTreeMap<Holder, String>,
+}
+
+/// All that machines get from the CA's machine.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Bundle {
+    /// By the clock of the CA's machine.
+    pub written: TimeMs,
+    pub genesis: Genesis,
+    /// The proof of the added chains, if there are any.
+    pub birth: Option<ShapeProof>,
+    pub topology: Topology,
+    pub ca: String,
+    /// By the name of the machine.
+    pub certificates: BTreeMap<String, BTreeMap<Holder, String>>,
+}
+
+impl Holder {
+    pub const NODES: [Self; 2] = [Self::ShardNode, Self::HfAggregator];
+    pub const PROCESSES: [Self; 4] =
+        [Self::ShardNode, Self::HfAggregator, Self::Router, Self::Relay];
+    pub const ALL: [Self; 5] =
+        [Self::ShardNode, Self::HfAggregator, Self::Router, Self::Relay, Self::FrontEnd];
+
+    /// The name of its files. For a process, also its role in `tributary run`.
+    pub const fn stem(self) -> &'static str {
+        match self {
+            Self::ShardNode => "shard-node",
+            Self::HfAggregator => "hf-aggregator",
+            Self::Router => "router",
+            Self::Relay => "relay",
+            Self::FrontEnd => "front-end",
+        }
+    }
+
+    pub const fn node_role(self) -> Option<NodeRole> {
+        match self {
+            Self::ShardNode => Some(NodeRole::ShardNode),
+            Self::HfAggregator => Some(NodeRole::HfAggregator),
+            Self::Router | Self::Relay | Self::FrontEnd => None,
+        }
+    }
+
+    pub fn certificate(self) -> String {
+        format!("{}.pem", self.stem())
+    }
+
+    pub fn key(self) -> String {
+        format!("{}.key.pem", self.stem())
+    }
+
+    pub fn config(self) -> String {
+        format!("{}.toml", if self == Self::FrontEnd { "client" } else { self.stem() })
+    }
+}
+
+impl Request {
+    pub fn load(path: &Path) -> Result<Self> {
+        let request: Self = read_json(path, "request of `deploy init`")?;
+        let at = || path.display().to_string();
+        parse_name(&request.name).map_err(anyhow::Error::msg).with_context(at)?;
+        let fits = request.first_port.checked_add(PORT_OFFSET_MAX).is_some();
+        ensure!(fits, "{}: the first port is too high", at());
+        Ok(request)
+    }
+
+    /// In the topology and in the certificate.
+    pub fn name_of(&self, holder: Holder) -> String {
+        let suffix = match holder {
+            Holder::ShardNode => "shard",
+            Holder::HfAggregator => "hf",
+            other => other.stem(),
+        };
+        format!("{}-{suffix}", self.name)
+    }
+
+    /// For QUIC and for HTTP.
+    pub fn addresses(&self, holder: Holder) -> (SocketAddr, SocketAddr) {
+        let offset = match holder {
+            Holder::ShardNode => 0,
+            Holder::HfAggregator => 1,
+            Holder::Router | Holder::FrontEnd => 100,
+            Holder::Relay => PORT_OFFSET_MAX - HTTP_OFFSET,
+        };
+        let port = self.first_port + offset;
+        ((self.address, port).into(), (self.address, port + HTTP_OFFSET).into())
+    }
+}
+
+impl Bundle {
+    pub fn new(genesis: Genesis, topology: Topology, ca: String) -> Self {
+        let certificates = BTreeMap::new();
+        Self { written: wall_clock(), genesis, birth: None, topology, ca, certificates }
+    }
+
+    /// Adds the nodes that host these replicas, with their certificates. A node of the same name
+    /// must be the same node.
+    pub fn add_nodes(
+        &mut self,
+        issuer: &Issuer,
+        request: &Request,
+        places: &[ReplicaPlace],
+    ) -> Result<()> {
+        let (hf, user) = places.iter().partition(|it| it.chain == self.genesis.hf_chain());
+        let nodes: [(_, _, Vec<ReplicaPlace>); 2] = [
+            (Holder::ShardNode, NodeRole::ShardNode, user),
+            (Holder::HfAggregator, NodeRole::HfAggregator, hf),
+        ];
+        for (holder, role, replicas) in nodes.into_iter().filter(|it| !it.2.is_empty()) {
+            let (address, http) = request.addresses(holder);
+            let node = NodeEntry { name: request.name_of(holder), role, address, http, replicas };
+            if self.topology.node(&node.name) != Some(&node) {
+                self.topology.nodes.push(node);
+            }
+            self.topology.validate()?;
+            self.certify(issuer, request, holder, Role::Node)?;
+        }
+        Ok(())
+    }
+
+    pub fn certify(
+        &mut self,
+        issuer: &Issuer,
+        request: &Request,
+        holder: Holder,
+        role: Role,
+    ) -> Result<()> {
+        let identity = Identity { role, name: request.name_of(holder) };
+        let unusable = || format!("the request has no usable key for {}", identity.name);
+        let asked = request.signing_requests.get(&holder).with_context(unusable)?;
+        let issued = issuer.authority.issue_on_request(&identity, asked, VALIDITY_DAYS);
+        let issued = issued.with_context(unusable)?;
+        keep_copy(&issuer.directory, &identity, &issued)?;
+        self.certificates.entry(request.name.clone()).or_default().insert(holder, issued);
+        Ok(())
+    }
+
+    /// Prints the replicas of these machines, for comparison with the output of `deploy init`.
+    pub fn print_replicas(&self, requests: &[Request], format: Format) -> Result<()> {
+        let mut rows = Rows::new(&["node", "address", "chain", "validator", "key"]);
+        let mut documents = Vec::new();
+        for request in requests {
+            let nodes = Holder::NODES.map(|it| self.topology.node(&request.name_of(it)));
+            for NodeEntry { name, address, replicas, .. } in nodes.into_iter().flatten() {
+                for ReplicaPlace { chain, validator } in replicas {
+                    let key = request.validator_keys.get(chain).context("a replica has no key")?;
+                    let rest = [chain.to_string(), validator.to_string(), key.to_string()];
+                    rows.push([vec![name.clone(), address.to_string()], rest.into()].concat());
+                    documents.push(serde_json::json!({
+                        "node": name, "address": address, "chain": chain,
+                        "validator": validator, "key": key,
+                    }));
+                }
+            }
+        }
+        print(format, &rows, &documents)
+    }
+}
+
+/// The CA with its directory.
+pub struct Issuer {
+    pub authority: CertificateAuthority,
+    directory: PathBuf,
+}
+
+impl Issuer {
+    pub fn load(directory: PathBuf) -> Result<Self> {
+        let file =
+            |name| read(&directory.join(name)).context("this command needs the CA: see --ca");
+        Ok(Self { authority: CertificateAuthority::load(&file(CA)?, &file(CA_KEY)?)?, directory })
+    }
+}
+
+pub fn seed_file(chain: ChainId) -> String {
+    format!("chain-{chain}.seed")
+}
+
+pub fn parse_name(text: &str) -> Result<String, String> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    let is_valid = (1..=NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(is_plain);
+    let rule = || format!("a name has 1 to {NAME_BYTES_MAX} letters, digits, '-' or '_'");
+    is_valid.then(|| text.to_owned()).ok_or_else(rule)
+}
+
+pub fn read_json<T: DeserializeOwned>(path: &Path, what: &str) -> Result<T> {
+    serde_json::from_str(&read(path)?).with_context(|| format!("{} is no {what}", path.display()))
+}
+
+pub fn write_json(path: &Path, value: &impl Serialize) -> Result<()> {
+    replace(path, &(serde_json::to_string_pretty(value)? + "\n"), PUBLIC_MODE)
+}

@@ -1,0 +1,98 @@
+//! `deploy init`: a machine's secrets, and its request. A repeated command keeps all keys.
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, value_parser};
+use rand::RngExt as _;
+use tributary_client::{ChainId, PublicKey};
+use tributary_service::keys::{read_signing_key, write_seed};
+use tributary_transport::authority::{new_key, signing_request};
+
+use super::files::{
+    Holder, INSTITUTION_SEED, MACHINE, PORT_OFFSET_MAX, Request, parse_name, seed_file, write_json,
+};
+use crate::cluster::files::{PRIVATE_MODE, read, replace};
+use crate::cluster::layout::Layout;
+use crate::exit::tell;
+use crate::output::{Format, Rows, print};
+
+#[derive(Debug, Args)]
+pub struct InitArguments {
+    /// The machine's name. In a new cluster, also that of its institution.
+    #[arg(value_parser = parse_name)]
+    name: String,
+    /// The IPv4 address at which the other machines reach this one.
+    #[arg(long)]
+    address: Ipv4Addr,
+    /// User chains of the new cluster, 1 to 64. The same on all machines.
+    #[arg(long, default_value_t = 3, value_parser = value_parser!(u16).range(1..=64))]
+    chains: u16,
+    /// The cluster runs already, and this machine will host these chains of it.
+    #[arg(long, value_name = "CHAINS", value_delimiter = ',', conflicts_with = "chains")]
+    for_chain: Vec<ChainId>,
+    /// The shard node's port. All other ports keep their distance to it.
+    #[arg(long, default_value_t = 7001)]
+    #[arg(value_parser = value_parser!(u16).range(1..=i64::from(u16::MAX - PORT_OFFSET_MAX)))]
+    port: u16,
+    /// The request's file. By default NAME.json.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+}
+
+pub fn run(layout: &Layout, arguments: &InitArguments, format: Format) -> Result<()> {
+    let InitArguments { name, address, chains, for_chain, port, out } = arguments;
+    let root = layout.root();
+    ensure!(
+        !layout.genesis().exists(),
+        "{} belongs to a cluster already: for further nodes, give another --cluster and --port",
+        root.display()
+    );
+    let is_host = !(address.is_unspecified() || address.is_multicast() || address.is_broadcast());
+    ensure!(is_host, "other machines cannot reach this one at {address}");
+    fs::create_dir_all(root).with_context(|| format!("cannot create {}", root.display()))?;
+    let is_founder = for_chain.is_empty();
+    let (chains, holders) = match is_founder {
+        true => ((1..=chains + 1).map(ChainId::new).collect(), &Holder::ALL[..]),
+        false => (for_chain.clone(), &Holder::NODES[..]),
+    };
+    let validator = |chain: ChainId| Ok((chain, public_key(&root.join(seed_file(chain)))?));
+    let asked = |holder: &Holder| Ok((*holder, signing_request_of(&root.join(holder.key()))?));
+    let request = Request {
+        name: name.clone(),
+        address: *address,
+        first_port: *port,
+        validator_keys: chains.into_iter().map(validator).collect::<Result<_>>()?,
+        institution_key: is_founder
+            .then(|| public_key(&root.join(INSTITUTION_SEED)))
+            .transpose()?,
+        signing_requests: holders.iter().map(asked).collect::<Result<_>>()?,
+    };
+    let out = out.clone().unwrap_or_else(|| format!("{name}.json").into());
+    write_json(&root.join(MACHINE), &request)?;
+    write_json(&out, &request)?;
+    let next = if is_founder { "create" } else { "admit" };
+    tell(&format!("Take {} to the CA's machine, for `deploy {next}`.", out.display()));
+    let (mut rows, mut documents) = (Rows::new(&["chain", "key"]), Vec::new());
+    for (chain, key) in &request.validator_keys {
+        rows.push(vec![chain.to_string(), key.to_string()]);
+        documents.push(serde_json::json!({ "chain": chain, "key": key }));
+    }
+    print(format, &rows, &documents)
+}
+
+fn public_key(seed: &Path) -> Result<PublicKey> {
+    if !seed.exists() {
+        write_seed(seed, &rand::rng().random())?;
+    }
+    Ok(read_signing_key(seed)?.public())
+}
+
+fn signing_request_of(key: &Path) -> Result<String> {
+    if !key.exists() {
+        replace(key, &new_key()?, PRIVATE_MODE)?;
+    }
+    signing_request(&read(key)?).ok().with_context(|| format!("{} is no key", key.display()))
+}

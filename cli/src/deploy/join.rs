@@ -1,0 +1,260 @@
+//! `deploy join`: installs a bundle. Nothing is written before the bundle is checked.
+//!
+//! A later bundle replaces only topology and birth file. A node's data are created just before its
+//! configuration, so never for a node that has run: a lost disk is not mistaken for a new one.
+
+use std::fs;
+use std::os::unix::fs::{MetadataExt as _, chown};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::Args;
+use tributary_client::{ClockOffset, Genesis, load_genesis, wall_clock};
+use tributary_host::survey::create_data;
+use tributary_service::Topology;
+use tributary_service::data_dir::{self, DataDirError, Origin};
+use tributary_transport::Credentials;
+
+use super::check::load_node;
+use super::files::{
+    BIRTH, Bundle, CA, Holder, INSTITUTION_SEED, MACHINE, Request, read_json, seed_file, write_json,
+};
+use crate::cluster::files::{PUBLIC_MODE, read, replace};
+use crate::cluster::layout::{Layout, processes};
+use crate::connect::CLOCK_OFFSET_MAX;
+use crate::exit::tell;
+
+#[derive(Debug, Args)]
+pub struct JoinArguments {
+    /// The file of `deploy create` or `deploy admit`.
+    bundle: PathBuf,
+    /// Where the nodes keep their data. The owner of this directory gets the processes' keys.
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/tributary")]
+    data: PathBuf,
+    /// Then enable and start this machine's processes, by systemctl. The units read /etc/tributary.
+    #[arg(long)]
+    start: bool,
+}
+
+/// A machine that joins for the first time, or was interrupted at it.
+struct Newcomer<'a> {
+    root: &'a Path,
+    data: PathBuf,
+    request: Request,
+    bundle: &'a Bundle,
+    /// Those that have no configuration yet.
+    holders: Vec<Holder>,
+}
+
+pub async fn run(layout: &Layout, arguments: &JoinArguments) -> Result<()> {
+    let bundle: Bundle = read_json(&arguments.bundle, "bundle of `deploy create` or `admit`")?;
+    let known = check_bundle(layout, &bundle)?;
+    let newcomer = Newcomer::find(layout, &bundle, &arguments.data)?;
+    if let Some(newcomer) = &newcomer {
+        newcomer.check(&known)?;
+        write_json(&layout.genesis(), &bundle.genesis)?;
+    }
+    if let Some(birth) = &bundle.birth {
+        write_json(&layout.root().join(BIRTH), birth)?;
+    }
+    replace(&layout.topology(), &toml::to_string_pretty(&bundle.topology)?, PUBLIC_MODE)?;
+    let cluster = bundle.genesis.hash();
+    match newcomer {
+        Some(newcomer) => {
+            newcomer.install().await?;
+            tell(&format!("{} has joined cluster {cluster}.", newcomer.request.name));
+        }
+        None => tell(&format!("This machine has the bundle's topology of cluster {cluster}.")),
+    }
+    start(layout, arguments.start)
+}
+
+/// Returns the genesis with the added chains.
+fn check_bundle(layout: &Layout, bundle: &Bundle) -> Result<Genesis> {
+    bundle.genesis.validate().context("the bundle's genesis")?;
+    bundle.topology.validate()?;
+    if layout.genesis().exists() {
+        let (own, other) = (load_genesis(&layout.genesis())?.hash(), bundle.genesis.hash());
+        ensure!(own == other, "this machine is in cluster {own}, but the bundle is of {other}");
+    }
+    if layout.topology().exists() {
+        let new = processes(&bundle.topology);
+        let old = processes(&Topology::load(&layout.topology())?);
+        if let Some(lost) = old.iter().find(|old| !new.contains(old)) {
+            bail!(
+                "the bundle lacks {} as {} has it: take the newest bundle, or correct the file",
+                lost.name,
+                layout.topology().display()
+            );
+        }
+    }
+    let proved = bundle.birth.as_ref().map(|birth| birth.verify(&bundle.genesis)).transpose();
+    let proved = proved.context("the bundle's added chains are not those of its genesis")?;
+    Ok(proved.unwrap_or_else(|| bundle.genesis.clone()))
+}
+
+impl<'a> Newcomer<'a> {
+    fn find(layout: &'a Layout, bundle: &'a Bundle, data: &Path) -> Result<Option<Self>> {
+        let (root, has_joined) = (layout.root(), layout.genesis().exists());
+        if !root.join(MACHINE).exists() {
+            ensure!(has_joined, "{} has no keys: run `deploy init` first", root.display());
+            return Ok(None);
+        }
+        let request = Request::load(&root.join(MACHINE))?;
+        let Some(issued) = bundle.certificates.get(&request.name) else {
+            ensure!(has_joined, "the bundle was made without the request of {}", request.name);
+            return Ok(None);
+        };
+        let holders = issued.keys().copied().filter(|it| !root.join(it.config()).exists());
+        let (holders, data) = (holders.collect::<Vec<_>>(), std::path::absolute(data)?);
+        Ok((!holders.is_empty()).then_some(Self { root, data, request, bundle, holders }))
+    }
+
+    fn check(&self, known: &Genesis) -> Result<()> {
+        let offset = ClockOffset::between(wall_clock(), self.bundle.written);
+        ensure!(
+            offset.is_ahead || offset.distance <= CLOCK_OFFSET_MAX,
+            "this machine's clock is at least {offset} that of the CA's machine: set the clocks"
+        );
+        let data = self.data.display();
+        ensure!(self.data.is_dir(), "{data} is no directory: mount the disk, or give --data");
+        for holder in &self.holders {
+            let (name, key) = (self.request.name_of(*holder), read(&self.root.join(holder.key()))?);
+            let credentials = Credentials::from_pem(&self.bundle.ca, self.issued(*holder), &key);
+            credentials.with_context(|| {
+                format!("{name} cannot use the bundle (check the clock, and the request in it)")
+            })?;
+            if holder.node_role().is_some() {
+                self.check_node(*holder, known)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_node(&self, holder: Holder, known: &Genesis) -> Result<()> {
+        let name = self.request.name_of(holder);
+        let node = self.bundle.topology.node(&name);
+        for place in &node.with_context(|| format!("the topology lacks {name}"))?.replicas {
+            let chain = place.chain;
+            let first = known.validator_set(chain);
+            let first = first.with_context(|| format!("the bundle lacks chain {chain}"))?;
+            let own = self.request.validator_keys.get(&chain);
+            let is_right = match first.keys().get(usize::from(place.validator)) {
+                Some(key) => own == Some(key),
+                // A further validator of a running chain.
+                None => own.is_some() && self.request.institution_key.is_none(),
+            };
+            ensure!(is_right, "the bundle has another key for {name} on chain {chain}");
+        }
+        let directory = self.data.join(holder.stem());
+        data_dir::check_cluster(&directory, &known.hash())?;
+        ensure!(
+            !data_dir::was_used(&directory)?,
+            "{} has the data of an earlier node: move them away, or give another --data",
+            directory.display()
+        );
+        Ok(())
+    }
+
+    async fn install(&self) -> Result<()> {
+        replace(&self.root.join(CA), &self.bundle.ca, PUBLIC_MODE)?;
+        for holder in &self.holders {
+            replace(&self.root.join(holder.certificate()), self.issued(*holder), PUBLIC_MODE)?;
+            let (text, secrets) = self.config(*holder)?;
+            for secret in secrets {
+                self.hand_over(&self.root.join(secret))?;
+            }
+            let config = self.root.join(holder.config());
+            let draft = config.with_extension("draft");
+            replace(&draft, &text, PUBLIC_MODE)?;
+            if let Some(role) = holder.node_role() {
+                let checked = load_node(&draft, role)?;
+                match create_data(&checked, Origin::New).await {
+                    // `check_node` has found them unused.
+                    Ok(()) | Err(tributary_host::StartError::DataDir(DataDirError::Exists(_))) => {}
+                    Err(error) => return Err(error.into()),
+                }
+                self.hand_over(&checked.config.data_dir)?;
+            }
+            let renamed = fs::rename(&draft, &config);
+            renamed.with_context(|| format!("cannot write {}", config.display()))?;
+        }
+        Ok(())
+    }
+
+    fn issued(&self, holder: Holder) -> &str {
+        &self.bundle.certificates[&self.request.name][&holder]
+    }
+
+    /// The text of a configuration, and the secret files that it names.
+    fn config(&self, holder: Holder) -> Result<(String, Vec<String>)> {
+        let (name, topology) = (self.request.name_of(holder), &self.bundle.topology);
+        let router = topology.router(&self.request.name_of(Holder::Router));
+        let router = || router.context("the topology lacks this machine's router");
+        let (mut secrets, mut replicas) = (vec![holder.key()], String::new());
+        let process = format!("name = \"{name}\"\ntopology = \"topology.toml\"\n");
+        let own = match holder {
+            Holder::ShardNode | Holder::HfAggregator => {
+                for place in topology.node(&name).iter().flat_map(|node| &node.replicas) {
+                    let (chain, validator) = (place.chain, place.validator);
+                    let key = seed_file(chain);
+                    replicas += &format!(
+                        "\n[[replica]]\nchain = {chain}\nvalidator = {validator}\nkey = \"{key}\"\n"
+                    );
+                    secrets.push(key);
+                }
+                let data = self.data.join(holder.stem());
+                let data = toml::Value::from(data.to_str().context("--data is not UTF-8")?);
+                let birth = self.bundle.birth.as_ref().map(|_| format!("birth = \"{BIRTH}\"\n"));
+                format!("{process}data_dir = {data}\n{}", birth.unwrap_or_default())
+            }
+            Holder::Router => {
+                secrets.push(INSTITUTION_SEED.to_owned());
+                let number = router()?.institution;
+                format!("{process}institution = {number}\nsigning_key = \"{INSTITUTION_SEED}\"\n")
+            }
+            Holder::Relay => {
+                let rank = topology.relays.iter().position(|relay| relay.name == name);
+                format!("{process}rank = {}\n", rank.context("the topology lacks the relay")?)
+            }
+            Holder::FrontEnd => {
+                secrets.clear();
+                let (number, address) = (router()?.institution, router()?.address);
+                format!("institution = {number}\nrouters = [\"{address}\"]\n")
+            }
+        };
+        let (certificate, key) = (holder.certificate(), holder.key());
+        let tls = format!("ca = \"{CA}\"\ncertificate = \"{certificate}\"\nkey = \"{key}\"");
+        Ok((format!("{own}genesis = \"genesis.json\"\n\n[tls]\n{tls}\n{replicas}"), secrets))
+    }
+
+    /// Gives a file or a whole directory to the user of the processes.
+    fn hand_over(&self, path: &Path) -> Result<()> {
+        let failed = || format!("cannot give {} to the owner of --data", path.display());
+        let (owner, file) = (self.data.metadata()?, path.metadata().with_context(failed)?);
+        if file.is_dir() {
+            for entry in path.read_dir().with_context(failed)? {
+                self.hand_over(&entry?.path())?;
+            }
+        }
+        if file.uid() != owner.uid() {
+            chown(path, Some(owner.uid()), Some(owner.gid())).with_context(failed)?;
+        }
+        Ok(())
+    }
+}
+
+fn start(layout: &Layout, is_wanted: bool) -> Result<()> {
+    let own = Holder::PROCESSES.into_iter().filter(|it| layout.root().join(it.config()).exists());
+    let units: Vec<_> = own.map(|it| format!("tributary@{}", it.stem())).collect();
+    let line = format!("systemctl enable --now {}", units.join(" "));
+    if !is_wanted {
+        tell(&format!("To start what does not run yet: {line}"));
+        return Ok(());
+    }
+    let status = Command::new("systemctl").args(["enable", "--now"]).args(units).status();
+    let status = status.with_context(|| format!("cannot run `{line}`"))?;
+    ensure!(status.success(), "`{line}` has failed: `deploy check` may tell why");
+    Ok(())
+}
