@@ -8,12 +8,14 @@
 //! | `forward` | totals never decrease from one read to a later one |
 //! | `current` | a read includes all payments acknowledged before it, and none that were not submitted yet |
 //! | `order` | payments of one payer are executed in the order in which they were made |
+//! | `home` | a payment is executed by the chain that had its payer at that time |
 //! | `time` | no new id is refused as expired or from the future, so block time is correct |
 //! | `books` | the books of all chains balance |
 //! | `enough` | payments were acknowledged, reads answered, and faults injected; in a long run, every possible kind |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::RangeInclusive;
 
 use tributary_client::{OutcomeCode, PaymentId};
 
@@ -40,13 +42,14 @@ type Rule = fn(&History) -> Vec<String>;
 /// Checks every rule.
 #[must_use]
 pub fn check(history: &History) -> Vec<Violation> {
-    let rules: [(&'static str, Rule); 9] = [
+    let rules: [(&'static str, Rule); 10] = [
         ("definite", definite),
         ("acknowledged", acknowledged),
         ("once", once),
         ("forward", forward),
         ("current", current),
         ("order", order),
+        ("home", home),
         ("time", time),
         ("books", |history| history.books.iter().cloned().collect()),
         ("enough", enough),
@@ -272,16 +275,45 @@ fn first_acknowledged(history: &History) -> BTreeMap<PaymentId, (Micros, Place)>
     first
 }
 
+/// The first and the last stay of its payer in which a payment can have been executed. `told` is
+/// when it was first acknowledged.
+fn stays_of(
+    history: &History,
+    one: &Submission,
+    told: Micros,
+    (chain, ..): Place,
+) -> Option<RangeInclusive<usize>> {
+    let stays = history.stays[one.payer].iter().enumerate();
+    let mut fitting =
+        stays.filter(|(_, it)| it.chain == chain && it.from <= told && one.invoked <= it.until);
+    let first = fitting.next()?.0;
+    Some(first..=fitting.next_back().map_or(first, |(last, _)| last))
+}
+
+fn home(history: &History) -> Vec<String> {
+    let acknowledged = first_acknowledged(history);
+    let astray = committed(history).filter(|(one, place)| {
+        let told = acknowledged.get(&one.id).map_or(Micros::MAX, |(told, _)| *told);
+        stays_of(history, one, told, *place).is_none()
+    });
+    let line = |(one, place): (&Submission, Place)| {
+        format!("payer {} was not on the chain of {} at {place:?}", one.payer, one.id)
+    };
+    astray.map(line).collect()
+}
+
+/// Heights of different chains cannot be compared. Across chains, [`home`] checks the order.
 fn order(history: &History) -> Vec<String> {
     let acknowledged = first_acknowledged(history);
-    let mut by_payer: BTreeMap<usize, Vec<(&Submission, Micros, Place)>> = BTreeMap::new();
+    let mut by_payer: BTreeMap<(usize, u16), Vec<_>> = BTreeMap::new();
     for (id, submission) in by_id(history) {
         if let (Kind::Payment, Some((told, place))) = (submission.kind, acknowledged.get(&id)) {
-            by_payer.entry(submission.payer).or_default().push((submission, *told, *place));
+            let key = (submission.payer, place.0);
+            by_payer.entry(key).or_default().push((submission, *told, *place));
         }
     }
     let mut found = within_requests(history);
-    for (payer, payments) in by_payer {
+    for ((payer, _), payments) in by_payer {
         let (mut asked, mut told) = (payments.clone(), payments);
         asked.sort_by_key(|(submission, ..)| submission.invoked);
         told.sort_by_key(|(_, told, _)| *told);
@@ -316,7 +348,12 @@ fn within_requests(history: &History) -> Vec<String> {
     let neighbours = answered.windows(2).filter_map(|pair| {
         let [(one, first), (two, second)] = pair else { return None };
         let is_one_request = (one.payer, one.request.0) == (two.payer, two.request.0);
-        (is_one_request && first >= second).then(|| {
+        let stays = |it: &Submission, place| stays_of(history, it, it.completed, place);
+        let is_reversed = || match stays(one, *first).zip(stays(two, *second)) {
+            Some((earlier, later)) if first.0 != second.0 => earlier.start() > later.end(),
+            _ => first.0 == second.0 && first >= second,
+        };
+        (is_one_request && is_reversed()).then(|| {
             let (payer, one, two) = (one.payer, one.id, two.id);
             format!("payer {payer}: {two} at {second:?} follows {one} at {first:?} in one request")
         })

@@ -3,7 +3,7 @@
 use tributary_client::TimeMs;
 
 use super::*;
-use crate::history::{FaultCount, MerchantTotals, PayerTotals};
+use crate::history::{FaultCount, MerchantTotals, PayerTotals, Stay};
 
 fn id(number: u8) -> PaymentId {
     PaymentId::new(TimeMs::new(1), [number; 10])
@@ -58,6 +58,7 @@ fn good() -> History {
                 .map(|(number, height)| (id(number), place(height)))
                 .into(),
         }],
+        stays: vec![vec![Stay { chain: 1, from: 0, until: Micros::MAX }]],
         merchants: vec![MerchantTotals { received: 30, refunded: 10, payments: 4 }],
         books: None,
         faults: vec![
@@ -194,6 +195,36 @@ fn a_payment_without_an_answer_may_be_out_of_order() {
         history.submissions.push(submission(5, Kind::Payment, (120, 130), answer));
     };
     assert_eq!(broken(again), [""; 0]);
+}
+
+/// The payer comes from chain 2 between the two times. That chain executed one payment.
+fn move_payer(history: &mut History, (from, until): (Micros, Micros), number: u8) {
+    history.stays[0] =
+        vec![Stay { chain: 2, from: 0, until }, Stay { chain: 1, from, until: Micros::MAX }];
+    let place = (2, 900, 0);
+    history.final_outcomes.insert(id(number), FinalOutcome::Committed(place));
+    history.payers[0].committed[usize::from(number) - 1].1 = place;
+    let own = history.submissions.iter_mut().filter(|one| one.id == id(number));
+    own.for_each(|one| one.answer = Answer::Committed(place));
+}
+
+#[test]
+fn a_payment_on_a_chain_that_does_not_have_its_payer_is_found() {
+    assert_eq!(broken(|history| move_payer(history, (12, 18), 1)), [""; 0]);
+    assert_eq!(broken(|history| move_payer(history, (0, 18), 2)), ["home"], "it had left");
+    assert_eq!(broken(|history| move_payer(history, (31, 35), 1)), ["home"], "it had not come");
+}
+
+#[test]
+fn payments_of_one_request_against_the_way_of_a_move_are_found() {
+    for (on_former_chain, expected) in [(1, vec![]), (2, vec!["order"])] {
+        let found = broken(|history| {
+            history.submissions[1].request = (1, 1);
+            history.submissions[1].invoked = 0;
+            move_payer(history, (0, 8), on_former_chain);
+        });
+        assert_eq!(found, expected);
+    }
 }
 
 #[test]

@@ -1,20 +1,17 @@
 //! Wrong clocks of nodes. Every node process runs with libfaketime, which reads the offset of the
 //! wall clock from a file once a second. Monotonic clocks and the clocks of clients stay correct.
 
+use std::ffi::OsString;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result};
+use anyhow::{Result, ensure};
 
-/// The programs of nodes.
-const NODES: [&str; 2] = ["shard-node", "hf-aggregator"];
 /// Path of the library in Debian's package `libfaketime`, from the folder of the architecture.
 const LIBRARY: &str = "faketime/libfaketime.so.1";
 /// The file with the clock offset, beside the node's configuration.
 const OFFSET_FILE: &str = "clock-offset";
-/// Extension of the original program, which the wrapper starts.
-const PROGRAM_SUFFIX: &str = "true-time";
 
 /// The path of libfaketime, if it is installed.
 pub fn library() -> Option<PathBuf> {
@@ -22,29 +19,33 @@ pub fn library() -> Option<PathBuf> {
     architectures.map(|entry| entry.path().join(LIBRARY)).find(|path| path.is_file())
 }
 
-/// Replaces each node program in a folder by a wrapper. The wrapper uses `exec`, so the process id
-/// does not change.
-pub fn wrap(programs: &Path, library: &Path) -> Result<()> {
-    for name in NODES {
-        let program = programs.join(name);
-        fs::rename(&program, program.with_extension(PROGRAM_SUFFIX))
-            .with_context(|| format!("{} is missing", program.display()))?;
-        fs::write(&program, wrapper(library))?;
-        fs::set_permissions(&program, fs::Permissions::from_mode(0o755))?;
-    }
-    Ok(())
-}
-
-/// The script of a wrapper. Its arguments are `--config FILE`.
-fn wrapper(library: &Path) -> String {
-    let library = library.display();
-    format!(
+/// The supervisor starts nodes, and only nodes, through `nice`. This writes a wrapper of that name.
+/// It uses `exec`, so the process id does not change. Its last argument is the configuration.
+pub fn wrap(folder: &Path, library: &Path) -> Result<()> {
+    let (wrapper, library) = (folder.join("nice"), library.display());
+    let script = format!(
         "#!/bin/sh\n\
-         export FAKETIME_TIMESTAMP_FILE=\"$(dirname \"$2\")/{OFFSET_FILE}\"\n\
+         for config; do :; done\n\
+         export PATH=\"${{PATH#*:}}\" FAKETIME_TIMESTAMP_FILE=\"${{config%/*}}/{OFFSET_FILE}\"\n\
          export FAKETIME_CACHE_DURATION=1 FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1\n\
          export LD_PRELOAD=\"{library}\"\n\
-         exec \"$0.{PROGRAM_SUFFIX}\" \"$@\"\n"
-    )
+         exec nice \"$@\"\n"
+    );
+    fs::write(&wrapper, script)?;
+    Ok(fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?)
+}
+
+/// The `PATH` with which the wrapper in this folder is found first.
+pub fn search_path(folder: &Path) -> OsString {
+    let parts = [folder.into(), std::env::var_os("PATH").unwrap_or_default()];
+    parts.join(std::ffi::OsStr::new(":"))
+}
+
+/// Fails if a node runs without the library: its clock would never be wrong.
+pub fn check(pid: i32) -> Result<()> {
+    let maps = fs::read_to_string(format!("/proc/{pid}/maps"))?;
+    ensure!(maps.contains(LIBRARY), "process {pid} has not loaded libfaketime");
+    Ok(())
 }
 
 /// Sets the clock offset of a node. It takes effect within a second and outlives restarts.

@@ -1,5 +1,5 @@
 //! The cluster under test: real processes in a temporary directory. They run from a copy of the
-//! programs, so a build does not affect them.
+//! program, so a build does not affect them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -11,8 +11,6 @@ use tributary_service::Topology;
 
 use crate::clocks;
 
-/// The copied programs.
-const PROGRAMS: [&str; 5] = ["tributary", "shard-node", "hf-aggregator", "router", "relay"];
 /// Last lines of each log that are printed when a run fails.
 const LOG_LINES_SHOWN: usize = 5;
 
@@ -20,8 +18,6 @@ const LOG_LINES_SHOWN: usize = 5;
 pub struct Cluster {
     /// Contains the programs and the cluster. Removed at the end unless it is kept.
     scratch: tempfile::TempDir,
-    /// The names and addresses of the processes.
-    pub topology: Topology,
     /// The data folder of the node that has a file system of its own.
     pub confined: Option<PathBuf>,
     is_kept: bool,
@@ -33,22 +29,36 @@ impl Cluster {
     /// Creates a cluster from the programs in a folder, and starts it.
     pub fn up(programs: &Path, has_shortcuts: bool) -> Result<Self> {
         let scratch = tempfile::tempdir()?;
-        for name in PROGRAMS {
-            let from = programs.join(name);
-            std::fs::copy(&from, scratch.path().join(name))
-                .with_context(|| format!("{} is missing", from.display()))?;
-        }
+        let from = programs.join("tributary");
+        std::fs::copy(&from, scratch.path().join("tributary"))
+            .with_context(|| format!("{} is missing", from.display()))?;
         let library = clocks::library();
         match &library {
             Some(library) => clocks::wrap(scratch.path(), library)?,
             None => eprintln!("no clock offsets: libfaketime is not installed"),
         }
-        let (topology, has_clocks) = (Topology::default(), library.is_some());
-        let mut cluster = Self { scratch, topology, confined: None, is_kept: false, has_clocks };
+        let cluster =
+            Self { scratch, confined: None, is_kept: false, has_clocks: library.is_some() };
         let ways: &[&str] = if has_shortcuts { &[] } else { &["--no-shortcuts"] };
         cluster.tributary(&[&["up"], ways].concat())?;
-        cluster.topology = Topology::load(&cluster.directory().join("topology.toml"))?;
+        for node in cluster.topology().nodes.iter().filter(|_| cluster.has_clocks) {
+            clocks::check(cluster.pid(&node.name).context("a node does not run")?)?;
+        }
         Ok(cluster)
+    }
+
+    /// The names and addresses of the processes now. Empty if the cluster was not created.
+    pub fn topology(&self) -> Topology {
+        let loaded = Topology::load(&self.directory().join("topology.toml"));
+        loaded.inspect_err(|error| eprintln!("{error}")).unwrap_or_default()
+    }
+
+    /// A call of `tributary` on this cluster.
+    pub fn command(&self) -> Command {
+        let mut command = Command::new(self.scratch.path().join("tributary"));
+        command.env("TRIBUTARY_CLUSTER", self.directory());
+        command.env("PATH", clocks::search_path(self.scratch.path()));
+        command
     }
 
     /// Starts the processes that do not run, and waits until all are ready.
@@ -72,10 +82,7 @@ impl Cluster {
     }
 
     fn tributary(&self, arguments: &[&str]) -> Result<()> {
-        let program = self.scratch.path().join("tributary");
-        let directory = self.directory();
-        let mut command = Command::new(program);
-        let output = command.arg("cluster").args(arguments).arg("--dir").arg(directory).output();
+        let output = self.command().arg("cluster").args(arguments).output();
         let output = output.context("tributary does not start")?;
         let reason = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "cluster {arguments:?}: {reason}");
@@ -89,7 +96,7 @@ impl Cluster {
 
     /// Names of all processes.
     pub fn processes(&self) -> Vec<String> {
-        let Topology { nodes, routers, relays } = &self.topology;
+        let Topology { nodes, routers, relays } = &self.topology();
         let nodes = nodes.iter().map(|node| node.name.clone());
         let routers = routers.iter().map(|router| router.name.clone());
         nodes.chain(routers).chain(relays.iter().map(|relay| relay.name.clone())).collect()

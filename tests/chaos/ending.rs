@@ -9,7 +9,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use tokio::task::JoinSet;
-use tributary_client::{Client, LocatedOutcome, OutcomeCode, PaymentId, PaymentKind, Verdict};
+use tributary_client::{
+    Client, LocatedOutcome, OutcomeCode, PaymentId, PaymentKind, TimeMs, Verdict,
+};
 
 use crate::history::{
     Answer, FinalOutcome, History, Kind, MerchantTotals, PayerTotals, Place, Submission,
@@ -62,15 +64,12 @@ async fn committed(
     client: &Client,
     payer: tributary_client::AccountId,
 ) -> Result<Vec<(PaymentId, Place)>> {
-    let chain = client.chain_of(payer);
-    let (mut found, mut pages) = (Vec::new(), client.history(chain, payer));
-    while let Some(page) = pages.next().await? {
-        let wanted = page.iter().filter(|entry| {
-            entry.receipt.code == OutcomeCode::Committed && entry.payment.kind != PaymentKind::Issue
-        });
-        found.extend(wanted.map(|entry| (entry.payment.id, place(chain, entry.position))));
-    }
-    Ok(found)
+    let always = TimeMs::new(0)..TimeMs::new(u64::MAX);
+    let entries = client.account_history(payer, &always, usize::MAX).await?.into_iter();
+    let wanted = entries.filter(|(_, entry)| {
+        entry.receipt.code == OutcomeCode::Committed && entry.payment.kind != PaymentKind::Issue
+    });
+    Ok(wanted.map(|(chain, entry)| (entry.payment.id, place(chain, entry.position))).collect())
 }
 
 /// Queries every id that is not in `told`, and a sample of the others. The sample is removed from

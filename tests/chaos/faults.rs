@@ -16,7 +16,7 @@ const ROUND_PER_KIND: Duration = Duration::from_secs(8);
 pub enum Fault {
     /// SIGKILL of one process.
     Kill,
-    /// SIGKILL of a shard node and of the HF node with the same number.
+    /// SIGKILL of all nodes with the same number.
     KillNode,
     /// SIGKILL of two processes of any kind and SIGSTOP of a third.
     Several,
@@ -38,7 +38,7 @@ pub enum Fault {
     Delay,
     /// The disk of one node is full.
     FullDisk,
-    /// The clocks of all nodes are changed. Those of one pair may be far off. The offsets remain
+    /// The clocks of all nodes are changed. Those of one number may be far off. The offsets remain
     /// during later faults.
     Clocks,
     /// One process gets a new certificate and key.

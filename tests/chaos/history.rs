@@ -93,6 +93,14 @@ pub struct PayerTotals {
     pub committed: Vec<(PaymentId, Place)>,
 }
 
+/// A time in which a chain may have had a payer. Two stays overlap while the payer moves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Stay {
+    pub chain: u16,
+    pub from: Micros,
+    pub until: Micros,
+}
+
 /// A merchant's totals on the HF chain, after settlement.
 #[derive(Debug, Clone, Default)]
 pub struct MerchantTotals {
@@ -117,6 +125,8 @@ pub struct History {
     pub reads: Vec<Read>,
     pub final_outcomes: BTreeMap<PaymentId, FinalOutcome>,
     pub payers: Vec<PayerTotals>,
+    /// For each payer, in order.
+    pub stays: Vec<Vec<Stay>>,
     pub merchants: Vec<MerchantTotals>,
     /// The error, if the books of all chains do not balance.
     pub books: Option<String>,

@@ -2,11 +2,13 @@
 //! clients got, that no payment was lost, doubled or reordered.
 //!
 //! ```text
-//! chaos [--minutes M | --seconds S] [--seed N] [--shortcuts]
+//! chaos [--minutes M | --seconds S] [--seed N] [--shortcuts] [--operator]
 //!
 //!  payers and readers ──▶ history ──▶ checker ──▶ violations
 //!         │                  ▲
 //!     processes ◀── nemesis  └── final state of the cluster
+//!         ▲
+//!      operator
 //! ```
 //!
 //! The seed chooses the faults and payments, but not their exact timing, so a run cannot be
@@ -22,6 +24,7 @@ mod cuts;
 mod ending;
 mod faults;
 mod nemesis;
+mod operator;
 mod packets;
 mod system;
 mod workload;
@@ -43,6 +46,7 @@ use cluster::Cluster;
 use faults::Fault;
 use history::{Answer, FaultCount, History};
 use nemesis::Nemesis;
+use operator::{Operator, Work};
 use system::Network;
 use workload::{Log, Parties};
 
@@ -72,6 +76,9 @@ struct Arguments {
     /// Connect processes by UNIX sockets; then no packets can be lost
     #[arg(long)]
     shortcuts: bool,
+    /// Add chains, and split, move and drain them during the faults
+    #[arg(long)]
+    operator: bool,
     /// The folder of the programs [default: that of this program]
     #[arg(long)]
     programs: Option<PathBuf>,
@@ -128,17 +135,16 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     };
     let is_over = AtomicBool::new(false);
     let mut nemesis = Nemesis::new(cluster, arguments.seed, network, &is_over);
-    std::thread::scope(|scope| {
-        let working = scope.spawn(|| nemesis.run());
-        let deadline = Instant::now() + length;
-        while let Some(left) = deadline.checked_duration_since(Instant::now()) {
-            std::thread::park_timeout(left);
-        }
-        is_over.store(true, Ordering::Relaxed);
-        working.thread().unpark();
+    let reader = (clients[0].clone(), runtime.handle().clone());
+    let mut operator = Operator::new(cluster, reader, &parties.payers, &log, arguments.seed);
+    let (recovered, operated) = std::thread::scope(|scope| {
+        let operating = arguments.operator.then(|| scope.spawn(|| operator.run()));
+        run_for(length, &mut nemesis, &is_over);
+        log.stop.store(true, Ordering::Relaxed);
+        (cluster.start(), operating.map(|thread| thread.join().expect("the operator panicked")))
     });
-    log.stop.store(true, Ordering::Relaxed);
-    cluster.start().context("the cluster does not recover from the faults")?;
+    recovered.context("the cluster does not recover from the faults")?;
+    operated.transpose().context("violated")?;
     let mut history = runtime.block_on(async {
         while tasks.join_next().await.is_some() {}
         std::mem::take(&mut *log.history.lock().unwrap_or_else(PoisonError::into_inner))
@@ -147,7 +153,11 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     let client = clients[0].with_deadline(HEALED_WITHIN);
     let concluded = runtime.block_on(ending::conclude(&client, &parties, &mut history));
     history.faults = nemesis.counts(length);
+    history.stays.clone_from(&operator.work.stays);
     report(arguments.seed, &history, &nemesis, begin.elapsed());
+    if arguments.operator {
+        report_work(&operator.work);
+    }
     let violations = match &concluded {
         Ok(()) => checker::check(&history),
         Err(_) => Vec::new(),
@@ -164,11 +174,23 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     Ok(violations.len())
 }
 
+fn run_for(length: Duration, nemesis: &mut Nemesis<'_>, is_over: &AtomicBool) {
+    std::thread::scope(|scope| {
+        let working = scope.spawn(|| nemesis.run());
+        std::thread::sleep(length);
+        is_over.store(true, Ordering::Relaxed);
+        working.thread().unpark();
+    });
+}
+
 /// Writes all violations, submissions and reads to `chaos.txt` in the cluster's directory.
 fn record(directory: &Path, history: &History, violations: &[Violation]) -> Result<()> {
     let mut file = BufWriter::new(File::create(directory.join("chaos.txt"))?);
     for violation in violations {
         writeln!(file, "violated: {violation}")?;
+    }
+    for (payer, stays) in history.stays.iter().enumerate() {
+        writeln!(file, "payer {payer}: {stays:?}")?;
     }
     for submission in &history.submissions {
         writeln!(file, "{submission:?}")?;
@@ -214,4 +236,12 @@ fn report(seed: u64, history: &History, nemesis: &Nemesis<'_>, took: Duration) {
     println!("refused: {}", answered(|answer| matches!(answer, Answer::Refused(_))));
     println!("without an answer: {}", answered(|answer| matches!(answer, Answer::Unanswered(_))));
     println!("reads: {}", history.reads.len());
+}
+
+fn report_work(work: &Work) {
+    println!("orders: {}", work.completed.values().sum::<u64>());
+    for (order, count) in &work.completed {
+        println!("  {}: {count}", format!("{order:?}").to_lowercase());
+    }
+    println!("moves of payers: {}", work.stays.iter().map(|it| it.len() - 1).sum::<usize>());
 }

@@ -22,9 +22,8 @@ use crate::history::FaultCount;
 use crate::packets::{ALL_PACKETS, clear_loss_rules};
 use crate::system::{Network, delay, slow_down, speed_up};
 
-/// Nodes with the same number form a pair, which has one validator of every chain.
+/// Nodes with the same number together have one validator of every chain.
 const NODE_NUMBERS: RangeInclusive<u32> = 1..=3;
-const NODE_ROLES: [&str; 2] = ["shard", "hf"];
 /// Pause between two faults, in milliseconds.
 const QUIET_MS: Range<u64> = 300..2_500;
 /// Duration of a fault, in milliseconds.
@@ -130,7 +129,7 @@ impl<'a> Nemesis<'a> {
             }
             Fault::KillNode => {
                 let number = self.random.random_range(NODE_NUMBERS);
-                self.kill(&node(number))
+                self.kill(&nodes(self.cluster, number))
             }
             Fault::Several => {
                 let (killed, paused) = ([self.any(), self.any()], self.any());
@@ -174,15 +173,15 @@ impl<'a> Nemesis<'a> {
         Direction::ALL[self.random.random_range(0..Direction::ALL.len())]
     }
 
-    /// Divides the processes into two groups. The first has one pair of nodes, or all routers and
+    /// Divides the processes into two groups. The first has the nodes of one number, or all routers and
     /// relays, or random processes.
     fn sides(&mut self) -> (Vec<String>, Vec<String>) {
         let all = self.cluster.processes();
         let ones: Vec<String> = match self.random.random_range(0..SIDES) {
-            0 => node(self.random.random_range(NODE_NUMBERS)).into(),
+            0 => nodes(self.cluster, self.random.random_range(NODE_NUMBERS)),
             1 => {
-                let is_node = |name: &String| self.cluster.topology.node(name).is_some();
-                all.iter().filter(|name| !is_node(name)).cloned().collect()
+                let topology = self.cluster.topology();
+                all.iter().filter(|name| topology.node(name).is_none()).cloned().collect()
             }
             _ => {
                 let (mut all, count) = (all.clone(), self.random.random_range(1..all.len()));
@@ -274,7 +273,7 @@ impl<'a> Nemesis<'a> {
     fn set_clocks(&self, offset_ms: &mut dyn FnMut(u32) -> i64) -> bool {
         let mut all_set = true;
         for number in NODE_NUMBERS {
-            for name in node(number) {
+            for name in nodes(self.cluster, number) {
                 all_set &= told(self.cluster.set_clock(&name, offset_ms(number)));
             }
         }
@@ -307,9 +306,10 @@ impl<'a> Nemesis<'a> {
     }
 }
 
-/// The names of a pair of nodes.
-fn node(number: u32) -> [String; 2] {
-    NODE_ROLES.map(|role| format!("{role}-{number}"))
+/// The names of the nodes with this number.
+fn nodes(cluster: &Cluster, number: u32) -> Vec<String> {
+    let names = cluster.topology().nodes.into_iter().map(|node| node.name);
+    names.filter(|name| name.ends_with(&format!("-{number}"))).collect()
 }
 
 /// Prints the error, if there is one. Returns whether there was none.

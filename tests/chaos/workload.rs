@@ -115,11 +115,11 @@ impl Log {
         }
     }
 
-    fn now(&self) -> Micros {
+    pub fn now(&self) -> Micros {
         Micros::try_from(self.begin.elapsed().as_micros()).unwrap_or(Micros::MAX)
     }
 
-    fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
 

@@ -26,8 +26,9 @@ fn twenty_seconds_of_chaos_violate_no_rule() {
 }
 
 #[test]
-fn twenty_seconds_of_chaos_violate_no_rule_over_unix_sockets() {
-    let (shown, left_out) = run(&["--shortcuts"]);
+fn twenty_seconds_of_chaos_violate_no_rule_over_unix_sockets_with_an_operator() {
+    let (shown, left_out) = run(&["--shortcuts", "--operator"]);
+    assert!(value(&shown, "orders").is_some_and(|orders| orders != "0"), "{shown}");
     assert_eq!(network_fault_count(&left_out), NETWORK_FAULTS.len(), "{shown}");
 }
 

@@ -24,6 +24,9 @@ pub struct Options {
     /// Connect processes by UNIX sockets, which cannot lose packets
     #[arg(long)]
     shortcuts: bool,
+    /// Add chains, and split, move and drain them during the faults
+    #[arg(long)]
+    operator: bool,
 }
 
 /// Builds and runs `chaos`. Fails if the cluster does not recover or a check fails.
@@ -32,7 +35,9 @@ pub fn run(options: &Options) -> Result<()> {
     command::run(&mut command::cargo(["build", "--release", "--locked", "--workspace", "--bins"]))?;
     let (minutes, seed) = (options.minutes.to_string(), options.seed.to_string());
     let mut chaos = command::program(target_dir()?.join("release").join("chaos"));
-    chaos.args(["--minutes", &minutes, "--seed", &seed]);
+    chaos
+        .args(["--minutes", &minutes, "--seed", &seed])
+        .args(options.operator.then_some("--operator"));
     command::run(if options.shortcuts { chaos.arg("--shortcuts") } else { &mut chaos })
 }
 

@@ -1,0 +1,202 @@
+//! The operator adds chains, and splits, moves and drains them during the faults, one order after
+//! the other. It uses the command line, kills some of its commands, and repeats each until it
+//! succeeds. It records where each payer was, and when.
+
+use std::collections::BTreeMap;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use rand::rngs::SmallRng;
+use rand::seq::IndexedRandom as _;
+use rand::{RngExt as _, SeedableRng as _};
+use tokio::runtime::Handle;
+use tributary_client::{AccountId, ChainId, Client, ShapeView, Slot};
+
+use crate::cluster::Cluster;
+use crate::history::{Micros, Stay};
+use crate::workload::Log;
+
+/// The first orders of every run. Later ones are drawn from them.
+const ORDERS: [Order; 5] = [Order::Add, Order::Split, Order::Move, Order::Drain, Order::Abort];
+/// Each added chain has three more processes.
+const ADDED_MAX: usize = 3;
+/// Longer than any fault lasts.
+const ORDER_WITHIN: Duration = Duration::from_secs(300);
+/// One in this many commands is killed, after so many milliseconds.
+const KILLED_ONE_IN: u32 = 4;
+const KILLED_AFTER_MS: std::ops::Range<u64> = 0..600;
+/// Pause between two orders, in milliseconds.
+const QUIET_MS: std::ops::Range<u64> = 200..2_000;
+const POLL: Duration = Duration::from_millis(50);
+const SLOT_LAST: u16 = 16_383;
+/// Most slots that a move takes on each side of a payer's slot.
+const AROUND_MAX: u16 = 1_500;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Order {
+    Add,
+    Split,
+    Move,
+    Drain,
+    /// A move that is aborted at once.
+    Abort,
+}
+
+/// What the operator has done.
+#[derive(Default)]
+pub struct Work {
+    pub completed: BTreeMap<Order, u64>,
+    /// For each payer.
+    pub stays: Vec<Vec<Stay>>,
+}
+
+pub struct Operator<'a> {
+    cluster: &'a Cluster,
+    client: Client,
+    runtime: Handle,
+    log: &'a Log,
+    random: SmallRng,
+    /// Of the payers.
+    slots: Vec<Slot>,
+    pub work: Work,
+}
+
+impl<'a> Operator<'a> {
+    pub fn new(
+        cluster: &'a Cluster,
+        (client, runtime): (Client, Handle),
+        payers: &[AccountId],
+        log: &'a Log,
+        seed: u64,
+    ) -> Self {
+        let stay = |payer: &AccountId| {
+            vec![Stay { chain: client.chain_of(*payer).get(), from: 0, until: Micros::MAX }]
+        };
+        let work = Work { stays: payers.iter().map(stay).collect(), ..Work::default() };
+        let slots = payers.iter().filter_map(|payer| payer.slot()).collect();
+        Self { cluster, client, runtime, log, random: SmallRng::seed_from_u64(!seed), slots, work }
+    }
+
+    /// Works until the clients stop, and finishes its last order. Fails if an order does not end.
+    pub fn run(&mut self) -> Result<()> {
+        let mut first = ORDERS.into_iter();
+        let mut shape = self.wait_until_idle(Instant::now() + ORDER_WITHIN)?;
+        while !self.log.is_over() {
+            let order = first.next().unwrap_or_else(|| self.pick(&ORDERS));
+            let Some(line) = self.command(order, &shape) else { continue };
+            let (begin, deadline) = (self.log.now(), Instant::now() + ORDER_WITHIN);
+            self.note("operator", &line);
+            self.repeat(&line, deadline)?;
+            if order == Order::Abort {
+                self.abort(deadline)?;
+            }
+            shape = self.wait_until_idle(deadline).with_context(|| line.clone())?;
+            self.note("done", &line);
+            self.record(order, &shape, begin);
+            std::thread::sleep(Duration::from_millis(self.random.random_range(QUIET_MS)));
+        }
+        Ok(())
+    }
+
+    /// `None` if the order is not possible now.
+    fn command(&mut self, order: Order, shape: &ShapeView) -> Option<String> {
+        let hf_chain = self.client.genesis().hf_chain();
+        let first = self.client.genesis().chains.iter().map(|chain| chain.id);
+        let mut chains: Vec<_> = first.chain(shape.added.iter().map(|it| it.id)).collect();
+        let next = chains.iter().max()?.get() + 1;
+        let slot = self.pick(&self.slots.clone());
+        let (giver, owners) = (shape.routes.chain_of(slot), shape.routes.user_chains());
+        chains.retain(|chain| ![hf_chain, giver].contains(chain));
+        let empty: Vec<ChainId> =
+            chains.iter().copied().filter(|it| !owners.contains(it)).collect();
+        Some(match order {
+            Order::Add if shape.added.len() < ADDED_MAX => format!("chain add --id {next}"),
+            Order::Split if !empty.is_empty() => {
+                format!("chain split {giver} --into {}", self.pick(&empty))
+            }
+            Order::Drain if owners.len() > 1 => format!("chain drain {giver}"),
+            Order::Move | Order::Abort => {
+                let around = self.random.random_range(0..AROUND_MAX);
+                let (first, last) = (slot.get().saturating_sub(around), slot.get() + around);
+                let (last, to) = (last.min(SLOT_LAST), self.pick(&chains));
+                let wait = if order == Order::Abort { " --no-wait" } else { "" };
+                format!("chain move --slots {first}-{last} --to {to}{wait}")
+            }
+            Order::Add | Order::Split | Order::Drain => return None,
+        })
+    }
+
+    fn repeat(&mut self, line: &str, deadline: Instant) -> Result<()> {
+        loop {
+            let is_killed = self.random.random_range(0..KILLED_ONE_IN) == 0;
+            let early = Duration::from_millis(self.random.random_range(KILLED_AFTER_MS));
+            let end = if is_killed { Instant::now() + early } else { deadline };
+            let Some(reason) = self.attempt(line, end)? else { return Ok(()) };
+            ensure!(Instant::now() < deadline, "`{line}` does not succeed: {reason}");
+            self.note("repeated", &format!("{line}: {reason}"));
+            std::thread::sleep(POLL);
+        }
+    }
+
+    /// Runs a command, at most until `end`. Returns why it did not succeed.
+    fn attempt(&self, line: &str, end: Instant) -> Result<Option<String>> {
+        let said = tempfile::NamedTempFile::new()?;
+        let mut command = self.cluster.command();
+        command.args(line.split(' ')).stdout(Stdio::null()).stderr(said.reopen()?);
+        let mut child = command.spawn().context("tributary does not start")?;
+        while child.try_wait()?.is_none() && Instant::now() < end {
+            std::thread::sleep(POLL);
+        }
+        child.kill()?;
+        let status = child.wait()?;
+        let said = std::fs::read_to_string(said.path())?;
+        let last = said.lines().rfind(|line| line.starts_with("error")).or(said.lines().last());
+        Ok((!status.success()).then(|| format!("{status} {}", last.unwrap_or_default())))
+    }
+
+    /// The move may end by itself at any moment, so a refused abort is no error.
+    fn abort(&self, deadline: Instant) -> Result<()> {
+        while let Some(open) = self.shape(deadline)?.moves.first() {
+            let refused = self.attempt(&format!("operations abort {}", open.number), deadline)?;
+            ensure!(Instant::now() < deadline, "move {} is not aborted: {refused:?}", open.number);
+        }
+        Ok(())
+    }
+
+    fn wait_until_idle(&self, deadline: Instant) -> Result<ShapeView> {
+        loop {
+            let shape = self.shape(deadline)?;
+            if shape.moves.is_empty() && shape.step.is_none() && shape.joining.is_empty() {
+                return Ok(shape);
+            }
+            ensure!(Instant::now() < deadline, "an order does not end: {shape:?}");
+            std::thread::sleep(POLL);
+        }
+    }
+
+    fn shape(&self, deadline: Instant) -> Result<ShapeView> {
+        let client = self.client.with_deadline(deadline.saturating_duration_since(Instant::now()));
+        Ok(self.runtime.block_on(client.shape())?.context("the rules are too old")?.value)
+    }
+
+    /// A payer that has moved did so between `begin` and now.
+    fn record(&mut self, order: Order, shape: &ShapeView, begin: Micros) {
+        *self.work.completed.entry(order).or_default() += 1;
+        for (slot, stays) in self.slots.iter().zip(&mut self.work.stays) {
+            let chain = shape.routes.chain_of(*slot).get();
+            if let Some(last) = stays.last_mut().filter(|last| last.chain != chain) {
+                last.until = self.log.now();
+                stays.push(Stay { chain, from: begin, until: Micros::MAX });
+            }
+        }
+    }
+
+    fn pick<T: Copy>(&mut self, among: &[T]) -> T {
+        *among.choose(&mut self.random).expect("there is a choice")
+    }
+
+    fn note(&self, what: &str, line: &str) {
+        println!("{:>6.1} s  {what}: {line}", Duration::from_micros(self.log.now()).as_secs_f64());
+    }
+}
