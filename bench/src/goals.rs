@@ -18,7 +18,7 @@ pub struct Goal {
     pub yardstick: Option<&'static str>,
 }
 
-const ROW_COUNT: usize = 22;
+const ROW_COUNT: usize = 32;
 
 /// All goals, in the order of the table.
 pub const GOALS: [Goal; ROW_COUNT] = [
@@ -92,6 +92,16 @@ pub const GOALS: [Goal; ROW_COUNT] = [
         |_| None,
     ),
     less("overload.p99", "its latency, admitted, p99", "ms", three_times_row_6, |_| None),
+    less("move.p50", "pause of a payer that moves, p50", "ms", |_| None, |_| None),
+    less("move.p99", "pause of a payer that moves, p99", "ms", |_| None, |_| Some(100.0)),
+    less("move.max", "pause of a payer that moves, longest", "ms", |_| None, |_| None),
+    more("move.rate", "half rate while slots move", "%", |_| Some(90.0), |_| None),
+    more("add", "4 chains beside 3, each at a CPU limit", "×", |_| Some(1.0), |_| Some(4.0 / 3.0)),
+    more("chains.1", "payments, 1 chain", "/s", |_| None, |_| None),
+    more("chains.2", "payments, 2 chains", "/s", |_| None, |_| None),
+    more("chains.4", "payments, 4 chains", "/s", |_| None, |_| None),
+    more("chains.8", "payments, 8 chains", "/s", |_| None, |_| None),
+    more("chains.16", "payments, 16 chains", "/s", |_| None, |_| None),
 ];
 
 /// The settlement interval of all measured clusters.

@@ -11,7 +11,7 @@ use anyhow::{Result, bail};
 use super::cluster::{CANONICAL, Shape, wait_until};
 use super::goals::GOALS;
 use super::load::{Load, LoadResult, Signed, Workbench};
-use super::{failover, growth, machine, micro};
+use super::{capacity, failover, growth, machine, micro, moves};
 use xtask::command;
 
 /// Measures one or more rows.
@@ -25,7 +25,7 @@ pub struct Step {
     pub run: fn(&mut Workbench) -> Result<()>,
 }
 
-const STEPS: [Step; 18] = [
+const STEPS: [Step; 25] = [
     step(&["1", "3"], full_batches),
     step(&["2"], one_merchant),
     step(&["4"], single_payments),
@@ -44,6 +44,13 @@ const STEPS: [Step; 18] = [
     step(&["13", "13.id"], micro::memory),
     Step { is_quick: false, ..step(&["11"], growth::measure) },
     Step { is_quick: false, skipped: few_cores, ..step(&["18"], more_chains) },
+    long(&["move.p50", "move.p99", "move.max", "move.rate"], moves::measure),
+    Step { skipped: capacity::without_limits, ..long(&["add"], capacity::add_chain) },
+    long(&["chains.1"], |bench| capacity::chains(bench, "chains.1", 1)),
+    long(&["chains.2"], |bench| capacity::chains(bench, "chains.2", 2)),
+    long(&["chains.4"], |bench| capacity::chains(bench, "chains.4", 4)),
+    long(&["chains.8"], |bench| capacity::chains(bench, "chains.8", 8)),
+    long(&["chains.16"], |bench| capacity::chains(bench, "chains.16", 16)),
 ];
 
 /// Payments per request when latency is measured.
@@ -67,17 +74,27 @@ const fn step(rows: &'static [&'static str], run: fn(&mut Workbench) -> Result<(
     Step { rows, is_quick: true, skipped: |_| None, run }
 }
 
+/// A step that a quick run leaves out.
+const fn long(rows: &'static [&'static str], run: fn(&mut Workbench) -> Result<()>) -> Step {
+    Step { is_quick: false, ..step(rows, run) }
+}
+
+/// `chains` also names `chains.1`.
+fn names(key: &str, row: &str) -> bool {
+    row.strip_prefix(key).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}
+
 /// The steps of the wanted rows, or all steps of this kind of run. Fails if a row is unknown.
 pub fn chosen(wanted: &[String], is_quick: bool) -> Result<Vec<&'static Step>> {
     for key in wanted {
-        if !GOALS.iter().any(|goal| goal.key == key) {
+        if !GOALS.iter().any(|goal| names(key, goal.key)) {
             let keys: Vec<_> = GOALS.iter().map(|goal| goal.key).collect();
             bail!("there is no row {key}; there are {}", keys.join(", "));
         }
     }
     let is_wanted = |step: &&Step| match wanted {
         [] => step.is_quick || !is_quick,
-        wanted => step.rows.iter().any(|row| wanted.iter().any(|key| key == row)),
+        wanted => step.rows.iter().any(|row| wanted.iter().any(|key| names(key, row))),
     };
     Ok(STEPS.iter().filter(is_wanted).collect())
 }

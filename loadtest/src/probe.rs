@@ -22,6 +22,9 @@ use crate::workload::Parties;
 pub struct Probe {
     /// Number of the chain.
     pub chain: u16,
+    /// The payer's slot. If it moves, `chain` stays the one that had it at the start.
+    #[serde(default)]
+    pub slot: Option<u16>,
     /// Wall clock when it was sent, in ms.
     pub sent_unix_ms: f64,
     /// Wall clock when it was answered, in ms.
@@ -66,13 +69,15 @@ async fn probe(
         for (index, chain) in chains.iter().enumerate() {
             let Some(draft) = parties.draft_on(index) else { continue };
             let (client, chain) = (client.clone(), chain.get());
+            let slot = draft.payment().debit.slot().map(|slot| slot.get());
             requests.spawn(async move {
                 let sent_unix_ms = now_unix_ms();
                 let results = client.pay(&[draft]).await;
                 let is_committed = results.iter().all(|result| {
                     result.as_ref().is_ok_and(|outcome| outcome.receipt.code.is_committed())
                 });
-                is_committed.then(|| Probe { chain, sent_unix_ms, answered_unix_ms: now_unix_ms() })
+                let answered_unix_ms = now_unix_ms();
+                is_committed.then_some(Probe { chain, slot, sent_unix_ms, answered_unix_ms })
             });
         }
         while let Some(answered) = requests.try_join_next() {

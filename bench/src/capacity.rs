@@ -1,0 +1,155 @@
+//! Rows `add` and `chains`: what further chains bring.
+//!
+//! On a machine whose cores are all busy, a further chain brings nothing. So in row `add` each
+//! chain has processes of its own and a limit of CPU, as if it had its own small machines. Rows
+//! `chains` have no limits, and show the cost of more chains.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Instant;
+
+use anyhow::{Context, Result};
+
+use super::cluster::{CANONICAL, Cluster, Shape};
+use super::load::{Load, LoadResult, Workbench};
+use xtask::command;
+
+/// The three replicas of a chain together may run this long in each period, in microseconds.
+const QUOTA_US: u32 = 4_000;
+const PERIOD_US: u32 = 20_000;
+/// The user chain of the genesis, and the added ones. Chain 2 is the HF chain.
+const CHAINS: [u16; 4] = [1, 3, 4, 5];
+/// The accounts of row `add` are this many times fewer than usual, so that they move sooner.
+const ACCOUNTS_DIVISOR: usize = 10;
+/// The load beside the change is ended before this.
+const BACKGROUND_SECONDS: u64 = 3_600;
+const CGROUPS_V1: &str = "/sys/fs/cgroup/cpu";
+const CGROUPS_V2: &str = "/sys/fs/cgroup";
+
+/// A control group with a limit of CPU. It is removed when dropped, so its processes must end first.
+struct Limit(PathBuf);
+
+/// The reason why CPU cannot be limited here.
+pub fn without_limits(_: &Workbench) -> Option<String> {
+    Limit::new(0).err().map(|error| format!("it needs root and control groups: {error:#}"))
+}
+
+pub fn add_chain(bench: &mut Workbench) -> Result<()> {
+    bench.close();
+    // Declared before the cluster, so dropped after it.
+    let limits = CHAINS.into_iter().map(Limit::new).collect::<Result<Vec<_>>>()?;
+    let mut prepared = bench.new_cluster(Shape { chains: 1, ..CANONICAL })?;
+    let add = |cluster: &Cluster, chain: u16, options: &[&str]| {
+        let mut call = cluster.tributary();
+        call.args(["chain", "add", "--id", &chain.to_string()]).args(options);
+        command::run(call.stdout(Stdio::null()))
+    };
+    CHAINS[1..3].iter().try_for_each(|chain| add(&prepared.cluster, *chain, &["--take-share"]))?;
+    let load = |title| {
+        let load = bench.load(title, &["--max", "--batch", "512", "--in-flight", "24"]);
+        Load { accounts: load.accounts / ACCOUNTS_DIVISOR, ..load }
+    };
+    let (three, four) = (load("add: three limited chains"), load("add: four limited chains"));
+    bench.open(&mut prepared, &three)?;
+    for (limit, chain) in limits.iter().zip(&CHAINS[..3]) {
+        limit.apply(&prepared.cluster, *chain)?;
+    }
+    // The first load of a cluster is slower.
+    bench.run_load(&mut prepared, &three)?;
+    let before = bench.run_load(&mut prepared, &three)?;
+
+    let (cluster, begin) = (&prepared.cluster, Instant::now());
+    let background = Load { seconds: BACKGROUND_SECONDS, ..three };
+    let mut paying = bench.loadtest(&prepared, &background, &cluster.directory().join("unused"));
+    let mut paying = paying.spawn().context("starting loadtest")?;
+    let added = add(cluster, CHAINS[3], &[])
+        .and_then(|()| limits[3].apply(cluster, CHAINS[3]))
+        .and_then(|()| add(cluster, CHAINS[3], &["--take-share"]));
+    let ended = paying.try_wait()?;
+    paying.kill().and_then(|()| paying.wait())?;
+    added?;
+    anyhow::ensure!(ended.is_none(), "the load ended while the chain was added");
+    let seconds = begin.elapsed().as_secs_f64();
+
+    let after = bench.run_load(&mut prepared, &four)?;
+    let note = format!(
+        "{} cores a chain; three: {}; four: {}; added under load in {seconds:.0} s",
+        f64::from(QUOTA_US) / f64::from(PERIOD_US),
+        describe(&before, &CHAINS[..3]),
+        describe(&after, &CHAINS)
+    );
+    bench.figures.set("add", after.rate() / before.rate(), note);
+    Ok(())
+}
+
+/// Full requests on a new cluster with so many user chains.
+pub fn chains(bench: &mut Workbench, row: &'static str, chains: u16) -> Result<()> {
+    bench.close();
+    let mut prepared = bench.new_cluster(Shape { chains, ..CANONICAL })?;
+    let in_flight = (chains + 1).max(4).to_string();
+    let load = bench.load(&format!("{chains} chains"), &["--max", "--in-flight", &in_flight]);
+    // The first load of a cluster is slower.
+    bench.run_load(&mut prepared, &load)?;
+    let measured = bench.run_load(&mut prepared, &load)?;
+    let (cpu, others) = (measured.cpu_microseconds_per_payment(), measured.others());
+    bench.figures.set(row, measured.rate(), format!("CPU {cpu:.2} µs a payment{others}"));
+    Ok(())
+}
+
+/// The rate, and the cores that each chain used.
+fn describe(measured: &LoadResult, chains: &[u16]) -> String {
+    let cores = chains.iter().map(|chain| {
+        let used = |name| measured.number(&format!("/processes/{name}/cpu_seconds"));
+        format!("{:.2}", nodes(*chain).map(used).sum::<f64>() / measured.number("/seconds"))
+    });
+    let cores = cores.collect::<Vec<_>>().join(" ");
+    format!("{:.0}/s, cores {cores}{}", measured.rate(), measured.others())
+}
+
+/// The names of a chain's processes.
+fn nodes(chain: u16) -> impl Iterator<Item = String> {
+    let prefix = if chain == CHAINS[0] { "shard".to_owned() } else { format!("shard-{chain}") };
+    (1..=CANONICAL.replicas).map(move |number| format!("{prefix}-{number}"))
+}
+
+impl Limit {
+    fn new(chain: u16) -> Result<Self> {
+        let is_v1 = Path::new(CGROUPS_V1).join("cpu.cfs_quota_us").exists();
+        let parent = Path::new(if is_v1 { CGROUPS_V1 } else { CGROUPS_V2 });
+        let path = parent.join(format!("tributary-bench-{}-{chain}", std::process::id()));
+        fs::create_dir(&path).with_context(|| path.display().to_string())?;
+        let limit = Self(path);
+        if is_v1 {
+            limit.write("cpu.cfs_period_us", &PERIOD_US.to_string())?;
+            limit.write("cpu.cfs_quota_us", &QUOTA_US.to_string())?;
+        } else {
+            limit.write("cpu.max", &format!("{QUOTA_US} {PERIOD_US}"))?;
+        }
+        Ok(limit)
+    }
+
+    fn apply(&self, cluster: &Cluster, chain: u16) -> Result<()> {
+        let processes = cluster.processes()?;
+        nodes(chain).try_for_each(|name| {
+            let pid = processes.iter().find(|it| it.name == name).and_then(|it| it.pid);
+            self.write("cgroup.procs", &pid.context(format!("{name} does not run"))?.to_string())
+        })
+    }
+
+    fn write(&self, file: &str, text: &str) -> Result<()> {
+        let path = self.0.join(file);
+        let opened = fs::OpenOptions::new().write(true).open(&path);
+        let written =
+            opened.and_then(|mut file| std::io::Write::write_all(&mut file, text.as_bytes()));
+        written.with_context(|| path.display().to_string())
+    }
+}
+
+impl Drop for Limit {
+    fn drop(&mut self) {
+        if let Err(error) = fs::remove_dir(&self.0) {
+            eprintln!("cannot remove {}: {error}", self.0.display());
+        }
+    }
+}
