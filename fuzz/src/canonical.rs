@@ -2,8 +2,8 @@
 //! value returns the same bytes.
 
 use tributary_chain::{Batch, Body, Certificate, Delivery, Header, Message, ValidatorSet};
+use tributary_decisions::relay::verify::{Verdict, Verifier};
 use tributary_ledger::{BlockOutcomes, DeliveryCheck, Ledger};
-use tributary_relay::verify::{Verdict, Verifier};
 use tributary_types::codec::{Decode, decode_exact};
 use tributary_types::{Encode, PaymentRecord, Receipt};
 

@@ -11,6 +11,8 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 use tributary_chain::Delivery;
+use tributary_decisions::relay::cursor::Cursor;
+use tributary_decisions::relay::verify::{Verdict, Verifier};
 use tributary_ledger::ChannelStatus;
 use tributary_transport::Backoff;
 use tributary_types::ChainId;
@@ -18,10 +20,8 @@ use tributary_wire::node::{NodeReply, NodeRequest};
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::chain_client::ChainClient;
-use crate::cursor::Cursor;
 use crate::destination::{DeliveryResult, PendingDelivery};
 use crate::health::ChannelHealth;
-use crate::verify::{Verdict, Verifier};
 
 /// How long the source chain may hold a request for new messages open, in ms.
 const OUTGOING_WAIT_MS: u64 = 2_000;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tributary_chain::ValidatorSet;
+use tributary_decisions::relay::verify::Verifier;
 use tributary_ledger::Genesis;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
 use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
@@ -24,7 +25,6 @@ use crate::channel_relay::ChannelRelay;
 use crate::destination::{self, DELIVERY_QUEUE_MAX, PendingDelivery};
 use crate::health::ChannelHealth;
 use crate::relay::run_forever;
-use crate::verify::Verifier;
 
 pub(crate) struct Channels {
     genesis: Genesis,

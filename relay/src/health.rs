@@ -16,10 +16,9 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use metrics::{Counter, Gauge, counter, gauge};
 use tributary_chain::Delivery;
+use tributary_decisions::relay::cursor::{Cursor, OldestUndelivered};
 use tributary_transport::RefusalLog;
 use tributary_types::{ChainId, TimeMs};
-
-use crate::cursor::{Cursor, OldestUndelivered};
 
 /// Interval between two checks of the ages, in ms.
 const AGE_CHECK_INTERVAL_MS: u64 = 500;

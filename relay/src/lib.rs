@@ -21,14 +21,14 @@
 //!
 //! Acknowledgements travel the same way. Every delivery states how many messages its source has
 //! received. A delivery without messages is only an acknowledgement.
+//!
+//! [`cursor`]: tributary_decisions::relay::cursor
+//! [`verify`]: tributary_decisions::relay::verify
 
 pub mod relay;
 
 pub mod channel_relay;
 mod channels;
-pub mod cursor;
-
-pub mod verify;
 
 pub mod destination;
 

@@ -9,13 +9,13 @@ use std::time::Instant;
 
 use dashmap::DashMap;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tributary_decisions::router::quota::Quota;
 use tributary_transport::{FairLimit, FairPermit, Identity, RefusalLog, Role};
 use tributary_types::PaymentRecord;
 use tributary_wire::router::RouterError;
 
 use crate::batch_queue::OVERLOADED_RETRY_MS;
 use crate::metric;
-use crate::quota::Quota;
 use crate::settings::RouterLimits;
 
 /// Most front-ends with a remembered quota. One more resets all quotas.
@@ -41,6 +41,7 @@ pub struct AdmissionControl {
     payments_per_second_max: Option<u32>,
     /// By name of the front-end. Requests of different front-ends do not wait for each other.
     quotas: DashMap<String, Quota>,
+    started: Instant,
     refusals: RefusalLog,
 }
 
@@ -61,6 +62,7 @@ impl AdmissionControl {
             large_bytes_max,
             payments_per_second_max: limits.payments_per_second_max,
             quotas: DashMap::new(),
+            started: Instant::now(),
             refusals: RefusalLog::default(),
         }
     }
@@ -113,12 +115,12 @@ impl AdmissionControl {
         let Some(payments_per_second) = self.payments_per_second_max else {
             return Ok(());
         };
-        let now = Instant::now();
+        let now = self.started.elapsed();
         if !self.quotas.contains_key(&peer.name) && self.quotas.len() >= FRONT_ENDS_MAX {
             self.quotas.clear();
         }
         let quota = self.quotas.entry(peer.name.clone());
-        let mut quota = quota.or_insert_with(|| Quota::new(payments_per_second, now));
+        let mut quota = quota.or_insert_with(|| Quota::new(payments_per_second));
         quota.take(payments, now).map_err(|wait| {
             let retry_after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1);
             RouterError::Overloaded { retry_after_ms }

@@ -9,7 +9,7 @@
 //! Batches are then larger, and half as many. After a batch with a single request there is no
 //! pause.
 //!
-//! A part is never split, and parts keep their order: see [`crate::request_part`].
+//! A part is never split, and parts keep their order: see [`RequestPart`].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +22,7 @@ use tributary_chain::batch::{
     BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX, OwnerSignature,
 };
 use tributary_chain::terms::{self, PaymentTerms};
+use tributary_decisions::router::request_part::{RequestPart, payment_index};
 use tributary_types::{Hash, InstitutionId, SigningKey};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
@@ -29,7 +30,6 @@ use tributary_wire::router::RouterError;
 use crate::chain_client::ChainClient;
 use crate::metric;
 use crate::part_outcomes::PartOutcomes;
-use crate::request_part::{RequestPart, payment_index};
 
 /// How long a front-end should wait before it retries after a queue was full: about the duration of
 /// one batch under load.

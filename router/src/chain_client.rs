@@ -11,6 +11,7 @@ use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::{Batch, SealedBatch};
+use tributary_decisions::router::retry_state::{NextStep, RetryState};
 use tributary_transport::{Backoff, PeerLink, RequestError};
 use tributary_types::{AccountId, ChainId};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf, Submitted};
@@ -19,7 +20,6 @@ use tributary_wire::router::RouterError;
 use tributary_wire::{BatchOutcomes, Canonical, decode, encode};
 
 use crate::metric;
-use crate::retry_state::{NextStep, RetryState};
 
 /// How long a batch is retried, in ms: longer than an election takes.
 pub const BATCH_TIMEOUT_MS: u64 = 15_000;
@@ -209,10 +209,10 @@ impl ChainClient {
         let mut backoff = Backoff::new();
         while let Some(index) = self.wait_for_leader(deadline).await {
             let step = match self.attempt(index, request, deadline).await {
-                Ok(NodeReply::Error(error)) => retry_state.node_error(&error),
+                Ok(NodeReply::Error(error)) => retry_state.handle_node_error(&error),
                 Ok(reply) => return Ok(reply),
-                Err(AttemptError::NotSent(reason)) => retry_state.not_sent(reason),
-                Err(AttemptError::NoReply(reason)) => retry_state.no_reply(reason),
+                Err(AttemptError::NotSent(reason)) => retry_state.handle_not_sent(reason),
+                Err(AttemptError::NoReply(reason)) => retry_state.handle_no_reply(reason),
             };
             let wait_ms = match step {
                 NextStep::Fail(error) => return Err(error),

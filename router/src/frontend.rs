@@ -15,6 +15,9 @@ use tokio::task::JoinSet;
 use tributary_chain::SealedBatch;
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::terms::{PaymentTerms, further_legs};
+use tributary_decisions::router::redirects::moved_version;
+use tributary_decisions::router::split_request::SplitRequest;
+use tributary_decisions::router::validation::{check_operations, check_payments, check_terms};
 use tributary_routing::RouteTable;
 use tributary_service::wall_clock;
 use tributary_transport::{Handler, Identity, Role};
@@ -23,7 +26,6 @@ use tributary_wire::query::Query;
 use tributary_wire::router::{Outcome, RouterError, RouterReply, RouterRequest};
 use tributary_wire::{decode, encode};
 
-pub use self::execute::REROUTES_MAX;
 use crate::admission::{AdmissionControl, AdmissionPermit};
 use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
@@ -31,8 +33,6 @@ use crate::chains::Chains;
 use crate::metric::{self, RequestKind, RequestMetrics};
 use crate::rights;
 use crate::routes::Routes;
-use crate::split_request::{SplitRequest, moved_version};
-use crate::validation::{check_operations, check_payments, check_terms};
 
 /// Answers the requests of all front-ends. All connections share it.
 #[derive(Debug)]

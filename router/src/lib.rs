@@ -22,7 +22,7 @@
 //! 6. [`chain_client`] sends the batch to the chain's leader. [`retry_state`] decides after each
 //!    failed attempt whether to try again.
 //! 7. [`part_outcomes`] picks the outcomes of each part from the chain's reply. [`split_request`]
-//!    puts them into the order of the request.
+//!    puts them into the order of the request. [`redirects`] sends items after a slot that moves.
 //!
 //! Background tasks support this path: [`leader`] finds the leader of each chain, [`routes`] keeps
 //! the route table up to date, and [`chains`] follows the topology.
@@ -40,23 +40,23 @@
 //! - A full queue answers `overloaded` at once. Nothing grows without bound.
 //! - The router has no durable state. Any number of routers may run, and killing one loses nothing
 //!   that was acknowledged.
+//!
+//! [`quota`]: tributary_decisions::router::quota
+//! [`validation`]: tributary_decisions::router::validation
+//! [`split_request`]: tributary_decisions::router::split_request
+//! [`request_part`]: tributary_decisions::router::request_part
+//! [`retry_state`]: tributary_decisions::router::retry_state
+//! [`redirects`]: tributary_decisions::router::redirects
 
 pub mod frontend;
 
 pub mod admission;
-pub mod quota;
 pub mod rights;
-
-pub mod validation;
-
-pub mod request_part;
-pub mod split_request;
 
 pub mod batch_queue;
 pub mod chain_queues;
 
 pub mod chain_client;
-pub mod retry_state;
 
 pub mod part_outcomes;
 

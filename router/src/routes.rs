@@ -31,7 +31,7 @@ use crate::metric;
 
 /// Pause between two requests for the table, in ms.
 pub const REFRESH_INTERVAL_MS: u64 = 200;
-/// How long an item refused as `moved` waits for the newer table, in ms.
+/// How long a read that shows moved slots waits for the newer table, in ms.
 pub const ROUTES_WAIT_MS_MAX: u64 = 2_000;
 
 /// The route table in use. All connections share it.

@@ -1,11 +1,13 @@
 //! A front-end. It makes up orders and submits them to routers, with the same ids each time, until
 //! each has a final outcome. Sometimes it loses an answer, or submits an order again whose outcome
-//! it knows.
+//! it knows. Each submission is a call of the SDK, whose [`Undecided`] decides when it has a result.
 
 use std::collections::BTreeMap;
 
-use tributary_types::OutcomeCode;
+use tributary_decisions::sdk::undecided::{ItemError, ItemResult, RoundFailure, Undecided};
+use tributary_types::{Detail, OutcomeCode};
 
+use crate::clock::true_time;
 use crate::context::Context;
 use crate::event::{Event, OrderResult};
 use crate::model::ids::is_kept;
@@ -40,7 +42,14 @@ pub struct Client {
     number: u16,
     prng: Prng,
     open: BTreeMap<OrderNumber, Progress>,
+    calls: BTreeMap<OrderNumber, Call>,
     workload: Workload,
+}
+
+/// A call of the SDK with one order.
+struct Call {
+    undecided: Undecided,
+    awaits_answer: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -61,7 +70,7 @@ impl Client {
         let prng = Prng::new(context.scenario.seed).fork_nth("client", u64::from(number));
         let workload = Workload::new(number, &prng, context);
         context.after(u64::from(number) * 1_000, Event::ClientDue { client: number });
-        Self { number, prng, open: BTreeMap::new(), workload }
+        Self { number, prng, open: BTreeMap::new(), calls: BTreeMap::new(), workload }
     }
 
     /// Number of orders without a final outcome.
@@ -98,8 +107,22 @@ impl Client {
             if self.prng.happens(FORGETS) && !context.healing {
                 continue;
             }
+            if let Ok(outcome) = result
+                && let Detail::MovedTo(..) = outcome.receipt.detail()
+            {
+                context.checks.violate("replies", format!("order {order} gets {outcome:?}"));
+            }
             let Some(progress) = self.open.get(order).copied() else { continue };
-            self.handle_result(*order, progress, *result, context);
+            let Some(Call { mut undecided, .. }) = self.calls.remove(order) else { continue };
+            match undecided.handle_answers(&[0], [result.clone()], true_time(context.now_us)) {
+                Some(wait_ms) => {
+                    let backoff_us = self.prng.between(50_000, 500_000);
+                    let next_us = context.now_us + wait_ms * 1_000 + backoff_us;
+                    self.open.insert(*order, Progress { next_us, ..progress });
+                    self.calls.insert(*order, Call { undecided, awaits_answer: false });
+                }
+                None => self.handle_result(*order, progress, undecided.finish().remove(0), context),
+            }
         }
     }
 
@@ -107,14 +130,14 @@ impl Client {
         &mut self,
         order: OrderNumber,
         mut progress: Progress,
-        result: OrderResult,
+        result: ItemResult,
         context: &mut Context,
     ) {
         let soon_us = context.now_us + self.prng.between(50_000, 500_000);
         let code = match result {
-            OrderResult::Outcome(receipt) => Some(receipt.code),
-            OrderResult::Refused => None,
-            OrderResult::Unknown => {
+            Ok(outcome) => Some(outcome.receipt.code),
+            Err(ItemError::Refused(_) | ItemError::Malformed { .. }) => None,
+            Err(ItemError::Unanswered { .. }) => {
                 self.open.insert(order, Progress { next_us: soon_us, ..progress });
                 return;
             }
@@ -180,6 +203,13 @@ impl Client {
             progress.attempts += 1;
             progress.next_us = now_us + wait_us;
             orders.push(*order);
+            let call = self.calls.entry(*order).or_insert_with(|| {
+                let times = context.orders.get(*order).map(Order::time).into_iter().collect();
+                Call { undecided: Undecided::new(times), awaits_answer: false }
+            });
+            if std::mem::replace(&mut call.awaits_answer, true) {
+                call.undecided.handle_failure(&[0], &RoundFailure::Unknown("no answer".to_owned()));
+            }
         }
         if orders.is_empty() {
             return;

@@ -1,9 +1,11 @@
 //! Carries out the effects of a replica, in the order in which the replica asks for them.
 
 use tributary_chain::{Certificate, CertificateError, Header, InboxError};
+use tributary_decisions::relay::cursor::Cursor;
 use tributary_replica::store::Checkpoint;
 use tributary_replica::{Effect, PeerMessage, Reply, RequestId};
 use tributary_types::{ChainId, Encode, Hash};
+use tributary_wire::node::{NodeError, Submitted};
 
 use crate::check::{SentReceipts, Witness};
 use crate::clock::true_time;
@@ -227,7 +229,7 @@ impl HostedReplica {
                 let (chain, told) = (self.chain, receipts.clone());
                 let told = SentReceipts { chain, height, first_index, receipts: told };
                 context.checks.acknowledged(told, &context.disks);
-                Answer::Receipts { height, receipts }
+                Answer::Receipts(Submitted { chain, height, first_index, receipts })
             }
             Reply::Delivered(result) => {
                 let what = result.as_ref().map_or_else(refusal, |_| "delivered");
@@ -240,10 +242,15 @@ impl HostedReplica {
                 Answer::Delivered(result.map_err(|_| ()))
             }
             Reply::ReadReady => self.cursor(purpose, context),
-            Reply::NotLeader { hint } => Answer::NotLeader(hint),
-            Reply::Unknown => Answer::Unknown,
-            Reply::Overloaded { retry_after_ms } => Answer::Overloaded { retry_after_ms },
-            Reply::Refused(_) | Reply::TooLarge { .. } => Answer::Refused,
+            Reply::NotLeader { hint } => {
+                Answer::Error(NodeError::NotLeader { chain: self.chain, leader: hint })
+            }
+            Reply::Unknown => Answer::Error(NodeError::OutcomeUnknown),
+            Reply::Overloaded { retry_after_ms } => {
+                Answer::Error(NodeError::Overloaded { retry_after_ms })
+            }
+            Reply::Refused(error) => Answer::refused(error),
+            Reply::TooLarge { .. } => Answer::refused("too large"),
         };
         context.trace.count(kind_of(&answer));
         context.answer(place, to, call, answer);
@@ -252,16 +259,16 @@ impl HostedReplica {
     fn cursor(&self, purpose: Purpose, context: &mut Context) -> Answer {
         let Purpose::Cursor { peer, acknowledged } = purpose else {
             context.checks.violate("replies", "the answer does not fit the request".to_owned());
-            return Answer::Unknown;
+            return Answer::Error(NodeError::OutcomeUnknown);
         };
         let ledger = self.replica.ledger();
         context.checks.read(self.chain, acknowledged, ledger.header().height);
         let channels = ledger.channel_status();
         match channels.iter().find(|channel| channel.peer == peer) {
-            Some(channel) => {
-                Answer::Cursor { received: channel.received, acknowledged: channel.acknowledged }
+            Some(it) => {
+                Answer::Cursor(Cursor { received: it.received, acknowledged: it.acknowledged })
             }
-            None => Answer::Refused,
+            None => Answer::refused("no such channel"),
         }
     }
 }
@@ -281,15 +288,15 @@ fn first_bytes(header: &Header) -> u64 {
 
 const fn kind_of(answer: &Answer) -> &'static str {
     match answer {
-        Answer::Receipts { .. } => "answer: receipts",
+        Answer::Receipts(_) => "answer: receipts",
         Answer::Delivered(_) => "answer: delivered",
         Answer::Outgoing(_) => "answer: outgoing",
-        Answer::Cursor { .. } => "answer: cursor",
+        Answer::Cursor(_) => "answer: cursor",
         Answer::Routes(_) => "answer: routes",
-        Answer::NotLeader(_) => "answer: not leader",
-        Answer::Unknown => "answer: unknown",
-        Answer::Overloaded { .. } => "answer: overloaded",
-        Answer::Refused => "answer: refused",
+        Answer::Error(NodeError::NotLeader { .. }) => "answer: not leader",
+        Answer::Error(NodeError::OutcomeUnknown) => "answer: unknown",
+        Answer::Error(NodeError::Overloaded { .. }) => "answer: overloaded",
+        Answer::Error(_) => "answer: refused",
     }
 }
 

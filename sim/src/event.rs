@@ -3,8 +3,11 @@
 use std::sync::Arc;
 
 use tributary_chain::Delivery;
+use tributary_decisions::relay::cursor::Cursor;
 use tributary_ledger::RoutesProof;
-use tributary_types::{BlockHeight, ChainId, Receipt};
+use tributary_types::ChainId;
+use tributary_wire::node::{NodeError, Submitted};
+use tributary_wire::router::{Outcome, RouterError};
 
 use crate::faults::TemporaryFault;
 use crate::orders::OrderNumber;
@@ -205,39 +208,23 @@ pub enum Ask {
 /// A node's answer.
 #[derive(Debug, Clone)]
 pub enum Answer {
-    Receipts {
-        height: BlockHeight,
-        /// One for each item of the batch.
-        receipts: Vec<Receipt>,
-    },
+    Receipts(Submitted),
     /// The number of the last message received, or an error if the delivery was refused.
     Delivered(Result<u64, ()>),
     Outgoing(Arc<Delivery>),
-    Cursor {
-        /// The last message received from the other chain.
-        received: u64,
-        /// The last message that the other chain is known to have received.
-        acknowledged: u64,
-    },
+    Cursor(Cursor),
     /// The route table with its proof; `None` if no header with it is certified yet.
     Routes(Option<Arc<RoutesProof>>),
-    /// Another replica leads; its validator index, if known.
-    NotLeader(Option<u16>),
-    /// The request may or may not take effect.
-    Unknown,
-    Overloaded {
-        retry_after_ms: u64,
-    },
+    Error(NodeError),
+}
+
+impl Answer {
     /// The request breaks a rule.
-    Refused,
+    #[must_use]
+    pub fn refused(reason: impl ToString) -> Self {
+        Self::Error(NodeError::Refused(reason.to_string()))
+    }
 }
 
 /// What a router tells a front-end about an order.
-#[derive(Debug, Clone, Copy)]
-pub enum OrderResult {
-    Outcome(Receipt),
-    /// The chain refused the batch with the order.
-    Refused,
-    /// The router gave up.
-    Unknown,
-}
+pub type OrderResult = Result<Outcome, RouterError>;

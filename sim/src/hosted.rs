@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tributary_chain::channel::{DELIVERY_BYTES_MAX, OutboxSlice};
+use tributary_chain::channel::OutboxSlice;
 use tributary_chain::{Certificate, Delivery, Header};
 use tributary_ledger::{Ledger, Outgoing, RoutesProof, RoutesProofParts};
 use tributary_replica::{Replica, RequestId};
@@ -20,8 +20,6 @@ use crate::trace::Place;
 
 /// Executed headers that are kept until they are certified.
 const CAPTURES_MAX: usize = 256;
-/// Most bytes of messages and hashes in one delivery.
-const SLICE_BYTES_MAX: usize = DELIVERY_BYTES_MAX - (16 << 10);
 /// Most open calls for outgoing messages.
 const OUTGOING_CALLS_MAX: usize = 256;
 
@@ -211,7 +209,7 @@ fn delivery(ledger: &Ledger, view: &View, outgoing_call: &OutgoingCall) -> Optio
         return None;
     }
     let OutboxSlice { first_sequence, messages, tail } = if through > outgoing_call.after {
-        slice(ledger, outgoing_call.peer, outgoing_call.after, through)?
+        ledger.messages_through(outgoing_call.peer, outgoing_call.after, through)?
     } else {
         OutboxSlice {
             first_sequence: outgoing_call.after + 1,
@@ -229,18 +227,4 @@ fn delivery(ledger: &Ledger, view: &View, outgoing_call: &OutgoingCall) -> Optio
         header: capture.header.clone(),
         certificate: certificate.clone(),
     })
-}
-
-/// Unacknowledged messages up to `through`, or their hashes where the messages do not fit. The
-/// outbox may already hold later messages than the header commits to.
-fn slice(ledger: &Ledger, peer: ChainId, after: u64, through: u64) -> Option<OutboxSlice> {
-    let channels = ledger.channel_status();
-    let channel = channels.iter().find(|channel| channel.peer == peer)?;
-    let after = after.max(channel.acknowledged);
-    let Outgoing { first_sequence, mut messages, mut tail, .. } =
-        ledger.outgoing(peer, after, SLICE_BYTES_MAX)?;
-    let wanted = usize::try_from(through.saturating_sub(after)).unwrap_or(usize::MAX);
-    messages.truncate(wanted);
-    tail.truncate(wanted - messages.len());
-    Some(OutboxSlice { first_sequence, messages, tail })
 }

@@ -1,8 +1,8 @@
 //! Simulates a whole cluster in virtual time: one seed, one thread, and every fault of machines,
 //! networks, disks and operators, and of participants that lie.
 //!
-//! Above the simulated machines runs the production code: the crates of layers 0 to 3 in
-//! docs/ARCHITECTURE.md. The same seed and commit give the same events on any machine.
+//! Above the simulated machines runs the production code: replicas, and the decisions of routers,
+//! relays and the SDK. The same seed and commit give the same events on any machine.
 //!
 //! ```text
 //!  client ──▶ router ──▶ node: replica, log, archive ◀──▶ node …   one chain

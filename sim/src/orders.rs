@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use tributary_chain::Operation;
 use tributary_chain::terms::Terms;
+use tributary_chain::{Action, Operation};
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, InstitutionId, OutcomeCode, PaymentRecord, Signature};
+use tributary_types::{
+    ChainId, InstitutionId, OutcomeCode, PaymentId, PaymentRecord, Signature, TimeMs,
+};
 
 use crate::archive::Archive;
 
@@ -43,6 +45,28 @@ impl Order {
     pub fn payment(&self) -> Option<Payment> {
         let Item::Pay(record, _) = &self.item else { return None };
         record.parse().ok()
+    }
+
+    /// The time in its id.
+    #[must_use]
+    pub fn time(&self) -> TimeMs {
+        match &self.item {
+            Item::Pay(record, _) => {
+                PaymentId::from_bytes(*record.id_bytes()).map_or(TimeMs::default(), |id| id.time())
+            }
+            Item::Do(operation) => operation.id.time(),
+        }
+    }
+
+    /// Whether the front-end chooses the chain, as with a batch that it signs. A router would refuse
+    /// the order or send it elsewhere.
+    #[must_use]
+    pub fn is_forwarded(&self) -> bool {
+        match &self.item {
+            Item::Pay(record, _) => record.parse().is_err(),
+            Item::Do(Operation { action: Action::SetRules(set), .. }) => set.chain != self.chain,
+            Item::Do(_) => false,
+        }
     }
 
     #[must_use]

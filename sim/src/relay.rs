@@ -9,7 +9,10 @@
 use std::sync::Arc;
 
 use tributary_chain::Delivery;
+use tributary_decisions::relay::cursor::Cursor;
+use tributary_decisions::relay::verify::Verifier;
 use tributary_types::{ChainId, Encode};
+use tributary_wire::node::NodeError;
 
 use crate::context::Context;
 use crate::event::{Answer, Ask, Event};
@@ -34,6 +37,9 @@ struct ChannelRelay {
     from: ChainId,
     to: ChainId,
     cursor: Option<Cursor>,
+    verifier: Verifier,
+    /// The verifier of a relay that has just started.
+    fresh_verifier: Verifier,
     /// The presumed leader of the receiving chain.
     leader: u16,
     /// The validator of the sending chain that is asked next.
@@ -46,28 +52,27 @@ struct ChannelRelay {
     step: u64,
 }
 
-/// How far the receiving chain is, as far as the relay knows.
-#[derive(Debug, Clone, Copy)]
-struct Cursor {
-    received: u64,
-    acknowledged: u64,
-}
-
 impl Relay {
     #[must_use]
     pub fn new(number: u16, context: &mut Context) -> Self {
-        let channel_relay = |(from, to)| ChannelRelay {
-            from,
-            to,
-            cursor: None,
-            leader: 0,
-            turn: number % context.cluster.replicas(),
-            call: 0,
-            carried: None,
-            was_forged: false,
-            step: 0,
+        let cluster = &context.cluster;
+        let channel_relay = |(from, to)| {
+            let fresh_verifier = Verifier::new(cluster.hash, from, to, cluster.set(from)?.clone());
+            Some(ChannelRelay {
+                from,
+                to,
+                cursor: None,
+                verifier: fresh_verifier.clone(),
+                fresh_verifier,
+                leader: 0,
+                turn: number % cluster.replicas(),
+                call: 0,
+                carried: None,
+                was_forged: false,
+                step: 0,
+            })
         };
-        let channel_relays = context.cluster.channels().map(channel_relay).collect();
+        let channel_relays = cluster.channels().filter_map(channel_relay).collect();
         let mut relay = Self { number, life: 0, channel_relays };
         relay.restart(context);
         relay
@@ -77,13 +82,9 @@ impl Relay {
     pub fn restart(&mut self, context: &mut Context) {
         self.life += 1;
         for (channel, channel_relay) in self.channel_relays.iter_mut().enumerate() {
-            *channel_relay = ChannelRelay {
-                cursor: None,
-                call: 0,
-                carried: None,
-                step: channel_relay.step + 1,
-                ..*channel_relay
-            };
+            (channel_relay.cursor, channel_relay.call, channel_relay.carried) = (None, 0, None);
+            channel_relay.verifier = channel_relay.fresh_verifier.clone();
+            channel_relay.step += 1;
             let pause_us = context.process_prng.below(PAUSE_US_MAX);
             let (relay, life, step) = (self.number, self.life, channel_relay.step);
             context.after(pause_us, Event::RelayDue { relay, life, channel, step });
@@ -126,21 +127,20 @@ impl Relay {
         let channel_relay = &mut self.channel_relays[channel];
         channel_relay.call = 0;
         match answer {
-            Answer::Cursor { received, acknowledged } => {
-                let cursor = Cursor { received: *received, acknowledged: *acknowledged };
-                channel_relay.cursor = Some(cursor);
-                self.ask_source(channel, cursor, context);
+            Answer::Cursor(cursor) => {
+                channel_relay.cursor = Some(*cursor);
+                self.ask_source(channel, *cursor, context);
             }
             Answer::Outgoing(delivery) => self.deliver(channel, Arc::clone(delivery), context),
             Answer::Delivered(Ok(received)) if !channel_relay.was_forged => {
                 let carried = channel_relay.carried.take();
                 if let (Some(cursor), Some(delivery)) = (channel_relay.cursor.as_mut(), carried) {
-                    cursor.received = cursor.received.max(*received);
-                    cursor.acknowledged = cursor.acknowledged.max(delivery.leaf.received_sequence);
+                    *cursor = cursor.after(&delivery, *received);
+                    channel_relay.verifier.accepted(&delivery);
                 }
                 self.pause(channel, 0, context);
             }
-            Answer::NotLeader(hint) => {
+            Answer::Error(NodeError::NotLeader { leader: hint, .. }) => {
                 let replicas = context.cluster.replicas();
                 channel_relay.leader = hint.unwrap_or((channel_relay.leader + 1) % replicas);
                 channel_relay.carried = None;
@@ -168,12 +168,11 @@ impl Relay {
 
     fn deliver(&mut self, channel: usize, delivery: Arc<Delivery>, context: &mut Context) {
         let ChannelRelay { to, leader, cursor, .. } = self.channel_relays[channel];
-        let is_news = cursor.is_some_and(|cursor| {
-            let brings =
-                !delivery.messages.is_empty() && delivery.last_sequence() > cursor.received;
-            brings || delivery.leaf.received_sequence > cursor.acknowledged
-        });
-        if !is_news {
+        if let Err(error) = self.channel_relays[channel].verifier.verify(&delivery) {
+            let text = format!("a relay refuses a true delivery to chain {to}: {error}");
+            return context.checks.violate("channels", text);
+        }
+        if !cursor.is_some_and(|cursor| cursor.is_new(&delivery)) {
             // The source repeats itself, so the cursor must be wrong.
             self.channel_relays[channel].cursor = None;
             return self.pause(channel, PAUSE_US_MAX, context);

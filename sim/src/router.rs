@@ -1,34 +1,41 @@
-//! A router. It groups orders by chain and institution, signs a batch for each group, and sends the
-//! same bytes to the leader of the chain until there is an answer. It finds the chain in its route
-//! table. It has no durable state.
+//! A router. The production code splits each request, follows moved slots, and decides what a
+//! front-end is told. Every part becomes a batch of its own (`batches`). There is no durable state.
+
+mod batches;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::num::NonZero;
+use std::time::Duration;
 
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::terms::PaymentTerms;
-use tributary_chain::{Action, Batch, Operation};
-use tributary_types::{ChainId, Encode, InstitutionId, OutcomeCode, Receipt};
+use tributary_chain::{Action, Operation};
+use tributary_decisions::router::quota::Quota;
+use tributary_decisions::router::redirects::{Next, Redirects};
+use tributary_decisions::router::request_part::{RequestPart, payment_index};
+use tributary_decisions::router::split_request::SplitRequest;
+use tributary_decisions::router::validation::{check_operations, check_payments, check_terms};
+use tributary_routing::RouteTable;
+use tributary_types::{ChainId, InstitutionId};
+use tributary_wire::router::RouterError;
 
-use crate::cluster::{BANK, institution_key};
+use self::batches::{Origin, PendingBatch};
+use crate::cluster::BANK;
 use crate::context::Context;
 use crate::event::{Answer, Ask, Event, OrderResult};
-use crate::liars::{self, clients::Lie};
+use crate::liars;
 use crate::orders::{Item, Order, OrderNumber};
-use crate::routes::{Routes, chain_of};
+use crate::routes::Routes;
 use crate::trace::Place;
 
-/// How long the router waits for one replica before it tries another.
-const ATTEMPT_US: u64 = 1_200_000;
-const ATTEMPTS_MAX: u32 = 8;
-/// Longest pause between two attempts.
-const PAUSE_US_MAX: u64 = 150_000;
 /// Interval of requests for the route table.
 const ROUTES_US: u64 = 500_000;
-/// The task number of the request for the route table. Batches count from 1.
+/// The task number of the request for the route table. Requests and batches count from 1.
 const ROUTES_TASK: u64 = 0;
 /// Most batches at a time. Orders beyond that are turned away.
-const TASKS_MAX: usize = 64;
+const BATCHES_MAX: usize = 64;
+/// The quota of each front-end.
+const ORDERS_PER_SECOND: u32 = 60;
 
 pub struct Router {
     number: u16,
@@ -42,158 +49,161 @@ pub struct Router {
     routes_turn: u16,
     /// The presumed leader of each chain.
     leaders: BTreeMap<ChainId, u16>,
-    tasks: BTreeMap<u64, Task>,
-    next_task: u64,
+    quotas: BTreeMap<u16, Quota>,
+    /// This and the next by task number.
+    requests: BTreeMap<u64, Request>,
+    batches: BTreeMap<u64, PendingBatch>,
+    last_task: u64,
 }
 
-/// A batch without a final answer.
-struct Task {
+/// Payments or operations of one institution.
+struct Request {
     client: u16,
-    /// The orders, in the sequence of the batch's outcomes. Empty for a forged batch.
+    institution: InstitutionId,
     orders: Vec<OrderNumber>,
-    /// The forgery, if this is a forged batch.
-    lie: Option<Lie>,
-    chain: ChainId,
-    bytes: Arc<[u8]>,
-    attempt: u32,
-    /// The open call; zero for none.
-    call: u64,
+    split: SplitRequest,
+    redirects: Redirects,
+    open_parts: usize,
+    /// When all of its first parts had their results.
+    answered_at_us: Option<u64>,
 }
 
 impl Router {
     #[must_use]
     pub fn new(number: u16, context: &mut Context) -> Self {
+        Self::start(number, 1, context)
+    }
+
+    /// The process restarts. Front-ends get no answer to their open orders.
+    pub fn restart(&mut self, context: &mut Context) {
+        *self = Self::start(self.number, self.life + 1, context);
+    }
+
+    fn start(number: u16, life: u64, context: &mut Context) -> Self {
         let mut router = Self {
             number,
-            life: 1,
+            life,
             routes: Routes::new(number, context),
             routes_call: 0,
             has_asked: false,
             routes_turn: number,
             leaders: BTreeMap::new(),
-            tasks: BTreeMap::new(),
-            next_task: ROUTES_TASK,
+            quotas: BTreeMap::new(),
+            requests: BTreeMap::new(),
+            batches: BTreeMap::new(),
+            last_task: ROUTES_TASK,
         };
         router.ask_routes(context);
         router
     }
 
-    /// The process restarts. Front-ends get no answer to their open orders.
-    pub fn restart(&mut self, context: &mut Context) {
-        self.life += 1;
-        self.leaders.clear();
-        self.tasks.clear();
-        self.routes = Routes::new(self.number, context);
-        (self.routes_call, self.has_asked) = (0, false);
-        self.ask_routes(context);
-    }
-
     pub fn submit(&mut self, client: u16, orders: &[OrderNumber], context: &mut Context) {
-        if self.tasks.len() >= TASKS_MAX {
-            let turned_away = orders.iter().map(|order| (*order, OrderResult::Unknown)).collect();
-            return self.tell(client, turned_away, context);
+        if let Err(error) = self.admit(client, orders.len(), context) {
+            context.trace.count("router: overloaded");
+            return self.tell(client, orders, vec![Err(error); orders.len()], context);
         }
-        let lie = liars::routers::table(self.number, context);
-        let routes = lie.as_ref().unwrap_or(self.routes.table());
         let mut groups: BTreeMap<_, Vec<OrderNumber>> = BTreeMap::new();
         for number in orders {
             let Some(order) = context.orders.get(*number) else { continue };
-            let own_batch = will_be_refused(order, context).then_some(*number);
-            let group = (chain_of(order, routes), order.institution, own_batch);
+            let alone = goes_alone(order, context).then_some(*number);
+            let forwarded_to = order.is_forwarded().then_some(order.chain);
+            let is_payment = matches!(order.item, Item::Pay(..));
+            let group = (order.institution, forwarded_to, is_payment, alone);
             groups.entry(group).or_default().push(*number);
         }
-        for ((chain, institution, _), orders) in groups {
-            let (orders, batch) = self.batch(chain, institution, orders, context);
-            let signed = liars::routers::signed(self.number, batch, context);
-            let forgery = liars::clients::remember_and_forge(&signed, context);
-            let mut bytes = signed.to_bytes();
-            liars::garble(&mut bytes, context);
-            self.begin(client, orders, None, chain, bytes, context);
-            if let Some(forgery) = forgery {
-                let bytes = forgery.batch.to_bytes();
-                let lie = Some(forgery.lie);
-                self.begin(client, Vec::new(), lie, forgery.chain, bytes, context);
+        let lie = liars::routers::table(self.number, context);
+        for ((institution, forwarded_to, ..), orders) in groups {
+            let items = items(&orders, context);
+            if let Some(chain) = forwarded_to {
+                let origin = Origin::Forwarded { client, orders };
+                self.send_part(origin, chain, institution, items, context);
+                continue;
+            }
+            match split(items, lie.as_ref().unwrap_or(self.routes.table()), context.cluster.hf) {
+                Ok(split) => {
+                    let (redirects, open_parts, answered_at_us) = Default::default();
+                    let request = Request {
+                        client,
+                        institution,
+                        orders,
+                        split,
+                        redirects,
+                        open_parts,
+                        answered_at_us,
+                    };
+                    self.last_task += 1;
+                    self.requests.insert(self.last_task, request);
+                    self.advance(self.last_task, context);
+                }
+                Err(error) => self.tell(client, &orders, vec![Err(error); orders.len()], context),
             }
         }
-    }
-
-    fn begin(
-        &mut self,
-        client: u16,
-        orders: Vec<OrderNumber>,
-        lie: Option<Lie>,
-        chain: ChainId,
-        bytes: Vec<u8>,
-        context: &mut Context,
-    ) {
-        self.next_task += 1;
-        let task = Task { client, orders, lie, chain, bytes: bytes.into(), attempt: 0, call: 0 };
-        self.tasks.insert(self.next_task, task);
-        self.attempt(self.next_task, context);
     }
 
     /// The timer of a task fires.
-    pub fn due(&mut self, life: u64, number: u64, attempt: u32, context: &mut Context) {
-        if life == self.life && number == ROUTES_TASK {
+    pub fn due(&mut self, life: u64, task: u64, attempt: u32, context: &mut Context) {
+        if life != self.life {
+            return;
+        }
+        if task == ROUTES_TASK {
             self.has_asked = false;
-            return self.ask_routes(context);
-        }
-        let is_due = self.tasks.get(&number).is_some_and(|task| task.attempt == attempt);
-        if life != self.life || !is_due {
-            return;
-        }
-        if self.tasks.get(&number).is_some_and(|task| task.call != 0) {
-            self.next_leader(number, None, context);
-        }
-        self.attempt(number, context);
-    }
-
-    pub fn answer(&mut self, call: u64, answer: &Answer, context: &mut Context) {
-        if call == self.routes_call {
-            self.routes_call = 0;
-            if let Answer::Routes(Some(proof)) = answer {
-                self.routes.offer(proof, context);
-            }
-            return;
-        }
-        let found = self.tasks.iter_mut().find(|(_, task)| task.call == call);
-        let Some((number, task)) = found.map(|(number, task)| (*number, task)) else { return };
-        task.call = 0;
-        match answer {
-            Answer::Receipts { receipts, .. } => {
-                match &task.lie {
-                    Some(lie) => liars::clients::executed(lie, receipts, context),
-                    None => self.follow(receipts, context),
-                }
-                let told = receipts.iter().copied().map(OrderResult::Outcome).collect();
-                self.finish(number, told, OrderResult::Unknown, context);
-            }
-            Answer::NotLeader(hint) => {
-                self.next_leader(number, *hint, context);
-                self.pause(number, PAUSE_US_MAX, context);
-            }
-            Answer::Overloaded { retry_after_ms } => {
-                self.pause(number, retry_after_ms * 1_000, context);
-            }
-            Answer::Unknown => self.pause(number, PAUSE_US_MAX, context),
-            _ => {
-                if let Some(lie) = &task.lie {
-                    liars::clients::not_admitted(lie, context);
-                }
-                self.finish(number, Vec::new(), OrderResult::Refused, context);
-            }
-        }
-    }
-
-    /// A chain that refuses a payment as moved may use a newer route table.
-    fn follow(&mut self, receipts: &[Receipt], context: &mut Context) {
-        let moved = receipts.iter().filter(|receipt| receipt.code == OutcomeCode::Moved);
-        let versions = moved.filter_map(|receipt| u64::try_from(receipt.detail.get()).ok());
-        if let Some(version) = versions.max() {
-            self.routes.want(version);
-            let is_behind = self.routes.wants();
-            context.trace.count(if is_behind { "moved: by a later table" } else { "moved" });
             self.ask_routes(context);
+        } else if self.requests.contains_key(&task) {
+            self.advance(task, context);
+        } else {
+            self.batch_due(task, attempt, context);
+        }
+    }
+
+    pub fn answer(&mut self, call: u64, answer: Answer, context: &mut Context) {
+        if call != self.routes_call {
+            return self.batch_answered(call, answer, context);
+        }
+        self.routes_call = 0;
+        if let Answer::Routes(Some(proof)) = answer {
+            self.routes.offer(&proof, context);
+        }
+    }
+
+    fn admit(&mut self, client: u16, count: usize, context: &Context) -> Result<(), RouterError> {
+        if self.batches.len() >= BATCHES_MAX {
+            return Err(RouterError::Overloaded { retry_after_ms: 0 });
+        }
+        let quota = self.quotas.entry(client).or_insert_with(|| Quota::new(ORDERS_PER_SECOND));
+        let taken = quota.take(count, Duration::from_micros(context.now_us));
+        taken.map_err(|wait| RouterError::Overloaded { retry_after_ms: micros(wait) / 1_000 })
+    }
+
+    /// Sends the new parts of a request. Once all are answered, follows moved items or replies.
+    fn advance(&mut self, task: u64, context: &mut Context) {
+        let Some(request) = self.requests.get_mut(&task) else { return };
+        let (parts, institution) = (request.split.poll_parts(), request.institution);
+        request.open_parts += parts.len();
+        if request.open_parts > 0 {
+            for (queue, routed) in parts {
+                let origin = Origin::Part { request: task, items: routed.items };
+                self.send_part(origin, queue.chain, institution, routed.part, context);
+            }
+            return;
+        }
+        let waited_us = context.now_us - *request.answered_at_us.get_or_insert(context.now_us);
+        let (routes, waited) = (self.routes.table(), Duration::from_micros(waited_us));
+        let next = request.redirects.poll(&mut request.split, routes, waited);
+        if request.redirects.newest_version() > routes.version() {
+            context.trace.count("moved: by a later table");
+            self.routes.want(request.redirects.newest_version());
+            self.ask_routes(context);
+        }
+        match next {
+            Next::Send(_) => {
+                context.trace.count("moved: sent on");
+                self.advance(task, context);
+            }
+            Next::Wait(pause) => self.set_timer(micros(pause), task, 0, context),
+            Next::Finish => {
+                let Some(request) = self.requests.remove(&task) else { return };
+                self.tell(request.client, &request.orders, request.split.finish(), context);
+            }
         }
     }
 
@@ -204,119 +214,80 @@ impl Router {
             return;
         }
         self.has_asked = true;
-        let (router, life, task) = (self.number, self.life, ROUTES_TASK);
-        context.after(ROUTES_US, Event::RouterDue { router, life, task, attempt: 0 });
-        let chain = context.cluster.hf;
+        self.set_timer(ROUTES_US, ROUTES_TASK, 0, context);
         self.routes_turn = (self.routes_turn + 1) % context.cluster.replicas();
-        self.routes_call = context.next_call();
-        let node = context.cluster.home(chain, self.routes_turn);
-        let (from, call) = (Place::Router(self.number), self.routes_call);
-        context.send(
-            from,
-            Place::Node(node),
-            Event::Call { node, from, call, chain, ask: Ask::Routes },
-        );
+        self.routes_call = self.ask(context.cluster.hf, self.routes_turn, Ask::Routes, context);
     }
 
-    #[must_use]
-    pub fn tasks(&self) -> usize {
-        self.tasks.len()
-    }
-
-    /// Signs a batch. Returns the orders in the sequence of the batch's outcomes.
-    fn batch(
-        &self,
-        chain: ChainId,
-        institution: InstitutionId,
-        orders: Vec<OrderNumber>,
-        context: &mut Context,
-    ) -> (Vec<OrderNumber>, Batch) {
-        let mut batch = Batch::empty(chain, institution);
-        let Batch { operations, payments, owner_signatures, terms, .. } = &mut batch;
-        let (mut operation_orders, mut payment_orders) = (vec![], vec![]);
-        for number in orders {
-            let Some(order) = context.orders.get(number) else { continue };
-            match &order.item {
-                Item::Do(operation) => {
-                    operations.push(operation.clone());
-                    operation_orders.push(number);
-                }
-                Item::Pay(record, signature) => {
-                    let payment = u32::try_from(payments.len()).unwrap_or(u32::MAX);
-                    owner_signatures
-                        .extend(signature.map(|signature| OwnerSignature { payment, signature }));
-                    let own = order.terms.as_deref().cloned();
-                    terms.extend(own.map(|terms| PaymentTerms { payment, terms }));
-                    payments.push(*record);
-                    payment_orders.push(number);
-                }
-            }
-        }
-        let orders = [operation_orders, payment_orders].concat();
-        let key = institution_key(institution, liars::routers::key_number(institution, context));
-        (orders, batch.signed(&context.cluster.hash, &key))
-    }
-
-    fn attempt(&mut self, number: u64, context: &mut Context) {
-        let Some(task) = self.tasks.get_mut(&number) else { return };
-        if task.attempt == ATTEMPTS_MAX {
-            return self.finish(number, Vec::new(), OrderResult::Unknown, context);
-        }
-        let chain = task.chain;
-        let validator = self.leaders.get(&chain).copied().unwrap_or(0);
-        task.call = context.next_call();
-        task.attempt += 1;
-        let (router, life, attempt) = (self.number, self.life, task.attempt);
-        context.after(ATTEMPT_US, Event::RouterDue { router, life, task: number, attempt });
+    /// Returns the number of the call.
+    fn ask(&self, chain: ChainId, validator: u16, ask: Ask, context: &mut Context) -> u64 {
+        let (from, call) = (Place::Router(self.number), context.next_call());
         let node = context.cluster.home(chain, validator);
-        let (from, call) = (Place::Router(self.number), task.call);
-        let ask = Ask::Submit(Arc::clone(&task.bytes));
         context.send(from, Place::Node(node), Event::Call { node, from, call, chain, ask });
+        call
     }
 
-    fn pause(&mut self, number: u64, longest_us: u64, context: &mut Context) {
-        let Some(task) = self.tasks.get_mut(&number) else { return };
-        let (router, life, attempt) = (self.number, self.life, task.attempt);
-        let pause_us = context.process_prng.between(longest_us / 4, longest_us);
-        context.after(pause_us, Event::RouterDue { router, life, task: number, attempt });
+    fn set_timer(&self, delay_us: u64, task: u64, attempt: u32, context: &mut Context) {
+        let (router, life) = (self.number, self.life);
+        context.after(delay_us, Event::RouterDue { router, life, task, attempt });
     }
 
-    /// Picks the next presumed leader.
-    fn next_leader(&mut self, number: u64, hint: Option<u16>, context: &Context) {
-        let Some(task) = self.tasks.get(&number) else { return };
-        let leader = self.leaders.entry(task.chain).or_insert(0);
-        *leader = hint.unwrap_or((*leader + 1) % context.cluster.replicas());
-    }
-
-    /// Answers the front-end and removes the task. Orders without an answer in `told` get `other`.
-    fn finish(
-        &mut self,
-        number: u64,
-        mut told: Vec<OrderResult>,
-        other: OrderResult,
+    fn tell(
+        &self,
+        client: u16,
+        orders: &[OrderNumber],
+        results: Vec<OrderResult>,
         context: &mut Context,
     ) {
-        let Some(task) = self.tasks.remove(&number) else { return };
-        told.resize(task.orders.len(), other);
-        let outcomes = task.orders.into_iter().zip(told).collect();
-        self.tell(task.client, outcomes, context);
-    }
-
-    fn tell(&self, client: u16, outcomes: Vec<(OrderNumber, OrderResult)>, context: &mut Context) {
-        if outcomes.is_empty() {
-            return;
-        }
+        let outcomes = orders.iter().copied().zip(results).collect();
         let (from, to) = (Place::Router(self.number), Place::Client(client));
         context.send(from, to, Event::Outcomes { client, outcomes });
     }
 }
 
-/// Whether the chain refuses a whole batch with this order. The order is sent anyway, but alone.
-fn will_be_refused(order: &Order, context: &Context) -> bool {
-    match &order.item {
-        Item::Do(Operation { action: Action::SetRules(set), .. }) => {
-            order.institution != BANK || set.chain != order.chain
+/// What a front-end sends for these orders.
+fn items(orders: &[OrderNumber], context: &Context) -> RequestPart {
+    let mut all = RequestPart::default();
+    for order in orders.iter().filter_map(|number| context.orders.get(*number)) {
+        match &order.item {
+            Item::Do(operation) => all.operations.push(operation.clone()),
+            Item::Pay(record, signature) => {
+                let payment = payment_index(all.payments.len());
+                let signature = signature.map(|signature| OwnerSignature { payment, signature });
+                all.owner_signatures.extend(signature);
+                let terms = order.terms.as_deref().cloned();
+                all.terms.extend(terms.map(|terms| PaymentTerms { payment, terms }));
+                all.payments.push(*record);
+            }
         }
+    }
+    all
+}
+
+fn split(
+    items: RequestPart,
+    routes: &RouteTable,
+    hf: ChainId,
+) -> Result<SplitRequest, RouterError> {
+    let RequestPart { operations, payments, owner_signatures, terms } = items;
+    let queues = NonZero::<u8>::MIN;
+    if payments.is_empty() {
+        check_operations(&operations)?;
+        return Ok(SplitRequest::operations(operations, routes, hf, queues));
+    }
+    check_payments(&payments, &owner_signatures)?;
+    check_terms(payments.len(), &terms)?;
+    Ok(SplitRequest::payments(payments, owner_signatures, terms, routes, queues))
+}
+
+/// Whether the chain refuses a whole batch with this order. The order is sent anyway, but alone.
+fn goes_alone(order: &Order, context: &Context) -> bool {
+    match &order.item {
+        Item::Do(Operation { action: Action::SetRules(_), .. }) => order.institution != BANK,
         _ => order.awaits_upgrade(&context.archive),
     }
+}
+
+fn micros(time: Duration) -> u64 {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }

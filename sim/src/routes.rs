@@ -2,14 +2,11 @@
 //! with a configured table, requests a proved one from the HF chain, and requests it again when a
 //! chain mentions a newer version. It rejects a table that is older or not proved.
 
-use tributary_chain::Action;
 use tributary_ledger::{RoutesError, RoutesProof};
-use tributary_routing::{RouteTable, route, route_account};
-use tributary_types::{AccountId, ChainId};
+use tributary_routing::RouteTable;
 
 use crate::context::Context;
 use crate::liars;
-use crate::orders::{Item, Order};
 
 #[derive(Debug)]
 pub struct Routes {
@@ -64,32 +61,5 @@ impl Routes {
         (self.held, self.is_proved) = (table.clone(), true);
         self.wanted = self.held.version();
         context.trace.count(what);
-    }
-}
-
-/// The chain of an order by this table; the true chain if the table has none.
-#[must_use]
-pub fn chain_of(order: &Order, routes: &RouteTable) -> ChainId {
-    let chain = match &order.item {
-        Item::Pay(record, _) => {
-            let payment = record.parse().ok();
-            payment.and_then(|payment| route(&payment, routes).ok())
-        }
-        Item::Do(operation) => {
-            subject(&operation.action).map(|account| route_account(account, routes))
-        }
-    };
-    chain.unwrap_or(order.chain)
-}
-
-/// The account that an operation changes; `None` for the registry.
-const fn subject(action: &Action) -> Option<AccountId> {
-    match action {
-        Action::OpenAccount(open) => Some(open.account),
-        Action::PlaceAccount(place) => Some(place.open.account),
-        Action::OpenMerchant(open) => Some(open.account),
-        Action::SetAccountStatus(set) | Action::SetMerchantStatus(set) => Some(set.account),
-        Action::SetFloat(set) => Some(set.account),
-        Action::Register(_) | Action::SetRules(_) | Action::ChangeShape(_) => None,
     }
 }

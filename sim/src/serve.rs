@@ -63,14 +63,14 @@ impl Node {
                         let request = hosted.open(caller(Purpose::Submit));
                         hosted.replica.handle_submit(request, batch);
                     }
-                    _ => context.answer(place, from, call, Answer::Refused),
+                    _ => context.answer(place, from, call, Answer::refused("no signed batch")),
                 },
                 Ask::Deliver(bytes) => match decode_exact::<Delivery>(&bytes) {
                     Ok(delivery) => {
                         let request = hosted.open(caller(Purpose::Deliver));
                         hosted.replica.handle_delivery(request, delivery);
                     }
-                    Err(_) => context.answer(place, from, call, Answer::Refused),
+                    Err(error) => context.answer(place, from, call, Answer::refused(error)),
                 },
                 Ask::Outgoing { peer, after, acknowledged } => {
                     hosted.open_outgoing_call(from, call, peer, after, acknowledged);

@@ -188,7 +188,7 @@ impl World {
             }
             Event::Answer { to: Place::Router(router), call, answer } => {
                 if let Some(router) = self.routers.get_mut(usize::from(router)) {
-                    router.answer(call, &answer, context);
+                    router.answer(call, answer, context);
                 }
             }
             Event::Submit { router, client, orders } => {

@@ -26,7 +26,7 @@ pub struct Options {
     lines: bool,
 }
 
-/// Layers 0 to 3 in docs/ARCHITECTURE.md.
+/// What a replica consists of.
 const CRATES: [&str; 5] = ["types", "chain", "routing", "ledger", "replica"];
 /// Least percentage of executed lines over all of [`CRATES`].
 const PERCENT_MIN: f64 = 95.0;

@@ -39,14 +39,13 @@ impl Client {
             if let Some(found) = &found
                 && client.is_outcome_of(chain, found, &instruction.clone().with_id(id)).await?
             {
-                let PaymentFound { payment, receipt, position, time } = *found;
-                let at = LocatedOutcome { chain, position, time, receipt };
-                let verdict = match receipt.code {
+                let at = LocatedOutcome::new(chain, found);
+                let verdict = match found.receipt.code {
                     code if code.is_pending() => Verdict::Pending(at),
                     code if code.is_refused() => Verdict::Refused(at),
                     _ => Verdict::Committed(at),
                 };
-                return Ok(PaymentReport { id, payment, verdict, others: Vec::new() });
+                return Ok(PaymentReport::new(id, found.payment, verdict, Vec::new()));
             }
             let until = payment.id.time().plus_ms(client.genesis().parameters.id_window_back_ms);
             let verdict = match answer.time > until {
@@ -54,7 +53,7 @@ impl Client {
                 false => Verdict::NotSeen { until, chains: vec![chain] },
             };
             let others = found.and_then(|found| found.payment).into_iter().collect();
-            Ok(PaymentReport { id: payment.id, payment: None, verdict, others })
+            Ok(PaymentReport::new(payment.id, None, verdict, others))
         })
         .await
     }

@@ -194,7 +194,8 @@ pub mod registry;
 pub mod rules;
 pub mod settled;
 pub mod totals;
-pub mod verdict;
+#[doc(inline)]
+pub use tributary_decisions::sdk::verdict;
 
 pub mod error;
 

@@ -145,8 +145,7 @@ impl Client {
             };
             let code = found.receipt.code;
             if !code.is_pending() {
-                let (position, time, receipt) = (found.position, found.time, found.receipt);
-                return Ok(LocatedOutcome { chain, position, time, receipt });
+                return Ok(LocatedOutcome::new(chain, &found));
             }
             let waited = begin.elapsed();
             if waited >= self.deadline() {

@@ -22,6 +22,7 @@ use tokio::time::Instant;
 use tributary_chain::batch::{BATCH_PAYMENTS_MAX, OwnerSignature};
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::{Action, Batch, Operation, SealedBatch};
+use tributary_decisions::sdk::undecided::{ItemResult, RoundFailure, Undecided};
 use tributary_routing::{RouteError, route};
 use tributary_transport::Backoff;
 use tributary_types::{OutcomeCode, PaymentId, PaymentRecord, SigningKey, TimeMs};
@@ -34,7 +35,6 @@ use crate::client::Client;
 use crate::draft::PaymentDraft;
 use crate::id::wall_clock;
 use crate::routers::Attempt;
-use crate::undecided::{ItemResult, RoundFailure, Undecided};
 
 /// How long a refused batch waits for the new route table.
 const SHAPE_WAIT: std::time::Duration = std::time::Duration::from_secs(1);
@@ -172,7 +172,7 @@ impl Client {
         request: impl FnOnce(&[usize]) -> Bytes,
     ) -> Vec<ItemResult> {
         let mut items = Undecided::new(times);
-        let round = items.next_round(round_items_max);
+        let round = items.poll_round(round_items_max);
         let deadline = Instant::now() + self.deadline();
         let attempt = self.routers().ask(request(&round), deadline).await;
         record_attempt(&mut items, &round, attempt);
@@ -192,7 +192,7 @@ impl Client {
         let mut items = Undecided::new(times);
         let mut backoff = Backoff::new();
         loop {
-            let round = items.next_round(round_items_max);
+            let round = items.poll_round(round_items_max);
             if round.is_empty() || Instant::now() >= deadline {
                 return items.finish();
             }
@@ -210,14 +210,14 @@ impl Client {
 fn record_attempt(items: &mut Undecided, round: &[usize], attempt: Attempt) -> Option<u64> {
     let failure = match attempt {
         Attempt::Reply(RouterReply::Outcomes(answers)) if answers.len() == round.len() => {
-            return items.answer(round, answers, wall_clock());
+            return items.handle_answers(round, answers, wall_clock());
         }
         Attempt::Reply(RouterReply::Submitted(submitted))
             if submitted.receipts.len() == round.len() =>
         {
             match BatchOutcomes::new(submitted) {
                 Some(outcomes) => {
-                    return items.answer(round, outcomes.all().map(Ok), wall_clock());
+                    return items.handle_answers(round, outcomes.all().map(Ok), wall_clock());
                 }
                 None => RoundFailure::Unknown(
                     "the router's reply has an impossible position".to_owned(),
@@ -225,7 +225,7 @@ fn record_attempt(items: &mut Undecided, round: &[usize], attempt: Attempt) -> O
             }
         }
         Attempt::Reply(RouterReply::Error(error)) => {
-            return items.answer(round, vec![Err(error); round.len()], wall_clock());
+            return items.handle_answers(round, vec![Err(error); round.len()], wall_clock());
         }
         Attempt::Reply(_) => {
             RoundFailure::Unknown("the router's reply is of another kind".to_owned())
@@ -233,7 +233,7 @@ fn record_attempt(items: &mut Undecided, round: &[usize], attempt: Attempt) -> O
         Attempt::NotSent(reason) => RoundFailure::NotExecuted(reason),
         Attempt::Lost(reason) => RoundFailure::Unknown(reason),
     };
-    items.fail(round, &failure);
+    items.handle_failure(round, &failure);
     Some(0)
 }
 

@@ -1,13 +1,16 @@
 //! What other chains and clients get from a ledger: messages, and proofs of rows and of the route
 //! table.
 
-use tributary_chain::channel::DELIVERY_PROOF_BYTES_MAX;
+use tributary_chain::channel::{DELIVERY_BYTES_MAX, DELIVERY_PROOF_BYTES_MAX, OutboxSlice};
 use tributary_chain::merkle::{MerklePath, TreeCommitment};
 use tributary_chain::{Certificate, ChannelLeaf, Delivery, Header, Message};
 use tributary_types::{AccountId, ChainId, Hash};
 
 use crate::ledger::{ChainState, Ledger};
 use crate::proof::{ProvedLeaf, RoutesProofParts, StateProofParts};
+
+/// Most bytes of messages and hashes in one delivery. The rest of it is for the proof.
+const SLICE_BYTES_MAX: usize = DELIVERY_BYTES_MAX - (16 << 10);
 
 /// The part of a delivery that the ledger has, as of its last block. Header and certificate are
 /// missing.
@@ -63,6 +66,19 @@ impl Ledger {
             path,
             channels,
         })
+    }
+
+    /// The messages for a delivery with an earlier header, whose last message is `through`. The
+    /// acknowledged ones are left out: the peer has them. `None` if the chain is not a peer.
+    #[must_use]
+    pub fn messages_through(&self, peer: ChainId, after: u64, through: u64) -> Option<OutboxSlice> {
+        let outbox = self.core.channels.outbox(peer)?;
+        let after = after.max(outbox.acknowledged_sequence());
+        let mut slice = outbox.slice(after, SLICE_BYTES_MAX - DELIVERY_PROOF_BYTES_MAX)?;
+        let wanted = usize::try_from(through.saturating_sub(after)).unwrap_or(usize::MAX);
+        slice.messages.truncate(wanted);
+        slice.tail.truncate(wanted - slice.messages.len());
+        Some(slice)
     }
 
     /// Proves a user, issuer or control account. `None` if it does not exist or the header has no

@@ -1,4 +1,4 @@
-//! Layer 4: the messages between processes, with one pair of enums for each kind of connection.
+//! Layer 3: the messages between processes, with one pair of enums for each kind of connection.
 //!
 //! | connection | request | reply |
 //! | --- | --- | --- |

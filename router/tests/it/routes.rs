@@ -6,12 +6,11 @@ use tributary_chain::{Certificate, Header};
 use tributary_ledger::RoutesProof;
 use tributary_ledger::roots::StateParts;
 use tributary_router::RouterLimits;
-use tributary_router::frontend::REROUTES_MAX;
 use tributary_routing::RouteTable;
 use tributary_types::{BlockHeight, ChainId, Hash, OutcomeCode, TimeMs};
 use tributary_wire::router::Outcome;
 
-use crate::node::Fault;
+use crate::node::{Fault, ScriptedChain};
 use crate::setup::{
     CHAIN, Cluster, HF_CHAIN, OTHER_CHAIN, VALIDATORS, eventually, id, payment, validator_key,
 };
@@ -121,22 +120,25 @@ async fn the_router_asks_only_if_a_chain_uses_a_newer_table() {
 }
 
 #[tokio::test]
-async fn slots_that_keep_moving_are_followed_a_limited_number_of_times() {
+async fn slots_that_keep_moving_are_followed() {
+    const MOVES: u64 = 4;
     let cluster = proved(RouterLimits::default()).await;
     let (world, front_end) = (&cluster.world, cluster.front_end("a"));
-    let rounds = 0..=u64::from(REROUTES_MAX);
+    let rounds = 0..MOVES;
     let owners = |round| if round % 2 == 0 { [CHAIN, OTHER_CHAIN] } else { [OTHER_CHAIN, CHAIN] };
     for round in rounds.clone() {
         world.plan(owners(round)[0], Fault::Moved(round + 2));
     }
     let asked = tokio::spawn(async move { front_end.pay_one(payment(1)).await });
-    for round in rounds.clone().take(REROUTES_MAX as usize) {
+    for round in rounds {
         world.show_routes(prove(&cluster, round + 2, owners(round + 1), HF_CHAIN));
         eventually(|| version(&cluster) == round + 2).await;
+        let arrived = |chain: &mut ScriptedChain| chain.received.len() as u64 > round.div_ceil(2);
+        eventually(|| world.with(owners(round + 1)[0], arrived)).await;
     }
-    assert_eq!(asked.await.unwrap().unwrap().receipt.code, OutcomeCode::Moved);
+    assert_eq!(asked.await.unwrap().unwrap().receipt.code, OutcomeCode::Committed);
     let received = |chain| world.with(chain, |chain| chain.received.len());
-    assert_eq!(received(CHAIN) + received(OTHER_CHAIN), 1 + REROUTES_MAX as usize);
+    assert_eq!((received(CHAIN) + received(OTHER_CHAIN)) as u64, 1 + MOVES);
 }
 
 #[tokio::test]

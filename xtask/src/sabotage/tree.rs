@@ -9,13 +9,15 @@ use anyhow::{Context, Result};
 use crate::repository::Repository;
 
 /// The simulator and all crates that it uses.
-const MEMBERS: [&str; 7] = [
+const MEMBERS: [&str; 9] = [
     "crates/types",
     "crates/chain",
     "crates/routing",
     "crates/ledger",
     "crates/replica",
     "crates/testing",
+    "crates/wire",
+    "crates/decisions",
     "sim",
 ];
 
@@ -103,7 +105,8 @@ mod tests {
         let copied = manifest_of_copy("a = 1\nmembers = [\n  \"cli\",\n]\nb = 2\n").unwrap();
         let expected = "a = 1\nmembers = [\"crates/types\", \"crates/chain\", \
                         \"crates/routing\", \"crates/ledger\", \"crates/replica\", \
-                        \"crates/testing\", \"sim\"]\nb = 2\n";
+                        \"crates/testing\", \"crates/wire\", \"crates/decisions\", \
+                        \"sim\"]\nb = 2\n";
         assert_eq!(copied, expected);
         assert!(manifest_of_copy("[workspace]").is_err());
     }

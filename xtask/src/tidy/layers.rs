@@ -9,17 +9,18 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 24] = [
+const LAYERS: [(&str, u8); 25] = [
     ("tributary-types", 0),
     ("tributary-chain", 1),
     ("tributary-routing", 1),
     ("tributary-ledger", 2),
     ("tributary-replica", 3),
     (TEST_DATA, 3),
+    ("tributary-wire", 3),
     ("tributary-allocator", 4),
     ("tributary-storage", 4),
     ("tributary-transport", 4),
-    ("tributary-wire", 4),
+    (DECISIONS, 4),
     ("tributary-service", 4),
     ("tributary-host", 5),
     ("tributary-client", 5),
@@ -42,6 +43,8 @@ const SERVICES: u8 = 6;
 /// then in code that every other host runs too.
 const SIMULATOR: &str = "tributary-sim";
 const PURE_MAX: u8 = 3;
+/// The only pure crate above [`PURE_MAX`].
+const DECISIONS: &str = "tributary-decisions";
 
 const TEST_DATA: &str = "tributary-testing";
 /// Programs that only test: they may contain [`TEST_DATA`].
@@ -69,7 +72,7 @@ fn check_package(package: &Package, layers: &BTreeMap<&str, u8>) -> Vec<Finding>
             continue;
         }
         let is_sideways = other == own && dependency.is_dev && own != SERVICES;
-        let is_impure = name == SIMULATOR && other > PURE_MAX;
+        let is_impure = name == SIMULATOR && other > PURE_MAX && dependency.name != DECISIONS;
         if (other < own && !is_impure) || is_sideways {
             continue;
         }
@@ -120,6 +123,8 @@ mod tests {
     #[test]
     fn the_simulator_drives_the_pure_layers_only() {
         assert!(check_one("tributary-sim", &["tributary-replica"]).is_empty());
+        assert!(check_one("tributary-sim", &["tributary-decisions"]).is_empty());
+        assert_eq!(check_one("tributary-sim", &["tributary-transport"]).len(), 1);
         assert_eq!(check_one("tributary-sim", &["tributary-host"]).len(), 1);
     }
 

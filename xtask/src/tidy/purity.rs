@@ -12,12 +12,14 @@ use super::Finding;
 use crate::repository::Repository;
 use crate::source::{Source, Token, pattern};
 
-const PURE_FOLDERS: [&str; 5] = [
+const PURE_FOLDERS: [&str; 7] = [
     "crates/types/src/",
     "crates/chain/src/",
     "crates/routing/src/",
     "crates/ledger/src/",
     "crates/replica/src/",
+    "crates/wire/src/",
+    "crates/decisions/src/",
 ];
 
 /// Forbidden everywhere, also in macro calls.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tributary_chain::channel::{DELIVERY_BYTES_MAX, OutboxSlice};
+use tributary_chain::channel::OutboxSlice;
 use tributary_chain::{Certificate, Header};
 use tributary_replica::store::LogWrite;
 use tributary_replica::{Effect, ExecutedBlock, PeerMessage, Reply, RequestId};
@@ -18,8 +18,6 @@ use crate::archive::ArchiveJob;
 use crate::archive::checkpoints::CheckpointJob;
 use crate::log::{LogJob, SLOW_SYNC, SLOW_SYNC_INLINE};
 
-/// Most bytes of messages and hashes in one delivery. The rest of it is for the proof.
-const SLICE_BYTES_MAX: usize = DELIVERY_BYTES_MAX - (16 << 10);
 /// Largest log write, in bytes of entries, that a chain makes itself instead of handing it to
 /// the log's thread. Also the largest input that runs inline. Anything larger takes longer than
 /// the way to another thread and back.
@@ -211,20 +209,8 @@ impl ChainDriver {
         }
     }
 
-    /// The unacknowledged messages in `range`, and only the hashes of those that do not fit.
-    /// Pruned messages are left out: the receiver has them. `None` if there is no such peer.
-    /// The outbox may be ahead of the header that the messages are wanted for.
     pub(super) fn messages(&self, range: MessageRange) -> Option<OutboxSlice> {
-        let ledger = self.replica.ledger();
-        let channels = ledger.channel_status();
-        let channel = channels.iter().find(|channel| channel.peer == range.peer)?;
-        let after = range.after.max(channel.acknowledged);
-        let outgoing = ledger.outgoing(range.peer, after, SLICE_BYTES_MAX)?;
-        let (mut messages, mut tail) = (outgoing.messages, outgoing.tail);
-        let wanted = usize::try_from(range.through.saturating_sub(after)).unwrap_or(usize::MAX);
-        messages.truncate(wanted);
-        tail.truncate(wanted - messages.len());
-        Some(OutboxSlice { first_sequence: outgoing.first_sequence, messages, tail })
+        self.replica.ledger().messages_through(range.peer, range.after, range.through)
     }
 
     pub(super) fn answer<T>(&self, to: ReplySender<T>, result: Result<T, NodeError>) {

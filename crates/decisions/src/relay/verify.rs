@@ -1,4 +1,4 @@
-//! Checks a delivery before the relay sends it. Pure.
+//! Checks a delivery before the relay sends it.
 //!
 //! The certificate in a delivery proves a header of the source chain. The header proves the
 //! channel's leaf: the number of the last message and a running digest of all messages. The digest

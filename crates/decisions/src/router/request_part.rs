@@ -1,6 +1,6 @@
-//! The part of a request that goes through one batch queue. Pure.
+//! The part of a request that goes through one batch queue.
 //!
-//! Each chain has one or more batch queues ([`crate::batch_queue`]). This keeps the payments of one
+//! Each chain has one or more batch queues. This keeps the payments of one
 //! payer in order:
 //!
 //! - All items of one payer on one chain go through the same queue.
@@ -87,6 +87,7 @@ impl QueueId {
 }
 
 /// Converts a payment index to the type that [`OwnerSignature`] has.
-pub(crate) fn payment_index(index: usize) -> u32 {
+#[must_use]
+pub fn payment_index(index: usize) -> u32 {
     u32::try_from(index).expect("requests and batches are limited far below 2^32 items")
 }

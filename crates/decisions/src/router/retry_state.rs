@@ -1,5 +1,4 @@
 //! Decides after each failed attempt whether to retry a request, and what to report in the end.
-//! Pure.
 //!
 //! A failed attempt either certainly did nothing, or may have executed. Once an attempt may have
 //! executed, the outcome is unknown until a reply comes: an error of a later attempt says nothing
@@ -43,7 +42,7 @@ impl RetryState {
     }
 
     /// The replica answered with an error.
-    pub fn node_error(&mut self, error: &NodeError) -> NextStep {
+    pub fn handle_node_error(&mut self, error: &NodeError) -> NextStep {
         self.last = LastError::Other(error.to_string());
         match error {
             NodeError::NotLeader { leader, .. } => NextStep::OtherReplica(*leader),
@@ -68,13 +67,13 @@ impl RetryState {
     }
 
     /// The request was not sent.
-    pub fn not_sent(&mut self, reason: String) -> NextStep {
+    pub fn handle_not_sent(&mut self, reason: String) -> NextStep {
         self.last = LastError::Other(reason);
         NextStep::OtherReplica(None)
     }
 
     /// The request was sent, and no usable reply came.
-    pub fn no_reply(&mut self, reason: String) -> NextStep {
+    pub fn handle_no_reply(&mut self, reason: String) -> NextStep {
         self.last = LastError::Other(reason);
         self.may_have_executed = true;
         NextStep::OtherReplica(None)
@@ -119,8 +118,9 @@ mod tests {
     fn each_error_of_a_node_leads_to_one_step() {
         let chain = ChainId::new(1);
         let refused = |reason: &str| NextStep::Fail(RouterError::Refused(reason.to_owned()));
-        let check =
-            |error: NodeError, step: NextStep| assert_eq!(retry_state().node_error(&error), step);
+        let check = |error: NodeError, step: NextStep| {
+            assert_eq!(retry_state().handle_node_error(&error), step)
+        };
         check(NodeError::NotLeader { chain, leader: Some(2) }, NextStep::OtherReplica(Some(2)));
         check(NodeError::NotLeader { chain, leader: None }, NextStep::OtherReplica(None));
         check(NodeError::UnknownChain(chain), NextStep::OtherReplica(None));
@@ -139,18 +139,18 @@ mod tests {
     #[test]
     fn overload_is_reported_only_if_nothing_can_have_executed() {
         let mut state = retry_state();
-        state.node_error(&OVERLOADED);
+        state.handle_node_error(&OVERLOADED);
         assert_eq!(state.timeout_error(), RouterError::Overloaded { retry_after_ms: 9 });
-        state.no_reply("disconnected".into());
-        state.node_error(&OVERLOADED);
+        state.handle_no_reply("disconnected".into());
+        state.handle_node_error(&OVERLOADED);
         assert!(is_unknown(&state.timeout_error()));
     }
 
     #[test]
     fn a_refusal_after_a_lost_attempt_leaves_the_outcome_unknown() {
         let mut state = retry_state();
-        state.no_reply("disconnected".into());
-        let step = state.node_error(&NodeError::Refused("key".into()));
+        state.handle_no_reply("disconnected".into());
+        let step = state.handle_node_error(&NodeError::Refused("key".into()));
         assert!(matches!(step, NextStep::Fail(error) if is_unknown(&error)));
     }
 }

@@ -1,12 +1,7 @@
 //! Step 4 of a payment's path: splits a request into one part for each batch queue, and collects
-//! the results in the order of the request. Pure.
+//! the results in the order of the request.
 //!
-//! If a chain refuses items as `moved`, [`SplitRequest::reroute_moved`] routes them again by a
-//! newer table, under the same ids. The payments of one payer stay in order: a part executes in one
-//! block under one route table, so all items of a payer in that part are refused as `moved`
-//! together.
-
-mod redirects;
+//! Items that a chain refuses as `moved` get new parts from [`super::redirects`].
 
 use std::num::NonZero;
 
@@ -14,12 +9,11 @@ use tributary_chain::Operation;
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::terms::{self, PaymentTerms};
 use tributary_routing::RouteTable;
-use tributary_types::{ChainId, Detail, OutcomeCode, PaymentRecord, Receipt};
+use tributary_types::{ChainId, PaymentRecord};
 use tributary_wire::router::{Outcome, RouterError};
 
-pub use self::redirects::Redirects;
-use crate::request_part::{QueueId, RoutedPart, payment_index};
-use crate::validation::{account_of_operation, chain_of_operation, chain_of_payment};
+use crate::router::request_part::{QueueId, RoutedPart, payment_index};
+use crate::router::validation::{account_of_operation, chain_of_operation, chain_of_payment};
 
 /// Most requests have parts for at most this many queues.
 const PARTS_USUAL: usize = 4;
@@ -45,8 +39,6 @@ pub struct SplitRequest {
     queues_per_chain: NonZero<u8>,
     /// Expected number of items in one part. New parts reserve memory for as many.
     part_size: usize,
-    /// Version of the route table that the request was last split by.
-    version: u64,
     /// Ascending by queue. A sorted list, because most requests have few parts and many have a
     /// single item: a tree would take a kilobyte for it.
     parts: Vec<(QueueId, RoutedPart)>,
@@ -55,7 +47,7 @@ pub struct SplitRequest {
 
 impl SplitRequest {
     /// Splits payments into parts. Malformed payments get their result at once. The caller has
-    /// checked the lists: see [`crate::validation`].
+    /// checked the lists: see [`crate::router::validation`].
     #[must_use]
     pub fn payments(
         records: Vec<PaymentRecord>,
@@ -82,52 +74,45 @@ impl SplitRequest {
 
     /// The parts to send now, ascending by queue.
     #[must_use]
-    pub fn take_parts(&mut self) -> Vec<(QueueId, RoutedPart)> {
+    pub fn poll_parts(&mut self) -> Vec<(QueueId, RoutedPart)> {
         std::mem::take(&mut self.parts)
     }
 
     /// Records the outcomes of a part. `items` are the indexes of its items in the request.
-    pub fn set_outcomes(&mut self, items: &[usize], outcomes: impl IntoIterator<Item = Outcome>) {
+    pub fn handle_outcomes(
+        &mut self,
+        items: &[usize],
+        outcomes: impl IntoIterator<Item = Outcome>,
+    ) {
         for (index, outcome) in items.iter().zip(outcomes) {
             self.results[*index] = Some(Ok(outcome));
         }
     }
 
     /// Records the same error for all items of a part.
-    pub fn set_error(&mut self, items: &[usize], error: &RouterError) {
+    pub fn handle_error(&mut self, items: &[usize], error: &RouterError) {
         for index in items {
             self.results[*index] = Some(Err(error.clone()));
         }
     }
 
-    /// The latest route table version by which a chain refused items as `moved`. `None` if there
-    /// are no such items, or if the request was already split by that version.
-    #[must_use]
-    pub fn newer_version(&self) -> Option<u64> {
-        let outcomes = self.results.iter().flatten().flatten();
-        let versions = outcomes.filter_map(|outcome| moved_version(&outcome.receipt));
-        versions.max().filter(|version| *version > self.version)
+    /// The outcomes so far, each with the index of its item.
+    pub(super) fn outcomes(&self) -> impl Iterator<Item = (usize, &Outcome)> {
+        let results = self.results.iter().enumerate();
+        results.filter_map(|(index, result)| Some((index, result.as_ref()?.as_ref().ok()?)))
     }
 
-    /// Routes the items again that were refused as `moved`, if `routes` gives them another chain.
-    /// They keep their old result until the new one arrives. Returns the number of these items.
-    pub fn reroute_moved(&mut self, routes: &RouteTable) -> usize {
-        self.version = routes.version();
-        let mut rerouted = 0;
-        for index in 0..self.results.len() {
-            let Some(Ok(outcome)) = &self.results[index] else { continue };
-            if moved_version(&outcome.receipt).is_none() {
-                continue;
-            }
-            match self.items.queue_id(index, routes, self.queues_per_chain) {
-                Ok(queue_id) if queue_id.chain != outcome.chain => {
-                    self.add(queue_id, index);
-                    rerouted += 1;
-                }
-                _ => {}
-            }
-        }
-        rerouted
+    pub(super) fn result(&self, index: usize) -> Option<&Result<Outcome, RouterError>> {
+        self.results[index].as_ref()
+    }
+
+    /// The batch queue of an item by this route table.
+    pub(super) fn queue_id(
+        &self,
+        index: usize,
+        routes: &RouteTable,
+    ) -> Result<QueueId, RouterError> {
+        self.items.queue_id(index, routes, self.queues_per_chain)
     }
 
     /// One result per item, in the order of the request.
@@ -145,10 +130,10 @@ impl SplitRequest {
     ) -> Self {
         let parts = Vec::with_capacity(count.min(PARTS_USUAL));
         let part_size = usual_part_size(count, routes, queues_per_chain);
-        let (version, results) = (routes.version(), vec![None; count]);
-        let mut request = Self { items, queues_per_chain, part_size, version, parts, results };
+        let results = vec![None; count];
+        let mut request = Self { items, queues_per_chain, part_size, parts, results };
         for index in 0..count {
-            match request.items.queue_id(index, routes, queues_per_chain) {
+            match request.queue_id(index, routes) {
                 Ok(queue_id) => request.add(queue_id, index),
                 Err(error) => request.results[index] = Some(Err(error)),
             }
@@ -157,7 +142,7 @@ impl SplitRequest {
     }
 
     /// Appends an item to the part for its queue.
-    fn add(&mut self, queue_id: QueueId, index: usize) {
+    pub(super) fn add(&mut self, queue_id: QueueId, index: usize) {
         let place = match self.parts.binary_search_by_key(&queue_id, |(known, _)| *known) {
             Ok(place) => place,
             Err(place) => {
@@ -231,26 +216,19 @@ fn usual_part_size(count: usize, routes: &RouteTable, queues_per_chain: NonZero<
     part_size + part_size / 16
 }
 
-/// The version of the route table by which a chain refused an item as `moved`. `None` for any other
-/// outcome.
-#[must_use]
-pub fn moved_version(receipt: &Receipt) -> Option<u64> {
-    match (receipt.code == OutcomeCode::Moved).then(|| receipt.detail())? {
-        Detail::RoutesVersion(version) | Detail::MovedTo(_, version) => Some(version),
-        _ => None,
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
+    use crate::router::redirects::{Next, Redirects};
     use tributary_chain::operation::{OpenAccount, SetStatus};
     use tributary_chain::{AccountStatus, Action};
     use tributary_routing::table::SlotRange;
     use tributary_types::payment::Payment;
     use tributary_types::{
         AccountClass, AccountId, AccountName, Amount, AssetId, BlockHeight, InstitutionId,
-        PaymentId, PaymentKind, Position, Receipt, Reference, Signature, Slot, TimeMs,
+        OutcomeCode, PaymentId, PaymentKind, Position, Receipt, Reference, Signature, Slot, TimeMs,
     };
 
     const HF_CHAIN: ChainId = ChainId::new(9);
@@ -401,17 +379,16 @@ mod tests {
         let signatures = [OwnerSignature { payment: 4, signature }];
         let mut request =
             SplitRequest::payments(records.to_vec(), signatures.to_vec(), vec![], &routes(), TWO);
-        assert_eq!(request.newer_version(), None);
-        for (_, routed) in request.take_parts() {
+        for (_, routed) in request.poll_parts() {
             let codes = routed.items.iter().map(|item| match item {
                 0 => outcome(1, OutcomeCode::Committed, 7),
                 3 => outcome(1, OutcomeCode::Expired, 8),
                 5 => outcome(1, OutcomeCode::Moved, u128::MAX),
                 _ => outcome(1, OutcomeCode::Moved, 2),
             });
-            request.set_outcomes(&routed.items, codes);
+            request.handle_outcomes(&routed.items, codes);
         }
-        assert_eq!(request.newer_version(), Some(2));
+        let mut redirects = Redirects::default();
         // In the newer table `near` stays on its chain and `far` moves. An issue follows its user.
         let chains = [1, 2].map(ChainId::new);
         let slots = [0, Slot::COUNT / 4, Slot::COUNT / 4 - 1, Slot::COUNT - 1];
@@ -419,17 +396,67 @@ mod tests {
         let ranges = [(first, last, chains[0]), (middle, end, chains[1])];
         let ranges = ranges.map(|(first, last, chain)| SlotRange { first, last, chain });
         let newer = RouteTable::new(2, ranges.to_vec(), routes().hf_ranges().to_vec()).unwrap();
-        assert_eq!(request.reroute_moved(&newer), 3);
-        let parts = request.take_parts();
+        assert_eq!(redirects.poll(&mut request, &newer, Duration::ZERO), Next::Send(3));
+        assert_eq!(redirects.newest_version(), 2);
+        let parts = request.poll_parts();
         let items: Vec<_> =
             parts.iter().map(|(queue_id, routed)| (queue_id.chain, &routed.items)).collect();
         assert_eq!(items, [(chains[1], &vec![1, 2, 4])]);
         let part = &parts[0].1.part;
         assert_eq!(part.owner_signatures, [OwnerSignature { payment: 2, signature }]);
-        request.set_error(&[1, 2, 4], &RouterError::Overloaded { retry_after_ms: 1 });
-        assert_eq!(request.newer_version(), None, "it was already routed by the chain's own table");
+        request.handle_error(&[1, 2, 4], &RouterError::Overloaded { retry_after_ms: 1 });
+        assert_eq!(redirects.poll(&mut request, &newer, Duration::ZERO), Next::Finish);
         let results = request.finish();
         assert_eq!(results[5], Ok(outcome(1, OutcomeCode::Moved, u128::MAX)));
         assert_eq!(results[4], Err(RouterError::Overloaded { retry_after_ms: 1 }));
+    }
+
+    /// Answers one payment of chain 1 with each receipt in turn, and then always with the last.
+    /// Returns the chains that were asked, and the result.
+    fn follow(receipts: &[Receipt]) -> (Vec<u16>, Result<Outcome, RouterError>) {
+        let records = vec![record(user("a", 0), account(AccountClass::Hf, "m", 0))];
+        let mut request = SplitRequest::payments(records, vec![], vec![], &routes(), TWO);
+        let (mut redirects, mut waited, mut asked) = (Redirects::default(), Duration::ZERO, vec![]);
+        loop {
+            for (QueueId { chain, .. }, routed) in request.poll_parts() {
+                let receipt = receipts[asked.len().min(receipts.len() - 1)];
+                let answer = Outcome { receipt, ..outcome(chain.get(), receipt.code, 0) };
+                request.handle_outcomes(&routed.items, [answer]);
+                asked.push(chain.get());
+            }
+            match redirects.poll(&mut request, &routes(), waited) {
+                Next::Send(_) => {}
+                Next::Wait(pause) => waited += pause,
+                Next::Finish => return (asked, request.finish().remove(0)),
+            }
+        }
+    }
+
+    fn moved_to(chain: u16, version: u64) -> Receipt {
+        Receipt::moved_to(ChainId::new(chain), version)
+    }
+
+    #[test]
+    fn both_kinds_of_moved_are_followed_in_any_order() {
+        let [unnamed, paid] = [(OutcomeCode::Moved, 1), (OutcomeCode::Committed, 0)]
+            .map(|(code, detail)| outcome(1, code, detail).receipt);
+        let mut receipts = [moved_to(2, 2), unnamed].repeat(4);
+        receipts.extend([moved_to(3, 2), paid]);
+        let (asked, result) = follow(&receipts);
+        assert_eq!(asked, [1, 2, 1, 2, 1, 2, 1, 2, 1, 3]);
+        assert_eq!(result.unwrap().receipt, paid);
+    }
+
+    #[test]
+    fn an_item_waits_at_a_chain_that_has_not_received_its_slot_and_ends_as_unknown() {
+        let (asked, result) = follow(&[moved_to(2, 5), moved_to(1, 4)]);
+        assert!(asked.len() > 3 && asked[1..].iter().all(|chain| *chain == 2), "{asked:?}");
+        assert!(matches!(result, Err(RouterError::OutcomeUnknown(_))), "{result:?}");
+    }
+
+    #[test]
+    fn moved_without_another_chain_is_the_result_if_no_newer_table_comes() {
+        let moved = outcome(1, OutcomeCode::Moved, 2);
+        assert_eq!(follow(&[moved.receipt]), (vec![1], Ok(moved)));
     }
 }

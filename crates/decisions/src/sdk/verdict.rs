@@ -43,6 +43,14 @@ pub struct LocatedOutcome {
     pub receipt: Receipt,
 }
 
+impl LocatedOutcome {
+    /// The outcome that a chain has found.
+    #[must_use]
+    pub const fn new(chain: ChainId, found: &PaymentFound) -> Self {
+        Self { chain, position: found.position, time: found.time, receipt: found.receipt }
+    }
+}
+
 /// The old name of [`LocatedOutcome`].
 #[deprecated(note = "renamed: use `LocatedOutcome`")]
 pub type Located = LocatedOutcome;
@@ -103,6 +111,19 @@ pub struct PaymentReport {
     pub others: Vec<Payment>,
 }
 
+impl PaymentReport {
+    /// A report with these fields.
+    #[must_use]
+    pub const fn new(
+        id: PaymentId,
+        payment: Option<Payment>,
+        verdict: Verdict,
+        others: Vec<Payment>,
+    ) -> Self {
+        Self { id, payment, verdict, others }
+    }
+}
+
 /// Writes the verdict, and beside it `never_executed: true` if that is certain.
 fn with_never_executed<S: Serializer>(verdict: &Verdict, serializer: S) -> Result<S::Ok, S::Error> {
     #[derive(Serialize)]
@@ -157,7 +178,8 @@ pub fn judge(
         let in_transit = decisive.found.receipt.code == OutcomeCode::InTransit;
         in_transit && other.found.payment == payment && other.found.receipt.code.is_committed()
     });
-    let located = credited.unwrap_or(decisive).located();
+    let KnownOutcome { chain, found } = credited.unwrap_or(decisive);
+    let located = LocatedOutcome::new(*chain, found);
     let verdict = match located.receipt.code {
         code if code.is_committed() => Verdict::Committed(located),
         code if code.is_pending() => Verdict::Pending(located),
@@ -194,11 +216,6 @@ impl KnownOutcome {
             _ => 3,
         };
         (rank, !code.is_committed() && !code.is_pending())
-    }
-
-    fn located(&self) -> LocatedOutcome {
-        let PaymentFound { receipt, position, time, .. } = self.found;
-        LocatedOutcome { chain: self.chain, position, time, receipt }
     }
 }
 

@@ -1,5 +1,4 @@
 //! Step 3 of a payment's path: checks the form of each payment and operation, and finds its chain.
-//! Pure.
 //!
 //! The router refuses only what no chain could read or own: a record that does not parse, an
 //! account that belongs to no chain, an operation on the wrong class of account. Whether a payment

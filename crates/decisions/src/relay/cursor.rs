@@ -1,4 +1,4 @@
-//! How far the messages of one channel are delivered. Pure. It is not stored: a relay reads it from
+//! How far the messages of one channel are delivered. It is not stored: a relay reads it from
 //! the destination chain again.
 
 use tributary_chain::{Delivery, Message};
@@ -81,7 +81,7 @@ fn sent_at(delivery: &Delivery) -> TimeMs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::verify::samples::{delivery, keys, message, outbox, set};
+    use crate::relay::verify::samples::{delivery, keys, message, outbox, set};
 
     /// A delivery of the messages `after + 1..=sent`. It acknowledges message 4; its header is from
     /// 5,000 ms.

@@ -1,0 +1,33 @@
+//! Layer 4: what routers, relays and the SDK decide: where to send an item, when to repeat it, and
+//! whether it may have executed.
+//!
+//! The crate is pure, so the simulator runs the same decisions as the programs. The caller sends,
+//! waits and tells the time. `handle_*` takes what came in, and `poll_*` gives what to do next.
+
+/// In the order of a payment's path.
+pub mod router {
+    pub mod quota;
+
+    pub mod validation;
+
+    pub mod request_part;
+    pub mod split_request;
+
+    pub mod retry_state;
+
+    pub mod redirects;
+}
+
+pub mod relay {
+    pub mod cursor;
+
+    pub mod verify;
+}
+
+/// The SDK exports most of it.
+#[warn(missing_docs)]
+pub mod sdk {
+    pub mod undecided;
+
+    pub mod verdict;
+}

@@ -1,0 +1,175 @@
+//! Signs batches, and sends the same bytes to the leader of the chain until [`RetryState`] or the
+//! number of attempts ends that.
+
+use std::sync::Arc;
+
+use tributary_chain::Batch;
+use tributary_decisions::router::request_part::RequestPart;
+use tributary_decisions::router::retry_state::{NextStep, RetryState};
+use tributary_types::{ChainId, Encode, InstitutionId};
+use tributary_wire::BatchOutcomes;
+use tributary_wire::router::{Outcome, RouterError};
+
+use super::Router;
+use crate::cluster::institution_key;
+use crate::context::Context;
+use crate::event::{Answer, Ask};
+use crate::liars::{self, clients::Lie};
+use crate::orders::OrderNumber;
+
+/// How long the router waits for one replica before it tries another.
+const ATTEMPT_US: u64 = 1_200_000;
+const ATTEMPTS_MAX: u32 = 8;
+/// Longest pause between two attempts.
+const PAUSE_US_MAX: u64 = 150_000;
+
+/// A batch without a final answer.
+pub(super) struct PendingBatch {
+    origin: Origin,
+    chain: ChainId,
+    bytes: Arc<[u8]>,
+    retry_state: RetryState,
+    attempt: u32,
+    /// The open call; zero for none.
+    call: u64,
+}
+
+pub(super) enum Origin {
+    /// With the indexes of its items in the request.
+    Part {
+        request: u64,
+        items: Vec<usize>,
+    },
+    Forwarded {
+        client: u16,
+        orders: Vec<OrderNumber>,
+    },
+    Forged(Lie),
+}
+
+impl Router {
+    pub(super) fn send_part(
+        &mut self,
+        origin: Origin,
+        chain: ChainId,
+        institution: InstitutionId,
+        part: RequestPart,
+        context: &mut Context,
+    ) {
+        let RequestPart { operations, payments, owner_signatures, terms } = part;
+        let empty = Batch::empty(chain, institution);
+        let batch = Batch { operations, payments, owner_signatures, terms, ..empty };
+        let key = institution_key(institution, liars::routers::key_number(institution, context));
+        let honest = batch.signed(&context.cluster.hash, &key);
+        let signed = liars::routers::signed(self.number, honest, context);
+        let forgery = liars::clients::remember_and_forge(&signed, context);
+        let mut bytes = signed.to_bytes();
+        liars::garble(&mut bytes, context);
+        self.begin(origin, chain, bytes, context);
+        if let Some(it) = forgery {
+            self.begin(Origin::Forged(it.lie), it.chain, it.batch.to_bytes(), context);
+        }
+    }
+
+    pub(super) fn batch_due(&mut self, task: u64, attempt: u32, context: &mut Context) {
+        let Some(batch) = self.batches.get_mut(&task).filter(|it| it.attempt == attempt) else {
+            return;
+        };
+        if std::mem::take(&mut batch.call) == 0 {
+            return self.attempt(task, context);
+        }
+        let step = batch.retry_state.handle_no_reply("no answer".to_owned());
+        self.retry(task, step, context);
+    }
+
+    pub(super) fn batch_answered(&mut self, call: u64, answer: Answer, context: &mut Context) {
+        let Some((&task, batch)) = self.batches.iter_mut().find(|(_, it)| it.call == call) else {
+            return;
+        };
+        batch.call = 0;
+        let outcomes = match answer {
+            Answer::Error(error) => {
+                let step = batch.retry_state.handle_node_error(&error);
+                return self.retry(task, step, context);
+            }
+            Answer::Receipts(submitted) => BatchOutcomes::new(submitted),
+            _ => None,
+        };
+        match outcomes {
+            Some(outcomes) => self.finish(task, Ok(outcomes.all().collect()), context),
+            None => context.checks.violate("replies", "no receipts answer a batch".to_owned()),
+        }
+    }
+
+    fn begin(&mut self, origin: Origin, chain: ChainId, bytes: Vec<u8>, context: &mut Context) {
+        let retry_state = RetryState::new(chain, u64::from(ATTEMPTS_MAX) * ATTEMPT_US / 1_000);
+        let bytes = bytes.into();
+        let batch = PendingBatch { origin, chain, bytes, retry_state, attempt: 0, call: 0 };
+        self.last_task += 1;
+        self.batches.insert(self.last_task, batch);
+        self.attempt(self.last_task, context);
+    }
+
+    fn attempt(&mut self, task: u64, context: &mut Context) {
+        let Some(mut batch) = self.batches.remove(&task) else { return };
+        let validator = self.leaders.get(&batch.chain).copied().unwrap_or(0);
+        let ask = Ask::Submit(Arc::clone(&batch.bytes));
+        batch.call = self.ask(batch.chain, validator, ask, context);
+        batch.attempt += 1;
+        self.set_timer(ATTEMPT_US, task, batch.attempt, context);
+        self.batches.insert(task, batch);
+    }
+
+    fn retry(&mut self, task: u64, step: NextStep, context: &mut Context) {
+        let Some(batch) = self.batches.get(&task) else { return };
+        let longest_us = match step {
+            NextStep::Fail(error) => return self.finish(task, Err(error), context),
+            NextStep::SameReplica { wait_ms } => wait_ms * 1_000,
+            NextStep::OtherReplica(hint) => {
+                let leader = self.leaders.entry(batch.chain).or_insert(0);
+                *leader = hint.unwrap_or((*leader + 1) % context.cluster.replicas());
+                PAUSE_US_MAX
+            }
+        };
+        if batch.attempt == ATTEMPTS_MAX {
+            return self.finish(task, Err(batch.retry_state.timeout_error()), context);
+        }
+        let pause_us = context.process_prng.between(longest_us / 4, longest_us);
+        self.set_timer(pause_us, task, batch.attempt, context);
+    }
+
+    fn finish(
+        &mut self,
+        task: u64,
+        result: Result<Vec<Outcome>, RouterError>,
+        context: &mut Context,
+    ) {
+        let Some(batch) = self.batches.remove(&task) else { return };
+        match batch.origin {
+            Origin::Part { request: task, items } => {
+                let Some(request) = self.requests.get_mut(&task) else { return };
+                match result {
+                    Ok(outcomes) => request.split.handle_outcomes(&items, outcomes),
+                    Err(error) => request.split.handle_error(&items, &error),
+                }
+                request.open_parts -= 1;
+                self.advance(task, context);
+            }
+            Origin::Forwarded { client, orders } => {
+                let results = match result {
+                    Ok(outcomes) => outcomes.into_iter().map(Ok).collect(),
+                    Err(error) => vec![Err(error); orders.len()],
+                };
+                self.tell(client, &orders, results, context);
+            }
+            Origin::Forged(lie) => match result {
+                Ok(outcomes) => {
+                    let receipts: Vec<_> = outcomes.iter().map(|it| it.receipt).collect();
+                    liars::clients::executed(&lie, &receipts, context);
+                }
+                Err(RouterError::Refused(_)) => liars::clients::not_admitted(&lie, context),
+                Err(_) => context.trace.count("lie: unanswered"),
+            },
+        }
+    }
+}
