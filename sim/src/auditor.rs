@@ -13,8 +13,8 @@ use tributary_chain::certificate::DESCENDANTS_MAX;
 use tributary_chain::{Body, Certificate, Header};
 use tributary_ledger::outcome::Subject;
 use tributary_ledger::{
-    BlockOutcomes, BooksReport, Genesis, Ledger, OutcomeProof, ProofError, RoutesProof, StateProof,
-    check_books,
+    BlockOutcomes, BooksReport, Genesis, Ledger, OutcomeProof, ProofError, RoutesProof, ShapeProof,
+    StateProof, check_books,
 };
 use tributary_replica::ExecutedBlock;
 use tributary_routing::{RouteTable, placement};
@@ -42,6 +42,8 @@ pub struct Auditor {
     /// The newest books of each chain.
     books: BTreeMap<ChainId, BooksReport>,
     older: Option<BooksReport>,
+    /// Proves the added chains.
+    pub shape: Option<Box<ShapeProof>>,
 }
 
 /// A proof that can be written as text.
@@ -84,6 +86,7 @@ impl Auditor {
             blocks: BTreeMap::new(),
             books: BTreeMap::new(),
             older: None,
+            shape: None,
         })
     }
 
@@ -145,9 +148,12 @@ impl Auditor {
         {
             check_line(&payment, receipt)?;
         }
+        let shape = self.shape_for(&block.header);
         let prove = |index| {
             let (header, after) = (block.header.clone(), after.to_vec());
-            OutcomeProof::from_block(header, after, certificate.clone(), &body, &outcomes, index)
+            let votes = certificate.clone();
+            let proof = OutcomeProof::from_block(header, after, votes, &body, &outcomes, index)?;
+            Some(OutcomeProof { shape: shape.clone(), ..proof })
         };
         // A payment that occurs twice in a block is refused twice with equal receipts, so both
         // proofs hold.
@@ -190,9 +196,12 @@ impl Auditor {
         if last != Some(ledger.last_position(&account)) {
             return Err(format!("the history of {account} ends at {last:?}"));
         }
-        self.check_proof(&parts.certified(header.clone(), Vec::new(), certificate.clone()), |_| {
-            false
-        })
+        let proof = parts.certified(header.clone(), Vec::new(), certificate.clone());
+        self.check_proof(&StateProof { shape: self.shape_for(header), ..proof }, |_| false)
+    }
+
+    fn shape_for(&self, header: &Header) -> Option<Box<ShapeProof>> {
+        self.shape.clone().filter(|_| self.genesis.chain(header.chain).is_none())
     }
 
     /// Audits the route table. A forged or older table must not replace it.
@@ -205,8 +214,9 @@ impl Auditor {
         let Some(parts) = ledger.prove_routes() else { return Ok(()) };
         let proof = parts.certified(header.clone(), Vec::new(), certificate.clone());
         self.check_proof(&proof, |_| false)?;
-        let (known, genesis) = (&self.genesis.routes, &self.genesis);
-        proof.verify_after(genesis, known).map_err(|error| error.to_string())?;
+        let genesis = &self.genesis;
+        let known =
+            proof.verify_after(genesis, &genesis.routes).map_err(|error| error.to_string())?;
         let mut chains = known.user_chains();
         chains.reverse();
         let table = |version| RouteTable::even(version, &chains, self.genesis.hf_chain()).ok();
@@ -360,6 +370,9 @@ fn forged_books(
 ) -> (&'static str, Vec<BooksReport>) {
     let penny = Amount::new(1).into();
     let place = prng.index(reports.len());
+    // The reports may be too old to know an added chain.
+    let mut peers = reports.iter().flat_map(|report| &report.channels);
+    let is_known = peers.any(|channel| channel.peer == reports[place].chain);
     let Some(report) = reports.get_mut(place) else { return ("no report", reports) };
     let books = report.assets.first_mut();
     let control = report.channels.first_mut().and_then(|channel| channel.control.first_mut());
@@ -383,7 +396,7 @@ fn forged_books(
             }
             "an older report"
         }
-        (4, ..) => {
+        (4, ..) if is_known => {
             reports.remove(place);
             "no report of a chain"
         }

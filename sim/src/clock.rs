@@ -47,6 +47,11 @@ impl Clock {
         };
     }
 
+    /// Sets the wall clock back.
+    pub const fn set_back(&mut self, ms: u64) {
+        self.offset_ms = self.offset_ms.saturating_sub_unsigned(ms);
+    }
+
     /// Sets the wall clock right. It still drifts.
     pub const fn repair(&mut self) {
         self.offset_ms = 0;

@@ -11,6 +11,7 @@ use tributary_replica::ReplicaConfig;
 use tributary_types::{AssetId, ChainId, Hash, InstitutionId, SigningKey};
 
 use crate::clock::START;
+use crate::prng::{Chance, Prng};
 use crate::scenario::Scenario;
 
 /// The asset of most accounts.
@@ -20,6 +21,9 @@ pub const EURO: AssetId = AssetId::new(2);
 pub const BANK: InstitutionId = InstitutionId::new(7);
 pub const SHOPS: InstitutionId = InstitutionId::new(8);
 
+const PLANNED_MAX: u64 = 3;
+const NEVER_UP: Chance = Chance::percent(25);
+
 #[derive(Debug)]
 pub struct Cluster {
     pub genesis: Genesis,
@@ -27,7 +31,12 @@ pub struct Cluster {
     pub hash: Hash,
     pub hf: ChainId,
     pub users: Vec<ChainId>,
+    /// Those of the genesis.
     pub chains: Vec<ChainId>,
+    /// The chains that the operator may add, ascending. Each has nodes of its own.
+    pub planned: Vec<ChainId>,
+    /// The planned chains whose nodes are never started.
+    never_up: Vec<ChainId>,
     /// The node that hosts each validator of each chain.
     homes: BTreeMap<(ChainId, u16), u16>,
     /// The chains and validators that each node hosts.
@@ -98,11 +107,17 @@ impl Cluster {
             ..tributary_testing::genesis(&users, hf, validators, institutions)
         };
         genesis.validate().map_err(|error| error.to_string())?;
+        let mut prng = Prng::new(scenario.seed).fork("planned");
+        let count = if scenario.growth { prng.between(1, PLANNED_MAX) } else { 0 };
+        let planned: Vec<_> = (hf.get() + 1..).zip(0..count).map(|it| ChainId::new(it.0)).collect();
+        let never_up = planned.iter().copied().filter(|_| prng.happens(NEVER_UP)).collect();
         let mut nodes: Vec<Vec<(ChainId, u16)>> = Vec::new();
-        for chain in &chains {
+        for chain in chains.iter().chain(&planned) {
             for validator in 0..scenario.replicas {
                 match nodes.get_mut(usize::from(validator)) {
-                    Some(node) if scenario.shared_nodes => node.push((*chain, validator)),
+                    Some(node) if scenario.shared_nodes && *chain <= hf => {
+                        node.push((*chain, validator))
+                    }
                     _ => nodes.push(vec![(*chain, validator)]),
                 }
             }
@@ -111,10 +126,22 @@ impl Cluster {
             .zip(&nodes)
             .flat_map(|(node, hosted)| hosted.iter().map(move |replica| (*replica, node)))
             .collect();
-        let set = |chain: &ChainId| Some((*chain, genesis.validator_set(*chain)?));
-        let sets = chains.iter().filter_map(set).collect();
+        let set = |chain: &ChainId| Some((*chain, ValidatorSet::new(0, validators(*chain)).ok()?));
+        let sets = chains.iter().chain(&planned).filter_map(set).collect();
         let (hash, replicas) = (genesis.hash(), scenario.replicas);
-        Ok(Self { genesis, hash, hf, users, chains, homes, nodes, sets, replicas })
+        Ok(Self {
+            genesis,
+            hash,
+            hf,
+            users,
+            chains,
+            planned,
+            never_up,
+            homes,
+            nodes,
+            sets,
+            replicas,
+        })
     }
 
     /// The node that hosts a validator; node 0 for an unknown validator.
@@ -127,6 +154,17 @@ impl Cluster {
     #[must_use]
     pub fn hosted(&self, node: u16) -> &[(ChainId, u16)] {
         self.nodes.get(usize::from(node)).map_or(&[], Vec::as_slice)
+    }
+
+    /// The planned chain that a node is for.
+    #[must_use]
+    pub fn added_chain_of(&self, node: u16) -> Option<ChainId> {
+        self.hosted(node).iter().map(|(chain, _)| *chain).find(|it| self.planned.contains(it))
+    }
+
+    #[must_use]
+    pub fn comes_up(&self, chain: ChainId) -> bool {
+        !self.never_up.contains(&chain)
     }
 
     #[must_use]
@@ -151,8 +189,7 @@ impl Cluster {
     }
 
     pub fn channels(&self) -> impl Iterator<Item = (ChainId, ChainId)> + '_ {
-        let pairs =
-            self.chains.iter().flat_map(|from| self.chains.iter().map(move |to| (*from, *to)));
+        let pairs = self.sets.keys().flat_map(|from| self.sets.keys().map(move |to| (*from, *to)));
         pairs.filter(|(from, to)| from != to)
     }
 

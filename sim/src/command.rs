@@ -44,6 +44,10 @@ struct Args {
     /// Whether every chain gets the newest rules; in half of the runs unless given.
     #[arg(long)]
     upgrades: Option<bool>,
+    /// Whether an operator adds chains and moves slots; in a quarter of the runs with upgrades
+    /// unless given. It implies upgrades.
+    #[arg(long)]
+    growth: Option<bool>,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -83,6 +87,7 @@ pub fn main() -> ExitCode {
         profile: args.faults.as_deref().and_then(Profile::named),
         faulty_ms: args.virtual_time.map(|seconds| seconds * 1_000),
         upgrades: args.upgrades,
+        growth: args.growth,
         wide: args.wide,
         long: args.long,
     };

@@ -5,6 +5,7 @@ use crate::check::Checks;
 use crate::cluster::Cluster;
 use crate::disk::Disk;
 use crate::event::Event;
+use crate::growth::Growth;
 use crate::liars::Memory;
 use crate::network::Network;
 use crate::orders::Orders;
@@ -26,6 +27,7 @@ pub struct Context {
     pub orders: Orders,
     /// Empty in a run without upgrades.
     pub archive: Archive,
+    pub growth: Growth,
     pub checks: Checks,
     /// The faults are over, and the cluster recovers.
     pub healing: bool,
@@ -43,14 +45,19 @@ impl Context {
         let root = Prng::new(scenario.seed);
         let cluster = Cluster::new(&scenario)?;
         let checks = Checks::new(&scenario, &cluster)?;
+        let disk = |node| match cluster.added_chain_of(node) {
+            Some(_) => Disk::absent(),
+            None => Disk::default(),
+        };
         Ok(Self {
             now_us: 0,
             schedule: Schedule::default(),
             network: Network::new(scenario.profile.network, root.fork("network")),
             trace: Trace::new(prints),
-            disks: (0..cluster.node_count()).map(|_| Disk::default()).collect(),
+            disks: (0..cluster.node_count()).map(disk).collect(),
             orders: Orders::default(),
             archive: Archive::default(),
+            growth: Growth::default(),
             checks,
             healing: false,
             process_prng: root.fork("processes"),
@@ -87,6 +94,12 @@ impl Context {
     /// Records something in the trace. `what` is part of the digest.
     pub fn note(&mut self, place: Place, chain: u16, what: &'static str, numbers: [u64; 2]) {
         self.trace.note(Note { at_us: self.now_us, what, place: (place, chain), numbers });
+    }
+
+    /// Whether the node exists. Those of an added chain exist from its birth.
+    #[must_use]
+    pub fn exists(&self, node: u16) -> bool {
+        self.disks.get(usize::from(node)).is_some_and(|disk| !disk.is_absent())
     }
 
     /// Panics if the node does not exist, which would be a bug of the simulator.

@@ -89,6 +89,17 @@ pub enum Part {
 }
 
 impl Disk {
+    /// The disk of a machine that is not set up yet.
+    #[must_use]
+    pub fn absent() -> Self {
+        Self { installed_at_us: u64::MAX, ..Self::default() }
+    }
+
+    #[must_use]
+    pub const fn is_absent(&self) -> bool {
+        self.installed_at_us == u64::MAX
+    }
+
     /// Loses this disk. An empty one replaces it, on which these chains must be recovered.
     pub fn replace(&mut self, chains: impl IntoIterator<Item = ChainId>, installed_at_us: u64) {
         // The lost disk may itself have been a replacement.

@@ -90,6 +90,7 @@ impl Node {
                 if context.scenario.upgrades {
                     context.archive.executed(&block, ledger, context.now_us);
                 }
+                context.observe_shape(ledger);
             }
             Effect::Certified { header, certificate } => {
                 hosted.certified(place, header, certificate, context);
@@ -204,6 +205,7 @@ impl HostedReplica {
         let ledger = self.replica.ledger();
         context.checks.certified(&header, &certificate, &context.cluster, node, ledger);
         context.archive.certified(&header, &certificate);
+        context.observe_births(&header, &certificate, ledger);
         self.publish(&header, &certificate);
         context.disk(node).certified(header, certificate);
         for (to, call, answer) in self.answer_outgoing_calls() {

@@ -271,13 +271,14 @@ impl World {
     fn can_spare(&self, node: u16) -> bool {
         let Context { cluster, .. } = &self.context;
         let liar = lying_validator(&self.context);
-        cluster.hosted(node).iter().all(|(chain, validator)| {
-            let hosts = |other: &u16| cluster.hosted(*other).iter().any(|(c, _)| c == chain);
-            let others = (0..cluster.node_count()).filter(|other| *other != node).filter(hosts);
-            let lost = others.filter(|other| self.is_lost(*other)).count();
-            let lies = liar.is_some_and(|liar| liar != *validator);
-            lost + usize::from(lies) < usize::from(cluster.spare())
-        })
+        self.context.exists(node)
+            && cluster.hosted(node).iter().all(|(chain, validator)| {
+                let hosts = |other: &u16| cluster.hosted(*other).iter().any(|(c, _)| c == chain);
+                let others = (0..cluster.node_count()).filter(|other| *other != node).filter(hosts);
+                let lost = others.filter(|other| self.is_lost(*other)).count();
+                let lies = liar.is_some_and(|liar| liar != *validator);
+                lost + usize::from(lies) < usize::from(cluster.spare())
+            })
     }
 
     /// Whether a node lacks data that was on its disk.
@@ -292,8 +293,9 @@ impl World {
     }
 
     fn random_node(&mut self) -> u16 {
-        let count = u64::from(self.context.cluster.node_count());
-        u16::try_from(self.fault_prng.below(count)).unwrap_or(0)
+        let nodes = 0..self.context.cluster.node_count();
+        let nodes: Vec<_> = nodes.filter(|node| self.context.exists(*node)).collect();
+        self.fault_prng.pick(&nodes).copied().unwrap_or(0)
     }
 }
 

@@ -33,6 +33,7 @@ mod serve;
 
 pub mod archive;
 pub mod client;
+pub mod growth;
 pub mod orders;
 pub mod relay;
 pub mod router;

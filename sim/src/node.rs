@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use tributary_ledger::Genesis;
 use tributary_replica::store::Checkpoint;
 use tributary_replica::{Replica, ReplicaConfig, Restored};
 use tributary_types::ChainId;
@@ -57,10 +58,16 @@ impl Node {
     #[must_use]
     pub fn new(number: u16, context: &Context) -> Self {
         let mut prng = Prng::new(context.scenario.seed).fork_nth("clock", u64::from(number));
+        let faults = &context.scenario.profile.clock;
+        let mut clock = Clock::new(faults, &mut prng);
+        if let Some(chain) = context.cluster.added_chain_of(number) {
+            let mut lag = Prng::new(context.scenario.seed).fork_nth("lag", chain.get().into());
+            clock.set_back(lag.between(0, faults.lag_ms_max));
+        }
         Self {
             number,
             life: 0,
-            clock: Clock::new(&context.scenario.profile.clock, &mut prng),
+            clock,
             paused_until_us: 0,
             is_dead: false,
             hosted: BTreeMap::new(),
@@ -99,7 +106,7 @@ impl Node {
                 self.start_wrongly(config.clone(), restored, context);
             }
             let replica = restored.map_err(|corrupt| corrupt.to_string()).and_then(|restored| {
-                let replica = Replica::new(config, &context.cluster.genesis, restored);
+                let replica = Replica::new(config, self.genesis(context), restored);
                 replica.map_err(|error| error.to_string())
             });
             match replica {
@@ -121,6 +128,12 @@ impl Node {
         }
     }
 
+    /// A node of an added chain has a birth file too.
+    fn genesis<'a>(&self, context: &'a Context) -> &'a Genesis {
+        let is_added = context.cluster.added_chain_of(self.number).is_some();
+        context.growth.birth.as_ref().filter(|_| is_added).unwrap_or(&context.cluster.genesis)
+    }
+
     /// Sometimes an operator first starts the process with a mistake, which must be refused.
     fn start_wrongly(&self, mut config: ReplicaConfig, restored: &Restored, context: &mut Context) {
         let turn = u64::from(self.number) << 32 | self.life << 16 | u64::from(config.chain.get());
@@ -132,7 +145,7 @@ impl Node {
         let Some(mistake) = mistakes::at_start(&mut config, &mut restored, &mut prng) else {
             return;
         };
-        match Replica::new(config, &context.cluster.genesis, restored) {
+        match Replica::new(config, self.genesis(context), restored) {
             Ok(_) => {
                 let text = format!("node {} starts chain {chain} with {mistake}", self.number);
                 context.checks.violate("restart", text);

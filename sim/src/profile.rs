@@ -54,6 +54,8 @@ pub struct ClockFaults {
     pub offset_ms_max: u64,
     /// Largest jump of a wall clock. At most one clock of a chain is far off at a time.
     pub jump_ms_max: u64,
+    /// How far all clocks of an added chain may be behind together.
+    pub lag_ms_max: u64,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -142,7 +144,12 @@ impl Profile {
                 sync_fails: Chance::NEVER,
                 checkpoint_fails: Chance::NEVER,
             },
-            clock: ClockFaults { drift_ppm_max: 20, offset_ms_max: 5, jump_ms_max: 0 },
+            clock: ClockFaults {
+                drift_ppm_max: 20,
+                offset_ms_max: 5,
+                jump_ms_max: 0,
+                lag_ms_max: 0,
+            },
             crash_between_effects: Chance::NEVER,
             faults: Vec::new(),
             liars: HONEST,
@@ -245,8 +252,12 @@ impl Profile {
     }
 
     fn with_clocks(mut self) -> Self {
-        self.clock =
-            ClockFaults { drift_ppm_max: 2_000, offset_ms_max: 150, jump_ms_max: 3_600_000 };
+        self.clock = ClockFaults {
+            drift_ppm_max: 2_000,
+            offset_ms_max: 150,
+            jump_ms_max: 3_600_000,
+            lag_ms_max: 10_000,
+        };
         self.faults.push((Fault::ClockJump, 5_000));
         self
     }

@@ -25,6 +25,8 @@ const TIMEOUT_US: u64 = 900_000;
 const OUTGOING_TIMEOUT_US: u64 = 2_000_000;
 /// Longest pause before the next attempt.
 const PAUSE_US_MAX: u64 = 200_000;
+/// Longest time until a relay learns of an added chain.
+const NEW_CHAINS_US_MAX: u64 = 1_000_000;
 
 pub struct Relay {
     number: u16,
@@ -103,6 +105,9 @@ impl Relay {
         }
         let replicas = context.cluster.replicas();
         let channel_relay = &mut self.channel_relays[channel];
+        if !context.is_relayed(channel_relay.from) || !context.is_relayed(channel_relay.to) {
+            return self.pause(channel, NEW_CHAINS_US_MAX, context);
+        }
         if channel_relay.call != 0 {
             // There was no answer: try another replica.
             channel_relay.turn = (channel_relay.turn + 1) % replicas;

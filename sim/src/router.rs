@@ -239,7 +239,10 @@ impl Router {
         results: Vec<OrderResult>,
         context: &mut Context,
     ) {
-        let outcomes = orders.iter().copied().zip(results).collect();
+        let outcomes: Vec<_> = orders.iter().copied().zip(results).collect();
+        context.checks.replied(outcomes.iter().filter_map(|(order, result)| {
+            Some((context.orders.get(*order)?.payment()?, *result.as_ref().ok()?))
+        }));
         let (from, to) = (Place::Router(self.number), Place::Client(client));
         context.send(from, to, Event::Outcomes { client, outcomes });
     }

@@ -41,8 +41,8 @@ impl Routes {
         !self.is_proved || self.wanted > self.held.version()
     }
 
-    /// Uses a table from now on if it is proved and not older. It is a violation if that is not the
-    /// cluster's true table.
+    /// Uses a table from now on if it is proved and not older. It is a violation if the HF chain never
+    /// had that table.
     pub fn offer(&mut self, proof: &RoutesProof, context: &mut Context) {
         let genesis = &context.cluster.genesis;
         let (what, table) = match proof.verify_after(genesis, &self.held) {
@@ -53,7 +53,7 @@ impl Routes {
             Err(_) => ("routes refused: another reason", None),
         };
         let Some(table) = table else { return context.trace.count(what) };
-        if *table != genesis.routes {
+        if context.growth.proved_routes.get(&table.version()) != Some(table) {
             let version = table.version();
             let text = format!("a router accepted a false table of version {version}");
             return context.checks.violate("proofs", text);

@@ -18,6 +18,12 @@ const PAUSES: [Chance; 2] = [Chance::percent(90), Chance::percent(30)];
 const UPGRADES: Chance = Chance::percent(50);
 /// Share of these whose genesis has them already.
 const NEWEST_GENESIS: Chance = Chance::percent(15);
+/// Share of runs with upgrades in which chains are added and slots move.
+const GROWTH: Chance = Chance::percent(25);
+/// Share of these whose genesis has the newest rules.
+const GROWS_AT_ONCE: Chance = Chance::percent(70);
+/// Longest id window of a run with growth, so that ids expire during moves.
+const GROWTH_WINDOW_S_MAX: u64 = 20;
 /// The last version of the rules without terms.
 const OLD_RULES_MAX: u64 = 5;
 
@@ -43,6 +49,8 @@ pub struct Scenario {
     pub parameters: Parameters,
     /// Whether every chain gets the newest rules, and front-ends use terms.
     pub upgrades: bool,
+    /// Whether an operator adds chains and moves slots. Only with `upgrades`.
+    pub growth: bool,
     pub limits: Limits,
     pub tick_ms: u64,
     /// Shortest election timeout, in ticks.
@@ -83,6 +91,7 @@ pub struct Overrides {
     pub profile: Option<Profile>,
     pub faulty_ms: Option<u64>,
     pub upgrades: Option<bool>,
+    pub growth: Option<bool>,
     /// Draw topologies of all sizes. Otherwise there are at least three chains of three replicas.
     pub wide: bool,
     /// Let some runs last many virtual minutes, most of them with pauses. Id windows pass, logs are
@@ -112,9 +121,15 @@ impl Scenario {
         let sleeps = given.long && sleep.happens(PAUSES[usize::from(!is_long)]);
         let mut rules = root.fork("rules");
         let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES));
+        let mut grows = root.fork("growth");
+        let growth = given.growth.unwrap_or(grows.happens(GROWTH) && upgrades);
+        let upgrades = upgrades || growth;
         let mut parameters = parameters(&mut root.fork("parameters"));
-        if upgrades && rules.happens(NEWEST_GENESIS) {
+        if upgrades && rules.happens(NEWEST_GENESIS) || growth && grows.happens(GROWS_AT_ONCE) {
             parameters.rules = RULES_MAX;
+        }
+        if growth {
+            parameters.id_window_back_ms = grows.between(5, GROWTH_WINDOW_S_MAX) * 1_000;
         }
         Self {
             seed,
@@ -129,6 +144,7 @@ impl Scenario {
             quiet_ms: if load.happens(Chance::percent(30)) { 0 } else { 3_000 },
             parameters,
             upgrades,
+            growth,
             limits: limits(&mut root.fork("limits")),
             tick_ms: shape.between(2, 5) * 10,
             election_ticks: u32::try_from(shape.between(10, 20)).unwrap_or(20),
@@ -164,6 +180,9 @@ impl Scenario {
         }
         if let Some(upgrades) = given.upgrades {
             command.push_str(&format!(" --upgrades {upgrades}"));
+        }
+        if let Some(growth) = given.growth {
+            command.push_str(&format!(" --growth {growth}"));
         }
         if given.wide {
             command.push_str(" --wide");

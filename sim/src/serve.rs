@@ -80,6 +80,8 @@ impl Node {
                 }
                 Ask::Routes => {
                     let proof = hosted.routes();
+                    let table = proof.as_ref().map(|it| (it.routes.version(), it.routes.clone()));
+                    context.growth.proved_routes.extend(table);
                     let shown = proof
                         .map(|proof| liars::routers::proof(hosted.validator, proof, context))
                         .map(Arc::new);

@@ -8,6 +8,7 @@ mod mistakes;
 mod operations;
 mod operator;
 mod payments;
+mod shape;
 mod terms;
 
 use std::collections::BTreeMap;
@@ -45,6 +46,8 @@ pub struct Workload {
     recent: Vec<OrderNumber>,
     /// When the operator next changes the rules of each chain.
     rules_due_us: BTreeMap<ChainId, u64>,
+    /// When the operator next looks at the shape.
+    shape_due_us: u64,
     has_opened: bool,
     has_issued: bool,
 }
@@ -83,6 +86,7 @@ impl Workload {
             directory: Directory::new(context),
             recent: Vec::new(),
             rules_due_us: operator::schedule(client, &mut prng.fork("operator"), context),
+            shape_due_us: 0,
             has_opened: false,
             has_issued: false,
         }

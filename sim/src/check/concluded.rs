@@ -15,6 +15,7 @@ use tributary_types::{
 use super::outcomes::with_terms;
 use crate::model::ids::is_kept;
 use crate::orders::{Item, Order, OrderNumber, refuses_terms};
+use crate::scenario::Scenario;
 
 /// The outcomes of each content, by chain. Several contents may have the same id.
 type Decided = BTreeMap<Hash, BTreeMap<ChainId, OutcomeCode>>;
@@ -22,6 +23,7 @@ type Decided = BTreeMap<Hash, BTreeMap<ChainId, OutcomeCode>>;
 #[derive(Debug)]
 pub struct Concluded {
     window_back_ms: u64,
+    growth: bool,
     decided: Decided,
     /// The contents of payments that were pending, by their contents without terms.
     pending: BTreeMap<Hash, Hash>,
@@ -48,9 +50,10 @@ struct Conclusion {
 }
 
 impl Concluded {
-    pub const fn new(window_back_ms: u64) -> Self {
+    pub const fn new(scenario: &Scenario) -> Self {
         Self {
-            window_back_ms,
+            window_back_ms: scenario.parameters.id_window_back_ms,
+            growth: scenario.growth,
             decided: Decided::new(),
             pending: BTreeMap::new(),
             undecided: BTreeSet::new(),
@@ -143,10 +146,11 @@ impl Concluded {
         Err(format!("answered {told} for {id} of chain {chain}, decided is {decided:?}"))
     }
 
-    /// Whether an id is older than the id window of the chain.
+    /// Whether an id is older than the id window of the chain. With growth, any chain may have had
+    /// its slot.
     fn is_past(&self, chain: ChainId, id: PaymentId) -> bool {
-        let time = self.times.get(&chain);
-        time.is_some_and(|time| id.time() < time.minus_ms(self.window_back_ms))
+        let mut times = self.times.iter().filter(|(other, _)| self.growth || **other == chain);
+        times.any(|(_, time)| id.time() < time.minus_ms(self.window_back_ms))
     }
 }
 

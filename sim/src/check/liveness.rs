@@ -1,9 +1,11 @@
 //! After the faults, the cluster recovers: all orders are decided, all statements have reached the
 //! HF chain, all channels are empty, all replicas are equal, upgrades are complete, holds have
-//! ended without further orders, and the block time of idle chains advances on request.
+//! ended without further orders, and the block time of idle chains advances on request. All moves
+//! end and all added chains become active, even beside one that never comes up.
 
 use std::collections::BTreeMap;
 
+use tributary_ledger::shape::ShapeView;
 use tributary_types::ChainId;
 
 use crate::client::Client;
@@ -32,6 +34,14 @@ pub fn under_way(cluster: &ClusterView<'_>) -> Option<String> {
         .or_else(|| unsettled(cluster))
         .or_else(|| not_upgraded(cluster.context))
         .or_else(|| unreleased(cluster.context))
+        .or_else(|| growing(cluster.context))
+}
+
+fn growing(context: &Context) -> Option<String> {
+    let ShapeView { joining, moves, step, .. } = context.growth.shape.as_ref()?;
+    let joins = joining.iter().any(|it| !context.is_abandoned(it.chain));
+    (joins || !moves.is_empty() || step.is_some())
+        .then(|| format!("the shape still changes: {joining:?}, {moves:?}, {step:?}"))
 }
 
 fn not_upgraded(context: &Context) -> Option<String> {
@@ -65,7 +75,7 @@ fn undecided(cluster: &ClusterView<'_>) -> Option<String> {
 fn unequal(cluster: &ClusterView<'_>) -> Option<String> {
     let ClusterView { nodes, context, .. } = cluster;
     let mut alive: BTreeMap<ChainId, usize> = BTreeMap::new();
-    for node in nodes.iter().filter(|node| !node.is_dead) {
+    for node in nodes.iter().filter(|node| !node.is_dead && context.exists(node.number)) {
         if !node.runs() {
             return Some(format!("{} does not run", node.place()));
         }
@@ -96,7 +106,8 @@ fn unequal(cluster: &ClusterView<'_>) -> Option<String> {
 /// acknowledgement.
 fn unsettled(cluster: &ClusterView<'_>) -> Option<String> {
     let hosted = cluster.nodes.iter().flat_map(|node| &node.hosted);
-    for (chain, hosted) in hosted {
+    let is_needed = |chain: ChainId| !cluster.context.is_abandoned(chain);
+    for (chain, hosted) in hosted.filter(|(chain, _)| is_needed(**chain)) {
         let ledger = hosted.replica.ledger();
         let settlement = ledger.settlement_status();
         if settlement.unsettled_rows > 0 {
@@ -106,8 +117,8 @@ fn unsettled(cluster: &ClusterView<'_>) -> Option<String> {
                 "chain {chain} at {time} has not settled {settlement:?}, due {due:?}, {channels:?}"
             ));
         }
-        if let Some(channel) =
-            ledger.channel_status().into_iter().find(|channel| channel.sent != channel.acknowledged)
+        let mut channels = ledger.channel_status().into_iter();
+        if let Some(channel) = channels.find(|it| it.sent != it.acknowledged && is_needed(it.peer))
         {
             return Some(format!("chain {chain} waits for {channel:?}"));
         }

@@ -10,6 +10,10 @@
 //! | time | one wrong clock cannot move block time into the future |
 //! | certificates | a certificate is for an executed header, signed by a quorum of the chain |
 //! | once | an id moves money at most once; a replay returns the first outcome |
+//! | once per payer | an id is decided once for each payer, over all chains |
+//! | places | an account is live in exactly one place, with the totals that its outcomes give |
+//! | order | the payments of one payer in one request execute in that order |
+//! | status | the SDK's verdict on a payment is what its chain decided |
 //! | rules | only the operator changes the rules; no block before the upgrade contains terms |
 //! | keys | a key executes once while it is kept; other content is refused |
 //! | refunds | the refunds of a payment never exceed it, and it was committed |
@@ -19,7 +23,7 @@
 //! | conservation | the books of each chain balance after each block, and those of all chains |
 //! | balances | only issuer and control accounts may be negative |
 //! | state | the invariants of a state hold after each block; its hashes are verified less often |
-//! | model | every outcome and every total is what the reference model says |
+//! | model | every outcome and every total is what the reference model says; not in runs with growth |
 //! | acknowledged | what was acknowledged is durable on a quorum and never changes |
 //! | concluded | the final outcome that a front-end got is the one that the chain decided |
 //! | durability | votes and log entries are on disk before they are confirmed |
@@ -31,6 +35,7 @@
 //! | restart | a process can start from whatever a crash left; it refuses damaged data |
 //! | liveness | after the faults all is decided and settled, replicas are equal, time advances |
 
+mod accounts;
 mod acknowledged;
 mod agreement;
 mod balances;
@@ -43,20 +48,27 @@ mod durability;
 mod liveness;
 mod model;
 mod once;
+mod once_per_payer;
+mod order;
 mod outcomes;
+mod places;
 mod proofs;
 mod state;
+mod status;
 mod terms;
 mod time;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::{Body, Certificate, Header};
-use tributary_ledger::Ledger;
+use tributary_ledger::rules_version::RULES_OF_ADDED_CHAIN;
+use tributary_ledger::{Genesis, Ledger, ShapeProof};
 use tributary_replica::store::Checkpoint;
 use tributary_replica::{ExecutedBlock, ReplicaStatus};
 use tributary_types::codec::decode_exact;
+use tributary_types::payment::Payment;
 use tributary_types::{BlockHeight, ChainId, Hash, OutcomeCode, TimeMs};
+use tributary_wire::router::Outcome;
 
 use crate::auditor::Auditor;
 use crate::cluster::Cluster;
@@ -81,6 +93,14 @@ pub struct Violation {
     pub text: String,
 }
 
+impl Violation {
+    /// Makes a checker's violations in this block.
+    fn at(checker: &'static str, header: &Header) -> impl Fn(String) -> Self {
+        let Header { chain, height, .. } = *header;
+        move |text| Self { checker, text: format!("chain {chain} height {height}: {text}") }
+    }
+}
+
 /// Where and when a block was executed.
 #[derive(Clone, Copy)]
 pub struct Witness<'a> {
@@ -98,11 +118,14 @@ pub struct Checks {
     agreement: agreement::Agreement,
     certificates: certificates::Certificates,
     once: once::Once,
+    accounts: accounts::AccountChecks,
+    order: order::RequestOrder,
     terms: BTreeMap<ChainId, terms::TermsChecks>,
     tally: Tally,
     channels: channels::Channels,
     conservation: conservation::Conservation,
-    predicted: model::Predicted,
+    /// `None` in a run with growth: the model knows only the shape of the genesis.
+    predicted: Option<model::Predicted>,
     balances: balances::Balances,
     acknowledged: acknowledged::Acknowledged,
     concluded: concluded::Concluded,
@@ -128,14 +151,16 @@ impl Checks {
             agreement: agreement::Agreement::new(cluster),
             certificates: certificates::Certificates::default(),
             once: once::Once::default(),
+            accounts: accounts::AccountChecks::new(cluster),
+            order: order::RequestOrder::default(),
             terms: cluster.chains.iter().map(|chain| (*chain, terms())).collect(),
             tally: Tally::default(),
             channels: channels::Channels::default(),
             conservation: conservation::Conservation::new(every),
-            predicted: model::Predicted::new(cluster, every),
+            predicted: (!scenario.growth).then(|| model::Predicted::new(cluster, every)),
             balances: balances::Balances::new(cluster),
             acknowledged: acknowledged::Acknowledged::new(cluster),
-            concluded: concluded::Concluded::new(scenario.parameters.id_window_back_ms),
+            concluded: concluded::Concluded::new(scenario),
             bounds: bounds::Bounds::new(scenario),
             proofs: proofs::Proofs::new(cluster, every),
             state: state::State::new(every),
@@ -195,6 +220,7 @@ impl Checks {
             Err(text) => return self.violate("agreement", text),
         }
         self.blocks += 1;
+        self.order.executed(header);
         let time = self.time.executed(header, now);
         self.check("time", time);
         let Ok(body) = decode_exact::<Body>(&block.body) else {
@@ -202,17 +228,15 @@ impl Checks {
         };
         let once = self.once.executed(header.chain, &body, &block.outcomes);
         self.check("once", once);
+        let accounts = self.accounts.executed(header, &body, &block.outcomes);
+        self.report(accounts);
         if let Some(terms) = self.terms.get_mut(&header.chain) {
-            let mut checked = terms.executed(header, &body, &block.outcomes, &mut self.tally);
-            if ledger.header() == header {
-                checked = checked.and_then(|()| terms.state(ledger));
-            }
-            self.violation = self.violation.take().or(checked.err());
+            let checked = terms.executed(header, &body, &block.outcomes, &mut self.tally);
+            self.report(checked);
         }
         let told = self.acknowledged.executed(header, &block.body, &block.outcomes, disks);
         self.check("acknowledged", told);
-        let predicted = self.predicted.executed(header, &body, &block.outcomes);
-        self.check("model", predicted);
+        self.check_model(|model| model.executed(header, &body, &block.outcomes));
         self.concluded.executed(header, &body, &block.outcomes);
         self.auditor.executed(block);
         self.channels.ordered(header.chain, body.deliveries);
@@ -229,10 +253,38 @@ impl Checks {
         self.check("conservation", conservation);
         let balances = self.balances.state(ledger);
         self.check("balances", balances);
-        let predicted = self.predicted.state(ledger);
-        self.check("model", predicted);
+        self.check_model(|model| model.state(ledger));
         let state = self.state.state(ledger);
         self.check("state", state);
+        let accounts = self.accounts_and_terms(ledger);
+        self.report(accounts);
+    }
+
+    /// What the checkers of terms know of a slot follows it to its next chain.
+    fn accounts_and_terms(&mut self, ledger: &Ledger) -> Result<(), Violation> {
+        let (giver, time) = (ledger.chain(), ledger.header().time);
+        for slots in self.accounts.state(ledger, &mut self.tally)? {
+            let Some(mut terms) = self.terms.remove(&giver) else { continue };
+            if let Some(receiver) = self.terms.get_mut(&slots.chain) {
+                terms.hand_over(slots, time, receiver, &mut self.tally);
+            }
+            self.terms.insert(giver, terms);
+        }
+        self.terms.get_mut(&giver).map_or(Ok(()), |terms| terms.state(ledger))
+    }
+
+    /// The HF chain has added a chain. Its books count from now on, even if it never comes up.
+    pub fn chain_added(&mut self, grown: &Genesis, chain: ChainId) {
+        self.terms.insert(chain, terms::TermsChecks::new(RULES_OF_ADDED_CHAIN));
+        let ledger = Ledger::genesis(grown, chain).map_err(|error| error.to_string());
+        let books = ledger.and_then(|ledger| self.conservation.state(&ledger));
+        self.check("conservation", books);
+    }
+
+    /// Proofs of added chains carry this from now on.
+    pub fn shape_proved(&mut self, shape: ShapeProof) {
+        self.proofs.shape = Some(Box::new(shape.clone()));
+        self.auditor.shape = Some(Box::new(shape));
     }
 
     /// A replica reports a certified header.
@@ -304,6 +356,11 @@ impl Checks {
         }
     }
 
+    /// A router replies to a request with these outcomes of its payments.
+    pub fn replied(&mut self, outcomes: impl Iterator<Item = (Payment, Outcome)>) {
+        self.order.replied(outcomes);
+    }
+
     /// An order with a known outcome was submitted again.
     pub fn asked_again(&mut self, order: OrderNumber, known: OutcomeCode, code: OutcomeCode) {
         let again = acknowledged::asked_again(order, known, code);
@@ -356,8 +413,7 @@ impl Checks {
     /// The run is over. Checks that all books balance and all states are complete.
     pub fn finish<'a>(&mut self, ledgers: impl Iterator<Item = &'a Ledger>) {
         for ledger in ledgers {
-            let predicted = self.predicted.whole(ledger);
-            self.check("model", predicted);
+            self.check_model(|model| model.whole(ledger));
             self.check("state", state::State::whole(ledger));
         }
         let books = self.conservation.finish();
@@ -366,6 +422,17 @@ impl Checks {
         self.check("acknowledged", told);
         let concluded = self.concluded.finish();
         self.check("concluded", concluded);
+        self.check("order", self.order.finish());
+        self.report(self.accounts.finish());
+    }
+
+    fn check_model(&mut self, check: impl FnOnce(&mut model::Predicted) -> Result<(), String>) {
+        let result = self.predicted.as_mut().map_or(Ok(()), check);
+        self.check("model", result);
+    }
+
+    fn report(&mut self, result: Result<(), Violation>) {
+        self.violation = self.violation.take().or(result.err());
     }
 
     fn check(&mut self, checker: &'static str, result: Result<(), String>) {

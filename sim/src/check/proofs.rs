@@ -2,7 +2,7 @@
 //! holds, and the proof fails with another header.
 
 use tributary_chain::{Certificate, Header};
-use tributary_ledger::{Genesis, Ledger, StateProof};
+use tributary_ledger::{Genesis, Ledger, ShapeProof, StateProof};
 use tributary_types::{AccountClass, AccountId, ChainId};
 
 use crate::cluster::Cluster;
@@ -15,6 +15,8 @@ pub struct Proofs {
     every: u64,
     accounts: Vec<AccountId>,
     hf: ChainId,
+    /// Proves the added chains.
+    pub shape: Option<Box<ShapeProof>>,
 }
 
 impl Proofs {
@@ -22,7 +24,7 @@ impl Proofs {
     pub fn new(cluster: &Cluster, every: u64) -> Self {
         let users = every_user(&cluster.genesis.routes).into_iter().map(|(_, account)| account);
         let accounts = users.chain(every_merchant()).collect();
-        Self { genesis: cluster.genesis.clone(), every, accounts, hf: cluster.hf }
+        Self { genesis: cluster.genesis.clone(), every, accounts, hf: cluster.hf, shape: None }
     }
 
     /// A header is certified. `ledger` may have executed later blocks already.
@@ -42,6 +44,7 @@ impl Proofs {
         let Some(parts) = parts else { return Ok(()) };
         let mut proof: StateProof =
             parts.certified(header.clone(), Vec::new(), certificate.clone());
+        proof.shape = self.shape.clone().filter(|_| self.genesis.chain(header.chain).is_none());
         let place = |proof: &StateProof| {
             format!("chain {} height {}: {:?}", header.chain, header.height, proof.leaf)
         };

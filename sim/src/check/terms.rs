@@ -12,7 +12,7 @@ use tributary_chain::{Body, Header};
 use tributary_ledger::outcome::Subject;
 use tributary_ledger::{BlockOutcomes, Ledger};
 use tributary_types::payment::Payment;
-use tributary_types::{InstitutionId, Receipt, TimeMs};
+use tributary_types::{InstitutionId, Receipt, SlotRange, TimeMs};
 
 use super::Violation;
 use super::outcomes::with_terms;
@@ -73,30 +73,34 @@ impl TermsChecks {
             Some(Outcome { payment: record.parse().ok()?, receipt, institution, terms })
         });
         let payments: Vec<_> = payments.collect();
-        self.rules.executed(header, body, outcomes, tally).map_err(of("rules", header))?;
-        self.keys.executed(header.time, &payments, tally).map_err(of("keys", header))?;
-        self.splits.executed(&payments, tally).map_err(of("splits", header))?;
+        self.rules
+            .executed(header, body, outcomes, tally)
+            .map_err(Violation::at("rules", header))?;
+        self.keys.executed(header.time, &payments, tally).map_err(Violation::at("keys", header))?;
+        self.splits.executed(&payments, tally).map_err(Violation::at("splits", header))?;
         self.holds.expire(header.time, body.is_time_only(), tally);
         payments.iter().try_for_each(|outcome| {
-            self.refunds.executed(outcome, tally).map_err(of("refunds", header))?;
-            self.holds.executed(header.time, outcome, tally).map_err(of("holds", header))
+            self.refunds.executed(outcome, tally).map_err(Violation::at("refunds", header))?;
+            self.holds.executed(header.time, outcome, tally).map_err(Violation::at("holds", header))
         })
     }
 
     /// Checks the newest state of the chain.
-    pub fn state(&self, ledger: &Ledger) -> Result<(), Violation> {
+    pub fn state(&mut self, ledger: &Ledger) -> Result<(), Violation> {
         let header = ledger.header();
-        self.rules.state(ledger).map_err(of("rules", header))?;
-        self.holds.state(ledger).map_err(of("holds", header))?;
-        self.splits.state(ledger).map_err(of("splits", header))
+        self.rules.state(ledger).map_err(Violation::at("rules", header))?;
+        self.holds.state(ledger).map_err(Violation::at("holds", header))?;
+        self.splits.state(ledger).map_err(Violation::at("splits", header))
+    }
+
+    /// The chain has handed these slots over, at this block time.
+    pub fn hand_over(&mut self, slots: SlotRange, time: TimeMs, to: &mut Self, tally: &mut Tally) {
+        self.keys.hand_over(slots, time, &mut to.keys, tally);
+        self.refunds.hand_over(slots, &mut to.refunds);
+        self.holds.hand_over(slots, &mut to.holds, tally);
     }
 
     pub fn next_end_of_hold(&self) -> Option<TimeMs> {
         self.holds.next_end()
     }
-}
-
-fn of(checker: &'static str, header: &Header) -> impl Fn(String) -> Violation {
-    let Header { chain, height, .. } = *header;
-    move |text| Violation { checker, text: format!("chain {chain} height {height}: {text}") }
 }

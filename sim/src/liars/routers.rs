@@ -24,8 +24,8 @@ const MISPROVES: Chance = Chance::percent(60);
 /// An honest router starts with an old table.
 const OLD_TABLE: Chance = Chance::percent(50);
 
-/// The first table of a router, and whether it is the one of the genesis. Tables cannot change in a
-/// cluster yet, so an old one is made up with a lower version.
+/// The first table of a router, and whether it is the one of the genesis. An old one is made up, with
+/// a lower version.
 #[must_use]
 pub fn first_table(router: u16, context: &Context) -> (RouteTable, bool) {
     let cluster = &context.cluster;

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod digest;
+mod growth;
 mod model;
 mod model_liars;
 mod model_operations;

@@ -18,7 +18,7 @@ fn a_swarm_with_upgrades_uses_every_feature_and_ends_after_its_virtual_time() {
         duration: Duration::MAX,
         threads: NonZero::new(1),
     };
-    let given = Overrides { upgrades: Some(true), ..Overrides::default() };
+    let given = Overrides { upgrades: Some(true), growth: Some(false), ..Overrides::default() };
     let outcome = swarm(bounds, &given, |_| {}).unwrap();
     assert_eq!(outcome.failed, None);
     assert!(outcome.virtual_ms >= VIRTUAL_MS && outcome.seeds < bounds.seeds_max);

@@ -14,6 +14,8 @@ pub struct Bug {
     pub name: String,
     /// Path from the root.
     pub file: String,
+    /// Whether only runs with growth can find it.
+    pub needs_growth: bool,
     /// The text to replace.
     find: String,
     /// The text with the bug.
@@ -54,6 +56,7 @@ fn parse(entry: &Value) -> Result<Bug> {
     Ok(Bug {
         name: field("name")?,
         file: field("file")?,
+        needs_growth: entry.get("growth").and_then(Value::as_bool).unwrap_or(false),
         find: field("find")?,
         replace: field("replace")?,
     })

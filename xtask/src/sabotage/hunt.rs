@@ -54,11 +54,11 @@ impl Hunter {
     pub fn hunt(&self, bug: &Bug) -> Result<Option<Found>> {
         let text = self.tree.read(&bug.file)?;
         self.tree.write(&bug.file, &bug.put_into(&text)?)?;
-        let found = self.build().and_then(|built| self.first_failure(&built));
+        let found = self.build().and_then(|built| self.first_failure(&built, bug));
         self.tree.write(&bug.file, &text)?;
         let found = found.with_context(|| bug.name.clone())?;
         if let Some(found) = &found
-            && let Some(checker) = failure(&self.untouched, found.seeds)?
+            && let Some(checker) = failure(&self.untouched, found.seeds, bug)?
         {
             let seed = found.seeds;
             bail!("{}: {checker} also fails at seed {seed} without the bug", bug.name);
@@ -66,9 +66,9 @@ impl Hunter {
         Ok(found)
     }
 
-    fn first_failure(&self, simulator: &Path) -> Result<Option<Found>> {
+    fn first_failure(&self, simulator: &Path, bug: &Bug) -> Result<Option<Found>> {
         for seed in 1..=self.seeds {
-            if let Some(checker) = failure(simulator, seed)? {
+            if let Some(checker) = failure(simulator, seed, bug)? {
                 return Ok(Some(Found { checker, seeds: seed }));
             }
         }
@@ -86,9 +86,9 @@ impl Hunter {
 }
 
 /// The checker that fails at a seed; `None` if none does.
-fn failure(simulator: &Path, seed: u64) -> Result<Option<String>> {
+fn failure(simulator: &Path, seed: u64, bug: &Bug) -> Result<Option<String>> {
     let mut child = Command::new(simulator)
-        .args(["--seed", &seed.to_string()])
+        .args(["--seed", &seed.to_string(), "--growth", &bug.needs_growth.to_string()])
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 
 use tributary_chain::terms::Purpose;
 use tributary_ledger::Ledger;
-use tributary_types::{AccountId, OutcomeCode, PaymentId, TimeMs};
+use tributary_routing::route_account;
+use tributary_types::{AccountId, OutcomeCode, PaymentId, SlotRange, TimeMs};
 
 use super::Outcome;
 use crate::tally::Tally;
 
 #[derive(Debug, Default)]
-pub struct Holds(BTreeMap<PaymentId, OpenHold>);
+pub struct Holds(BTreeMap<(AccountId, PaymentId), OpenHold>);
 
 #[derive(Debug, Clone, Copy)]
 struct OpenHold {
@@ -19,12 +20,14 @@ struct OpenHold {
     merchant: AccountId,
     rest: u128,
     until: TimeMs,
+    /// It was handed over, and no state of this chain with its slot was checked yet.
+    is_arriving: bool,
 }
 
 impl Holds {
     /// A block begins.
     pub fn expire(&mut self, time: TimeMs, is_empty: bool, tally: &mut Tally) {
-        for _ in self.0.extract_if(.., |_, hold| hold.until <= time) {
+        for _ in self.0.extract_if(.., |_, hold| hold.until <= time && !hold.is_arriving) {
             tally.count(if is_empty { "hold: expired on an idle chain" } else { "hold: expired" });
         }
     }
@@ -40,7 +43,8 @@ impl Holds {
             (Some(Purpose::Hold { duration_ms }), OutcomeCode::Held) => {
                 let (payer, merchant) = (payment.debit, payment.credit);
                 let until = time.plus_ms(*duration_ms);
-                self.0.insert(payment.id, OpenHold { payer, merchant, rest: amount, until });
+                let hold = OpenHold { payer, merchant, rest: amount, until, is_arriving: false };
+                self.0.insert((payer, payment.id), hold);
                 "hold: made"
             }
             (Some(Purpose::Capture(id)), OutcomeCode::Committed) => {
@@ -49,7 +53,7 @@ impl Holds {
                     None => return Err(format!("{amount} captured of {hold:?}")),
                     Some(0) => "hold: captured to the end",
                     Some(rest) => {
-                        self.0.insert(*id, OpenHold { rest, ..hold });
+                        self.0.insert((hold.payer, *id), OpenHold { rest, ..hold });
                         "hold: captured in part"
                     }
                 }
@@ -70,7 +74,23 @@ impl Holds {
         Ok(())
     }
 
-    pub fn state(&self, ledger: &Ledger) -> Result<(), String> {
+    pub fn hand_over(&mut self, slots: SlotRange, to: &mut Self, tally: &mut Tally) {
+        for (key, hold) in self.0.extract_if(.., |_, hold| slots.has_user(hold.payer)) {
+            tally.count("growth: hold moved");
+            to.0.insert(key, OpenHold { is_arriving: true, ..hold });
+        }
+    }
+
+    /// While holds arrive, the ledger has any part of them. It releases those that are over in the
+    /// block after their arrival. So the comparison goes on with that block.
+    pub fn state(&mut self, ledger: &Ledger) -> Result<(), String> {
+        if self.0.values().any(|hold| hold.is_arriving) {
+            self.0.retain(|_, hold| {
+                hold.is_arriving &= route_account(hold.payer, ledger.routes()) != ledger.chain();
+                hold.is_arriving || ledger.header().time < hold.until
+            });
+            return Ok(());
+        }
         let (open, found) = (self.0.len() as u64, ledger.rules().holds);
         if open != found {
             return Err(format!("{open} holds are open, the ledger has {found}"));
@@ -95,7 +115,7 @@ impl Holds {
     /// Removes the hold that a capture or void names.
     fn take(&mut self, id: PaymentId, outcome: &Outcome<'_>) -> Result<OpenHold, String> {
         let named = (outcome.payment.debit, outcome.payment.credit, outcome.institution);
-        match self.0.remove(&id) {
+        match self.0.remove(&(outcome.payment.debit, id)) {
             Some(it) if named == (it.payer, it.merchant, Some(it.merchant.institution())) => Ok(it),
             other => Err(format!("{outcome:?} uses the hold {other:?}")),
         }

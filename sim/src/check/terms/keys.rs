@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use tributary_routing::routing_account;
 use tributary_types::{
-    AccountId, Hash, InstitutionId, OutcomeCode, PaymentId, PaymentRecord, TimeMs,
+    AccountId, Hash, InstitutionId, OutcomeCode, PaymentId, PaymentRecord, SlotRange, TimeMs,
 };
 
 use super::Outcome;
@@ -42,6 +42,20 @@ impl Keys {
         outcomes.iter().try_for_each(|outcome| self.answered(time, outcome, tally))
     }
 
+    pub fn hand_over(&mut self, slots: SlotRange, time: TimeMs, to: &mut Self, tally: &mut Tally) {
+        for (scope, mut first) in self.uses.extract_if(.., |scope, _| slots.has_user(scope.2)) {
+            if time < first.until {
+                tally.count("growth: key moved");
+            } else {
+                // The giver may have forgotten it, whatever the receiver's time is.
+                first.until = TimeMs::default();
+            }
+            let late = (first.id, scope.1);
+            to.late.extend(self.late.get(&late).map(|code| (late, *code)));
+            to.uses.insert(scope, first);
+        }
+    }
+
     fn answered(
         &mut self,
         time: TimeMs,
@@ -65,7 +79,10 @@ impl Keys {
         } else if code == OutcomeCode::KeyReused {
             first.filter(|first| first.content != content).ok_or_else(wrong)?;
             tally.count("key: refused, other content");
-        } else if first.is_some_and(|first| time < first.until) && code != OutcomeCode::UnknownKey {
+        } else if first.is_some_and(|first| time < first.until)
+            // The receiver of a slot answers `moved` while the keys are on their way.
+            && !matches!(code, OutcomeCode::UnknownKey | OutcomeCode::Moved)
+        {
             return Err(wrong());
         } else if is_kept(code) {
             tally.count(if first.is_none() { "key: kept" } else { "key: kept again after expiry" });

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 
 use tributary_chain::terms::Purpose;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Link, OutcomeCode, PaymentId, PaymentKind};
+use tributary_types::{AccountId, Link, OutcomeCode, PaymentId, PaymentKind, SlotRange};
 
 use super::Outcome;
 use crate::tally::Tally;
 
 #[derive(Debug, Default)]
 pub struct Refunds {
-    paid: BTreeMap<PaymentId, Paid>,
+    /// By payer and id.
+    paid: BTreeMap<(AccountId, PaymentId), Paid>,
     /// The payment that each waiting refund names, by the refund's id and merchant.
     waiting: BTreeMap<(PaymentId, AccountId), Payment>,
 }
@@ -32,7 +33,8 @@ impl Refunds {
     ) -> Result<(), String> {
         let Outcome { payment, receipt, .. } = *outcome;
         if outcome.is_paid() && payment.kind == PaymentKind::Payment {
-            self.paid.insert(payment.id, Paid { payment, link: receipt.link(), refunded: 0 });
+            let paid = Paid { payment, link: receipt.link(), refunded: 0 };
+            self.paid.insert((payment.debit, payment.id), paid);
         }
         let refund = (payment.id, payment.debit);
         if let Some(Purpose::Refund(terms)) = outcome.purpose() {
@@ -55,13 +57,18 @@ impl Refunds {
         Ok(())
     }
 
+    pub fn hand_over(&mut self, slots: SlotRange, to: &mut Self) {
+        to.paid.extend(self.paid.extract_if(.., |(payer, _), _| slots.has_user(*payer)));
+    }
+
     fn give_back(
         &mut self,
         refund: &Payment,
         named: &Payment,
         tally: &mut Tally,
     ) -> Result<(), String> {
-        let paid = self.paid.get_mut(&named.id).filter(|paid| paid.payment == *named);
+        let paid =
+            self.paid.get_mut(&(named.debit, named.id)).filter(|paid| paid.payment == *named);
         let paid = paid.ok_or_else(|| format!("{} refunds the unpaid {named:?}", refund.id))?;
         if (refund.debit, refund.credit) != (named.credit, named.debit) {
             return Err(format!("{refund:?} has other accounts than {named:?}"));

@@ -1,0 +1,89 @@
+//! Calls the checkers that follow user accounts and their ids from chain to chain.
+
+use tributary_chain::{Action, Body, Header};
+use tributary_ledger::outcome::Subject;
+use tributary_ledger::{BlockOutcomes, Ledger};
+use tributary_types::{Position, SlotRange};
+use tributary_wire::query::PaymentFound;
+
+use super::Violation;
+use super::once_per_payer::OncePerPayer;
+use super::places::Places;
+use super::status::Status;
+use crate::cluster::Cluster;
+use crate::model::ids::is_kept;
+use crate::tally::Tally;
+
+#[derive(Debug)]
+pub struct AccountChecks {
+    once: OncePerPayer,
+    places: Places,
+    status: Status,
+}
+
+impl AccountChecks {
+    pub fn new(cluster: &Cluster) -> Self {
+        let (once, status) = Default::default();
+        Self { once, places: Places::new(cluster), status }
+    }
+
+    /// A block was executed for the first time.
+    pub fn executed(
+        &mut self,
+        header: &Header,
+        body: &Body,
+        outcomes: &BlockOutcomes,
+    ) -> Result<(), Violation> {
+        let (chain, twice) = (header.chain, Violation::at("once per payer", header));
+        for (index, (subject, receipt)) in (0..).zip(outcomes.iter(body)) {
+            if receipt.replay || !is_kept(receipt.code) {
+                continue;
+            }
+            match subject {
+                Subject::Operation(operation) => {
+                    let account = match &operation.action {
+                        Action::OpenAccount(open) => open.account,
+                        Action::SetAccountStatus(set) => set.account,
+                        _ => continue,
+                    };
+                    let key = (account, operation.id);
+                    self.once.operation(chain, key, receipt.code).map_err(&twice)?;
+                    if receipt.code.is_committed() {
+                        self.places.operation(&operation.action);
+                    }
+                }
+                Subject::Payment(record) => {
+                    let Ok(payment) = record.parse() else { continue };
+                    let is_late = index as usize >= outcomes.receipts.len();
+                    let booking = self.once.payment(chain, &payment, receipt, is_late);
+                    self.places.book(&payment, booking.map_err(&twice)?);
+                    let position = Position::new(header.height, index).unwrap_or_default();
+                    let (receipt, time) = (*receipt, header.time);
+                    let found = PaymentFound { payment: Some(payment), receipt, position, time };
+                    self.status.decided(chain, payment.id, found, is_late);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the newest state of a chain. Returns the slots that it has handed over, each with the
+    /// receiver.
+    pub fn state(
+        &mut self,
+        ledger: &Ledger,
+        tally: &mut Tally,
+    ) -> Result<Vec<SlotRange>, Violation> {
+        let checked = self.places.accounts(ledger, tally).and_then(|()| self.places.slots(ledger));
+        checked.map_err(Violation::at("places", ledger.header()))
+    }
+
+    /// The run is over, and everything is decided.
+    pub fn finish(&self) -> Result<(), Violation> {
+        self.places.finish().map_err(|text| Violation { checker: "places", text })?;
+        let mut payments = self.once.payments().filter(|(_, code)| !code.is_hold_or_void());
+        let checked =
+            payments.try_for_each(|it| self.status.check(it.0, it.1, self.places.routes()));
+        checked.map_err(|text| Violation { checker: "status", text })
+    }
+}
