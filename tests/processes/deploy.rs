@@ -14,7 +14,7 @@ use tributary_router::RouterSettings;
 use tributary_service::Topology;
 use tributary_service::settings::{Settings, load_from};
 
-use self::machine::{Machine, Site};
+use self::machine::{FAKETIME, Machine, Site};
 use crate::cluster::{scratch, shown};
 use crate::data::tests_folder;
 
@@ -60,6 +60,11 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     old.iter().chain(&new).for_each(Machine::assert_secrets_stayed);
 
     let charlie = &mut old[2];
+    if fs::exists(FAKETIME).expect("readable") {
+        charlie.clock = Some("+5m");
+        charlie.says("tributary deploy check", 1, "ahead of its clock: set both by NTP");
+        charlie.clock = None;
+    }
     charlie.stop();
     charlie.says("tributary deploy check", 3, "shard-node waiting not ready");
     fs::remove_dir_all(charlie.data().join("shard-node")).expect("removed");

@@ -15,6 +15,7 @@ use crate::cluster::{program, scratch, shown, text};
 
 /// From the first port of a machine.
 const PORT_OFFSETS: [u16; 7] = [0, 1, 100, 1_000, 1_001, 1_100, 1_200];
+pub const FAKETIME: &str = "/usr/bin/faketime";
 const SYSTEMCTL: &str =
     "#!/bin/sh\n[ \"$1 $2\" = 'enable --now' ] && shift 2 && echo \"$@\" > \"$0.units\"\n";
 
@@ -27,6 +28,8 @@ pub struct Machine<'a> {
     site: &'a Site,
     pub name: &'static str,
     port: u16,
+    /// How far the clock of commands is ahead, such as `+5m`. It needs [`FAKETIME`].
+    pub clock: Option<&'static str>,
     /// With their roles.
     running: Vec<(String, Child)>,
 }
@@ -50,8 +53,13 @@ impl Site {
         };
         let ports = std::iter::repeat_with(|| self.next_port.replace(self.next_port.get() + 2));
         let port = ports.take(40).find(|port| PORT_OFFSETS.iter().all(|it| is_free(port + it)));
-        let machine =
-            Machine { site: self, name, port: port.expect("free ports"), running: vec![] };
+        let machine = Machine {
+            site: self,
+            name,
+            port: port.expect("free ports"),
+            clock: None,
+            running: vec![],
+        };
         fs::create_dir_all(machine.data()).expect("created");
         let systemctl = machine.root().join("systemctl");
         fs::write(&systemctl, SYSTEMCTL).expect("written");
@@ -119,7 +127,10 @@ impl Machine<'_> {
 
     fn command(&self, line: &str) -> Command {
         let line = line.trim_start_matches("sudo ").strip_prefix("tributary ").expect("tributary");
-        let mut command = Command::new(program());
+        let mut command = Command::new(self.clock.map_or_else(program, |_| FAKETIME.into()));
+        if let Some(offset) = self.clock {
+            command.args(["-m", "--exclude-monotonic", "-f", offset]).arg(program());
+        }
         command.current_dir(self.site.mail()).env("TRIBUTARY_CLUSTER", self.etc());
         command.env("PATH", self.root());
         for word in line.split_whitespace() {
