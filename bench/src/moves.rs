@@ -73,17 +73,18 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     bench.figures.set("move.p99", percentile(&moved, 99), "");
     bench.figures.set("move.max", percentile(&moved, 100), "");
 
+    let calm = load(bench, "move: none", &["--rate", &half], 1);
+    let calm = bench.run_load(&mut prepared, &calm)?;
     let steady = load(bench, "move: many groups", &["--rate", &half], RATE_LOADS);
     let moving = ACCOUNTS_PER_SECOND * usize::try_from(steady.seconds)? / MOVES_PER_LOAD;
     let count = (SLOTS * moving / accounts).clamp(1, MOVED_SLOTS_MAX);
     let (measured, moves) = run(bench, &mut prepared, &steady, 0..=count - 1)?;
     let seconds: f64 = moves.iter().map(|it| it.end - it.start).sum::<f64>() / 1_000.0;
     let note = format!(
-        "of {half}/s; about {} accounts moved in {seconds:.1} s; latency p50 {:.0} ms, p99 {:.0} ms{}",
+        "of {half}/s; about {} accounts moved in {seconds:.1} s; latency {}; without moves {}",
         moves.len() * count * accounts / SLOTS,
-        measured.number("/latency_ms/p50"),
-        measured.number("/latency_ms/p99"),
-        measured.others()
+        latency(&measured),
+        latency(&calm)
     );
     bench.figures.set("move.rate", 100.0 * rate_during(&measured.result, &moves) / rate, note);
     Ok(())
@@ -157,6 +158,11 @@ fn rate_during(result: &Value, moves: &[Range<f64>]) -> f64 {
     let counts: Vec<_> =
         periods.filter(|it| is_moving(it.0)).flat_map(|it| it.1.as_f64()).collect();
     counts.iter().sum::<f64>() / counts.len() as f64 * 1_000.0 / PERIOD_MS
+}
+
+fn latency(measured: &LoadResult) -> String {
+    let [p50, p99] = ["p50", "p99"].map(|it| measured.number(&format!("/latency_ms/{it}")));
+    format!("p50 {p50:.0} ms, p99 {p99:.0} ms{}", measured.others())
 }
 
 fn percentile(sorted: &[f64], percent: usize) -> f64 {
