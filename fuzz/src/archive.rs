@@ -113,7 +113,7 @@ pub(crate) fn served_blocks(bytes: &[u8]) {
     let Some(top) = SERVED.get(&(chain, first.header.height)) else { return };
     let cluster = WORLD.genesis.hash();
     let validators = WORLD.genesis.validator_set(chain).expect("a chain of the samples");
-    let rules = ChainRules { chain, cluster, validators };
+    let rules = ChainRules { chain, cluster, validators: validators.into() };
     let asked = blocks.len() as u64;
     assert!(rules.check(&blocks, rules.hash(&top.header), asked - 1).is_err(), "too many blocks");
     if let Err(forged) = rules.check(&blocks, rules.hash(&top.header), asked) {

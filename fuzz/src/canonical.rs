@@ -104,7 +104,7 @@ pub(crate) fn headers() -> Vec<Vec<u8>> {
     encoded(WORLD.blocks.iter().map(|(_, _, executed)| &executed.header))
 }
 
-/// Only one certificate is valid for a header of the samples.
+/// Only one list of votes is valid for a header of the samples.
 pub(crate) fn certificate(bytes: &[u8]) {
     one_encoding::<ValidatorSet>(bytes);
     let Some(certificate) = one_encoding::<Certificate>(bytes) else { return };
@@ -112,14 +112,20 @@ pub(crate) fn certificate(bytes: &[u8]) {
     let set = WORLD.genesis.validator_set(header.chain);
     let holds =
         set.is_some_and(|set| certificate.verify(&WORLD.genesis.hash(), header, &set).is_ok());
-    assert!(!holds || certificate == WORLD.certificate(header), "a forged certificate");
+    assert!(!holds || certificate.votes == WORLD.certificate(header).votes, "a forged certificate");
 }
 
 pub(crate) fn certificates() -> Vec<Vec<u8>> {
     let headers = WORLD.blocks.iter().take(3).map(|(_, _, executed)| &executed.header);
     let mut samples: Vec<_> = headers.map(|header| WORLD.certificate(header).to_bytes()).collect();
     let set = WORLD.genesis.validator_set(crate::samples::ONE);
-    samples.extend(set.map(|set| set.to_bytes()));
+    samples.extend(set.as_ref().map(|set| set.to_bytes()));
+    samples.extend(set.map(|next| {
+        let votes = WORLD.certificate(&WORLD.blocks[0].2.header).votes;
+        let successions =
+            vec![tributary_chain::succession::Succession { next, votes: votes.clone() }];
+        Certificate { votes, successions }.to_bytes()
+    }));
     samples
 }
 

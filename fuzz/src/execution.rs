@@ -44,10 +44,10 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         WORLD.ledgers.keys().filter(move |from| *from != to).map(move |from| (*to, *from))
     }) {
         let deliveries = vec![WORLD.delivery(from, to)];
-        let body = Body { clocks: clocks.clone(), deliveries, batches: Vec::new() };
+        let body = Body { clocks: clocks.clone(), deliveries, batches: Vec::new(), step: None };
         samples.push(sample(to, &body));
     }
-    let idle = Body { clocks, deliveries: Vec::new(), batches: Vec::new() };
+    let idle = Body { clocks, deliveries: Vec::new(), batches: Vec::new(), step: None };
     samples.extend(WORLD.ledgers.keys().map(|chain| sample(*chain, &idle)));
     samples
 }

@@ -3,7 +3,8 @@
 use tributary_chain::Certificate;
 use tributary_chain::certificate::Vote;
 use tributary_replica::{
-    CertifiedHeader, ClockNotice, HeaderVote, PeerMessage, RaftMessage, ShutdownNotice,
+    CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, HeaderVote, KnownMembers,
+    PeerMessage, RaftMessage, ShutdownNotice,
 };
 use tributary_types::codec::decode_exact;
 use tributary_types::{Encode, Hash};
@@ -30,8 +31,13 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
     let clock = ClockNotice { wall: header.time, certified_through: height };
     samples.push(PeerMessage::Clock(clock).to_bytes());
     samples.push(PeerMessage::ShutdownNotice(ShutdownNotice).to_bytes());
-    let (header, certificate) = (header.clone(), Certificate { votes: vec![vote] });
+    let (header, certificate) = (header.clone(), Certificate::new(vec![vote]));
     samples.push(PeerMessage::Certified(CertifiedHeader { header, certificate }).to_bytes());
+    let notice = ChangeNotice { revision: 2, lacks_blocks: false, signature: Some(vote.signature) };
+    samples.push(PeerMessage::Change(notice).to_bytes());
+    let reply = DiskRecoveryReply { since: clock.wall, status: None };
+    let members = KnownMembers { revision: 2, members: vec![0, 2], joining: Some(3) };
+    samples.push(PeerMessage::DiskRecoveryMembers((reply, members)).to_bytes());
     samples.extend(snapshot());
     samples
 }

@@ -181,7 +181,7 @@ impl World {
 
     fn block(&mut self, chain: ChainId, batches: Vec<Batch>, deliveries: Vec<Delivery>) {
         let clocks = (0..VALIDATORS).map(|validator| ClockReport { validator, time: self.now });
-        let body = Body { clocks: clocks.collect(), deliveries, batches };
+        let body = Body { clocks: clocks.collect(), deliveries, batches, step: None };
         let root = Body::root_of_bytes(&body.to_bytes());
         let ledger = self.ledgers.get_mut(&chain).expect("one of the three chains");
         let executed = ledger.execute(&body, root);
@@ -217,6 +217,6 @@ impl World {
     pub fn certificate(&self, header: &Header) -> Certificate {
         let hash = header.hash(&self.genesis.hash());
         let vote = |index| Vote::sign(index, &validator_key(header.chain, index), &hash);
-        Certificate { votes: (0..VALIDATORS - 1).map(vote).collect() }
+        Certificate::new((0..VALIDATORS - 1).map(vote).collect())
     }
 }

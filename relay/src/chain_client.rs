@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thiserror::Error;
+use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tributary_transport::{Backoff, PeerLink};
 use tributary_types::ChainId;
@@ -24,7 +25,7 @@ const LEADER_TIMEOUT_MS: u64 = 10_000;
 pub struct ChainClient {
     chain: ChainId,
     /// Ascending by validator.
-    links: Vec<(u16, PeerLink)>,
+    links: watch::Sender<Vec<(u16, PeerLink)>>,
     /// Turn of the replica that last answered as the leader.
     leader_turn: AtomicUsize,
 }
@@ -47,7 +48,12 @@ impl ChainClient {
     /// `links` must be ascending by validator. A checked topology has at least one.
     #[must_use]
     pub fn new(chain: ChainId, links: Vec<(u16, PeerLink)>) -> Self {
-        Self { chain, links, leader_turn: AtomicUsize::new(0) }
+        Self { chain, links: watch::Sender::new(links), leader_turn: AtomicUsize::new(0) }
+    }
+
+    /// Follows a change of the validators.
+    pub fn set_links(&self, links: Vec<(u16, PeerLink)>) {
+        self.links.send_replace(links);
     }
 
     #[must_use]
@@ -129,10 +135,7 @@ impl ChainClient {
         payload: Bytes,
         deadline: Instant,
     ) -> Result<NodeReply, String> {
-        let (_, link) = self
-            .links
-            .get(turn % self.links.len().max(1))
-            .ok_or_else(|| "the topology has no replica".to_owned())?;
+        let link = self.link_of(turn).ok_or_else(|| "the topology has no replica".to_owned())?;
         match timeout_at(deadline, link.request(payload)).await {
             Ok(Ok(bytes)) => decode(&bytes).map_err(|error| error.to_string()),
             Ok(Err(error)) => Err(error.to_string()),
@@ -140,7 +143,12 @@ impl ChainClient {
         }
     }
 
+    fn link_of(&self, turn: usize) -> Option<PeerLink> {
+        let links = self.links.borrow();
+        links.get(turn % links.len().max(1)).map(|(_, link)| link.clone())
+    }
+
     fn turn_of(&self, validator: u16) -> Option<usize> {
-        self.links.iter().position(|(found, _)| *found == validator)
+        self.links.borrow().iter().position(|(found, _)| *found == validator)
     }
 }

@@ -1,5 +1,5 @@
 //! Starts one [`ChannelRelay`] for each ordered pair of chains, and one task that delivers to each
-//! chain. A chain is added once the topology names all its nodes and the HF chain its validators.
+//! chain. A chain is added once the topology names a node of it and the HF chain its validators.
 //!
 //! The HF chain's answer needs no proof: with wrong validators, a relay only leaves the check of the
 //! signatures to the destination.
@@ -15,7 +15,7 @@ use tributary_ledger::Genesis;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
 use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
 use tributary_service::{Supervisor, Topology};
-use tributary_transport::{NodeLinks, RefusalLog};
+use tributary_transport::{NodeLinks, PeerLink, RefusalLog};
 use tributary_types::ChainId;
 use tributary_wire::node::{NodeReply, NodeRequest};
 use tributary_wire::query::{AnswerValue, Query};
@@ -72,12 +72,16 @@ impl Channels {
         all
     }
 
-    /// Follows added chains and changed addresses. Never returns.
+    /// Follows added chains, validators and changed addresses. Never returns.
     pub(crate) async fn follow(mut self, mut file: TopologyFile) {
         let log = RefusalLog::default();
         loop {
-            if let Some(topology) = file.changed() {
-                topology.nodes.iter().for_each(|it| drop(self.links.to(&it.name, it.address)));
+            // A file that is being written can be empty.
+            if let Some(topology) = file.changed().filter(|it| !it.nodes.is_empty()) {
+                for (id, chain) in &self.chains {
+                    chain.client.set_links(links_of(*id, &topology, &mut self.links));
+                }
+                self.links.retain(|name| topology.node(name).is_some());
                 self.topology = topology;
             }
             let named = self.topology.chains();
@@ -112,7 +116,7 @@ impl Channels {
             let ended = self.channels.extract_if(.., |channel| channel.ends.contains(&id));
             ended.for_each(|channel| channel.task.abort());
             self.chains.remove(&id);
-        } else if self.topology.nodes_of(id).len() < validators.keys().len() {
+        } else if self.topology.nodes_of(id).is_empty() {
             return;
         } else if !self.chains.contains_key(&id) {
             self.add(id, validators);
@@ -123,9 +127,7 @@ impl Channels {
     }
 
     fn add(&mut self, id: ChainId, validators: ValidatorSet) {
-        let nodes = self.topology.nodes_of(id).into_iter();
-        let links = nodes.map(|(number, node)| (number, self.links.to(&node.name, node.address)));
-        let client = Arc::new(ChainClient::new(id, links.collect()));
+        let client = Arc::new(ChainClient::new(id, links_of(id, &self.topology, &mut self.links)));
         let (deliveries, queue) = mpsc::channel(DELIVERY_QUEUE_MAX);
         let delivering = destination::run(Arc::clone(&client), queue);
         self.supervisor.task(&format!("delivery to chain {id}"), async move {
@@ -161,4 +163,9 @@ impl Channels {
         let active = self.channels.iter().filter(is_active);
         self.watched.send_replace(active.map(|it| Arc::clone(&it.health)).collect());
     }
+}
+
+fn links_of(chain: ChainId, topology: &Topology, links: &mut NodeLinks) -> Vec<(u16, PeerLink)> {
+    let nodes = topology.nodes_of(chain).into_iter();
+    nodes.map(|(number, node)| (number, links.to(&node.name, node.address))).collect()
 }

@@ -315,7 +315,7 @@ mod tests {
     const LONG: Duration = Duration::from_secs(3_600);
 
     fn batch_queue() -> (BatchQueue, BatchSender) {
-        let chain = Arc::new(ChainClient::new(ChainId::new(1), Vec::new()));
+        let chain = Arc::new(ChainClient::new(ChainId::new(1), Default::default()));
         let institution = InstitutionId::new(1);
         let key = SigningKey::from_seed([7; 32]);
         let signer = Arc::new(Signer { cluster: Hash::ZERO, institution, key });

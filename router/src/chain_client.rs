@@ -4,6 +4,7 @@
 //! known by then. After a time limit it reports `outcome unknown`. If no attempt can have executed
 //! and the last one was refused as `overloaded`, it reports that instead.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -32,31 +33,26 @@ const STATUS_MS_MAX: u64 = 1_000;
 /// The newest rules of programs that refuse [`Query::KnownRules`].
 const RULES_OF_FIRST_RELEASE: u64 = 5;
 
-/// A replica of the chain, and the link to its node.
-#[derive(Debug)]
-pub struct Replica {
-    /// Index in the validator set.
-    pub validator: u16,
-    pub link: PeerLink,
-}
+/// The link to the node of each validator.
+pub type Replicas = BTreeMap<u16, PeerLink>;
 
 /// The replicas of a chain, and which of them leads as far as the router knows.
 #[derive(Debug)]
 pub struct ChainClient {
     id: ChainId,
-    replicas: Vec<Replica>,
-    /// Index in `replicas`; `None` while no leader is known.
-    leader: watch::Sender<Option<usize>>,
+    replicas: watch::Sender<Replicas>,
+    /// `None` while no leader is known.
+    leader: watch::Sender<Option<u16>>,
     has_had_leader: AtomicBool,
 }
 
 impl ChainClient {
     /// Starts without a known leader.
     #[must_use]
-    pub fn new(id: ChainId, replicas: Vec<Replica>) -> Self {
+    pub fn new(id: ChainId, replicas: Replicas) -> Self {
         Self {
             id,
-            replicas,
+            replicas: watch::Sender::new(replicas),
             leader: watch::Sender::new(None),
             has_had_leader: AtomicBool::new(false),
         }
@@ -67,14 +63,22 @@ impl ChainClient {
         self.id
     }
 
+    /// The present replicas, and every change of them.
     #[must_use]
-    pub fn replicas(&self) -> &[Replica] {
-        &self.replicas
+    pub fn replicas(&self) -> watch::Receiver<Replicas> {
+        self.replicas.subscribe()
     }
 
-    /// Index in [`ChainClient::replicas`] of the known leader.
+    /// Requests under way go on, and are retried at the new replicas.
+    pub fn set_replicas(&self, replicas: Replicas) {
+        self.leader
+            .send_if_modified(|known| known.take_if(|it| !replicas.contains_key(it)).is_some());
+        self.replicas.send_replace(replicas);
+    }
+
+    /// The validator that is known to lead.
     #[must_use]
-    pub fn leader(&self) -> Option<usize> {
+    pub fn leader(&self) -> Option<u16> {
         *self.leader.borrow()
     }
 
@@ -86,18 +90,22 @@ impl ChainClient {
 
     /// Notifies of every change of [`ChainClient::leader`].
     #[must_use]
-    pub fn watch_leader(&self) -> watch::Receiver<Option<usize>> {
+    pub fn watch_leader(&self) -> watch::Receiver<Option<u16>> {
         self.leader.subscribe()
     }
 
-    /// Whether the link to replica `index` is connected.
+    /// Whether the link to `validator` is connected.
     #[must_use]
-    pub fn is_connected(&self, index: usize) -> bool {
-        self.replicas.get(index).is_some_and(|replica| replica.link.is_connected())
+    pub fn is_connected(&self, validator: u16) -> bool {
+        self.connected_link(validator).is_some()
+    }
+
+    fn connected_link(&self, validator: u16) -> Option<PeerLink> {
+        self.replicas.borrow().get(&validator).filter(|link| link.is_connected()).cloned()
     }
 
     /// Sets the known leader.
-    pub fn set_leader(&self, leader: Option<usize>) {
+    pub fn set_leader(&self, leader: Option<u16>) {
         self.has_had_leader.fetch_or(leader.is_some(), Ordering::Release);
         self.leader.send_if_modified(|known| std::mem::replace(known, leader) != leader);
     }
@@ -170,9 +178,9 @@ impl ChainClient {
         }
     }
 
-    /// The status that replica `index` reports; `None` if it does not answer.
-    pub async fn status(&self, index: usize) -> Option<Answer> {
-        let bytes = self.ask_replica(index, Query::Status).await?.ok()?;
+    /// The status that `validator` reports; `None` if it does not answer.
+    pub async fn status(&self, validator: u16) -> Option<Answer> {
+        let bytes = self.ask_replica(validator, Query::Status).await?.ok()?;
         match decode(&bytes) {
             Ok(NodeReply::Answer(answer))
                 if answer.chain == self.id && matches!(answer.value, AnswerValue::Status(_)) =>
@@ -183,9 +191,9 @@ impl ChainClient {
         }
     }
 
-    /// The newest version of the rules that replica `index` knows; `None` if it does not answer.
-    pub async fn known_rules(&self, index: usize) -> Option<u64> {
-        let reply = match self.ask_replica(index, Query::KnownRules).await? {
+    /// The newest version of the rules that `validator` knows; `None` if it does not answer.
+    pub async fn known_rules(&self, validator: u16) -> Option<u64> {
+        let reply = match self.ask_replica(validator, Query::KnownRules).await? {
             Err(RequestError::Refused(_)) => return Some(RULES_OF_FIRST_RELEASE),
             reply => decode(&reply.ok()?).ok()?,
         };
@@ -195,11 +203,15 @@ impl ChainClient {
     }
 
     /// Asks one replica once. `None` if it is not connected or too slow.
-    async fn ask_replica(&self, index: usize, query: Query) -> Option<Result<Bytes, RequestError>> {
-        let replica = self.replicas.get(index).filter(|_| self.is_connected(index))?;
+    async fn ask_replica(
+        &self,
+        validator: u16,
+        query: Query,
+    ) -> Option<Result<Bytes, RequestError>> {
+        let link = self.connected_link(validator)?;
         let request = encode(&NodeRequest::Query { chain: self.id, query });
         let deadline = Instant::now() + Duration::from_millis(STATUS_MS_MAX);
-        timeout_at(deadline, replica.link.request(request)).await.ok()
+        timeout_at(deadline, link.request(request)).await.ok()
     }
 
     /// Retries a request until a reply comes, or an error that a retry cannot overcome.
@@ -207,8 +219,8 @@ impl ChainClient {
         let deadline = Instant::now() + Duration::from_millis(timeout_ms);
         let mut retry_state = RetryState::new(self.id, timeout_ms);
         let mut backoff = Backoff::new();
-        while let Some(index) = self.wait_for_leader(deadline).await {
-            let step = match self.attempt(index, request, deadline).await {
+        while let Some(validator) = self.wait_for_leader(deadline).await {
+            let step = match self.attempt(validator, request, deadline).await {
                 Ok(NodeReply::Error(error)) => retry_state.handle_node_error(&error),
                 Ok(reply) => return Ok(reply),
                 Err(AttemptError::NotSent(reason)) => retry_state.handle_not_sent(reason),
@@ -218,7 +230,7 @@ impl ChainClient {
                 NextStep::Fail(error) => return Err(error),
                 NextStep::SameReplica { wait_ms } => wait_ms,
                 NextStep::OtherReplica(hint) => {
-                    self.replace_leader(index, hint);
+                    self.replace_leader(validator, hint);
                     0
                 }
             };
@@ -232,18 +244,18 @@ impl ChainClient {
     /// lead.
     async fn attempt(
         &self,
-        index: usize,
+        validator: u16,
         request: &Bytes,
         deadline: Instant,
     ) -> Result<NodeReply, AttemptError> {
-        let Some(replica) = self.replicas.get(index).filter(|_| self.is_connected(index)) else {
+        let Some(link) = self.connected_link(validator) else {
             return Err(AttemptError::NotSent("the leader is not connected".to_owned()));
         };
         let limit = deadline.min(Instant::now() + Duration::from_millis(ATTEMPT_MS_MAX));
         let mut leader = self.leader.subscribe();
-        let replaced = leader.wait_for(|known| known.is_some_and(|known| known != index));
+        let replaced = leader.wait_for(|known| known.is_some_and(|known| known != validator));
         let reply = tokio::select! {
-            reply = timeout_at(limit, replica.link.request(request.clone())) => reply,
+            reply = timeout_at(limit, link.request(request.clone())) => reply,
             _ = replaced => {
                 let reason = "another replica became leader".to_owned();
                 return Err(AttemptError::NoReply(reason));
@@ -258,23 +270,18 @@ impl ChainClient {
             }
             Ok(Err(error)) if error.was_sent() => Err(AttemptError::NoReply(error.to_string())),
             Ok(Err(error)) => Err(AttemptError::NotSent(error.to_string())),
-            Err(_) => Err(AttemptError::NoReply(format!(
-                "validator {} did not answer",
-                replica.validator
-            ))),
+            Err(_) => Err(AttemptError::NoReply(format!("validator {validator} did not answer"))),
         }
     }
 
-    /// Stops using replica `index` as the leader, after an attempt failed there. `hint` is the
+    /// Stops using `validator` as the leader, after an attempt failed there. `hint` is the
     /// validator that it named instead.
-    fn replace_leader(&self, index: usize, hint: Option<u16>) {
-        let hinted = hint.and_then(|validator| {
-            self.replicas.iter().position(|replica| replica.validator == validator)
-        });
-        let next = hinted.filter(|hinted| *hinted != index);
+    fn replace_leader(&self, validator: u16, hint: Option<u16>) {
+        let is_other = |it: &u16| *it != validator && self.replicas.borrow().contains_key(it);
+        let next = hint.filter(is_other);
         // Another task may have found the leader in the meantime.
         self.leader.send_if_modified(|known| {
-            let outdated = *known == Some(index);
+            let outdated = *known == Some(validator);
             if outdated {
                 *known = next;
             }
@@ -283,7 +290,7 @@ impl ChainClient {
     }
 
     /// Waits until a leader is known. `None` once the deadline has passed.
-    async fn wait_for_leader(&self, deadline: Instant) -> Option<usize> {
+    async fn wait_for_leader(&self, deadline: Instant) -> Option<u16> {
         if Instant::now() >= deadline {
             return None;
         }

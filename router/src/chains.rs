@@ -11,7 +11,7 @@ use tributary_transport::NodeLinks;
 use tributary_types::ChainId;
 
 use crate::batch_queue::Signer;
-use crate::chain_client::{ChainClient, Replica};
+use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
 use crate::leader;
 use crate::settings::RouterLimits;
@@ -22,34 +22,31 @@ pub(crate) struct ChainStarter {
     pub(crate) links: NodeLinks,
     pub(crate) signer: Option<Arc<Signer>>,
     pub(crate) limits: RouterLimits,
-    pub(crate) last_of_genesis: ChainId,
     pub(crate) chains: watch::Sender<Chains>,
     pub(crate) supervisor: Supervisor,
-    /// The task that finds the leader of each chain.
-    pub(crate) leaders: BTreeMap<ChainId, tokio::task::JoinHandle<()>>,
 }
 
 impl ChainStarter {
-    /// Starts the chains that are new or have more replicas, and updates the addresses of the rest.
+    /// Starts the chains that are new, and updates the replicas and addresses of the rest.
     pub(crate) fn apply(&mut self, topology: &Topology) {
         for id in topology.chains() {
-            let replicas = topology.nodes_of(id).into_iter().map(|(validator, node)| Replica {
-                validator,
-                link: self.links.to(&node.name, node.address),
-            });
-            let replicas: Vec<_> = replicas.collect();
-            let count = self.chains.borrow().get(&id).map(|it| it.chain().replicas().len());
-            // A file that is being edited may have named only some replicas of a new chain.
-            if count.is_none_or(|count| count < replicas.len() && id > self.last_of_genesis) {
-                self.start(Arc::new(ChainClient::new(id, replicas)));
+            let nodes = topology.nodes_of(id).into_iter();
+            let replicas =
+                nodes.map(|(number, node)| (number, self.links.to(&node.name, node.address)));
+            let (replicas, known) = (replicas.collect(), self.chains.borrow().get(&id).cloned());
+            match known {
+                Some(queues) => queues.chain().set_replicas(replicas),
+                None => self.start(Arc::new(ChainClient::new(id, replicas))),
             }
         }
+        self.links.retain(|name| topology.node(name).is_some());
     }
 
     pub(crate) async fn follow(mut self, mut file: TopologyFile) -> Infallible {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            if let Some(topology) = file.changed() {
+            // A file that is being written can be empty.
+            if let Some(topology) = file.changed().filter(|it| !it.nodes.is_empty()) {
                 self.apply(&topology);
             }
         }
@@ -66,10 +63,7 @@ impl ChainStarter {
             });
         }
         let follow = async move { Err::<(), Infallible>(leader::follow(chain).await) };
-        let task = self.supervisor.task(&format!("leader of chain {id}"), follow);
-        if let Some(replaced) = self.leaders.insert(id, task) {
-            replaced.abort();
-        }
+        self.supervisor.task(&format!("leader of chain {id}"), follow);
         self.chains.send_modify(|chains| drop(chains.insert(id, Arc::new(queues))));
     }
 }

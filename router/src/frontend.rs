@@ -171,12 +171,14 @@ impl FrontEndHandler {
             }),
             WholeRequest::Forward(batch) => self.forward(peer, batch).await,
             WholeRequest::Cluster => {
-                let ask = |chain: Arc<ChainClient>, index| async move { chain.status(index).await };
+                let ask =
+                    |chain: Arc<ChainClient>, number| async move { chain.status(number).await };
                 Ok(RouterReply::Cluster(self.ask_replicas(ask).await))
             }
             WholeRequest::KnownRules => {
-                let ask =
-                    |chain: Arc<ChainClient>, index| async move { chain.known_rules(index).await };
+                let ask = |chain: Arc<ChainClient>, number| async move {
+                    chain.known_rules(number).await
+                };
                 Ok(RouterReply::KnownRules(self.ask_replicas(ask).await))
             }
             WholeRequest::Query { chain, chains, query } => {
@@ -207,16 +209,15 @@ impl FrontEndHandler {
     /// Asks all replicas at once. The answers ascend by chain and validator.
     async fn ask_replicas<F>(
         &self,
-        ask: impl Fn(Arc<ChainClient>, usize) -> F,
+        ask: impl Fn(Arc<ChainClient>, u16) -> F,
     ) -> Vec<(ChainId, u16, F::Output)>
     where
         F: Future<Output: Send> + Send + 'static,
     {
         let mut requests = JoinSet::new();
         for chain in &self.chains() {
-            for (index, replica) in chain.replicas().iter().enumerate() {
-                let (id, validator) = (chain.id(), replica.validator);
-                let answer = ask(Arc::clone(chain), index);
+            for validator in chain.replicas().borrow().keys().copied() {
+                let (id, answer) = (chain.id(), ask(Arc::clone(chain), validator));
                 requests.spawn(async move { (id, validator, answer.await) });
             }
         }

@@ -38,19 +38,22 @@ const SILENCE_MS_MAX: u64 = 1_000;
 /// Keeps [`ChainClient::leader`] up to date. Never returns.
 pub async fn follow(chain: Arc<ChainClient>) -> Infallible {
     let last_contact = Arc::new(Mutex::new(LeaderContact { term: 0, at: Instant::now() }));
-    let mut pollers = JoinSet::new();
-    for index in 0..chain.replicas().len() {
-        let poller = StatusPoller {
-            chain: Arc::clone(&chain),
-            index,
-            last_contact: Arc::clone(&last_contact),
-        };
-        pollers.spawn(poller.run());
-    }
-    // The pollers run as long as this task. If one panics, this task panics too.
-    match pollers.join_next().await {
-        Some(Err(error)) if error.is_panic() => resume_unwind(error.into_panic()),
-        _ => pending().await,
+    let mut replicas = chain.replicas();
+    loop {
+        let mut pollers = JoinSet::new();
+        for validator in replicas.borrow_and_update().keys().copied() {
+            let (chain, last_contact) = (Arc::clone(&chain), Arc::clone(&last_contact));
+            pollers.spawn(StatusPoller { chain, validator, last_contact }.run());
+        }
+        // The pollers run until the replicas change. If one panics, this task panics too.
+        tokio::select! {
+            Some(Err(error)) = pollers.join_next() => match error.try_into_panic() {
+                Ok(panic) => resume_unwind(panic),
+                Err(_) => return pending().await,
+            },
+            // The sender lives as long as `chain`.
+            _ = replicas.changed() => {}
+        }
     }
 }
 
@@ -65,7 +68,7 @@ struct LeaderContact {
 /// Asks one replica for its status.
 struct StatusPoller {
     chain: Arc<ChainClient>,
-    index: usize,
+    validator: u16,
     last_contact: Arc<Mutex<LeaderContact>>,
 }
 
@@ -75,14 +78,14 @@ impl StatusPoller {
         let mut silent_since = None;
         loop {
             let asked = Instant::now();
-            let answer = self.chain.status(self.index).await;
+            let answer = self.chain.status(self.validator).await;
             if let Some(term) = answer.as_ref().and_then(leader_term) {
                 silent_since = None;
                 self.confirm_leader(term);
             } else if self.is_known_leader() {
                 let since = *silent_since.get_or_insert(asked);
                 let is_over = since.elapsed() >= Duration::from_millis(SILENCE_MS_MAX);
-                if is_over || !self.chain.is_connected(self.index) {
+                if is_over || !self.chain.is_connected(self.validator) {
                     set_leader(&self.chain, None);
                 }
             } else {
@@ -103,12 +106,12 @@ impl StatusPoller {
         let mut last_contact = self.last_contact.lock().unwrap_or_else(PoisonError::into_inner);
         if self.chain.leader().is_none() || self.is_known_leader() || term >= last_contact.term {
             *last_contact = LeaderContact { term, at: Instant::now() };
-            set_leader(&self.chain, Some(self.index));
+            set_leader(&self.chain, Some(self.validator));
         }
     }
 
     fn is_known_leader(&self) -> bool {
-        self.chain.leader() == Some(self.index)
+        self.chain.leader() == Some(self.validator)
     }
 
     fn leader_answers(&self) -> bool {
@@ -117,11 +120,9 @@ impl StatusPoller {
     }
 }
 
-fn set_leader(chain: &ChainClient, leader: Option<usize>) {
+fn set_leader(chain: &ChainClient, leader: Option<u16>) {
     if chain.leader() != leader {
-        let validator = leader.and_then(|index| chain.replicas().get(index));
-        let validator = validator.map(|replica| replica.validator);
-        tracing::info!(chain = %chain.id(), ?validator, "leader changed");
+        tracing::info!(chain = %chain.id(), validator = ?leader, "leader changed");
         metric::leader_changed(chain.id());
         chain.set_leader(leader);
     }
@@ -142,11 +143,11 @@ mod tests {
 
     #[test]
     fn a_deposed_leader_does_not_replace_its_successor() {
-        let chain = Arc::new(ChainClient::new(ChainId::new(1), Vec::new()));
+        let chain = Arc::new(ChainClient::new(ChainId::new(1), Default::default()));
         let last_contact = Arc::new(Mutex::new(LeaderContact { term: 0, at: Instant::now() }));
-        let [deposed, successor] = [0, 1].map(|index| StatusPoller {
+        let [deposed, successor] = [0, 1].map(|validator| StatusPoller {
             chain: Arc::clone(&chain),
-            index,
+            validator,
             last_contact: Arc::clone(&last_contact),
         });
         deposed.confirm_leader(5);

@@ -9,7 +9,6 @@
 //! Each chain has one task for each batch queue, and one that finds its leader. One more task
 //! follows the route table (`routes::follow`). All tasks run as long as the router.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -104,7 +103,6 @@ impl Router {
             return Err(StartError::NoReplica(spec.id));
         }
         let hf_chain = genesis.chain(genesis.hf_chain()).ok_or(StartError::NoHfChain)?.id;
-        let last_of_genesis = genesis.chains.last().map_or(hf_chain, |spec| spec.id);
         let queue_count = topology.chains().len() * usize::from(limits.queues_per_chain.get());
         let (routes, (chains, queues)) =
             (Arc::new(Routes::new(genesis)), watch::channel(Chains::new()));
@@ -120,16 +118,9 @@ impl Router {
         let listener = Listener::bind(listen, &credentials, shortcuts, Arc::clone(&handler))?;
         let address = listener.local_addr().map_err(StartError::Address)?;
         // Nothing can fail from here on, so a failed start leaves no task behind.
-        let (links, leaders) = (NodeLinks::new(endpoint.clone()), BTreeMap::new());
-        let mut starter = ChainStarter {
-            links,
-            signer,
-            limits,
-            last_of_genesis,
-            chains,
-            supervisor: supervisor.clone(),
-            leaders,
-        };
+        let links = NodeLinks::new(endpoint.clone());
+        let mut starter =
+            ChainStarter { links, signer, limits, chains, supervisor: supervisor.clone() };
         starter.apply(&topology);
         let hf_client = Arc::clone(handler.queues.borrow()[&hf_chain].chain());
         let follow_routes = routes::follow(Arc::clone(&handler.routes), hf_client);

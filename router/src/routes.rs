@@ -59,12 +59,14 @@ impl TrustedTable {
         }
     }
 
-    /// The proof for front-ends; `None` while the table is that of the genesis.
+    /// The proof for front-ends; `None` while the table is that of the genesis. Also `None` if the
+    /// HF chain has changed its validators: the first reply to a front-end cannot carry successions,
+    /// so it starts from the genesis and asks for the proved shape.
     #[must_use]
     pub fn proof(&self) -> Option<Box<RoutesProof>> {
         match self {
             Self::Genesis(_) => None,
-            Self::Proved(proof) => Some(proof.clone()),
+            Self::Proved(proof) => proof.certificate.successions.is_empty().then(|| proof.clone()),
         }
     }
 }
@@ -124,6 +126,22 @@ impl Routes {
         }
     }
 
+    /// Adds what leads to the proof's validators. Without an answer the proof then fails.
+    async fn with_successions(
+        &self,
+        mut proof: Box<RoutesProof>,
+        hf_chain: &ChainClient,
+    ) -> Box<RoutesProof> {
+        let signed = proof.descendants.last().unwrap_or(&proof.header).validator_set;
+        if self.genesis.validator_set(hf_chain.id()).is_some_and(|first| first.hash() != signed)
+            && let Ok(answer) = hf_chain.read(Query::Validators).await
+            && let AnswerValue::Validators(view) = answer.value
+        {
+            proof.certificate.successions = view.validators.successions;
+        }
+        proof
+    }
+
     /// Verifies `proof` and uses its table from now on.
     ///
     /// # Errors
@@ -172,16 +190,18 @@ pub async fn follow(routes: Arc<Routes>, hf_chain: Arc<ChainClient>) -> Infallib
     loop {
         let reported_version = routes.wait_until_outdated().await;
         let result = match hf_chain.read(Query::ProveRoutes).await.map(|answer| answer.value) {
-            Ok(AnswerValue::RoutesProof(Some(proof))) => match routes.accept(proof) {
-                Ok(()) => {
-                    routes.forget_wrong_version(reported_version);
-                    "proved"
+            Ok(AnswerValue::RoutesProof(Some(proof))) => {
+                match routes.accept(routes.with_successions(proof, &hf_chain).await) {
+                    Ok(()) => {
+                        routes.forget_wrong_version(reported_version);
+                        "proved"
+                    }
+                    Err(error) => {
+                        refusals.warn(&format!("chain {}", hf_chain.id()), &error.to_string());
+                        "refused"
+                    }
                 }
-                Err(error) => {
-                    refusals.warn(&format!("chain {}", hf_chain.id()), &error.to_string());
-                    "refused"
-                }
-            },
+            }
             Ok(AnswerValue::RoutesProof(None)) => "no_block",
             Ok(_) => "other_answer",
             Err(error) => {

@@ -56,7 +56,7 @@ fn in_checkpoint(drawn: u64, restored: &mut Restored, prng: &mut Prng) -> Option
         _ => {
             let mut other = checkpoint.header.clone();
             other.time = other.time.plus_ms(1);
-            restored.certified = Some((other, Certificate { votes: Vec::new() }));
+            restored.certified = Some((other, Certificate::new(Vec::new())));
         }
     }
     Some("another checkpoint")

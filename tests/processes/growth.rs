@@ -1,6 +1,7 @@
 //! An operator adds chains and moves slots while a cluster runs.
 
 mod placement;
+mod validators;
 
 use std::fs;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use crate::import::check_totals;
 const WAIT: Duration = Duration::from_secs(120);
 
 #[test]
-fn an_import_is_right_to_the_penny_while_slots_move_and_processes_die() {
+fn an_import_is_right_to_the_penny_while_slots_move_validators_change_and_processes_die() {
     let files = scratch();
     let data = payments(files.path());
     let cluster = Cluster::up(&["--chains", "2"]);
@@ -35,6 +36,8 @@ fn an_import_is_right_to_the_penny_while_slots_move_and_processes_die() {
         cluster.says(&format!("chain {order} --rate 2000 --no-wait"), 0, &[]);
         if number < steps.len() {
             cluster.signal(victim, Signal::SIGKILL);
+            let chain = [1, 3, 2, 4][number];
+            cluster.says(&format!("validator replace 1 --chain {chain}"), 0, &["safe to switch"]);
         }
         wait_until(order, WAIT, || {
             cluster.run(&["books"]);

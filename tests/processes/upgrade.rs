@@ -31,7 +31,8 @@ use crate::kept::{check_csv, check_json};
 const FIXTURE_VARIABLE: &str = "TRIBUTARY_FIXTURE";
 /// Fixtures of later versions began with this one and were upgraded, as real clusters are.
 const RULES_OF_GENESIS: u64 = 5;
-/// From this version on, a fixture has an added chain, and slots that moved both ways.
+/// From this version on, a fixture has an added chain, slots that moved both ways, changed
+/// validators and a placement rule.
 const RULES_WITH_SHAPE: u64 = 7;
 /// Longer than any fixture is used.
 const CENTURY: &str = "36500d";
@@ -221,6 +222,8 @@ fn a_fixture_is_written_if_one_is_asked_for() {
     let in_checkpoint = terms("checkpoint");
     let change_shape = |line| (rules >= RULES_WITH_SHAPE).then(|| cluster.says(line, 0, &[]));
     change_shape("chain add --take-share");
+    change_shape("validator add --chain 1");
+    change_shape("validator replace 0 --chain 3");
     // Enough payments for a checkpoint, and a few after it.
     for _ in 0..CHECKPOINT_BLOCKS {
         cluster.run(&["pay", "issuer", "payer", "1"]);
@@ -229,6 +232,8 @@ fn a_fixture_is_written_if_one_is_asked_for() {
         cluster.run(&["pay", "payer", "payee", "20"]);
     }
     let terms = in_checkpoint.zip(terms("log"));
+    change_shape("validator remove 1 --chain 1");
+    change_shape("placement add --user placed --slots 7");
     change_shape("chain move --slots 0-99 --to 3");
     change_shape("chain move --slots 12000-16383 --to 1");
     let expected = json!({

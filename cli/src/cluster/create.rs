@@ -183,14 +183,7 @@ pub(super) fn config(
         ProcessRole::ShardNode | ProcessRole::HfAggregator => {
             let node = topology.node(&process.name).context("a node of the topology")?;
             set("data_dir", DATA.into());
-            let replicas = node.replicas.iter().map(|place| {
-                let key = format!("../keys/{}", validator_key_name(place.chain, place.validator));
-                toml::Value::from(toml::Table::from_iter([
-                    ("chain".to_owned(), i64::from(place.chain.get()).into()),
-                    ("validator".to_owned(), i64::from(place.validator).into()),
-                    ("key".to_owned(), key.into()),
-                ]))
-            });
+            let replicas = node.replicas.iter().copied().map(replica_config);
             set("replica", replicas.collect::<Vec<_>>().into());
         }
         ProcessRole::Router => {
@@ -206,6 +199,15 @@ pub(super) fn config(
         }
     }
     Ok(toml::to_string_pretty(&table)?)
+}
+
+pub(super) fn replica_config(ReplicaPlace { chain, validator }: ReplicaPlace) -> toml::Value {
+    let key = format!("../keys/{}", validator_key_name(chain, validator));
+    toml::Value::from(toml::Table::from_iter([
+        ("chain".to_owned(), i64::from(chain.get()).into()),
+        ("validator".to_owned(), i64::from(validator).into()),
+        ("key".to_owned(), key.into()),
+    ]))
 }
 
 /// The command line's configuration: addresses of the routers, certificate and signing key.

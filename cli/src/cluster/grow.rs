@@ -1,15 +1,18 @@
-//! The files and processes of a chain that is added to a local cluster. Each step can be repeated.
+//! The files and processes of chains and validators that are added to a local cluster.
+//! Each step can be repeated.
 
 use std::fs::{self, File};
+use std::ops::Range;
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
-use tributary_client::{ChainId, PublicKey};
+use anyhow::{Context, Result, bail, ensure};
+use nix::sys::signal::Signal;
+use tributary_client::{ChainId, PublicKey, Validators};
 use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_service::keys::read_signing_key;
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology};
 
-use super::create::{DATA, config, new_key, validator_key_name};
+use super::create::{DATA, config, new_key, replica_config, validator_key_name};
 use super::files::{PUBLIC_MODE, read, replace};
 use super::layout::{Layout, processes};
 use super::ports::FreePorts;
@@ -32,7 +35,7 @@ impl LocalCluster {
             return Ok(None);
         }
         let lock = File::create(layout.run().join("change.lock"))?;
-        lock.try_lock().context("another command is adding or cancelling a chain here")?;
+        lock.try_lock().context("another command is changing the chains or validators here")?;
         Ok(Some(Self { layout, lock }))
     }
 
@@ -53,34 +56,106 @@ impl LocalCluster {
 
     /// Makes the keys that are missing.
     pub fn validator_keys(&self, chain: ChainId, count: u16) -> Result<Vec<PublicKey>> {
-        let key = |validator| {
-            let name = validator_key_name(chain, validator);
-            let path = self.layout.keys().join(&name);
-            let key = if path.exists() {
-                read_signing_key(&path)?
-            } else {
-                new_key(&self.layout, &name)?
-            };
-            Ok(key.public())
+        (0..count).map(|validator| self.validator_key(chain, validator)).collect()
+    }
+
+    /// Makes the key if it is missing.
+    pub fn validator_key(&self, chain: ChainId, validator: u16) -> Result<PublicKey> {
+        let name = validator_key_name(chain, validator);
+        let path = self.layout.keys().join(&name);
+        let key =
+            if path.exists() { read_signing_key(&path)? } else { new_key(&self.layout, &name)? };
+        Ok(key.public())
+    }
+
+    pub fn add_nodes(&self, chain: ChainId, count: u16, birth: &str) -> Result<()> {
+        if Topology::load(&self.layout.topology())?.chains().contains(&chain) {
+            return Ok(());
+        }
+        self.add_replicas(chain, 0..count, Some(birth))
+    }
+
+    /// Gives a validator a node of its own. An added chain needs `birth`.
+    pub fn add_validator(&self, chain: ChainId, validator: u16, birth: Option<&str>) -> Result<()> {
+        if Topology::load(&self.layout.topology())?.node_of(chain, validator).is_some() {
+            return Ok(());
+        }
+        self.add_replicas(chain, validator..validator + 1, birth)
+    }
+
+    /// Fails unless the node can take one more replica, of this chain.
+    pub fn check_host(&self, name: &str, place: ReplicaPlace) -> Result<()> {
+        let (topology, chain) = (Topology::load(&self.layout.topology())?, place.chain);
+        let node = topology.node(name).with_context(|| format!("there is no node {name}"))?;
+        let is_same_role = topology.nodes_of(chain).iter().all(|it| it.1.role == node.role);
+        ensure!(is_same_role, "{name} is a {} and cannot host chain {chain}", node.role);
+        let is_free = node.replicas.iter().all(|it| it.chain != chain || *it == place);
+        ensure!(is_free, "{name} has a validator of chain {chain} already");
+        Ok(())
+    }
+
+    /// Gives a node one more replica, and stops it so that the supervisor starts it with that.
+    pub fn add_to_node(&self, name: &str, place: ReplicaPlace, birth: Option<&str>) -> Result<()> {
+        let (layout, mut topology) = (&self.layout, Topology::load(&self.layout.topology())?);
+        for node in topology.nodes.iter_mut().filter(|node| node.name == name) {
+            node.replicas.retain(|it| *it != place);
+            node.replicas.push(place);
+        }
+        topology.validate()?;
+        if let Some(birth) = birth {
+            replace(&layout.process(name).join(BIRTH_FILE), birth, PUBLIC_MODE)?;
+        }
+        self.change_config(name, place.chain, |config, replicas| {
+            config.extend(birth.map(|_| ("birth".to_owned(), BIRTH_FILE.into())));
+            replicas.push(replica_config(place));
+        })?;
+        self.write(&topology)?;
+        if let Some(pid) = super::processes::running(&layout.pid_file(name), &layout.config(name)) {
+            super::processes::send(pid, Signal::SIGTERM);
+        }
+        Ok(())
+    }
+
+    /// `change` gets a node's settings, and its replicas without that of `chain`.
+    fn change_config(
+        &self,
+        name: &str,
+        chain: ChainId,
+        change: impl FnOnce(&mut toml::Table, &mut Vec<toml::Value>),
+    ) -> Result<()> {
+        let path = self.layout.config(name);
+        let mut config: toml::Table = read(&path)?.parse()?;
+        let Some(toml::Value::Array(mut replicas)) = config.remove("replica") else {
+            bail!("{} has no list of replicas", path.display());
         };
-        (0..count).map(key).collect()
+        let chain = toml::Value::from(i64::from(chain.get()));
+        replicas.retain(|replica| replica.get("chain") != Some(&chain));
+        change(&mut config, &mut replicas);
+        config.insert("replica".to_owned(), replicas.into());
+        replace(&path, &toml::to_string_pretty(&config)?, PUBLIC_MODE)
     }
 
     /// The topology is written last. The supervisor then starts the nodes.
-    pub fn add_nodes(&self, chain: ChainId, count: u16, birth: &str) -> Result<()> {
+    fn add_replicas(
+        &self,
+        chain: ChainId,
+        validators: Range<u16>,
+        birth: Option<&str>,
+    ) -> Result<()> {
         let (layout, mut ports) = (&self.layout, FreePorts::default());
         let before = Topology::load(&layout.topology())?;
-        if before.chains().contains(&chain) {
-            return Ok(());
-        }
         let first = before.nodes.first().context("the topology has no node")?;
         let model: toml::Table = read(&layout.config(&first.name))?.parse()?;
         let shortcuts = model.get("shortcuts").and_then(toml::Value::as_bool).unwrap_or(true);
+        let role = before.nodes_of(chain).first().map_or(NodeRole::ShardNode, |it| it.1.role);
         let mut topology = before.clone();
-        for validator in 0..count {
+        for validator in validators {
             topology.nodes.push(NodeEntry {
-                name: format!("shard-{chain}-{}", validator + 1),
-                role: NodeRole::ShardNode,
+                name: match role {
+                    NodeRole::ShardNode => format!("shard-{chain}-{}", validator + 1),
+                    NodeRole::HfAggregator => format!("hf-{}", validator + 1),
+                },
+                role,
                 address: ports.next()?,
                 http: ports.next()?,
                 replicas: vec![ReplicaPlace { chain, validator }],
@@ -91,15 +166,33 @@ impl LocalCluster {
         for process in processes(&topology).into_iter().filter(|it| !known.contains(it)) {
             let directory = layout.process(&process.name);
             certificates::issue_for_node(layout, &process.name)?;
-            fs::write(directory.join(BIRTH_FILE), birth)?;
-            let config = config(&topology, &process, shortcuts)?;
-            fs::write(layout.config(&process.name), format!("birth = {BIRTH_FILE:?}\n{config}"))?;
+            let mut config = config(&topology, &process, shortcuts)?;
+            if let Some(birth) = birth {
+                fs::write(directory.join(BIRTH_FILE), birth)?;
+                config = format!("birth = {BIRTH_FILE:?}\n{config}");
+            }
+            fs::write(layout.config(&process.name), config)?;
             match data_dir::create(&directory.join(DATA), Origin::New, []) {
                 Ok(()) | Err(DataDirError::Exists(_)) => {}
                 Err(error) => return Err(error.into()),
             }
         }
         drop(ports);
+        self.write(&topology)
+    }
+
+    /// Takes them out of the topology and of their nodes' configurations. The supervisor stops a node
+    /// that has no other replica. Its files stay.
+    pub fn remove_validators_that_left(self, chain: ChainId, now: &Validators) -> Result<()> {
+        self.lock.lock()?;
+        let mut topology = Topology::load(&self.layout.topology())?;
+        for node in &mut topology.nodes {
+            let has_left = |it: &mut ReplicaPlace| it.chain == chain && now.has_left(it.validator);
+            if node.replicas.extract_if(.., has_left).count() > 0 && !node.replicas.is_empty() {
+                self.change_config(&node.name, chain, |_, _| {})?;
+            }
+        }
+        topology.nodes.retain(|node| !node.replicas.is_empty());
         self.write(&topology)
     }
 
@@ -112,11 +205,19 @@ impl LocalCluster {
 
     /// Fails with the last words of a node of this chain that has ended.
     pub fn check_nodes(&self, chain: ChainId) -> Result<()> {
-        let layout = &self.layout;
-        for (_, NodeEntry { name, .. }) in Topology::load(&layout.topology())?.nodes_of(chain) {
-            let last = super::status::last_line(&layout.log(name));
-            ensure!(!last.starts_with("shard-node: "), "{name} does not start: {last}");
-        }
+        let topology = Topology::load(&self.layout.topology())?;
+        topology.nodes_of(chain).into_iter().try_for_each(|(_, node)| self.check_log(node))
+    }
+
+    /// As [`LocalCluster::check_nodes`], for one validator.
+    pub fn check_node(&self, chain: ChainId, validator: u16) -> Result<()> {
+        let topology = Topology::load(&self.layout.topology())?;
+        topology.node_of(chain, validator).map_or(Ok(()), |node| self.check_log(node))
+    }
+
+    fn check_log(&self, NodeEntry { name, role, .. }: &NodeEntry) -> Result<()> {
+        let last = super::status::last_line(&self.layout.log(name));
+        ensure!(!last.starts_with(&format!("{role}: ")), "{name} does not start: {last}");
         Ok(())
     }
 

@@ -92,7 +92,7 @@ fn place(
     Ok(ReplicaPlace { chain, validator })
 }
 
-/// The nodes of a joining chain start only if the topology has all of them.
+/// A new chain should not begin with a validator missing.
 fn check_complete(known: &Genesis, topology: &Topology, chain: ChainId) -> Result<()> {
     let joining = known.added_chain(chain).filter(|added| added.status == ChainStatus::Joining);
     for (validator, key) in (0..).zip(joining.iter().flat_map(|added| added.validators.keys())) {

@@ -1,12 +1,15 @@
 //! The body of a block: what consensus orders.
 
 use serde::{Deserialize, Serialize};
-use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
+use tributary_types::codec::{
+    Decode, DecodeError, EXTENDED, Encode, Reader, decode_list, encode_list,
+};
 use tributary_types::{Domain, Hash, TimeMs, canonical};
 
 use crate::batch::Batch;
 use crate::certificate::VALIDATORS_MAX;
 use crate::channel::Delivery;
+use crate::succession::ValidatorStep;
 
 /// Most outcomes that a leader gathers for one block. A single larger batch gets a block of its
 /// own.
@@ -22,7 +25,7 @@ pub const BODY_DELIVERIES_MAX: usize = 1_024;
 /// A validator's clock, as the leader knew it when it proposed the block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClockReport {
-    /// Index in the validator set.
+    /// The validator's number.
     pub validator: u16,
     /// The validator's wall clock.
     pub time: TimeMs,
@@ -37,6 +40,8 @@ pub struct Body {
     pub clocks: Vec<ClockReport>,
     pub deliveries: Vec<Delivery>,
     pub batches: Vec<Batch>,
+    /// From version 7 of the rules on.
+    pub step: Option<ValidatorStep>,
 }
 
 impl Body {
@@ -46,7 +51,21 @@ impl Body {
         Domain::Body.hash(bytes)
     }
 
-    /// Whether the body contains only clock reports.
+    /// Reads everything but the list of batches, which comes last.
+    ///
+    /// # Errors
+    /// [`DecodeError`].
+    pub fn decode_up_to_batches(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let step = reader.take_extended().then(|| ValidatorStep::decode(reader)).transpose()?;
+        let clocks: Vec<ClockReport> = decode_list(reader, "clock reports", VALIDATORS_MAX)?;
+        if !clocks.windows(2).all(|pair| pair[0].validator < pair[1].validator) {
+            return Err(DecodeError::Invalid { what: "clock report order", value: 0 });
+        }
+        let deliveries = decode_list(reader, "deliveries", BODY_DELIVERIES_MAX)?;
+        Ok(Self { clocks, deliveries, batches: Vec::new(), step })
+    }
+
+    /// Whether the body contains no deliveries and no batches.
     #[must_use]
     pub fn is_time_only(&self) -> bool {
         self.deliveries.is_empty() && self.batches.is_empty()
@@ -55,6 +74,10 @@ impl Body {
 
 impl Encode for Body {
     fn encode(&self, out: &mut Vec<u8>) {
+        if let Some(step) = &self.step {
+            EXTENDED.encode(out);
+            step.encode(out);
+        }
         encode_list(&self.clocks, out);
         encode_list(&self.deliveries, out);
         encode_list(&self.batches, out);
@@ -64,14 +87,7 @@ impl Encode for Body {
 impl Decode for Body {
     const BYTES_MIN: usize = 12;
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let clocks: Vec<ClockReport> = decode_list(reader, "clock reports", VALIDATORS_MAX)?;
-        if !clocks.windows(2).all(|pair| pair[0].validator < pair[1].validator) {
-            return Err(DecodeError::Invalid { what: "clock report order", value: 0 });
-        }
-        Ok(Self {
-            clocks,
-            deliveries: decode_list(reader, "deliveries", BODY_DELIVERIES_MAX)?,
-            batches: decode_list(reader, "batches", BODY_BATCHES_MAX)?,
-        })
+        let body = Self::decode_up_to_batches(reader)?;
+        Ok(Self { batches: decode_list(reader, "batches", BODY_BATCHES_MAX)?, ..body })
     }
 }

@@ -6,15 +6,21 @@
 //!
 //! A header contains the hash of its parent. So a certificate also proves every ancestor of its
 //! header, if the headers in between are given ([`Certificate::verify_descent`]).
+//!
+//! If the chain has changed its validators, the certificate's successions lead from the registered
+//! set to the one that signed.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
+use tributary_types::codec::{
+    Decode, DecodeError, EXTENDED, Encode, Reader, decode_list, encode_list,
+};
 use tributary_types::{
     BlockHeight, Domain, Hash, PublicKey, Signature, SignatureCheck, SigningKey,
 };
 
 use crate::header::Header;
+use crate::succession::{self, Succession};
 
 /// Most validators of one chain.
 pub const VALIDATORS_MAX: usize = 64;
@@ -92,7 +98,7 @@ impl ValidatorSet {
         self.version
     }
 
-    /// The keys in order. A validator's number is the index of its key.
+    /// The keys in order. A vote names the index of its key.
     #[must_use]
     pub fn keys(&self) -> &[PublicKey] {
         &self.keys
@@ -166,6 +172,30 @@ impl Vote {
 pub struct Certificate {
     /// Strictly ascending by validator.
     pub votes: Vec<Vote>,
+    /// Ascending. Only a verifier that knows an earlier set than the header's needs them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", with = "in_files")]
+    pub successions: Vec<Succession>,
+}
+
+/// A field that only files have. Messages keep the form of the first release.
+pub mod in_files {
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    /// # Errors
+    /// Those of the serializer.
+    pub fn serialize<T: Serialize, S: Serializer>(field: &T, to: S) -> Result<S::Ok, S::Error> {
+        if to.is_human_readable() { field.serialize(to) } else { to.serialize_unit() }
+    }
+
+    /// # Errors
+    /// Those of the deserializer.
+    pub fn deserialize<'de, T, D>(from: D) -> Result<T, D::Error>
+    where
+        T: Deserialize<'de> + Default,
+        D: Deserializer<'de>,
+    {
+        if from.is_human_readable() { T::deserialize(from) } else { Ok(T::default()) }
+    }
 }
 
 /// Why a certificate is not valid for a header.
@@ -204,6 +234,11 @@ pub enum DescentError {
 }
 
 impl Certificate {
+    #[must_use]
+    pub const fn new(votes: Vec<Vote>) -> Self {
+        Self { votes, successions: Vec::new() }
+    }
+
     /// Checks the certificate of `header` against the registered `set`. Cheap checks come first.
     ///
     /// # Errors
@@ -214,9 +249,33 @@ impl Certificate {
         header: &Header,
         set: &ValidatorSet,
     ) -> Result<(), CertificateError> {
+        self.verify_from(cluster, header, set).map(drop)
+    }
+
+    /// As [`Certificate::verify`]. Returns the sets after the registered one, up to the header's.
+    ///
+    /// # Errors
+    /// [`CertificateError`] with the rule that fails.
+    pub fn verify_from(
+        &self,
+        cluster: &Hash,
+        header: &Header,
+        registered: &ValidatorSet,
+    ) -> Result<Vec<&ValidatorSet>, CertificateError> {
+        let (mut set, mut later) = (registered, Vec::new());
+        let unknown = self.successions.iter().filter(|it| it.next.version > registered.version);
+        for succession in unknown {
+            if set.hash() == header.validator_set {
+                break;
+            }
+            succession.verify(cluster, header.chain, set)?;
+            set = &succession.next;
+            later.push(&succession.next);
+        }
         self.check_quorum(header, set)?;
         let hash = header.hash(cluster);
-        self.votes.iter().try_for_each(|vote| vote.verify(set, &hash))
+        self.votes.iter().try_for_each(|vote| vote.verify(set, &hash))?;
+        Ok(later)
     }
 
     /// Checks that this certificate proves `header`. The `descendants` must follow `header` one by
@@ -237,6 +296,7 @@ impl Certificate {
     }
 
     /// As [`Certificate::verify_descent`], but returns the signatures for the caller to verify.
+    /// `set` must be that of the signed header: successions are not followed.
     ///
     /// # Errors
     /// [`DescentError`] with the rule that fails.
@@ -264,16 +324,19 @@ impl Certificate {
         if header.validator_set != expected {
             return Err(CertificateError::WrongSet { expected, found: header.validator_set });
         }
-        let (found, needed) = (self.votes.len(), set.quorum());
-        if found < needed {
-            return Err(CertificateError::NoQuorum { found, needed });
-        }
-        for pair in self.votes.windows(2) {
-            if pair[0].validator >= pair[1].validator {
-                return Err(CertificateError::NotAscending(pair[1].validator));
-            }
-        }
-        Ok(())
+        check_signers(&self.votes, set)
+    }
+}
+
+/// Checks that the votes are of enough different validators.
+pub(crate) fn check_signers(votes: &[Vote], set: &ValidatorSet) -> Result<(), CertificateError> {
+    let (found, needed) = (votes.len(), set.quorum());
+    if found < needed {
+        return Err(CertificateError::NoQuorum { found, needed });
+    }
+    match votes.windows(2).find(|pair| pair[0].validator >= pair[1].validator) {
+        Some(pair) => Err(CertificateError::NotAscending(pair[1].validator)),
+        None => Ok(()),
     }
 }
 
@@ -298,6 +361,10 @@ fn last_descendant<'a>(
 
 impl Encode for Certificate {
     fn encode(&self, out: &mut Vec<u8>) {
+        if !self.successions.is_empty() {
+            EXTENDED.encode(out);
+            encode_list(&self.successions, out);
+        }
         encode_list(&self.votes, out);
     }
 }
@@ -305,6 +372,8 @@ impl Encode for Certificate {
 impl Decode for Certificate {
     const BYTES_MIN: usize = 4;
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { votes: decode_list(reader, "votes", VALIDATORS_MAX)? })
+        let successions =
+            if reader.take_extended() { succession::decode_all(reader)? } else { Vec::new() };
+        Ok(Self { votes: decode_list(reader, "votes", VALIDATORS_MAX)?, successions })
     }
 }

@@ -32,6 +32,7 @@ use crate::certificate::{Certificate, VALIDATORS_MAX, Vote};
 use crate::header::Header;
 use crate::merkle::{MerklePath, PATH_LENGTH_MAX, TreeCommitment};
 use crate::message::{Message, STATEMENT_ROWS_MAX, StatementRow};
+use crate::succession::SUCCESSIONS_BYTES_MAX;
 
 /// Most messages of one delivery.
 pub const DELIVERY_MESSAGES_MAX: usize = 1_024;
@@ -45,11 +46,14 @@ pub const SEEN_HEADERS_MAX: usize = 64;
 const HASH_BYTES: usize = 32;
 const LARGEST_MESSAGE_BYTES: usize = 128 + STATEMENT_ROWS_MAX * StatementRow::BYTES_MIN;
 const _: () = assert!(crate::shape::SHAPE_MESSAGE_BYTES_MAX + 8 <= LARGEST_MESSAGE_BYTES);
-/// Most bytes of a delivery without its messages and hashes.
+/// Most bytes of a delivery without its messages, hashes and successions.
 pub const DELIVERY_PROOF_BYTES_MAX: usize =
     1_024 + PATH_LENGTH_MAX * HASH_BYTES + VALIDATORS_MAX * Vote::BYTES_MIN;
 const _: () = assert!(
-    LARGEST_MESSAGE_BYTES + OUTBOX_MESSAGES_MAX * HASH_BYTES + DELIVERY_PROOF_BYTES_MAX
+    LARGEST_MESSAGE_BYTES
+        + OUTBOX_MESSAGES_MAX * HASH_BYTES
+        + DELIVERY_PROOF_BYTES_MAX
+        + SUCCESSIONS_BYTES_MAX
         <= DELIVERY_BYTES_MAX
 );
 

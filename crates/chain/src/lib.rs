@@ -20,6 +20,7 @@ pub mod operation;
 pub mod placement;
 pub mod set_rules;
 pub mod shape;
+pub mod succession;
 pub mod terms;
 
 pub use batch::{Batch, SealedBatch};

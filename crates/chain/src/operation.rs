@@ -6,13 +6,14 @@
 use serde::{Deserialize, Serialize};
 use tributary_types::codec::{decode_list, encode_list};
 use tributary_types::{
-    AccountId, AccountName, Amount, AssetCode, AssetId, Decode, DecodeError, Encode, InstitutionId,
-    PaymentId, PublicKey, Reader, canonical, canonical_enum,
+    AccountId, AccountName, Amount, AssetCode, AssetId, ChainId, Decode, DecodeError, Encode,
+    InstitutionId, PaymentId, PublicKey, Reader, canonical, canonical_enum,
 };
 
 use crate::placement::PlaceAccount;
 use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
+use crate::succession::ChangeValidators;
 
 /// Most batch keys of one institution. The limit ensures that a registry message fits a delivery.
 pub const INSTITUTION_KEYS_MAX: usize = 64;
@@ -78,6 +79,8 @@ pub enum Action {
     ChangeShape(ShapeChange),
     /// User chain: opens a user account where the placement rules want it.
     PlaceAccount(PlaceAccount),
+    /// Any chain: adds or removes one of its validators.
+    ChangeValidators(ChangeValidators),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -89,6 +92,7 @@ canonical_enum!(Action, "action", {
     7 => SetRules(SetRules),
     8 => ChangeShape(ShapeChange),
     9 => PlaceAccount(PlaceAccount),
+    10 => ChangeValidators(ChangeValidators),
 });
 
 impl Action {
@@ -104,7 +108,23 @@ impl Action {
     /// Whether programs of the first release can decode it.
     #[must_use]
     pub const fn is_of_first_release(&self) -> bool {
-        !matches!(self, Self::SetRules(_) | Self::ChangeShape(_) | Self::PlaceAccount(_))
+        !matches!(self, Self::SetRules(_)) && !self.needs_shape()
+    }
+
+    /// Whether it came with version 7 of the rules.
+    #[must_use]
+    pub const fn needs_shape(&self) -> bool {
+        matches!(self, Self::ChangeShape(_) | Self::PlaceAccount(_) | Self::ChangeValidators(_))
+    }
+
+    /// The chain of an action that names its chain itself.
+    #[must_use]
+    pub const fn named_chain(&self) -> Option<ChainId> {
+        match self {
+            Self::SetRules(SetRules { chain, .. })
+            | Self::ChangeValidators(ChangeValidators { chain, .. }) => Some(*chain),
+            _ => None,
+        }
     }
 }
 

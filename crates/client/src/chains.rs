@@ -16,7 +16,7 @@ pub struct ChainOverview {
     pub chain: ChainId,
     /// Whether it is a user chain or an HF chain.
     pub kind: ChainKind,
-    /// The leader according to the replicas of the highest term, as an index in the validator set.
+    /// The leader according to the replicas of the highest term, as a validator number.
     pub leader: Option<u16>,
     /// The highest Raft term of all replicas that answered.
     pub term: u64,
@@ -26,7 +26,7 @@ pub struct ChainOverview {
     pub time: TimeMs,
     /// The highest block with a certificate.
     pub certified: BlockHeight,
-    /// The status of each replica, by its index in the validator set; `None` if it did not
+    /// The status of each replica, by its validator number; `None` if it did not
     /// answer.
     pub replicas: Vec<(u16, Option<AsOf<ReplicaStatus>>)>,
 }

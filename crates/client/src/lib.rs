@@ -194,6 +194,7 @@ pub mod registry;
 pub mod rules;
 pub mod settled;
 pub mod totals;
+pub mod validators;
 #[doc(inline)]
 pub use tributary_decisions::sdk::verdict;
 
@@ -242,6 +243,9 @@ pub use tributary_chain::operation::{
 pub use tributary_chain::placement::{Placement, PlacementEntry};
 pub use tributary_chain::set_rules::{SetRules, TermLimits};
 pub use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
+pub use tributary_chain::succession::{
+    ChangeValidators, NewValidator, Succession, ValidatorChange, ValidatorOrder,
+};
 pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};
 pub use tributary_chain::{Batch, ValidatorSet};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
@@ -253,6 +257,7 @@ pub use tributary_ledger::rules_version::RULES_MAX;
 pub use tributary_ledger::shape::{
     AddedChain, ChainStatus, Group, Joining, Move, Obstacle, Phase, ShapeView, Step,
 };
+pub use tributary_ledger::validators::{Validators, ValidatorsView};
 pub use tributary_ledger::{
     AccountHolds, AccountView, Balance, ChannelStatus, Hold, KeptKey, MerchantView, ProxyView,
     RulesView, SettlementStatus, is_remembered,

@@ -175,6 +175,7 @@ fn allows_payments(action: &Action) -> bool {
         | Action::SetAccountStatus(_)
         | Action::SetFloat(_)
         | Action::ChangeShape(_)
+        | Action::ChangeValidators(_)
         | Action::SetRules(_) => false,
     }
 }

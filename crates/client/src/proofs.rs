@@ -43,8 +43,11 @@ impl Client {
             },
             first => first,
         };
-        let Some(proof) = answer?.value else { return Ok(None) };
-        Ok(Some(OutcomeProof { shape: self.proof_of_chain(chain).await?, ..proof }))
+        let Some(mut proof) = answer?.value else { return Ok(None) };
+        proof.shape = self.proof_of_chain(chain).await?;
+        proof.certificate.successions =
+            self.successions(&proof.header, &proof.descendants, proof.shape.as_deref()).await?;
+        Ok(Some(proof))
     }
 
     /// A proof of the balance of an account or merchant at the last certified block of its chain;
@@ -63,8 +66,12 @@ impl Client {
                 }
                 _ => None,
             });
-            let Some(proof) = answer.await?.value else { return Ok(None) };
-            Ok(Some(StateProof { shape: client.proof_of_chain(chain).await?, ..proof }))
+            let Some(mut proof) = answer.await?.value else { return Ok(None) };
+            proof.shape = client.proof_of_chain(chain).await?;
+            proof.certificate.successions = client
+                .successions(&proof.header, &proof.descendants, proof.shape.as_deref())
+                .await?;
+            Ok(Some(proof))
         })
         .await
     }

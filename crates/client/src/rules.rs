@@ -74,7 +74,7 @@ impl Client {
         Ok(all)
     }
 
-    /// Checks that every replica of the genesis answers and knows the newest rules.
+    /// Checks that every replica answers and knows the newest rules.
     ///
     /// # Errors
     /// [`RulesError::Unready`], [`RulesError::Ask`].
@@ -85,16 +85,39 @@ impl Client {
             return Err(AskError::OtherAnswer { asked: "the known rules" }.into());
         };
         let mut unready = Vec::new();
-        for spec in &self.genesis().chains {
-            for validator in (0..).take(spec.validators.len()) {
-                let answer = answers.iter().find(|it| (it.0, it.1) == (spec.id, validator));
+        if answers.iter().any(|it| self.genesis().chain(it.0).is_none()) {
+            self.learn_added_chains().await?;
+        }
+        for chain in self.chain_ids() {
+            let asked = answers.iter().filter(|it| it.0 == chain).map(|it| it.1).collect();
+            for validator in self.validator_numbers(chain, asked).await? {
+                let answer = answers.iter().find(|it| (it.0, it.1) == (chain, validator));
                 let knows = answer.and_then(|answer| answer.2);
                 if knows < Some(RULES_MAX) {
-                    unready.push(UnreadyReplica { chain: spec.id, validator, knows });
+                    unready.push(UnreadyReplica { chain, validator, knows });
                 }
             }
         }
         if unready.is_empty() { Ok(()) } else { Err(RulesError::Unready(unready)) }
+    }
+
+    /// The chain is asked only if the router's topology differs from the genesis. So a chain without
+    /// a leader is reported by its replicas.
+    async fn validator_numbers(
+        &self,
+        chain: ChainId,
+        asked: Vec<u16>,
+    ) -> Result<Vec<u16>, AskError> {
+        let count = self.genesis().chain(chain).map_or(0, |spec| spec.validators.len());
+        let first: Vec<u16> = (0..).take(count).collect();
+        if count > 0 && asked == first {
+            return Ok(first);
+        }
+        match self.validators(chain).await {
+            Ok(view) => Ok(view.value.validators.all().collect()),
+            Err(AskError::Refused(_)) if count > 0 => Ok(first),
+            Err(error) => Err(error),
+        }
     }
 
     /// Switches every chain that has older rules to the newest ones. Only an operator may do so.

@@ -89,11 +89,15 @@ impl Client {
     /// [`AskError`] if the HF chain does not answer. Older programs refuse the request.
     pub async fn prove_shape(&self) -> Result<Option<Box<ShapeProof>>, AskError> {
         let (genesis, wrong) = (self.genesis(), AskError::OtherAnswer { asked: "a proved shape" });
-        let proof = match self.read_once(genesis.hf_chain(), Query::ProveShape).await?.value {
+        let mut proof = match self.read_once(genesis.hf_chain(), Query::ProveShape).await?.value {
             AnswerValue::ShapeProof(None) => return Ok(None),
-            AnswerValue::ShapeProof(Some(proof)) if proof.verify(genesis).is_ok() => proof,
+            AnswerValue::ShapeProof(Some(proof)) => proof,
             _ => return Err(wrong),
         };
+        let routes = &mut proof.routes;
+        routes.certificate.successions =
+            self.successions(&routes.header, &routes.descendants, None).await?;
+        proof.verify(genesis).map_err(|_| wrong)?;
         let new = KnownShape::new(genesis, proof.routes.routes.clone(), Some(proof.clone()));
         self.latest_shape().send_modify(|known| {
             if known.height() < new.height() {

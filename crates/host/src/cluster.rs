@@ -40,10 +40,8 @@ pub enum ClusterError {
     },
     #[error("topology: chain {0} is not in the genesis")]
     UnknownChain(ChainId),
-    #[error("topology: chain {chain} has {count} validators, there is no number {validator}")]
-    UnknownValidator { chain: ChainId, validator: u16, count: usize },
-    #[error("topology: no node hosts validator {validator} of chain {chain}")]
-    UnhostedValidator { chain: ChainId, validator: u16 },
+    #[error("topology: no node hosts chain {0}")]
+    UnhostedChain(ChainId),
     #[error("node {name} is a {role} and cannot host chain {chain}")]
     WrongKind { name: String, role: NodeRole, chain: ChainId },
 }
@@ -101,9 +99,7 @@ impl Cluster {
             return Err(ClusterError::OtherReplicas { name, configured, placed });
         }
         for ReplicaPlace { chain, .. } in configured {
-            let validators =
-                self.genesis.validator_set(chain).ok_or(ClusterError::NoBirth(chain))?;
-            check_hosted(&self.topology, chain, validators.keys().len())?;
+            self.genesis.validator_set(chain).ok_or(ClusterError::NoBirth(chain))?;
         }
         let hosted = config.replicas.iter().map(|replica| {
             let key = read_signing_key(&replica.key)?;
@@ -132,20 +128,17 @@ fn with_added_chains(genesis: &Genesis, path: &Path) -> Result<Genesis, ClusterE
     proof.verify(genesis).map_err(|error| failed(error.to_string()))
 }
 
-/// Checks that every placed replica exists, that every existing one is placed, and that each
-/// node hosts only chains of its role.
+/// Checks that every placed chain exists, that every existing one is placed, and that each node hosts
+/// only chains of its role. Only a chain's state knows its present validators.
 fn check_places(genesis: &Genesis, topology: &Topology) -> Result<(), ClusterError> {
     for node in &topology.nodes {
         for place in &node.replicas {
-            let (chain, validator) = (place.chain, place.validator);
-            let count = match genesis.validator_set(chain) {
-                Some(validators) => validators.keys().len(),
+            let chain = place.chain;
+            match genesis.validator_set(chain) {
+                Some(_) => {}
                 // It may have been added. Only its own nodes need to know.
                 None if genesis.chains.iter().all(|spec| spec.id < chain) => continue,
                 None => return Err(ClusterError::UnknownChain(chain)),
-            };
-            if usize::from(validator) >= count {
-                return Err(ClusterError::UnknownValidator { chain, validator, count });
             }
             let hosts = match genesis.chain(chain).map_or(ChainKind::User, |spec| spec.kind) {
                 ChainKind::User => NodeRole::ShardNode,
@@ -157,14 +150,8 @@ fn check_places(genesis: &Genesis, topology: &Topology) -> Result<(), ClusterErr
             }
         }
     }
-    genesis.chains.iter().try_for_each(|it| check_hosted(topology, it.id, it.validators.len()))
-}
-
-fn check_hosted(topology: &Topology, chain: ChainId, count: usize) -> Result<(), ClusterError> {
-    match (0..u16::MAX).take(count).find(|it| topology.node_of(chain, *it).is_none()) {
-        Some(validator) => Err(ClusterError::UnhostedValidator { chain, validator }),
-        None => Ok(()),
-    }
+    let unhosted = genesis.chains.iter().find(|chain| topology.nodes_of(chain.id).is_empty());
+    unhosted.map_or(Ok(()), |chain| Err(ClusterError::UnhostedChain(chain.id)))
 }
 
 fn same_places(configured: &[ReplicaPlace], placed: &[ReplicaPlace]) -> bool {

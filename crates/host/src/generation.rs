@@ -17,15 +17,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
-use tokio::task::spawn_blocking;
+use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
 use tributary_service::Supervisor;
 use tributary_service::data_dir::{self, DataDirError};
-use tributary_transport::{NodeLinks, PeerLink, RequestError};
+use tributary_transport::{PeerLink, RequestError};
 use tributary_types::{Domain, Hash, SigningKey, TimeMs};
 use tributary_wire::node::{Generation, NodeReply, NodeRequest};
 
 use crate::checked::Checked;
+use crate::topology_follower::PeerNodes;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 const ASK_WAIT: Duration = Duration::from_secs(2);
@@ -44,14 +45,10 @@ pub struct Generations {
     /// `None` until this process has raised the number.
     to_tell: watch::Sender<Option<Generation>>,
     first_answer: Notify,
-    peers: BTreeMap<String, Peer>,
+    /// Whether each peer of the start has answered. A later one knows nothing of earlier runs.
+    has_answered: BTreeMap<String, AtomicBool>,
     /// Locked while the file is written.
     of_peers: Mutex<BTreeMap<String, Generation>>,
-}
-
-struct Peer {
-    link: PeerLink,
-    has_answered: AtomicBool,
 }
 
 /// Signs and verifies the generations of one node.
@@ -69,37 +66,52 @@ pub enum Answer {
 }
 
 impl Generations {
-    /// Needs a runtime.
-    pub fn load(checked: &Checked, links: &mut NodeLinks) -> Result<Arc<Self>, DataDirError> {
+    pub fn load(checked: &Checked) -> Result<Arc<Self>, DataDirError> {
         let data_dir = checked.config.data_dir.clone();
         let durable = data_dir::generation(&data_dir)?;
-        let peers = checked.peers().into_iter().map(|node| {
-            let link = links.to(&node.name, node.address);
-            (node.name.clone(), Peer { link, has_answered: AtomicBool::new(false) })
-        });
+        let peers =
+            checked.peers().into_iter().map(|node| (node.name.clone(), AtomicBool::new(false)));
         Ok(Arc::new(Self {
             signer: Signer::of(checked),
             at_start: (!checked.is_replacement()?).then_some(durable),
             durable: Mutex::new(durable),
             to_tell: watch::Sender::new(None),
             first_answer: Notify::new(),
-            peers: peers.collect(),
+            has_answered: peers.collect(),
             of_peers: Mutex::new(data_dir::peer_generations(&data_dir)?),
             data_dir,
         }))
     }
 
     /// Starts the tasks that talk to the peers. Needs a runtime.
-    pub fn start(self: Arc<Self>, supervisor: &Supervisor) {
-        for peer in self.peers.keys() {
-            supervisor.task("generation", Arc::clone(&self).exchange(peer.clone()));
-        }
+    pub fn start(self: Arc<Self>, supervisor: &Supervisor, peers: watch::Receiver<PeerNodes>) {
+        supervisor.task("generation", Arc::clone(&self).follow(peers));
         supervisor.task("generation", self.count());
+    }
+
+    /// Runs one exchange with each peer of the present topology.
+    async fn follow(self: Arc<Self>, mut peers: watch::Receiver<PeerNodes>) -> Result<(), String> {
+        let (mut exchanges, mut running) = (JoinSet::new(), BTreeMap::<String, AbortHandle>::new());
+        loop {
+            let now = peers.borrow_and_update().clone();
+            running.extract_if(.., |name, _| !now.contains_key(name)).for_each(|it| it.1.abort());
+            for (name, link) in now {
+                let exchange = Arc::clone(&self).exchange(name.clone(), link);
+                running.entry(name).or_insert_with(|| exchanges.spawn(exchange));
+            }
+            tokio::select! {
+                Some(ended) = exchanges.join_next() => match ended {
+                    Err(error) if error.is_cancelled() => {}
+                    ended => return ended.map_err(|error| error.to_string())?,
+                },
+                changed = peers.changed() => changed.map_err(|error| error.to_string())?,
+            }
+        }
     }
 
     /// Whether this peer's frames must be ignored for now.
     pub fn awaits(&self, peer: &str) -> bool {
-        self.peers.get(peer).is_some_and(|it| !it.has_answered.load(Ordering::Acquire))
+        self.has_answered.get(peer).is_some_and(|it| !it.load(Ordering::Acquire))
     }
 
     /// Stores what a peer tells. Returns what was stored before.
@@ -149,9 +161,10 @@ impl Generations {
     }
 
     /// Checks what one peer knows, then tells it every new number.
-    async fn exchange(self: Arc<Self>, peer: String) -> Result<(), String> {
-        let Peer { link, has_answered } = &self.peers[&peer];
-        if let Answer::Known(known, _) = ask_until_answered(link, || None).await {
+    async fn exchange(self: Arc<Self>, peer: String, link: PeerLink) -> Result<(), String> {
+        if let Answer::Known(known, _) = ask_until_answered(&link, || None).await
+            && self.awaits(&peer)
+        {
             match (self.signer.verified(known), self.at_start) {
                 (Some(known), Some(own)) if known > own => return Err(self.refuse(&peer, own)),
                 (Some(known), None) => {
@@ -160,11 +173,13 @@ impl Generations {
                 _ => {}
             }
         }
-        has_answered.store(true, Ordering::Release);
+        if let Some(has_answered) = self.has_answered.get(&peer) {
+            has_answered.store(true, Ordering::Release);
+        }
         self.first_answer.notify_one();
         let mut to_tell = self.to_tell.subscribe();
         loop {
-            ask_until_answered(link, || *to_tell.borrow_and_update()).await;
+            ask_until_answered(&link, || *to_tell.borrow_and_update()).await;
             to_tell.changed().await.map_err(|error| error.to_string())?;
         }
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
 use tributary_service::data_dir;
+use tributary_service::topology::ReplicaPlace;
 use tributary_transport::{NodeLinks, PeerLink, RequestError};
 use tributary_types::Hash;
 use tributary_wire::node::{NodeReply, NodeRequest};
@@ -38,8 +39,11 @@ fn check_data(checked: &Checked, storage: &Storage) -> Result<bool, StartError> 
     if data_dir::check_cluster(directory, &cluster.hash)? {
         return Ok(true);
     }
-    for chain in checked.hosted.iter().map(|hosted| hosted.place.chain) {
-        let stored = storage.last_certificate(chain)?.zip(cluster.genesis.validator_set(chain));
+    for ReplicaPlace { chain, validator } in checked.hosted.iter().map(|hosted| hosted.place) {
+        // A validator that was added has certificates of later sets.
+        let first = cluster.genesis.validator_set(chain);
+        let first = first.filter(|set| usize::from(validator) < set.keys().len());
+        let stored = storage.last_certificate(chain)?.zip(first);
         if let Some(((header, certificate), validators)) = stored {
             let other = |_| StartError::OtherGenesis { chain, cluster: cluster.hash };
             certificate.verify(&cluster.hash, &header, &validators).map_err(other)?;

@@ -34,6 +34,7 @@ mod rights;
 mod server;
 mod stop;
 mod storage;
+mod topology_follower;
 mod unsaved;
 
 /// What the fuzz targets use. It may change at any time.

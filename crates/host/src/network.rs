@@ -10,21 +10,23 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use crossbeam_channel::Sender;
 use tokio::runtime::Handle;
-use tributary_service::Topology;
-use tributary_service::topology::ReplicaPlace;
-use tributary_transport::{NodeLinks, PeerLink};
+use tokio::sync::watch;
+use tributary_transport::PeerLink;
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::{ArchivedBlock, NodeReply, NodeRequest};
 
 use crate::archive::backfill::BlockSource;
-use crate::chain::{Completion, PeerInput};
+use crate::chain::Completion;
+
+/// By validator.
+pub type PeerLinks = BTreeMap<u16, PeerLink>;
 
 /// Links to the other validators of one chain.
 #[derive(Debug)]
 pub struct PeerNetwork {
     chain: ChainId,
     runtime: Handle,
-    links: BTreeMap<u16, PeerLink>,
+    links: watch::Receiver<PeerLinks>,
 }
 
 /// The archive of another validator of a chain.
@@ -37,47 +39,35 @@ pub struct PeerArchive {
 
 impl PeerNetwork {
     /// Needs a runtime.
-    pub fn dial(links: &mut NodeLinks, topology: &Topology, own: ReplicaPlace) -> Self {
-        let others = topology.nodes_of(own.chain).into_iter().filter(|it| it.0 != own.validator);
-        let links = others.map(|(validator, node)| (validator, links.to(&node.name, node.address)));
-        Self { chain: own.chain, runtime: Handle::current(), links: links.collect() }
+    pub fn new(chain: ChainId, links: watch::Receiver<PeerLinks>) -> Self {
+        Self { chain, runtime: Handle::current(), links }
     }
 
-    #[must_use]
-    pub fn archives(&self) -> Vec<PeerArchive> {
-        let chain = self.chain;
-        let archive = |(validator, link): (&u16, &PeerLink)| PeerArchive {
+    /// Lists the archives of the validators that the topology has at each call.
+    pub fn archives(&self) -> impl Fn() -> Vec<PeerArchive> + Send + Sync + use<> {
+        let (chain, links) = (self.chain, self.links.clone());
+        let archive = move |(validator, link): (&u16, &PeerLink)| PeerArchive {
             chain,
             validator: *validator,
             link: link.clone(),
         };
-        self.links.iter().map(archive).collect()
+        move || links.borrow().iter().map(archive).collect()
     }
 
-    /// From now on, tells the chain when the process of another validator has ended.
-    pub fn report_ends(&self, peers: &Sender<PeerInput>) {
-        for (validator, link) in &self.links {
-            let (validator, mut ends, peers) = (*validator, link.ends(), peers.clone());
-            self.runtime.spawn(async move {
-                while ends.changed().await.is_ok() {
-                    // If the queue is full, the link reports again while the process does not run.
-                    if peers.try_send(PeerInput::Ended(validator)).is_err() {
-                        tracing::debug!(validator, "a chain was not told that a peer has ended");
-                    }
-                }
-            });
-        }
+    /// Whether the topology names a node for this other validator.
+    pub fn knows(&self, validator: u16) -> bool {
+        self.links.borrow().contains_key(&validator)
     }
 
     /// Queues a frame. Returns false if it is lost.
     #[must_use]
     pub fn send(&self, to: u16, frame: Vec<u8>) -> bool {
-        self.links.get(&to).is_some_and(|link| link.send(frame).is_ok())
+        self.links.borrow().get(&to).is_some_and(|link| link.send(frame).is_ok())
     }
 
     /// Sends a frame on a stream of its own and reports the result.
     pub fn send_large(&self, to: u16, frame: Vec<u8>, done: Sender<Completion>) {
-        let link = self.links.get(&to).cloned();
+        let link = self.links.borrow().get(&to).cloned();
         self.runtime.spawn(async move {
             let sent = match link {
                 Some(link) => link.send_large(Bytes::from(frame)).await.is_ok(),

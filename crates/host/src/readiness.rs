@@ -41,9 +41,13 @@ impl Readiness for NodeReadiness {
 }
 
 fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
-    let Some(status) = published.get().map(|published| published.status) else {
+    let Some(published) = published.get() else {
         return Some(format!("chain {chain} is starting"));
     };
+    if published.has_left {
+        return None;
+    }
+    let status = published.status;
     if status.recovering_lost_disk {
         let applied = status.applied;
         return Some(format!("chain {chain} recovers from a lost disk and has {applied} entries"));
@@ -70,7 +74,12 @@ mod tests {
     fn lacking(status: Option<ReplicaStatus>) -> Option<String> {
         let published = Published::default();
         if let Some(status) = status {
-            published.set(PublishedStatus { status, time: TimeMs::new(1), restricts_reads: false });
+            published.set(PublishedStatus {
+                status,
+                time: TimeMs::new(1),
+                restricts_reads: false,
+                has_left: false,
+            });
         }
         why_not_ready(ChainId::new(7), &published)
     }

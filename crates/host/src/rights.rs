@@ -79,6 +79,7 @@ impl Reader {
             | Query::Channels
             | Query::AllChannels
             | Query::Shape
+            | Query::Validators
             | Query::Settlement
             | Query::ProveRoutes
             | Query::ProveShape
@@ -137,6 +138,7 @@ impl Reader {
             | AnswerValue::StateProof(_)
             | AnswerValue::RoutesProof(_)
             | AnswerValue::Shape(_)
+            | AnswerValue::Validators(_)
             | AnswerValue::ShapeProof(_)
             | AnswerValue::Assets(_)
             | AnswerValue::Institutions(_)

@@ -29,6 +29,7 @@ use tributary_replica::store::BlockStore;
 use tributary_replica::{Replica, ReplicaConfig};
 use tributary_service::observe::Observer;
 use tributary_service::telemetry::MetricsHandle;
+use tributary_service::topology_file::TopologyFile;
 use tributary_service::{Supervisor, data_dir};
 use tributary_transport::{Endpoint, Listener, NodeLinks, Renewal, RevocationFile, UnixSockets};
 use tributary_types::ChainId;
@@ -37,7 +38,7 @@ use crate::archive::backfill::{Backfill, BackfillContext};
 use crate::archive::blocks::BlockReader;
 use crate::archive::checkpoints;
 use crate::archive::missing::MissingBlocks;
-use crate::archive::verify::ChainRules;
+use crate::archive::verify::{ChainRules, ValidatorSets};
 use crate::archive::{self, ArchiveJob};
 use crate::chain::{ChainDriver, ChainHandle, Outputs, Published, Queues};
 use crate::checked::Checked;
@@ -47,14 +48,14 @@ use crate::generation::Generations;
 use crate::host::Host;
 use crate::identity;
 use crate::log::{self, LogJob, SharedLog};
-use crate::network::{PeerArchive, PeerNetwork};
 use crate::readiness::NodeReadiness;
-use crate::server::Server;
 use crate::server::duplicates::COMPARE_THREADS;
 use crate::server::refusals::Refusals;
+use crate::server::{Peers, Server};
 use crate::signatures::SignaturePool;
 use crate::stop::Stop;
 use crate::storage::{self, Storage};
+use crate::topology_follower::TopologyFollower;
 
 /// Most completions that wait for a chain besides those of its log writes: one checkpoint, and
 /// one snapshot for each validator.
@@ -74,7 +75,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let endpoint = Endpoint::client(&checked.credentials)?;
     let mut links = NodeLinks::new(endpoint.clone());
     let confirmation = identity::confirm(&checked, &storage, &mut links)?;
-    let generations = Generations::load(&checked, &mut links)?;
+    let generations = Generations::load(&checked)?;
 
     let (log_sender, log_jobs) = bounded(limits.log_writes_max);
     let (archive, archive_jobs) = bounded(limits.archive_writes_max);
@@ -82,14 +83,14 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let mut common = SharedParts {
         checked: &checked,
         blocks: &storage.blocks,
-        links,
+        follower: TopologyFollower::new(links, checked.cluster.topology.clone()),
         log: Arc::clone(&storage.log),
         log_jobs: log_sender,
         archive,
         refusals: Arc::clone(&refusals),
     };
-    let mut wired: Vec<_> = checked.hosted.iter().map(|hosted| common.wire(hosted)).collect();
-    drop(common);
+    let wired: Vec<_> = checked.hosted.iter().map(|hosted| common.wire(hosted)).collect();
+    let follower = common.into_follower();
     let handles: BTreeMap<ChainId, ChainHandle> =
         wired.iter().map(|wired| (wired.handle.chain, wired.handle.clone())).collect();
     let space_wanted = wired.iter().map(|it| (it.handle.chain, it.space_wanted.clone())).collect();
@@ -97,8 +98,9 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let readiness = NodeReadiness::new(handles.values(), Arc::clone(&stop));
     let signatures =
         Arc::new(SignaturePool::new(limits.signature_threads, limits.remembered_signatures_max)?);
-    let (cluster, pool, known) = (checked.cluster.clone(), signatures.clone(), generations.clone());
-    let server = Server::new(cluster, handles, limits, pool, refusals, known, Arc::clone(&stop));
+    let peers = Peers { topology: follower.topology(), generations: Arc::clone(&generations) };
+    let (cluster, pool) = (Arc::clone(&checked.cluster), Arc::clone(&signatures));
+    let server = Server::new(cluster, peers, handles, limits, pool, refusals, Arc::clone(&stop));
     let listener = listen(&checked, server)?;
     let replicas = restore(&checked, &storage, &signatures)?;
 
@@ -108,8 +110,9 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
     supervisor.task("revocations", async { Err::<(), _>(revocation_file.run().await) });
     supervisor.task("genesis", confirmation);
-    generations.start(&supervisor);
-    start_backfills(&supervisor, &checked, &replicas, &mut wired);
+    generations.start(&supervisor, follower.peers());
+    supervisor.task("topology", follower.run(TopologyFile::new(checked.config.topology.clone())));
+    start_backfills(&supervisor, &checked, &replicas, &wired);
     drop(entered);
     let mut host = Host {
         stop,
@@ -125,6 +128,16 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         runtime: Some(runtime),
     };
     start_stores(&mut host, &supervisor, storage, (log_jobs, archive_jobs), space_wanted)?;
+    start_chains(&mut host, &supervisor, replicas, wired)?;
+    Ok(host)
+}
+
+fn start_chains(
+    host: &mut Host,
+    supervisor: &Supervisor,
+    replicas: Vec<RestoredReplica>,
+    wired: Vec<WiredChain>,
+) -> Result<(), StartError> {
     for (RestoredReplica { replica, tick, .. }, WiredChain { handle, queues, outputs, .. }) in
         replicas.into_iter().zip(wired)
     {
@@ -133,7 +146,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         let name = format!("chain-{}", handle.chain);
         host.chains.push(supervisor.thread(&name, move || handle.shared_chain.run(driver))?);
     }
-    Ok(host)
+    Ok(())
 }
 
 fn listen(checked: &Checked, server: Server) -> Result<Listener, StartError> {
@@ -159,8 +172,7 @@ fn open(checked: &Checked) -> Result<(Storage, RevocationFile), StartError> {
 struct SharedParts<'a> {
     checked: &'a Checked,
     blocks: &'a Arc<dyn BlockStore>,
-    links: NodeLinks,
-
+    follower: TopologyFollower,
     log: Arc<SharedLog>,
     log_jobs: Sender<LogJob>,
     archive: Sender<ArchiveJob>,
@@ -174,8 +186,6 @@ struct WiredChain {
     space_wanted: Sender<()>,
     queues: Queues,
     outputs: Outputs,
-    /// For the backfill, until it is started.
-    archives: Vec<PeerArchive>,
 }
 
 impl SharedParts<'_> {
@@ -192,9 +202,7 @@ impl SharedParts<'_> {
         let blocks = Arc::clone(self.blocks);
         let reader = Arc::new(BlockReader::new(place.chain, blocks, limits.cached_payments_max));
         let missing = Arc::new(MissingBlocks::default());
-        let network = PeerNetwork::dial(&mut self.links, &self.checked.cluster.topology, place);
-        network.report_ends(&peer_sender);
-        let archives = network.archives();
+        let network = self.follower.dial(place, peer_sender.clone());
         let outputs = Outputs {
             log: Arc::clone(&self.log),
             log_jobs: self.log_jobs.clone(),
@@ -206,6 +214,7 @@ impl SharedParts<'_> {
             published: Arc::clone(&published),
             certified: certified_sender,
             refusals: Arc::clone(&self.refusals),
+            validator_sets: ValidatorSets::default(),
             data_dir: self.checked.config.data_dir.clone(),
         };
         let handle = ChainHandle {
@@ -220,7 +229,12 @@ impl SharedParts<'_> {
             missing,
         };
         let queues = Queues { completions, peers, requests, space_wanted };
-        WiredChain { handle, space_wanted: space_sender, queues, outputs, archives }
+        WiredChain { handle, space_wanted: space_sender, queues, outputs }
+    }
+
+    /// Drops the senders: the threads of log and archive end with the last of them.
+    fn into_follower(self) -> TopologyFollower {
+        self.follower
     }
 }
 
@@ -272,24 +286,21 @@ fn start_backfills(
     supervisor: &Supervisor,
     checked: &Checked,
     replicas: &[RestoredReplica],
-    wired: &mut [WiredChain],
+    wired: &[WiredChain],
 ) {
     for (RestoredReplica { replica, saved, .. }, wired) in replicas.iter().zip(wired) {
         // No block above this one is missing: those were executed again.
         if let Some(header) = saved {
             wired.outputs.missing.state_is_at(header.clone());
         }
-        let ledger = replica.ledger();
-        let rules = ChainRules {
-            chain: ledger.chain(),
-            cluster: checked.cluster.hash,
-            validators: ledger.validator_set().clone(),
-        };
+        let (ledger, validators) = (replica.ledger(), wired.outputs.validator_sets.clone());
+        validators.update(ledger.validator_sets());
+        let rules = ChainRules { chain: ledger.chain(), cluster: checked.cluster.hash, validators };
         let backfill = Backfill::new(BackfillContext {
             rules: Arc::new(rules),
             reader: Arc::clone(&wired.handle.reader),
             missing: Arc::clone(&wired.handle.missing),
-            peers: std::mem::take(&mut wired.archives),
+            peers: Box::new(wired.outputs.network.archives()),
             refusals: Arc::clone(&wired.outputs.refusals),
         });
         supervisor.task(&format!("backfill-{}", wired.handle.chain), backfill.run());

@@ -71,10 +71,10 @@ impl Block {
 pub(crate) fn block_time(
     previous: TimeMs,
     clocks: &[ClockReport],
-    validators: usize,
+    validators: &[u16],
     step_ms_max: u64,
 ) -> TimeMs {
-    let registered = clocks.iter().filter(|report| usize::from(report.validator) < validators);
+    let registered = clocks.iter().filter(|report| validators.contains(&report.validator));
     let mut times: Vec<TimeMs> = registered.map(|report| report.time).collect();
     times.sort_unstable();
     let middle = times.len().saturating_sub(1) / 2;
@@ -94,7 +94,7 @@ mod tests {
                 time: TimeMs::new(*time),
             };
             let reports: Vec<_> = clocks.iter().enumerate().map(report).collect();
-            block_time(TimeMs::new(1_000), &reports, 3, 100).get()
+            block_time(TimeMs::new(1_000), &reports, &[0, 1, 2], 100).get()
         };
         assert_eq!(time(&[]), 1_000);
         assert_eq!(time(&[1_050]), 1_050);

@@ -59,7 +59,10 @@ impl Core {
             accounts: Table::new(index_key),
             channels: Channels::new(chain, inboxes),
             terms: TermsState::default(),
-            shape: ShapeState::new(genesis.added_chain(chain).is_some()),
+            shape: ShapeState::new(
+                genesis.added_chain(chain).is_some(),
+                rules.first_validators.clone(),
+            ),
             rules,
         })
     }
@@ -75,7 +78,12 @@ impl Core {
     /// Refuses messages that this chain's rules do not know yet.
     pub(crate) fn check_kinds(&self, delivery: &Delivery) -> Result<(), InboxError> {
         let is_known = |it| self.rules.version.has_shape || !matches!(it, &Message::Shape(_));
-        if delivery.messages.iter().all(is_known) { Ok(()) } else { Err(InboxError::OldRules) }
+        let is_usual = self.rules.version.has_shape || delivery.certificate.successions.is_empty();
+        if is_usual && delivery.messages.iter().all(is_known) {
+            Ok(())
+        } else {
+            Err(InboxError::OldRules)
+        }
     }
 
     /// The account that holds this chain's debt to `peer`.

@@ -1,7 +1,7 @@
 //! Executes blocks. Execution is a deterministic function of state and body.
 //!
 //! ```text
-//! time → expiries → deliveries → batches → end of block → new rules → roots → header
+//! time → expiries → deliveries → batches → end of block → new validators, rules → roots → header
 //! ```
 //!
 //! Execution cannot fail. The receipt of an item and the result of a delivery report their errors.
@@ -60,7 +60,7 @@ impl Ledger {
         let time = block_time(
             self.header.time,
             &body.clocks,
-            rules.validators.keys().len(),
+            &self.validators().numbers,
             rules.parameters.time_step_ms_max,
         );
         let body_outcomes = body.batches.iter().map(Batch::outcome_count).sum();
@@ -78,14 +78,21 @@ impl Ledger {
             ChainState::User(user) => user.end_block(&mut self.core, &mut block),
             ChainState::Hf(hf) => hf.end_block(&mut self.core, time),
         }
+        let mut validator_set = self.header.validator_set;
+        if let Some(step) = &body.step {
+            self.core.take_validator_step(step);
+            validator_set = self.validator_set().hash();
+        }
+        self.core.announce_validators();
         self.core.change_rules(&block);
         let has_new_rules = !block.rules_changes.is_empty();
+        let has_new_set = validator_set != self.header.validator_set;
         let height = block.height;
         let outcomes = block.into_outcomes();
         let receipts = receipts_root(&outcomes.commitment(body));
         let channels_root = self.core.channels.commit();
         let is_idle = body.is_time_only() && channels_root == self.header.channels_root;
-        let state_root = if is_idle || has_new_rules || self.needs_state_root(time) {
+        let state_root = if is_idle || has_new_rules || has_new_set || self.needs_state_root(time) {
             self.commit_state();
             self.parts.root()
         } else {
@@ -96,7 +103,7 @@ impl Ledger {
             height,
             parent: self.header.hash(&self.core.rules.cluster),
             time,
-            validator_set: self.header.validator_set,
+            validator_set,
             body_root,
             receipts_root: receipts,
             state_root,
@@ -113,6 +120,8 @@ impl Ledger {
         let source = delivery.source();
         let examined = self.core.channels.examine(&self.core.rules.cluster, delivery)?;
         self.core.channels.acknowledge(delivery);
+        self.core.channels.change_inbox(source, |inbox| inbox.follow_successions(&examined));
+        self.core.keep_former_sets(source, &examined.replaced);
         for (applied, message) in delivery.messages.iter().skip(examined.skip).enumerate() {
             if let Err(RuleBroken(rule)) = self.receive(block, source, message) {
                 let channels = &mut self.core.channels;

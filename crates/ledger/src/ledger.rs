@@ -94,7 +94,9 @@ pub enum AdmissionError {
     OldRules { chain: ChainId, version: u64 },
     #[error("the rules are not changed ({0}): {reason}", reason = .0.reason())]
     RulesChange(OutcomeCode),
-    #[error("chains and slots are fixed until an operator runs `tributary rules upgrade`")]
+    #[error(
+        "chains, validators and slots are fixed until an operator runs `tributary rules upgrade`"
+    )]
     FixedShape,
 }
 
@@ -128,7 +130,7 @@ impl Ledger {
             height: BlockHeight::new(0),
             parent: Hash::ZERO,
             time: created,
-            validator_set: core.rules.validators.hash(),
+            validator_set: core.rules.first_validators.hash(),
             body_root: Hash::ZERO,
             receipts_root: receipts_root(&DenseTree::default().commitment()),
             state_root: Hash::ZERO,
@@ -171,7 +173,7 @@ impl Ledger {
     /// The validators that sign this chain's headers.
     #[must_use]
     pub const fn validator_set(&self) -> &ValidatorSet {
-        &self.core.rules.validators
+        &self.validators().set
     }
 
     #[must_use]
@@ -234,9 +236,7 @@ impl Ledger {
     /// only the operator's upgrade itself may bring a new form into a block.
     fn admit_new_forms(&self, batch: &Batch) -> Result<(), AdmissionError> {
         for operation in &batch.operations {
-            if matches!(operation.action, Action::ChangeShape(_) | Action::PlaceAccount(_))
-                && !self.core.rules.version.has_shape
-            {
+            if operation.action.needs_shape() && !self.core.rules.version.has_shape {
                 return Err(AdmissionError::FixedShape);
             }
             if let Action::SetRules(set) = &operation.action {

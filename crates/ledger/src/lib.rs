@@ -24,6 +24,7 @@ mod rules_change;
 pub mod shape;
 mod terms;
 mod user;
+pub mod validators;
 
 pub mod account;
 mod channels;
@@ -77,6 +78,7 @@ pub use restore::RestoreError;
 pub use rules_change::RulesView;
 pub use terms::{AccountHolds, Hold, KeptKey, KeyScope, RefundedPayment};
 pub use validate::Violation;
+pub use validators::{Validators, ValidatorsView};
 pub use view::{
     AccountView, ChannelStatus, MerchantView, ProxyView, SettlementStatus, StoredOutcome,
 };

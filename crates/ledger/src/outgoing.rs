@@ -3,6 +3,7 @@
 
 use tributary_chain::channel::{DELIVERY_BYTES_MAX, DELIVERY_PROOF_BYTES_MAX, OutboxSlice};
 use tributary_chain::merkle::{MerklePath, TreeCommitment};
+use tributary_chain::succession::{SUCCESSIONS_BYTES_MAX, Succession};
 use tributary_chain::{Certificate, ChannelLeaf, Delivery, Header, Message};
 use tributary_types::{AccountId, ChainId, Hash};
 
@@ -28,6 +29,8 @@ pub struct Outgoing {
     pub path: MerklePath,
     /// The root and leaf count of the channels tree.
     pub channels: TreeCommitment,
+    /// Empty once the receiver has acknowledged the sender's present validators.
+    pub successions: Vec<Succession>,
 }
 
 impl Outgoing {
@@ -42,7 +45,7 @@ impl Outgoing {
             path: self.path,
             channels: self.channels,
             header,
-            certificate,
+            certificate: Certificate { successions: self.successions, ..certificate },
         }
     }
 }
@@ -55,7 +58,11 @@ impl Ledger {
     /// the peer has acknowledged them.
     #[must_use]
     pub fn outgoing(&self, peer: ChainId, after: u64, bytes_max: usize) -> Option<Outgoing> {
-        let bytes_max = bytes_max.saturating_sub(DELIVERY_PROOF_BYTES_MAX);
+        let (successions, reserved) = match self.core.is_uninformed(peer) {
+            true => (self.validators().successions.clone(), SUCCESSIONS_BYTES_MAX),
+            false => (Vec::new(), 0),
+        };
+        let bytes_max = bytes_max.saturating_sub(DELIVERY_PROOF_BYTES_MAX + reserved);
         let slice = self.core.channels.outbox(peer)?.slice(after, bytes_max)?;
         let (leaf, path, channels) = self.core.channels.prove(peer)?;
         Some(Outgoing {
@@ -65,6 +72,7 @@ impl Ledger {
             leaf,
             path,
             channels,
+            successions,
         })
     }
 

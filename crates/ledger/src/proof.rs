@@ -16,7 +16,7 @@ pub use shape::{ShapeProof, ShapeProofParts};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-use tributary_chain::certificate::DescentError;
+use tributary_chain::certificate::{DescentError, in_files};
 use tributary_chain::merkle::{MerklePath, TreeCommitment};
 use tributary_chain::terms::ProvedPayment;
 use tributary_chain::{Body, Certificate, CertificateError, Header, Operation};
@@ -80,7 +80,7 @@ pub struct StateProof {
     /// The path from the row to the root of its tree.
     pub path: MerklePath,
     /// Proves the chain's validators, if the chain is not in the genesis.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "shape::in_files")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "in_files")]
     pub shape: Option<Box<ShapeProof>>,
 }
 
@@ -122,7 +122,7 @@ pub struct OutcomeProof {
     /// The path from the outcome to the root of the receipts tree.
     pub path: MerklePath,
     /// Proves the chain's validators, if the chain is not in the genesis.
-    #[serde(default, skip_serializing_if = "Option::is_none", with = "shape::in_files")]
+    #[serde(default, skip_serializing_if = "Option::is_none", with = "in_files")]
     pub shape: Option<Box<ShapeProof>>,
 }
 
@@ -272,6 +272,8 @@ impl OutcomeProof {
     pub fn into_payment(self) -> Option<ProvedPayment> {
         let Self { header, descendants, certificate, subject, receipt, tree, path, .. } = self;
         let OutcomeSubject::Payment(record) = subject else { return None };
+        // A chain knows every set itself.
+        let certificate = Certificate::new(certificate.votes);
         Some(ProvedPayment { record, receipt, path, tree, header, descendants, certificate })
     }
 

@@ -120,7 +120,7 @@ impl Ledger {
         let roots = [
             ("state root", state_root, ledger.parts.root()),
             ("channels root", header.channels_root, channels_root),
-            ("validator set", header.validator_set, ledger.core.rules.validators.hash()),
+            ("validator set", header.validator_set, ledger.validator_set().hash()),
         ];
         for (what, expected, found) in roots {
             if expected != found {

@@ -19,8 +19,8 @@ pub(crate) struct Rules {
     pub(crate) hf_chain: ChainId,
     /// All user chains, ascending.
     pub(crate) user_chains: Vec<ChainId>,
-    /// The validators that sign this chain's headers.
-    pub(crate) validators: ValidatorSet,
+    /// The validators with which the chain began.
+    pub(crate) first_validators: ValidatorSet,
     pub(crate) routes: RouteTable,
     /// A user keeps the issuer of the chain that this table gives it.
     pub(crate) genesis_routes: RouteTable,
@@ -72,7 +72,9 @@ impl Rules {
             kind: genesis.chain(chain).map_or(ChainKind::User, |spec| spec.kind),
             hf_chain: genesis.hf_chain(),
             user_chains: users.map(|user| user.id).chain(added).collect(),
-            validators: genesis.validator_set(chain).ok_or(GenesisError::UnknownChain(chain))?,
+            first_validators: genesis
+                .validator_set(chain)
+                .ok_or(GenesisError::UnknownChain(chain))?,
             routes: genesis.routes.clone(),
             genesis_routes: genesis.routes.clone(),
             routes_hash: genesis.routes.hash(),

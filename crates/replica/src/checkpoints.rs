@@ -126,7 +126,8 @@ pub(crate) fn first_offset(
     validators: usize,
 ) -> usize {
     let turns = CHAINS_IN_TURN * validators.max(1);
-    let turn = usize::from(chain.get()) % CHAINS_IN_TURN * validators + usize::from(validator);
+    let turn = usize::from(chain.get()) % CHAINS_IN_TURN * validators
+        + usize::from(validator) % validators.max(1);
     interval / turns * turn
 }
 

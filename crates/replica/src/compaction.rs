@@ -43,13 +43,18 @@ impl Engine {
         }
     }
 
-    /// A checkpoint at `index` is durable. Drops the entries up to it except for a tail, and
+    /// A checkpoint at `index` is durable. Drops the entries up to `through` except for a tail, and
     /// returns the write that does the same on disk.
-    pub fn checkpointed(&mut self, index: u64, tail: Tail) -> Option<(u64, LogWrite)> {
+    pub fn checkpointed(
+        &mut self,
+        index: u64,
+        through: u64,
+        tail: Tail,
+    ) -> Option<(u64, LogWrite)> {
         self.unpersisted.checkpointed(index);
         let log = self.raw.store();
-        let needless = log.compaction_before(index.min(self.least_matched()), tail.bytes);
-        let compact_to = needless.max(log.compaction_before(index, tail.lag_bytes))?;
+        let needless = log.compaction_before(through.min(self.least_matched()), tail.bytes);
+        let compact_to = needless.max(log.compaction_before(through, tail.lag_bytes))?;
         self.raw.mut_store().compact(compact_to);
         let chain = self.config.chain;
         let write = LogWrite { chain, compact_to: Some(compact_to), ..LogWrite::default() };

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use thiserror::Error;
-use tributary_chain::{Certificate, Header, ValidatorSet};
-use tributary_ledger::{GenesisError, InlineVerifier, RestoreError, SignatureVerifier};
+use tributary_chain::{Certificate, Header};
+use tributary_ledger::{GenesisError, InlineVerifier, RestoreError, SignatureVerifier, Validators};
 use tributary_types::{BlockHeight, ChainId, PublicKey, SigningKey};
 
 use crate::effect::Fatality;
@@ -17,9 +17,9 @@ const VALIDATORS_TO_RECOVER_MIN: usize = 3;
 #[derive(Debug, Clone)]
 pub struct ReplicaConfig {
     pub chain: ChainId,
-    /// Index in the chain's validator set. The raft id is one more.
+    /// The validator's number. The raft id is one more.
     pub validator: u16,
-    /// Signs headers. The validator set must hold its public key at that index.
+    /// Signs headers. The validator set must hold its public key under that number.
     pub key: SigningKey,
     pub tick_ms: u64,
     /// Ticks between heartbeats of a leader.
@@ -119,26 +119,28 @@ impl ReplicaConfig {
         Ok(())
     }
 
-    /// Whether index and key are those of a member of the set. With `recovering_lost_disk`, also
-    /// whether the set is large enough to recover from a lost disk.
+    /// Whether number and key fit the validators. A number that they do not know may have been
+    /// added after this state. With `recovering_lost_disk`, also whether the set is large enough to
+    /// recover from a lost disk.
     pub(crate) fn check_identity(
         &self,
-        set: &ValidatorSet,
+        validators: &Validators,
         recovering_lost_disk: bool,
     ) -> Result<(), StartError> {
-        let (keys, validator) = (set.keys(), self.validator);
-        if recovering_lost_disk && keys.len() < VALIDATORS_TO_RECOVER_MIN {
-            return Err(StartError::TooFewToRecover { chain: self.chain, count: keys.len() });
-        }
-        let Some(expected) = keys.get(usize::from(validator)).copied() else {
-            let (chain, count) = (self.chain, keys.len());
-            return Err(StartError::UnknownValidator { chain, validator, count });
-        };
+        let (chain, validator, count) = (self.chain, self.validator, validators.numbers.len());
         let found = self.key.public();
-        if found != expected {
-            return Err(StartError::WrongKey { validator, expected, found });
+        match validators.key_of(validator) {
+            Some(_) if recovering_lost_disk && count < VALIDATORS_TO_RECOVER_MIN => {
+                Err(StartError::TooFewToRecover { chain, count })
+            }
+            Some(expected) if expected != found => {
+                Err(StartError::WrongKey { validator, expected, found })
+            }
+            None if validators.set.keys().contains(&found) => {
+                Err(StartError::UnknownValidator { chain, validator, count })
+            }
+            _ => Ok(()),
         }
-        Ok(())
     }
 }
 
@@ -163,7 +165,7 @@ pub enum StartError {
     /// The genesis is invalid or lacks the chain.
     #[error("genesis: {0}")]
     Genesis(#[from] GenesisError),
-    /// The validator index is outside of the set.
+    /// The number is not in the set, and the key is that of another validator.
     #[error("validator {validator} does not exist, chain {chain} has {count}")]
     UnknownValidator { chain: ChainId, validator: u16, count: usize },
     /// The signing key is not the registered one.

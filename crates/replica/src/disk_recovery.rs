@@ -16,6 +16,9 @@
 //! the others                         └─ DiskRecoveryReply ─┘
 //! ```
 //!
+//! An empty replica knows only the chain's first validators. If they have changed, each answer names
+//! the present ones, and the newest of these lists counts.
+//!
 //! Why this is safe: a candidate knows its own term before it asks for votes. So the highest term
 //! in the answers is at least every term in which this replica may have voted. The leader of that
 //! term has every committed entry, because this replica has cast no vote since it lost its disk.
@@ -25,16 +28,18 @@
 //! later win an election with an old vote of this replica (Michael, Ports, Sharma and Szekeres,
 //! "Recovering Shared Objects Without Stable Storage", 2017).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use raft::eraftpb::{Message, MessageType};
 use raft::{INVALID_ID, StateRole};
+use tributary_chain::certificate::VALIDATORS_MAX;
+use tributary_ledger::Validators;
 use tributary_types::TimeMs;
 
 use crate::effect::{Effect, Now, PeerError};
 use crate::engine::{Engine, raft_id};
 use crate::guard::NUMBER_LIMIT;
-use crate::peer::{DiskRecoveryReply, DiskRecoveryRequest, PeerMessage, RaftStatus};
+use crate::peer::{DiskRecoveryReply, DiskRecoveryRequest, KnownMembers, PeerMessage, RaftStatus};
 use crate::replica::Replica;
 
 /// Milliseconds until this replica asks the others again.
@@ -50,6 +55,10 @@ pub(crate) struct DiskRecovery {
     statuses: BTreeMap<u16, Option<RaftStatus>>,
     /// The log index that must be durable here before this replica votes. `None` in step 1.
     catch_up_to: Option<u64>,
+    /// The newest validators that an answer has named.
+    reported: Option<KnownMembers>,
+    /// Validators that were added after this replica's state, and have sent it something.
+    added: BTreeSet<u16>,
 }
 
 impl DiskRecovery {
@@ -59,12 +68,38 @@ impl DiskRecovery {
         *known = (*known).max(status);
     }
 
+    /// All first validators may have left, so this one is asked too.
+    pub fn ask_too(&mut self, validator: u16) {
+        if self.added.len() < VALIDATORS_MAX {
+            self.added.insert(validator);
+        }
+    }
+
+    /// The newer of the reported validators and those of this replica's state.
+    fn members(&self, executed: &Validators) -> KnownMembers {
+        let reported = self.reported.clone().filter(|it| it.revision > executed.revision);
+        reported.unwrap_or_else(|| KnownMembers::of(executed))
+    }
+
     /// The leader of the highest term and its status, once enough validators have answered.
-    fn leader(&self, others: usize) -> Option<(u16, RaftStatus)> {
-        let statuses = self.statuses.iter().filter_map(|(from, status)| Some((*from, (*status)?)));
-        let is_quorum = 2 * statuses.clone().count() > others + 1;
-        let highest = statuses.max_by_key(|(_, status)| *status)?;
-        (self.statuses.len() == others && is_quorum && highest.1.leads).then_some(highest)
+    fn leader(&self, known: &KnownMembers, own: u16) -> Option<(u16, RaftStatus)> {
+        let answers = known.others(own).map(|from| Some((from, *self.statuses.get(&from)?)));
+        let answers = answers.collect::<Option<Vec<_>>>()?;
+        let intact = answers.into_iter().filter_map(|(from, status)| Some((from, status?)));
+        let voters = intact.clone().filter(|(from, _)| known.members.contains(from)).count();
+        let highest = intact.max_by_key(|(_, status)| *status)?;
+        (2 * voters > known.members.len() && highest.1.leads).then_some(highest)
+    }
+}
+
+impl KnownMembers {
+    fn of(validators: &Validators) -> Self {
+        let (members, joining) = (validators.numbers.clone(), validators.joining());
+        Self { revision: validators.revision, members, joining }
+    }
+
+    fn others(&self, own: u16) -> impl Iterator<Item = u16> + '_ {
+        self.members.iter().copied().chain(self.joining).filter(move |number| *number != own)
     }
 }
 
@@ -97,7 +132,9 @@ impl Replica {
         disk_recovery.asked_at_ms = Some(now.monotonic_ms);
         let since = *disk_recovery.since.get_or_insert(now.wall);
         let request = DiskRecoveryRequest { since, last_index: self.engine.durable() };
-        for to in self.others() {
+        let mut asked = disk_recovery.added.clone();
+        asked.extend(disk_recovery.members(self.ledger.validators()).others(self.config.validator));
+        for to in asked {
             self.emit(Effect::Send { to, message: PeerMessage::DiskRecovery(request) });
         }
     }
@@ -108,7 +145,11 @@ impl Replica {
         self.lost_disks.insert(from, self.now.map_or(0, |now| now.monotonic_ms));
         let status = self.disk_recovery.is_none().then(|| self.engine.raft_status());
         self.engine.forget_lost_entries(from, last_index);
-        let message = PeerMessage::DiskRecoveryReply(DiskRecoveryReply { since, status });
+        let (reply, validators) = (DiskRecoveryReply { since, status }, self.ledger.validators());
+        let message = match validators.revision {
+            0 => PeerMessage::DiskRecoveryReply(reply),
+            _ => PeerMessage::DiskRecoveryMembers((reply, KnownMembers::of(validators))),
+        };
         self.emit(Effect::Send { to: from, message });
     }
 
@@ -117,18 +158,27 @@ impl Replica {
         &mut self,
         from: u16,
         reply: DiskRecoveryReply,
+        members: Option<KnownMembers>,
     ) -> Result<(), PeerError> {
         let DiskRecoveryReply { since, status } = reply;
         if status.is_some_and(|status| status.term.max(status.last_index) >= NUMBER_LIMIT) {
             return Err(PeerError::Raft("a number out of range"));
         }
-        let others = self.others().count();
+        let is_unsound = |it: &KnownMembers| {
+            it.members.len() > VALIDATORS_MAX || !it.members.is_sorted_by(|a, b| a < b)
+        };
+        if members.as_ref().is_some_and(is_unsound) {
+            return Err(PeerError::Raft("too many validators, or out of order"));
+        }
         let is_ours = |disk_recovery: &&mut DiskRecovery| disk_recovery.since == Some(since);
         let Some(disk_recovery) = self.disk_recovery.as_mut().filter(is_ours) else {
             return Ok(());
         };
         disk_recovery.record(from, status);
-        if let Some((leader, status)) = disk_recovery.leader(others) {
+        let reported = disk_recovery.reported.take().into_iter().chain(members);
+        disk_recovery.reported = reported.max_by_key(|it| it.revision);
+        let known = disk_recovery.members(self.ledger.validators());
+        if let Some((leader, status)) = disk_recovery.leader(&known, self.config.validator) {
             // If several answers name a leader, the lowest log end is enough: each was sufficient
             // when it was sent.
             let catch_up_to =
@@ -196,7 +246,9 @@ mod tests {
         let leader = |statuses: &[(u16, Option<RaftStatus>)], others| {
             let mut disk_recovery = DiskRecovery::default();
             statuses.iter().for_each(|(from, status)| disk_recovery.record(*from, *status));
-            disk_recovery.leader(others).map(|(leader, status)| (leader, status.last_index))
+            let own = if others == 2 { 1 } else { 4 };
+            let known = KnownMembers { members: (0..=others).collect(), ..Default::default() };
+            disk_recovery.leader(&known, own).map(|(leader, status)| (leader, status.last_index))
         };
         let (leads, follows) = (status(3, true, 9), status(3, false, 9));
         assert_eq!(leader(&[(0, leads), (2, follows)], 2), Some((0, 9)));

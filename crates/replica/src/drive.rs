@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use raft::eraftpb::{Entry, EntryType, Message};
+use raft::eraftpb::{Entry, Message};
 use tributary_chain::Body;
 use tributary_ledger::{BlockResult, Ledger};
 use tributary_types::BlockHeight;
@@ -22,7 +22,7 @@ use crate::engine::{Role, Work};
 use crate::log::LogPosition;
 use crate::peer::PeerMessage;
 use crate::pending::{InFlight, Requests};
-use crate::raft_codec::{RaftMessage, kind_of};
+use crate::raft_codec::{RaftMessage, holds_a_body, kind_of};
 use crate::recovery::check_replay;
 use crate::replica::Replica;
 use crate::snapshot::SnapshotQueue;
@@ -144,7 +144,7 @@ impl Replica {
 
     /// Handles an entry that is durable on a quorum and on this replica.
     fn commit(&mut self, entry: &Entry) {
-        if entry.entry_type != EntryType::EntryNormal {
+        if !holds_a_body(entry) {
             let kind = kind_of(entry.entry_type);
             self.stop(Fatality::UnknownEntry { index: entry.index, kind });
             return;
@@ -199,6 +199,7 @@ impl Replica {
         self.is_header_unrecorded = true;
         self.checkpoints.executed(entry.data.len());
         self.examine_parked(body);
+        self.follow_validators();
     }
 
     /// Sends each caller the receipts of its batch.
@@ -241,7 +242,8 @@ impl Replica {
 
     /// Drops entries before the durable checkpoint at `index`.
     pub(crate) fn cut_log(&mut self, index: u64, tail: Tail) {
-        if let Some((number, write)) = self.engine.checkpointed(index, tail) {
+        let through = self.droppable_through(index);
+        if let Some((number, write)) = self.engine.checkpointed(index, through, tail) {
             self.emit(Effect::Persist(number, write));
         }
     }

@@ -10,7 +10,7 @@ use thiserror::Error;
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Certificate, CertificateError, Header, InboxError};
 use tributary_ledger::{AdmissionError, BlockOutcomes};
-use tributary_types::{BlockHeight, DecodeError, Hash, Receipt, TimeMs};
+use tributary_types::{BlockHeight, DecodeError, Hash, PublicKey, Receipt, TimeMs};
 
 use crate::peer::PeerMessage;
 use crate::store::{Checkpoint, LogWrite};
@@ -36,14 +36,14 @@ pub enum Effect {
     Persist(u64, LogWrite),
     /// Send to a validator. Messages may be lost or reordered.
     Send {
-        /// Index in the validator set.
+        /// The validator's number.
         to: u16,
         message: PeerMessage,
     },
     /// Send a whole state, which is a large message. Then call `handle_snapshot_sent` or
     /// `handle_snapshot_failed`.
     SendSnapshot {
-        /// Index in the validator set.
+        /// The validator's number.
         to: u16,
         /// Always a [`PeerMessage::Snapshot`].
         message: PeerMessage,
@@ -65,7 +65,7 @@ pub enum Effect {
     },
     /// The leader or the term changed.
     LeaderChanged {
-        /// Index in the validator set.
+        /// The validator's number.
         leader: Option<u16>,
         term: u64,
     },
@@ -94,7 +94,7 @@ pub enum Reply {
     ReadReady,
     /// Nothing was done: this replica does not lead.
     NotLeader {
-        /// The leader's index in the validator set, if known.
+        /// The leader's validator number, if known.
         hint: Option<u16>,
     },
     /// The replica lost its leadership while the request was in flight. The request may still be
@@ -156,6 +156,14 @@ pub enum Fatality {
         /// Raft's entry type.
         kind: u8,
     },
+    #[error(
+        "key {found} is not validator {validator}'s registered key {expected}: start the node with \
+         that key, or run `tributary validator abort`"
+    )]
+    WrongKey { validator: u16, expected: PublicKey, found: PublicKey },
+    /// A bug.
+    #[error("raft refuses the validators of the ledger: {0}")]
+    Members(String),
     /// raft installs a state that this replica did not receive: a bug.
     #[error("raft installs the state at log entry {index}, which was not received")]
     SnapshotMissing {
@@ -170,7 +178,7 @@ pub enum PeerError {
     /// The sender or receiver inside the message differs from the connection's.
     #[error("message says {found} where validator {expected} was expected")]
     WrongValidator {
-        /// Index in the validator set.
+        /// The validator's number.
         expected: u16,
         /// What the message says: a validator's index, or a raft id less one.
         found: u64,
@@ -178,6 +186,8 @@ pub enum PeerError {
     /// No such member of the validator set.
     #[error("validator {0} is not in the set")]
     UnknownValidator(u16),
+    #[error("the signature of validator {0} over the next validator set is wrong")]
+    Succession(u16),
     /// raft would not survive the message, or no honest peer sends it.
     #[error("raft message: {0}")]
     Raft(&'static str),

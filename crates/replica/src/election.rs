@@ -55,9 +55,8 @@ impl Engine {
             return;
         }
         let term = self.raw.raft.term;
-        let validators = (0..self.voters()).filter_map(|index| u16::try_from(index).ok());
-        let others = validators.filter(|validator| *validator != peer);
-        let first = others.map(|validator| self.timeout_ticks(validator, term)).min();
+        let others = self.log().voters().iter().filter(|id| **id != raft_id(peer));
+        let first = others.map(|id| self.timeout_ticks(*id, term)).min();
         let silence = &mut self.raw.raft.election_elapsed;
         *silence = first.map_or(*silence, |first| first.max(*silence));
         self.ended_leader_term = Some(term);
@@ -65,7 +64,7 @@ impl Engine {
 
     /// Replaces the timeout that raft drew at random.
     pub(crate) fn pin_election_timeout(&mut self) {
-        let ticks = self.timeout_ticks(self.config.validator, self.raw.raft.term);
+        let ticks = self.timeout_ticks(self.raw.raft.id, self.raw.raft.term);
         self.raw.raft.set_randomized_election_timeout(ticks);
     }
 
@@ -79,13 +78,11 @@ impl Engine {
         }
     }
 
-    fn timeout_ticks(&self, validator: u16, term: u64) -> usize {
-        let (range, chain) = (self.config.election_ticks, self.config.chain);
-        timeout_ticks(range, chain, term, validator, self.voters())
-    }
-
-    fn voters(&self) -> usize {
-        self.log().voters().len()
+    fn timeout_ticks(&self, id: u64, term: u64) -> usize {
+        let (range, chain, voters) =
+            (self.config.election_ticks, self.config.chain, self.log().voters());
+        let index = (0..).zip(voters).find_map(|(index, it)| (*it == id).then_some(index));
+        timeout_ticks(range, chain, term, index.unwrap_or(0), voters.len())
     }
 }
 

@@ -133,7 +133,7 @@ impl Engine {
         hard_state: HardState,
         log: MemoryLog,
     ) -> Result<Self, raft::Error> {
-        let alone = log.voters().len() == 1;
+        let alone = log.voters() == [raft_id(config.validator)];
         let election_ticks = config.election_ticks as usize;
         let raft_config = Config {
             id: u64::from(config.validator) + 1,
@@ -188,10 +188,14 @@ impl Engine {
             return Ok(());
         }
         let (from, reported) = (message.from, LeaderCommit::in_message(&message));
-        let result = self.raw.step(message);
+        let result = self.step_with_snapshot_for_learner(message);
         self.pin_election_timeout();
         self.note_leader_commit(from, reported);
-        result.map_err(|_| "raft rejects it")
+        match result {
+            // The sender has left, or was added after this replica's state.
+            Ok(()) | Err(raft::Error::StepPeerNotFound) => Ok(()),
+            Err(_) => Err("raft rejects it"),
+        }
     }
 
     /// Whether raft will install the snapshot that this message announces.
@@ -254,8 +258,9 @@ impl Engine {
     pub fn transfer_leadership(&mut self, gone: &BTreeSet<u16>) {
         let own = self.raw.raft.id;
         let gone: BTreeSet<u64> = gone.iter().copied().map(raft_id).collect();
-        let candidates =
-            self.raw.raft.prs().iter().filter(|(id, _)| **id != own && !gone.contains(*id));
+        let may_lead =
+            |id: &u64| *id != own && self.log().voters().contains(id) && !gone.contains(id);
+        let candidates = self.raw.raft.prs().iter().filter(|(id, _)| may_lead(id));
         let ranked = candidates.map(|(id, progress)| {
             (progress.recent_active, progress.matched, std::cmp::Reverse(*id))
         });

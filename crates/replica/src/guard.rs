@@ -14,7 +14,6 @@
 //! | append, heartbeat or snapshot of a second leader in one term | follows the second leader |
 //! | response beyond the leader's log | counts it for entries that the leader has yet to append |
 //! | vote for a candidate that has not asked yet | panics: its log is not durable |
-//! | snapshot with other voters | changes the membership |
 //! | snapshot at a committed index, of another term | panics |
 //! | timeout-now of a peer that does not lead | starts an election against a live leader |
 //! | proposal, read or transfer of leadership | carries it out, or panics if it is empty |
@@ -33,10 +32,11 @@
 //! - #569: 0.7.0 silently drops reads that arrive before the leader's first commit of its term; the
 //!   correction only logs that. `reads` holds reads back until that commit.
 
-use raft::eraftpb::{Entry, EntryType, Message, MessageType};
+use raft::eraftpb::{Entry, Message, MessageType};
 use raft::{INVALID_ID, Raft, StateRole};
 
 use crate::log::MemoryLog;
+use crate::raft_codec::holds_a_body;
 
 /// Terms and indexes must be below this. Those of honest peers stay below it for longer than any
 /// cluster lives.
@@ -150,7 +150,7 @@ fn check_append(message: &Message) -> Result<(), &'static str> {
 fn check_entry(entry: &Entry, last: (u64, u64), term: u64) -> Result<(), &'static str> {
     refuse_if(entry.index != last.0 + 1, "entries are not consecutive")?;
     refuse_if(entry.term < last.1 || entry.term > term, "entry terms are out of order")?;
-    refuse_if(entry.entry_type != EntryType::EntryNormal, "membership does not change by raft")
+    refuse_if(!holds_a_body(entry), "an entry that is no block")
 }
 
 /// Works around tikv/raft-rs#557: raises the hint of a rejection to the index that the follower has
@@ -188,8 +188,6 @@ pub(crate) fn check_snapshot(
     let (index, term) = (metadata.index, metadata.term);
     let sound = index > 0 && index < NUMBER_LIMIT && term > 0 && term <= message.term;
     refuse_if(!sound, "snapshot of no entry")?;
-    let voters = metadata.get_conf_state().get_voters();
-    refuse_if(voters != raft.store().voters(), "snapshot of other voters")?;
     let committed = raft.raft_log.committed;
     let matches = raft.raft_log.match_term(index, term);
     refuse_if(index == committed && !matches, "snapshot contradicts a committed entry")?;
@@ -215,7 +213,7 @@ mod tests {
 
     /// Validator 0 of two, in term 3, with ten entries of term 2. Five of them are committed.
     fn follower() -> Raft<MemoryLog> {
-        let mut log = MemoryLog::new(2, LogPosition::default());
+        let mut log = MemoryLog::new((1..=2, []).into(), LogPosition::default());
         log.append(&entries(1..=10, 2));
         log.set_hard_state(HardState { term: 3, commit: 5, ..HardState::default() });
         let config = Config { max_inflight_msgs: 16, ..Config::new(1) };
@@ -266,8 +264,8 @@ mod tests {
         check(append(10, 2, entries(11..=11, 1)), Some("entry terms are out of order"));
         check(append(10, 2, entries(11..=11, 4)), Some("entry terms are out of order"));
         let mut change = entry(11, 3);
-        change.set_entry_type(EntryType::EntryConfChange);
-        check(append(10, 2, vec![change]), Some("membership does not change by raft"));
+        change.set_entry_type(raft::eraftpb::EntryType::EntryConfChange);
+        check(append(10, 2, vec![change]), Some("an entry that is no block"));
     }
 
     #[test]
@@ -327,25 +325,23 @@ mod tests {
     }
 
     #[test]
-    fn snapshots_of_other_voters_or_other_histories_are_refused() {
+    fn snapshots_of_other_histories_are_refused() {
         let raft = follower();
-        let offer = |index, term, voters: &[u64]| {
+        let offer = |index, term| {
             let mut snapshot = Snapshot::default();
             let metadata = snapshot.mut_metadata();
             metadata.index = index;
             metadata.term = term;
-            metadata.mut_conf_state().set_voters(voters.to_vec());
             let mut message = message(MessageType::MsgSnapshot, 3);
             message.set_snapshot(snapshot);
             check_snapshot(&raft, &message)
         };
-        assert_eq!(offer(20, 3, &[1, 2]), Ok(true));
-        assert_eq!(offer(8, 2, &[1, 2]), Ok(false), "the entry is here");
-        assert_eq!(offer(4, 2, &[1, 2]), Ok(false), "it is committed");
-        assert_eq!(offer(5, 3, &[1, 2]), Err("snapshot contradicts a committed entry"));
-        assert_eq!(offer(20, 3, &[1, 2, 3]), Err("snapshot of other voters"));
-        assert_eq!(offer(0, 0, &[1, 2]), Err("snapshot of no entry"));
-        assert_eq!(offer(20, 4, &[1, 2]), Err("snapshot of no entry"));
+        assert_eq!(offer(20, 3), Ok(true));
+        assert_eq!(offer(8, 2), Ok(false), "the entry is here");
+        assert_eq!(offer(4, 2), Ok(false), "it is committed");
+        assert_eq!(offer(5, 3), Err("snapshot contradicts a committed entry"));
+        assert_eq!(offer(0, 0), Err("snapshot of no entry"));
+        assert_eq!(offer(20, 4), Err("snapshot of no entry"));
     }
 
     /// A leader that probes its follower from entry 9 on; the follower has acknowledged entry 8.

@@ -9,16 +9,19 @@
 //!   - a read or a follower waits for a header with a state root, which the header of such a block
 //!     has;
 //!   - requests wait, and block time is too far behind to reach the present in one step.
+//! - A step of a change of the validators gets a block of its own ([`crate::membership`]).
 //! - Nothing is proposed without recent clock reports of a quorum. Without them block time would
 //!   not move, and new ids might be refused for good. A leader that hears a quorum has the reports
 //!   within [`crate::CLOCK_INTERVAL_MS`].
 
+use tributary_chain::succession::ValidatorStep;
 use tributary_chain::{Batch, Body, ClockReport, Delivery};
 use tributary_ledger::DeliveryCheck;
 use tributary_types::TimeMs;
 use tributary_types::codec::Encode;
 
 use crate::effect::{Reply, RequestId};
+use crate::membership::Duty;
 use crate::pending::{Gathered, InFlight, Item};
 use crate::raft_codec::ENTRY_BYTES_MAX;
 use crate::reads::Reads;
@@ -173,6 +176,14 @@ impl Replica {
         if idle {
             self.expected_time = self.ledger.header().time;
         }
+        match self.validator_duty() {
+            Some(Duty::Propose(step)) => {
+                let Some((present, clocks)) = self.present() else { return false };
+                return self.propose(without_requests(clocks, Some(step)), present);
+            }
+            Some(Duty::HoldBlocksBack) => return false,
+            None => {}
+        }
         let waits = !self.pending.is_queue_empty();
         let needs_provable = (self.reads.want_provable()
             || self.snapshot_queue.needs_provable_state()
@@ -184,7 +195,7 @@ impl Replica {
         let Some((present, clocks)) = self.present() else { return false };
         let step_ms_max = self.ledger.parameters().time_step_ms_max;
         if needs_provable || waits && present > self.expected_time.plus_ms(step_ms_max) {
-            return self.propose(time_only(clocks), present);
+            return self.propose(without_requests(clocks, None), present);
         }
         if waits && (idle || self.pending.fills_a_block()) {
             let gathered = self.pending.gather(clocks);
@@ -192,21 +203,26 @@ impl Replica {
         }
         let due = self.ledger.next_due().is_some_and(|due| due <= present);
         if idle && (due || self.reads.want_later()) && present > self.expected_time {
-            return self.propose(time_only(clocks), present);
+            return self.propose(without_requests(clocks, None), present);
         }
         false
     }
 
     /// The median of the validators' clocks, and their reports. `None` without reports of a quorum.
     fn present(&self) -> Option<(TimeMs, Vec<ClockReport>)> {
-        let clocks = self.clocks.reports(self.now?);
+        let mut clocks = self.clocks.reports(self.now?);
+        clocks.retain(|report| self.ledger.validators().is_member(report.validator));
         let are_enough = clocks.len() >= self.ledger.validator_set().quorum();
         are_enough.then(|| (median(&clocks), clocks))
     }
 
     fn propose(&mut self, gathered: Gathered, present: TimeMs) -> bool {
         let Gathered { body, bytes, requests } = gathered;
-        let Some(position) = self.engine.propose(bytes) else {
+        let position = match body.step {
+            Some(ValidatorStep::Switch(_)) => self.engine.propose_switch(bytes),
+            _ => self.engine.propose(bytes),
+        };
+        let Some(position) = position else {
             self.pending.finish(&body);
             for request in requests.ids() {
                 self.refuse(request);
@@ -221,8 +237,8 @@ impl Replica {
     }
 }
 
-fn time_only(clocks: Vec<ClockReport>) -> Gathered {
-    let body = Body { clocks, ..Body::default() };
+fn without_requests(clocks: Vec<ClockReport>, step: Option<ValidatorStep>) -> Gathered {
+    let body = Body { clocks, step, ..Body::default() };
     let bytes = body.to_bytes();
     Gathered { body, bytes, requests: Default::default() }
 }

@@ -36,8 +36,9 @@ impl Replica {
     /// knows. Without a quorum nothing commits, and no other validator can take over leadership.
     #[must_use]
     pub fn can_reach_quorum(&self) -> bool {
-        let validators = self.ledger.validator_set().keys().len();
-        2 * (validators - self.gone.len()) > validators
+        let validators = self.ledger.validators();
+        let reachable = validators.numbers.iter().filter(|number| !self.gone.contains(number));
+        reachable.count() >= validators.set.quorum()
     }
 
     /// Saves a checkpoint now, and after every block that is still executed. The log keeps its tail

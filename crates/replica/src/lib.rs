@@ -22,6 +22,7 @@
 //! handle_certificate_wanted()                   a reader waits for a proof
 //! handle_peer_unreachable(peer: u16)            messages to it are lost
 //! handle_peer_ended(peer: u16)                  its process has ended
+//! handle_archive_state(lacks_blocks: bool)      no validator leaves while others lack blocks
 //! handle_resign()                               orderly stop
 //! handle_checkpoint_wanted()                    orderly stop
 //!
@@ -40,6 +41,7 @@ mod disk_recovery;
 mod drive;
 mod lead;
 mod leave;
+mod membership;
 mod pending;
 mod reads;
 mod recovery;
@@ -57,6 +59,7 @@ mod log;
 pub mod raft_codec;
 mod sent_snapshots;
 mod unpersisted;
+mod voters;
 
 pub mod config;
 pub mod effect;
@@ -69,8 +72,8 @@ pub use effect::{
 };
 pub use lead::{ITEM_BYTES_MAX, RETRY_AFTER_MS};
 pub use peer::{
-    CertifiedHeader, ClockNotice, DiskRecoveryReply, DiskRecoveryRequest, HeaderVote, PeerMessage,
-    RaftStatus, ShutdownNotice, SnapshotMessage,
+    CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, DiskRecoveryRequest, HeaderVote,
+    KnownMembers, PeerMessage, RaftStatus, ShutdownNotice, SnapshotMessage,
 };
 pub use raft_codec::RaftMessage;
 pub use replica::Replica;

@@ -22,7 +22,7 @@ pub(crate) struct LogPosition {
 /// See the module head.
 #[derive(Debug, Clone)]
 pub(crate) struct MemoryLog {
-    voters: Vec<u64>,
+    configuration: ConfState,
     hard_state: HardState,
     /// The position before the first entry. Entries up to here were deleted.
     base: LogPosition,
@@ -35,10 +35,10 @@ pub(crate) struct MemoryLog {
 }
 
 impl MemoryLog {
-    /// An empty log after `base`. The raft ids of its validators are `1..=voters`.
-    pub fn new(voters: usize, base: LogPosition) -> Self {
+    /// An empty log after `base`.
+    pub fn new(configuration: ConfState, base: LogPosition) -> Self {
         Self {
-            voters: (1..=voters as u64).collect(),
+            configuration,
             hard_state: HardState::default(),
             base,
             entries: VecDeque::new(),
@@ -48,7 +48,11 @@ impl MemoryLog {
     }
 
     pub fn voters(&self) -> &[u64] {
-        &self.voters
+        &self.configuration.voters
+    }
+
+    pub fn set_configuration(&mut self, configuration: ConfState) {
+        self.configuration = configuration;
     }
 
     pub fn first_index(&self) -> u64 {
@@ -155,8 +159,7 @@ fn bytes_of(entry: &Entry) -> usize {
 
 impl Storage for MemoryLog {
     fn initial_state(&self) -> raft::Result<RaftState> {
-        let conf_state = ConfState::from((self.voters.clone(), Vec::new()));
-        Ok(RaftState::new(self.hard_state.clone(), conf_state))
+        Ok(RaftState::new(self.hard_state.clone(), self.configuration.clone()))
     }
 
     fn entries(
@@ -208,7 +211,7 @@ impl Storage for MemoryLog {
         let metadata = snapshot.mut_metadata();
         metadata.index = self.applied.index;
         metadata.term = self.applied.term;
-        metadata.set_conf_state(ConfState::from((self.voters.clone(), Vec::new())));
+        metadata.set_conf_state(ConfState::from((self.voters().to_vec(), [])));
         Ok(snapshot)
     }
 }
@@ -222,7 +225,7 @@ mod tests {
     }
 
     fn log_of(terms: &[u64]) -> MemoryLog {
-        let mut log = MemoryLog::new(3, LogPosition::default());
+        let mut log = MemoryLog::new((1..=3, []).into(), LogPosition::default());
         let entries: Vec<_> =
             (1..).zip(terms).map(|(index, term)| entry(index, *term, 100)).collect();
         log.append(&entries);

@@ -7,7 +7,7 @@ use tributary_chain::certificate::Vote;
 use tributary_chain::{Certificate, Header};
 use tributary_ledger::Page;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
-use tributary_types::{BlockHeight, Hash, TimeMs, canonical, canonical_enum};
+use tributary_types::{BlockHeight, Hash, Signature, TimeMs, canonical, canonical_enum};
 
 use crate::raft_codec::RaftMessage;
 
@@ -32,6 +32,10 @@ pub enum PeerMessage {
     DiskRecovery(DiskRecoveryRequest),
     /// The answer to [`PeerMessage::DiskRecovery`].
     DiskRecoveryReply(DiskRecoveryReply),
+    /// Sent while a change of the validators is open.
+    Change(ChangeNotice),
+    /// Replaces [`PeerMessage::DiskRecoveryReply`] once an operator has ordered such a change.
+    DiskRecoveryMembers((DiskRecoveryReply, KnownMembers)),
 }
 canonical_enum!(PeerMessage, "peer message", {
     1 => Raft(RaftMessage),
@@ -42,6 +46,8 @@ canonical_enum!(PeerMessage, "peer message", {
     6 => Certified(CertifiedHeader),
     7 => DiskRecovery(DiskRecoveryRequest),
     8 => DiskRecoveryReply(DiskRecoveryReply),
+    9 => Change(ChangeNotice),
+    10 => DiskRecoveryMembers((DiskRecoveryReply, KnownMembers)),
 });
 
 /// A validator stops. Until its next clock notice it takes over no leadership and does not vote.
@@ -64,6 +70,7 @@ impl Decode for ShutdownNotice {
 pub struct HeaderVote {
     pub height: BlockHeight,
     pub header_hash: Hash,
+    /// Names the validator by its number. A certificate names its index in the set.
     pub vote: Vote,
 }
 canonical!(HeaderVote { height: BlockHeight, header_hash: Hash, vote: Vote });
@@ -88,6 +95,26 @@ pub struct ClockNotice {
     pub certified_through: BlockHeight,
 }
 canonical!(ClockNotice { wall: TimeMs, certified_through: BlockHeight });
+
+/// The sender is up to date, and has executed this revision of the ledger's validators.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ChangeNotice {
+    pub revision: u64,
+    /// Whether its archive lacks old blocks.
+    pub lacks_blocks: bool,
+    /// A member's signature over the next set, once that is decided.
+    pub signature: Option<Signature>,
+}
+canonical!(ChangeNotice { revision: u64, lacks_blocks: bool, signature: Option<Signature> });
+
+/// The validators as of one revision.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct KnownMembers {
+    pub revision: u64,
+    pub members: Vec<u16>,
+    pub joining: Option<u16>,
+}
+canonical!(KnownMembers { revision: u64, members: Vec<u16>, joining: Option<u16> });
 
 /// The request of a validator whose disk was lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -200,10 +227,10 @@ mod tests {
             PeerMessage::Vote(HeaderVote { height, header_hash, vote: vote() }),
             PeerMessage::Clock(ClockNotice { wall: TimeMs::new(5), certified_through: height }),
             snapshot(None),
-            snapshot(Some(Certificate { votes: vec![vote()] })),
+            snapshot(Some(Certificate::new(vec![vote()]))),
             PeerMessage::Certified(CertifiedHeader {
                 header: header(),
-                certificate: Certificate { votes: vec![vote()] },
+                certificate: Certificate::new(vec![vote()]),
             }),
             PeerMessage::DiskRecovery(DiskRecoveryRequest { since: TimeMs::new(6), last_index: 7 }),
             PeerMessage::DiskRecoveryReply(DiskRecoveryReply {

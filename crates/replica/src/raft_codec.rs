@@ -11,6 +11,7 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType, Snapshot};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 
 use crate::store::LogEntry;
+use crate::voters::SWITCH_ENTRY;
 
 /// Most bytes of one log entry. Blocks have up to about 1 MiB, except those of a single larger
 /// batch or delivery.
@@ -194,6 +195,11 @@ pub(crate) fn kind_of(entry_type: EntryType) -> u8 {
         EntryType::EntryConfChange => 1,
         EntryType::EntryConfChangeV2 => 2,
     }
+}
+
+/// Whether an entry is of a type that this crate writes.
+pub(crate) fn holds_a_body(entry: &Entry) -> bool {
+    [EntryType::EntryNormal, SWITCH_ENTRY].contains(&entry.entry_type)
 }
 
 fn entry_type_of(kind: u8) -> Option<EntryType> {

@@ -13,7 +13,7 @@
 
 use std::ops::RangeInclusive;
 
-use raft::eraftpb::{Entry, EntryType};
+use raft::eraftpb::{ConfState, Entry};
 use tributary_chain::{Body, Header};
 use tributary_ledger::{Genesis, IndexKey, Ledger};
 use tributary_types::{BlockHeight, ChainId, Hash};
@@ -22,7 +22,7 @@ use crate::config::StartError;
 use crate::effect::Fatality;
 use crate::engine::replace_tail;
 use crate::log::{LogPosition, MemoryLog};
-use crate::raft_codec::from_log_entry;
+use crate::raft_codec::{from_log_entry, holds_a_body};
 use crate::store::{Checkpoint, HardState, LoadedLog, LogWrite};
 
 /// A log that continues from a restored state.
@@ -48,13 +48,13 @@ pub(crate) fn recover_ledger(
         .map_err(|error| StartError::Checkpoint { height, error })
 }
 
-/// The log of `voters` validators after a state at `executed`.
+/// The log after a state at `executed`.
 ///
 /// # Errors
 /// [`StartError::Log`] if there is a gap between log and state, or entries are missing.
 pub(crate) fn recover_log(
     chain: ChainId,
-    voters: usize,
+    voters: ConfState,
     executed: LogPosition,
     loaded: LoadedLog,
 ) -> Result<RecoveredLog, StartError> {
@@ -128,9 +128,8 @@ fn log_error(text: String) -> StartError {
 fn entries_of(loaded: LoadedLog) -> Result<Vec<Entry>, StartError> {
     let convert = |stored: crate::store::LogEntry| {
         let (index, kind) = (stored.index, stored.kind);
-        let normal = |entry: &Entry| entry.entry_type == EntryType::EntryNormal;
         from_log_entry(stored)
-            .filter(normal)
+            .filter(holds_a_body)
             .ok_or_else(|| log_error(format!("entry {index} is of unknown kind {kind}")))
     };
     loaded.entries.into_iter().map(convert).collect()
@@ -160,7 +159,7 @@ fn check_terms(entries: &[Entry], hard_state: HardState) -> Result<(), StartErro
 /// Resets the log to a saved snapshot, because a crash came before that was done.
 fn reset_log(
     chain: ChainId,
-    voters: usize,
+    voters: ConfState,
     executed: LogPosition,
     mut hard_state: HardState,
     old: RangeInclusive<u64>,
@@ -181,7 +180,7 @@ fn reset_log(
 
 /// The log in memory. If it begins above index 1 with an entry that the state has executed, that
 /// entry is used only as the base: raft needs its term.
-fn log_of(voters: usize, executed: LogPosition, entries: &[Entry]) -> MemoryLog {
+fn log_of(voters: ConfState, executed: LogPosition, entries: &[Entry]) -> MemoryLog {
     let (base, rest) = match entries {
         [first, rest @ ..] if first.index > 1 && first.index <= executed.index => {
             (LogPosition { index: first.index, term: first.term }, rest)
@@ -218,7 +217,7 @@ mod tests {
     }
 
     fn recover(index: u64, term: u64, loaded: LoadedLog) -> Result<RecoveredLog, StartError> {
-        recover_log(CHAIN, 3, LogPosition { index, term }, loaded)
+        recover_log(CHAIN, ConfState::from((1..=3, [])), LogPosition { index, term }, loaded)
     }
 
     #[test]

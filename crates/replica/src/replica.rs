@@ -30,8 +30,6 @@
 //! - Equal inputs give equal effects: nothing depends on a clock, random numbers or hash order.
 //! - After [`Effect::Fatal`] the replica does nothing more.
 //!
-//! Membership changes are not supported.
-//!
 //! The host verifies the signature of a submitted batch before it calls the replica, on many cores.
 //! [`ReplicaConfig::verifier`] verifies the rest during execution: signatures of owners, and of
 //! batches in other leaders' blocks.
@@ -51,10 +49,12 @@ use crate::drive::UnfinishedWork;
 use crate::effect::{Effect, Fatality, Now, ReplicaStatus, Reply, RequestId};
 use crate::engine::{Engine, EngineConfig};
 use crate::log::LogPosition;
+use crate::membership::Membership;
 use crate::pending::{InFlight, Pending};
 use crate::reads::Reads;
 use crate::recovery::{check_replay, recover_ledger, recover_log};
 use crate::snapshot::{SnapshotQueue, VerifiedSnapshot};
+use crate::voters;
 use crate::votes::Votes;
 
 /// Most raft ticks in one call. Further ticks that are due follow in later calls. So a process that
@@ -73,6 +73,7 @@ pub struct Replica {
     pub(crate) engine: Engine,
     pub(crate) clocks: Clocks,
     pub(crate) votes: Votes,
+    pub(crate) membership: Membership,
     pub(crate) pending: Pending,
     pub(crate) in_flight: VecDeque<InFlight>,
     pub(crate) reads: Reads,
@@ -127,9 +128,10 @@ impl Replica {
         let saved = restored.checkpoint.as_ref().map(|checkpoint| checkpoint.index);
         let index_key = IndexKey::of_validator(&config.key);
         let ledger = recover_ledger(genesis, config.chain, restored.checkpoint, index_key)?;
-        let validators = ledger.validator_set().keys().len();
-        config.check_identity(ledger.validator_set(), restored.recovering_lost_disk)?;
-        let mut recovered = recover_log(config.chain, validators, executed, restored.log)?;
+        let validators = ledger.validators();
+        config.check_identity(validators, restored.recovering_lost_disk)?;
+        let voters = voters::configuration(validators, config.validator);
+        let mut recovered = recover_log(config.chain, voters, executed, restored.log)?;
         if let Some((certified, _)) = &restored.certified {
             recovered.raise_commit(ledger.header().height, certified);
         }
@@ -139,15 +141,12 @@ impl Replica {
         let cluster = *ledger.cluster();
         let certified_before =
             restored.certified.as_ref().map(|(header, _)| (header.height, header.hash(&cluster)));
-        let votes = Votes::new(
-            ledger.validator_set().clone(),
-            config.validator,
-            config.key.clone(),
-            ledger.header().height,
-            restored.certified,
-        );
-        let interval = config.limits.checkpoint_after_bytes;
-        let offset = first_offset(interval, config.chain, config.validator, validators);
+        let (key, height) = (config.key.clone(), ledger.header().height);
+        let votes =
+            Votes::new(validators.clone(), config.validator, key, height, restored.certified);
+        let (interval, count) = (config.limits.checkpoint_after_bytes, validators.numbers.len());
+        let offset = first_offset(interval, config.chain, config.validator, count);
+        let membership = Membership::at(validators.revision);
         let mut replica = Self {
             genesis: Arc::new(genesis.clone()),
             cluster,
@@ -155,6 +154,7 @@ impl Replica {
             engine,
             clocks: Clocks::default(),
             votes,
+            membership,
             pending: Pending::new(config.limits),
             in_flight: VecDeque::new(),
             reads: Reads::default(),
@@ -338,7 +338,7 @@ impl Replica {
         self.engine.role().leads
     }
 
-    /// The leader's index in the validator set, if known.
+    /// The leader's validator number, if known.
     #[must_use]
     pub fn leader_hint(&self) -> Option<u16> {
         self.engine
@@ -375,6 +375,10 @@ impl Replica {
 
     pub(crate) fn reply(&mut self, request: RequestId, reply: Reply) {
         self.emit(Effect::Reply { request, reply });
+    }
+
+    pub(crate) fn now_ms(&self) -> u64 {
+        self.now.map_or(0, |now| now.monotonic_ms)
     }
 
     pub(crate) fn is_stopped(&self) -> bool {

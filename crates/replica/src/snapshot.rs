@@ -18,7 +18,7 @@
 use std::collections::BTreeMap;
 
 use raft::eraftpb::Message;
-use tributary_chain::{Certificate, Header};
+use tributary_chain::{Certificate, Header, ValidatorSet};
 use tributary_ledger::{IndexKey, Ledger, Page};
 
 use crate::disk_recovery::ASK_INTERVAL_MS;
@@ -29,6 +29,7 @@ use crate::raft_codec::RaftMessage;
 use crate::recovery::check_replay;
 use crate::replica::Replica;
 use crate::store::Checkpoint;
+use crate::voters;
 
 /// A received and verified state that raft may install.
 pub(crate) struct VerifiedSnapshot {
@@ -228,16 +229,16 @@ impl Replica {
     /// of two validators tolerates no fault, so there both are always honest. What `other` reports
     /// of its own disk does not count.
     fn may_be_dishonest(&self, other: u16) -> bool {
-        let set = self.ledger.validator_set();
+        let validators = self.ledger.validators();
+        if !validators.is_member(other) || !validators.is_member(self.config.validator) {
+            return true;
+        }
+        let set = &validators.set;
         let spare = set.keys().len().saturating_sub(set.quorum());
         let is_lost =
             |reported_ms: u64| self.now_ms() <= reported_ms.saturating_add(LOST_DISK_REPORT_MS);
         let rest = self.lost_disks.iter().filter(|(validator, _)| **validator != other);
         rest.filter(|(_, reported_ms)| is_lost(**reported_ms)).count() < spare
-    }
-
-    fn now_ms(&self) -> u64 {
-        self.now.map_or(0, |now| now.monotonic_ms)
     }
 
     /// Verifies a state, then passes the raft message to raft.
@@ -246,7 +247,8 @@ impl Replica {
         from: u16,
         message: SnapshotMessage,
     ) -> Result<(), PeerError> {
-        let SnapshotMessage { raft: RaftMessage(raft), header, certificate, pages } = message;
+        let SnapshotMessage { raft: RaftMessage(mut raft), header, certificate, pages } = message;
+        let certificate = certificate.map(|certificate| Certificate::new(certificate.votes));
         self.check_addresses(from, &raft)?;
         if !self.may_process(&raft) {
             return Ok(());
@@ -256,6 +258,8 @@ impl Replica {
         if self.is_stopped() {
             return Ok(());
         }
+        let own = self.config.validator;
+        let mut configuration = voters::configuration(self.ledger.validators(), own);
         if self.engine.wants_snapshot(&raft).map_err(PeerError::Raft)? {
             let metadata = raft.get_snapshot().get_metadata();
             let position = LogPosition { index: metadata.index, term: metadata.term };
@@ -266,9 +270,13 @@ impl Replica {
             let ledger =
                 Ledger::restore_keyed(&self.genesis, chain, header.clone(), &pages, key)
                     .map_err(|error| PeerError::Snapshot { height, reason: error.to_string() })?;
+            self.check_later_validators(&ledger, certificate.as_ref())?;
+            configuration = voters::configuration(ledger.validators(), own);
             self.verified_snapshot =
                 Some(VerifiedSnapshot { position, header, certificate, ledger, pages });
         }
+        // The voters in the message are only for replicas of the first release.
+        raft.mut_snapshot().mut_metadata().set_conf_state(configuration);
         let result = self.engine.step(raft).map_err(PeerError::Raft);
         self.drive();
         self.verified_snapshot = None;
@@ -288,6 +296,10 @@ impl Replica {
         };
         let VerifiedSnapshot { header, certificate, ledger, pages, .. } = verified_snapshot;
         self.ledger = ledger;
+        self.follow_validators();
+        if self.is_stopped() {
+            return;
+        }
         self.votes.installed(&header, header.hash(&self.cluster), certificate.clone());
         self.checkpoints.begin(position.index);
         let LogPosition { index, term } = position;
@@ -329,12 +341,40 @@ impl Replica {
         if let Err(fatality) = check_replay(&self.cluster, header, self.certified_before.as_ref()) {
             return refused(fatality.to_string());
         }
-        if let Some(certificate) = certificate
-            && let Err(error) =
-                certificate.verify(&self.cluster, header, self.ledger.validator_set())
-        {
-            return refused(format!("certificate: {error}"));
+        match header.validator_set == executed.validator_set {
+            true => self.check_certificate(header, certificate, self.ledger.validator_set()),
+            false => Ok(()),
         }
-        Ok(())
+    }
+
+    /// Only the restored state can show who signed a header of a later set. Its successions, which
+    /// the ledger has verified, must continue those that this replica knows: otherwise validators
+    /// that have left could sign a state.
+    fn check_later_validators(
+        &self,
+        restored: &Ledger,
+        certificate: Option<&Certificate>,
+    ) -> Result<(), PeerError> {
+        let (known, found, header) =
+            (self.ledger.validators(), restored.validators(), restored.header());
+        if !found.successions.starts_with(&known.successions) || found.revision < known.revision {
+            let reason = "its validators do not follow those of this replica".to_owned();
+            return Err(PeerError::Snapshot { height: header.height, reason });
+        }
+        match found.set == known.set {
+            true => Ok(()),
+            false => self.check_certificate(header, certificate, &found.set),
+        }
+    }
+
+    fn check_certificate(
+        &self,
+        header: &Header,
+        certificate: Option<&Certificate>,
+        set: &ValidatorSet,
+    ) -> Result<(), PeerError> {
+        let verified = certificate.map_or(Ok(()), |it| it.verify(&self.cluster, header, set));
+        let height = header.height;
+        verified.map_err(|it| PeerError::Snapshot { height, reason: format!("certificate: {it}") })
     }
 }

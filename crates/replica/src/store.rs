@@ -51,7 +51,7 @@ pub enum StorageFault {
 pub struct LogEntry {
     pub index: u64,
     pub term: u64,
-    /// Raft entry type: 0 normal, 1 and 2 configuration changes.
+    /// Raft entry type: 0 normal, 2 for a block that switches the validators.
     pub kind: u8,
     /// Canonical bytes of a body; empty for the first entry of a term.
     pub data: Bytes,

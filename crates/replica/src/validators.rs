@@ -20,7 +20,7 @@ use crate::votes::{Counted, Tallied};
 pub const CLOCK_INTERVAL_MS: u64 = 250;
 
 impl Replica {
-    /// Takes a message of another validator. `from` is the sender's index, which the host has
+    /// Takes a message of another validator. `from` is the sender's number, which the host has
     /// authenticated.
     ///
     /// # Errors
@@ -29,9 +29,11 @@ impl Replica {
         if self.is_stopped() {
             return Ok(());
         }
-        let validators = self.ledger.validator_set().keys().len();
-        if usize::from(from) >= validators || from == self.config.validator {
+        if from == self.config.validator {
             return Err(PeerError::UnknownValidator(from));
+        }
+        if !self.hears(from, &message) {
+            return Ok(());
         }
         match message {
             PeerMessage::Raft(RaftMessage(message)) => {
@@ -52,10 +54,30 @@ impl Replica {
             PeerMessage::Certified(message) => self.receive_certificate(message)?,
             PeerMessage::DiskRecovery(request) => self.answer_disk_recovery(from, request),
             PeerMessage::DiskRecoveryReply(reply) => {
-                self.receive_disk_recovery_reply(from, reply)?
+                self.receive_disk_recovery_reply(from, reply, None)?
             }
+            PeerMessage::DiskRecoveryMembers((reply, members)) => {
+                self.receive_disk_recovery_reply(from, reply, Some(members))?
+            }
+            PeerMessage::Change(notice) => self.receive_change_notice(from, notice)?,
         }
         Ok(())
+    }
+
+    /// A validator that has left is not heard. One that was added after this replica's state may
+    /// lead by now, so it is heard as far as that takes.
+    fn hears(&mut self, from: u16, message: &PeerMessage) -> bool {
+        let validators = self.ledger.validators();
+        if from < validators.next_number {
+            return validators.all().any(|number| number == from);
+        }
+        if let Some(disk_recovery) = &mut self.disk_recovery {
+            disk_recovery.ask_too(from);
+        }
+        matches!(
+            message,
+            PeerMessage::Raft(_) | PeerMessage::Snapshot(_) | PeerMessage::DiskRecoveryMembers(_)
+        )
     }
 
     /// A reader needs a proof of the executed state. Signs the last header. The other validators
@@ -163,13 +185,13 @@ impl Replica {
             for to in self.others() {
                 self.emit(Effect::Send { to, message: PeerMessage::Clock(notice) });
             }
+            self.send_change_notice();
         }
     }
 
-    /// All validators except this one.
+    /// All validators except this one, the joining one included.
     pub(crate) fn others(&self) -> impl Iterator<Item = u16> + use<> {
-        let validators = self.ledger.validator_set().keys().len();
         let own = self.config.validator;
-        (0..validators).filter_map(|index| u16::try_from(index).ok()).filter(move |to| *to != own)
+        self.ledger.validators().all().filter(|to| *to != own).collect::<Vec<_>>().into_iter()
     }
 }

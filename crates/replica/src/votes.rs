@@ -12,7 +12,8 @@
 use std::collections::BTreeMap;
 
 use tributary_chain::certificate::Vote;
-use tributary_chain::{Certificate, CertificateError, Header, ValidatorSet};
+use tributary_chain::{Certificate, CertificateError, Header};
+use tributary_ledger::Validators;
 use tributary_types::{BlockHeight, Hash, SigningKey};
 
 use crate::effect::Fatality;
@@ -62,7 +63,7 @@ struct HeightVotes {
 /// See the module head.
 #[derive(Debug)]
 pub(crate) struct Votes {
-    set: ValidatorSet,
+    validators: Validators,
     validator: u16,
     key: SigningKey,
     heights: BTreeMap<BlockHeight, HeightVotes>,
@@ -75,20 +76,32 @@ pub(crate) struct Votes {
 impl Votes {
     /// `executed` is the height of the restored state.
     pub fn new(
-        set: ValidatorSet,
+        validators: Validators,
         validator: u16,
         key: SigningKey,
         executed: BlockHeight,
         last_certified: Option<(Header, Certificate)>,
     ) -> Self {
         Self {
-            set,
+            validators,
             validator,
             key,
             heights: BTreeMap::new(),
             executed,
             last_certified,
             satisfied: BTreeMap::new(),
+        }
+    }
+
+    /// These validators sign from height `from` on. Earlier headers need no votes of another set:
+    /// the next certificate covers them.
+    pub fn set_members(&mut self, validators: &Validators, from: BlockHeight) {
+        if validators.set != self.validators.set {
+            self.heights = self.heights.split_off(&from);
+            for height in self.heights.values_mut() {
+                height.votes.retain(|number, _| validators.is_member(*number));
+            }
+            self.validators = validators.clone();
         }
     }
 
@@ -144,7 +157,8 @@ impl Votes {
         if !near || known || (executed_here && tracked.is_none()) {
             return Ok(Counted::nothing());
         }
-        message.vote.verify(&self.set, &message.header_hash)?;
+        let Some(vote) = self.by_index(message.vote) else { return Ok(Counted::nothing()) };
+        vote.verify(&self.validators.set, &message.header_hash)?;
         let found = self.heights.entry(message.height).or_default();
         found.votes.insert(message.vote.validator, (message.header_hash, message.vote));
         Ok(self.sign(message.height))
@@ -164,7 +178,8 @@ impl Votes {
         let Some((executed, own)) = height.and_then(|height| height.executed.clone()) else {
             return Ok(Tallied::Open);
         };
-        certificate.verify(cluster, &header, &self.set)?;
+        let certificate = Certificate::new(certificate.votes);
+        certificate.verify(cluster, &header, &self.validators.set)?;
         if executed == header {
             return Ok(self.certify(header, certificate));
         }
@@ -226,10 +241,11 @@ impl Votes {
     }
 
     /// Signs the header executed at a height and counts the votes. Does not sign if this replica
-    /// has signed already, if the header is certified, or if others executed it.
+    /// has signed already, if the header is certified, if others executed it, or if it is no member.
     fn sign(&mut self, at: BlockHeight) -> Counted {
         let Some(height) = self.heights.get_mut(&at) else { return Counted::nothing() };
         let unsigned = height.own.is_none() && !height.certified && !height.installed;
+        let unsigned = unsigned && self.validators.is_member(self.validator);
         let vote = height.executed.as_ref().filter(|_| unsigned).map(|(_, hash)| {
             let vote = Vote::sign(self.validator, &self.key, hash);
             HeaderVote { height: at, header_hash: *hash, vote }
@@ -241,8 +257,13 @@ impl Votes {
         Counted { vote, tallied: self.tally(at) }
     }
 
+    /// The vote as a certificate has it. `None` if it is of no member.
+    fn by_index(&self, vote: Vote) -> Option<Vote> {
+        Some(Vote { validator: self.validators.index_of(vote.validator)?, ..vote })
+    }
+
     fn tally(&mut self, at: BlockHeight) -> Tallied {
-        let quorum = self.set.quorum();
+        let quorum = self.validators.set.quorum();
         let Some(height) = self.heights.get(&at) else { return Tallied::Open };
         let Some((header, own)) = height.executed.clone() else { return Tallied::Open };
         if height.certified {
@@ -250,11 +271,11 @@ impl Votes {
         }
         let signers_of = |hash: Hash| {
             let equal = height.votes.values().filter(move |(signed, _)| *signed == hash);
-            equal.map(|(_, vote)| *vote).collect::<Vec<_>>()
+            equal.filter_map(|(_, vote)| self.by_index(*vote)).collect::<Vec<_>>()
         };
         let votes = signers_of(own);
         if votes.len() >= quorum {
-            return self.certify(header, Certificate { votes });
+            return self.certify(header, Certificate::new(votes));
         }
         for (other, _) in height.votes.values().filter(|(signed, _)| *signed != own) {
             let votes = signers_of(*other);

@@ -8,7 +8,7 @@
 //! address = "10.0.0.1:7001"        # QUIC, mutual TLS
 //! http = "10.0.0.1:8001"           # /healthz /readyz /metrics
 //! replicas = [
-//!     { chain = 1, validator = 0 }, # index in the genesis' validator list
+//!     { chain = 1, validator = 0 }, # index in the genesis, or a later number
 //!     { chain = 2, validator = 0 },
 //! ]
 //!
@@ -59,7 +59,7 @@ impl fmt::Display for NodeRole {
 #[serde(deny_unknown_fields)]
 pub struct ReplicaPlace {
     pub chain: ChainId,
-    /// Index in the chain's validator set.
+    /// The validator's number.
     pub validator: u16,
 }
 
@@ -192,7 +192,7 @@ impl Topology {
         self.nodes.iter().flat_map(|node| &node.replicas).map(|place| place.chain).collect()
     }
 
-    /// The nodes that host a chain, each with its validator index, in ascending order.
+    /// The nodes that host a chain, each with its validator number, in ascending order.
     #[must_use]
     pub fn nodes_of(&self, chain: ChainId) -> Vec<(u16, &NodeEntry)> {
         let mut found: Vec<_> = self

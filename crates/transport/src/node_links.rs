@@ -24,4 +24,9 @@ impl NodeLinks {
         link.set_address(address);
         link.clone()
     }
+
+    /// Forgets the links to other nodes. Each ends with its last user.
+    pub fn retain(&mut self, is_kept: impl Fn(&str) -> bool) {
+        self.by_name.retain(|name, _| is_kept(name));
+    }
 }

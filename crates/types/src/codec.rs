@@ -14,6 +14,10 @@ use bytes::Bytes;
 
 pub use self::reader::{DecodeError, Reader};
 
+/// Stands before a value that otherwise begins with a list, if it has a part that the first release
+/// does not know. No list is that long, so values without the part keep their bytes.
+pub const EXTENDED: [u8; 4] = *b"more";
+
 /// Most values take fewer bytes.
 const BYTES_EXPECTED: usize = 256;
 /// Memory that is allocated for a list before its elements are read, per byte of input. This

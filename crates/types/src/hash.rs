@@ -202,6 +202,8 @@ domains! {
     Entries = "tributary 2026 entries leaf v1",
     /// The generation of a node's data. The node signs this hash.
     Generation = "tributary 2026 data generation v1",
+    /// The next validator set of a chain. The validators before it sign this hash.
+    Succession = "tributary 2026 succession v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

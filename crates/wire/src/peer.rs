@@ -9,7 +9,7 @@ use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerFrame {
     pub chain: ChainId,
-    /// The sender's index in the validator set. The receiver compares it with the sender's
+    /// The sender's validator number. The receiver compares it with the sender's
     /// certificate.
     pub from: u16,
     /// Canonical bytes of the replica's message.

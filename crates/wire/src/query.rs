@@ -7,7 +7,7 @@ use tributary_ledger::proof::{OutcomeProof, RoutesProof, ShapeProof, StateProof}
 use tributary_ledger::shape::ShapeView;
 use tributary_ledger::{
     AccountHolds, AccountView, BooksReport, ChannelStatus, Hold, KeptKey, KeyScope, MerchantView,
-    ProxyView, RefundedPayment, RulesView, SettlementStatus,
+    ProxyView, RefundedPayment, RulesView, SettlementStatus, ValidatorsView,
 };
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -97,6 +97,8 @@ pub enum Query {
     ProveShape,
     /// As [`Query::Channels`], with the chains that are not active.
     AllChannels,
+    /// The chain's validators, and their change under way.
+    Validators,
 }
 
 impl Query {
@@ -159,6 +161,7 @@ pub enum AnswerValue {
     Withheld,
     Shape(Option<Box<ShapeView>>),
     ShapeProof(Option<Box<ShapeProof>>),
+    Validators(Box<ValidatorsView>),
 }
 
 /// What a payer needs to know of a merchant.
@@ -180,9 +183,9 @@ impl MerchantProfile {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaStatus {
-    /// Its index in the validator set.
+    /// Its validator number.
     pub validator: u16,
-    /// The leader's index in the validator set, if known.
+    /// The leader's validator number, if known.
     pub leader: Option<u16>,
     pub term: u64,
     /// Height of the last certified header.

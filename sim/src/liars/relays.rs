@@ -161,7 +161,7 @@ fn forge_header(lie: &mut Delivery, member: Option<u16>, context: &mut Context) 
         }
         _ => Vote::sign(index, &strangers_key(u32::from(index)), &hash),
     };
-    lie.certificate = Certificate { votes: (0..context.cluster.replicas()).map(sign).collect() };
+    lie.certificate = Certificate::new((0..context.cluster.replicas()).map(sign).collect());
 }
 
 fn repeat_signer(lie: &mut Delivery) {

@@ -85,10 +85,10 @@ pub fn proof(validator: u16, honest: RoutesProof, context: &mut Context) -> Rout
         false => Vote::sign(index, &strangers_key(u32::from(index)), &hash),
     };
     match drawn {
-        3 => lie.certificate = Certificate { votes: vec![own; lie.certificate.votes.len()] },
+        3 => lie.certificate = Certificate::new(vec![own; lie.certificate.votes.len()]),
         4 => {
             let votes = (0..cluster.replicas()).map(made_up).collect();
-            lie.certificate = Certificate { votes };
+            lie.certificate = Certificate::new(votes);
         }
         _ => {}
     }

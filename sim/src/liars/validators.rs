@@ -146,7 +146,7 @@ fn forged_certificate(
         }
     };
     context.trace.count(what);
-    CertifiedHeader { header, certificate: Certificate { votes } }
+    CertifiedHeader { header, certificate: Certificate::new(votes) }
 }
 
 /// Changes one field of a header.

@@ -66,7 +66,7 @@ impl World {
         batches: Vec<Batch>,
         deliveries: Vec<Delivery>,
     ) -> Result<BlockResult, Difference> {
-        let body = Body { clocks: self.clocks(), deliveries, batches };
+        let body = Body { clocks: self.clocks(), deliveries, batches, step: None };
         let bytes = body.to_bytes();
         let body: Body = decode_exact(&bytes).unwrap();
         let ledger = self.ledgers.get_mut(&chain).unwrap();
@@ -109,7 +109,7 @@ impl World {
         let header = ledger.header().clone();
         let hash = header.hash(&self.genesis.hash());
         let vote = |index| Vote::sign(index, &validator_key(from, index), &hash);
-        let certificate = Certificate { votes: (0..VALIDATORS - 1).map(vote).collect() };
+        let certificate = Certificate::new((0..VALIDATORS - 1).map(vote).collect());
         Some(outgoing.certified(header, certificate))
     }
 

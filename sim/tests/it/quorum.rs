@@ -169,7 +169,7 @@ impl Pending {
         let mut header = world.ledgers[&self.from].header().clone();
         header.height = BlockHeight::new(height);
         header.channels_root = channels_root(&channels);
-        let certificate = Certificate { votes: Vec::new() };
+        let certificate = Certificate::new(Vec::new());
         let tail = Vec::new();
         let delivery =
             Delivery { first_sequence, messages, tail, leaf, path, channels, header, certificate };
@@ -188,7 +188,7 @@ fn signed(
     delivery.header.validator_set = set.hash();
     let hash = delivery.header.hash(&world.genesis.hash());
     let votes = (0..).zip(keys).map(|(index, key)| Vote::sign(index, key, &hash));
-    delivery.certificate = Certificate { votes: votes.collect() };
+    delivery.certificate = Certificate::new(votes.collect());
     delivery
 }
 

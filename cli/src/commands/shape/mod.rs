@@ -1,11 +1,12 @@
-//! `chain`, `placement` and `operations`: change chains and slots while payments go on.
+//! `chain`, `validator`, `placement` and `operations`: change the cluster while payments go on.
 //!
-//! A command only gives the HF chain an order and watches. It may be killed and repeated.
+//! A command only gives a chain an order and watches. It may be killed and repeated.
 
 mod add;
 mod moves;
 mod operations;
 mod placement;
+mod validators;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -34,10 +35,13 @@ pub enum ShapeCommand {
     /// Add a chain, or move slots between chains, while payments go on.
     #[command(subcommand)]
     Chain(ChainCommand),
+    /// Add, replace or remove a validator of a chain, while payments go on.
+    #[command(subcommand)]
+    Validator(validators::ValidatorCommand),
     /// Choose the chains of new customers' accounts.
     #[command(subcommand)]
     Placement(placement::PlacementCommand),
-    /// Show the chains that join and the slots that move; or pause, resume or abort a move.
+    /// Show the changes of chains, slots and validators; or pause, resume or abort a move.
     Operations {
         #[command(subcommand)]
         command: Option<operations::OperationsCommand>,
@@ -68,7 +72,7 @@ pub enum ChainCommand {
         #[command(flatten)]
         options: Options,
     },
-    /// Move all slots and money of a chain to the others. It keeps its history, and must stay on.
+    /// Move all slots and money of a chain to the others. It keeps its history.
     Drain {
         chain: ChainId,
         /// The chains that take them. By default all that have slots.
@@ -106,6 +110,7 @@ pub async fn run(
 ) -> Result<()> {
     match command {
         ShapeCommand::Chain(command) => chain(client, root, command, format).await,
+        ShapeCommand::Validator(command) => validators::run(client, root, command, format).await,
         ShapeCommand::Placement(command) => placement::run(client, root, command, format).await,
         ShapeCommand::Operations { command } => operations::run(client, command, format).await,
     }
@@ -144,7 +149,11 @@ async fn check_rules(client: &Client) -> Result<()> {
 }
 
 async fn order(client: &Client, change: ShapeChange) -> Result<()> {
-    client.change_shape(change).await.map_err(|error| match error {
+    recorded(client.change_shape(change).await)
+}
+
+fn recorded(result: Result<(), OperationError>) -> Result<()> {
+    result.map_err(|error| match error {
         OperationError::NoOutcome(ItemError::Unanswered {
             may_have_executed: true, last, ..
         }) => {
@@ -159,6 +168,12 @@ fn user_chains(client: &Client, shape: &ShapeView) -> Vec<(ChainId, ChainStatus)
     let first = client.genesis().chains.iter().filter(|chain| chain.kind == ChainKind::User);
     let added = shape.added.iter().map(|chain| (chain.id, chain.status));
     first.map(|chain| (chain.id, ChainStatus::Active)).chain(added).collect()
+}
+
+/// The active user chains and the HF chain, ascending.
+fn active_chains(client: &Client, shape: &ShapeView) -> Vec<ChainId> {
+    let added = shape.added.iter().filter(|chain| chain.status == ChainStatus::Active);
+    client.genesis().chains.iter().map(|chain| chain.id).chain(added.map(|it| it.id)).collect()
 }
 
 /// Polls while `unfinished` returns a line, and shows that from time to time.

@@ -132,8 +132,9 @@ async fn wait_until_empty(client: &Client, chain: ChainId) -> Result<()> {
     })
     .await?;
     tell(&format!(
-        "Chain {chain} has no accounts and no money. Do not switch it off: only its nodes have the \
-         payments that it executed."
+        "Chain {chain} has no accounts and no money. Only it can answer for the payments that it \
+         executed, so it goes on running. To switch its machines off, move each validator to a node \
+         that stays: `validator replace N --chain {chain}` says when that is safe."
     ));
     Ok(())
 }

@@ -1,17 +1,23 @@
-//! `operations`: the chains that join and the slots that move, and what each waits for.
+//! `operations`: the chains that join, the slots that move and the validators that change,
+//! and what each waits for.
 
 use std::fmt;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Subcommand;
 use serde::Serialize;
 use tributary_client::{
-    Client, Joining, Move, MoveSlots, Obstacle, Phase, ShapeChange, ShapeView, Step, wall_clock,
+    ChainId, Client, Joining, Move, MoveSlots, Obstacle, Phase, ShapeChange, ShapeView, Step,
+    wall_clock,
 };
 
-use super::{order, read};
+use super::{active_chains, order, read, validators};
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
+
+/// A chain that is down must not keep the others from being shown.
+const CHAIN_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Subcommand)]
 pub enum OperationsCommand {
@@ -30,7 +36,7 @@ pub enum OperationsCommand {
 
 #[derive(Serialize)]
 pub struct Progress {
-    /// `move` or `join`.
+    /// `move`, `join` or `validators`.
     kind: &'static str,
     /// Of the move or the chain.
     number: u64,
@@ -63,6 +69,17 @@ pub async fn run(
         accounts_per_second: None,
         waits_for: of_step(&step),
     }));
+    for chain in active_chains(client, &shape) {
+        match tokio::time::timeout(CHAIN_WAIT, validators::progress(client, chain)).await {
+            Ok(Ok(progress)) => all.extend(progress),
+            Ok(Err(error)) => {
+                tell(&format!("The validators of chain {chain} are unknown: {error}"))
+            }
+            Err(_) => {
+                tell(&format!("The validators of chain {chain} are unknown: it does not answer."))
+            }
+        }
+    }
     if all.is_empty() && format == Format::Table {
         tell("Nothing is under way.");
         return Ok(());
@@ -147,6 +164,14 @@ const fn of_obstacle(obstacle: Obstacle) -> &'static str {
         Obstacle::Full => "room on the receiving chain",
         Obstacle::NewAsset => "a new asset to reach both chains",
         Obstacle::Contradiction => "an abort: the chains disagree about their slots",
+    }
+}
+
+impl Progress {
+    /// The steps are: decide, switch, inform the other chains.
+    pub fn of_validators(chain: ChainId, done: u64, waits_for: String) -> Self {
+        let (kind, number, unit) = ("validators", chain.get().into(), "steps");
+        Self { kind, number, done, total: 3, unit, accounts_per_second: None, waits_for }
     }
 }
 

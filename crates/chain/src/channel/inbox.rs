@@ -18,7 +18,7 @@ use crate::header::Header;
 /// The receiving end of the channel from one peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Inbox {
-    /// The peer's registered validators. They change only by a message that the old set certified.
+    /// The peer's registered validators. They change only by what the old set has signed.
     validators: ValidatorSet,
     /// Number of the last applied message.
     sequence: u64,
@@ -142,6 +142,10 @@ pub struct Examined {
     digests: Vec<Hash>,
     /// Hash of the certified header.
     header_hash: Hash,
+    /// The sets that the delivery's successions replace, oldest first.
+    pub replaced: Vec<ValidatorSet>,
+    /// The set that signed the header, if it is later than the registered one.
+    successor: Option<ValidatorSet>,
 }
 
 impl Inbox {
@@ -221,14 +225,25 @@ impl Inbox {
         {
             return Err(InboxError::WrongPath);
         }
-        delivery.certificate.verify(cluster, &delivery.header, &self.validators)?;
+        let later =
+            delivery.certificate.verify_from(cluster, &delivery.header, &self.validators)?;
         let header_hash = delivery.header.hash(cluster);
         let known = self.seen.get(&delivery.header.height);
         if known.is_some_and(|first| *first != header_hash) {
             return Err(InboxError::Equivocation(delivery.header.height));
         }
         let digests = self.check_digest(own, delivery, skip)?;
-        Ok(Examined { skip, digests, header_hash })
+        let replaced = [&self.validators].into_iter().chain(later.iter().copied());
+        let replaced = replaced.take(later.len()).cloned().collect();
+        let successor = later.last().copied().cloned();
+        Ok(Examined { skip, digests, header_hash, replaced, successor })
+    }
+
+    /// Registers the set that signed a checked delivery. Call it before the messages are applied.
+    pub fn follow_successions(&mut self, examined: &Examined) {
+        if let Some(successor) = &examined.successor {
+            self.validators = successor.clone();
+        }
     }
 
     /// Call this when all messages of a checked delivery are applied. Moves the cursor to its last

@@ -153,6 +153,7 @@ pub fn body() -> impl Strategy<Value = Body> {
         clocks,
         deliveries: Vec::new(),
         batches,
+        step: None,
     })
 }
 
@@ -177,7 +178,7 @@ pub fn vote() -> impl Strategy<Value = Vote> {
 }
 
 pub fn certificate() -> impl Strategy<Value = Certificate> {
-    prop::collection::vec(vote(), 0..5).prop_map(|votes| Certificate { votes })
+    prop::collection::vec(vote(), 0..5).prop_map(Certificate::new)
 }
 
 pub fn validator_set() -> impl Strategy<Value = ValidatorSet> {

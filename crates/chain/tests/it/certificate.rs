@@ -40,7 +40,7 @@ fn vote(number: u16, header: &Header) -> Vote {
 }
 
 fn certificate(numbers: &[u16]) -> Certificate {
-    Certificate { votes: numbers.iter().map(|number| vote(*number, &header())).collect() }
+    Certificate::new(numbers.iter().map(|number| vote(*number, &header())).collect())
 }
 
 fn check(certificate: &Certificate, expected: Result<(), CertificateError>) {
@@ -105,7 +105,7 @@ fn descent(count: usize) -> (Vec<Header>, Certificate) {
         last = Header { height, parent, time: last.time.plus_ms(3), ..last };
         headers.push(last.clone());
     }
-    (headers, Certificate { votes: vec![vote(0, &last), vote(2, &last)] })
+    (headers, Certificate::new(vec![vote(0, &last), vote(2, &last)]))
 }
 
 fn check_descent(
@@ -179,7 +179,7 @@ fn keys_of_the_prover_certify_nothing() {
     let hash = forged.hash(&cluster());
     let votes = [(0, 91), (1, 92), (2, 93)];
     let votes = votes.map(|(number, seed)| Vote::sign(number, &signing_key(seed), &hash));
-    let certificate = Certificate { votes: votes.to_vec() };
+    let certificate = Certificate::new(votes.to_vec());
     assert_eq!(certificate.verify(&cluster(), &forged, &made_up), Ok(()));
     let (expected, found) = (registered().hash(), made_up.hash());
     let refused = CertificateError::WrongSet { expected, found };
@@ -231,7 +231,7 @@ fn a_signature_over_the_same_bytes_in_another_domain_is_refused() {
     assert_eq!(header().hash(&cluster()), Domain::Header.hash(&bytes));
     let votes = [0, 1]
         .map(|number| Vote::sign(number, &signing_key(SEEDS[usize::from(number)]), &other_domain));
-    check(&Certificate { votes: votes.to_vec() }, Err(CertificateError::WrongSignature(0)));
+    check(&Certificate::new(votes.to_vec()), Err(CertificateError::WrongSignature(0)));
 }
 
 proptest! {

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use tributary_chain::certificate::Vote;
 use tributary_chain::channel::message_hash;
 use tributary_chain::operation::RegistryChange;
+use tributary_chain::succession::{Succession, ValidatorStep};
 use tributary_chain::{
     Action, Body, Certificate, ClockReport, Delivery, Header, Inbox, MerklePath, Message,
 };
@@ -40,7 +41,7 @@ fn header() -> Header {
 fn certificate() -> Certificate {
     let hash = header().hash(&cluster());
     let vote = |(number, seed)| Vote::sign(number, &signing_key(seed), &hash);
-    Certificate { votes: [(0, 1), (2, 3)].map(vote).to_vec() }
+    Certificate::new([(0, 1), (2, 3)].map(vote).to_vec())
 }
 
 fn body() -> Body {
@@ -49,6 +50,7 @@ fn body() -> Body {
         clocks: [(0, 1_000), (2, 1_003)].map(report).to_vec(),
         deliveries: vec![delivery()],
         batches: vec![sample::batch()],
+        step: None,
     }
 }
 
@@ -89,6 +91,7 @@ fn action_name(action: &Action) -> &'static str {
         Action::SetFloat(_) => "action set float",
         Action::Register(_) => "action register",
         Action::SetRules(_) => "action set rules",
+        Action::ChangeValidators(_) => "action change validators",
         Action::ChangeShape(_) => "action change shape",
         Action::PlaceAccount(_) => "action place account",
     }
@@ -119,6 +122,11 @@ fn message_name(message: &Message) -> &'static str {
 
 fn values() -> BTreeMap<&'static str, Vec<u8>> {
     let path = MerklePath { index: 5, siblings: vec![Hash::ZERO, cluster()] };
+    let next = validator_set(1, &[1, 2]);
+    let hash = Succession::signing_hash(&cluster(), ChainId::new(1), &next);
+    let succession = Succession { next, votes: vec![Vote::sign(0, &signing_key(1), &hash)] };
+    let later = Certificate { successions: vec![succession.clone()], votes: Vec::new() };
+    let switch = ValidatorStep::Switch(succession);
     let mut values = BTreeMap::from([
         ("header", header().to_bytes()),
         ("header hash", header().hash(&cluster()).to_bytes()),
@@ -131,6 +139,8 @@ fn values() -> BTreeMap<&'static str, Vec<u8>> {
         ("batch signing hash", sample::batch().signing_hash(&cluster()).to_bytes()),
         ("body", body().to_bytes()),
         ("body root", Body::root_of_bytes(&body().to_bytes()).to_bytes()),
+        ("body with a switch", Body { step: Some(switch), ..Body::default() }.to_bytes()),
+        ("certificate with a succession", later.to_bytes()),
         ("channel leaf", delivery().leaf.to_bytes()),
         ("delivery", delivery().to_bytes()),
         ("message hash", message_hash(&delivery().messages[0]).to_bytes()),

@@ -156,7 +156,7 @@ impl Sealed {
 pub fn certify(header: &Header, seeds: &[u8]) -> Certificate {
     let hash = header.hash(&cluster());
     let vote = |(number, seed): (u16, &u8)| Vote::sign(number, &signing_key(*seed), &hash);
-    Certificate { votes: (0..).zip(seeds).map(vote).collect() }
+    Certificate::new((0..).zip(seeds).map(vote).collect())
 }
 
 /// A chain that applies what it receives from the source.

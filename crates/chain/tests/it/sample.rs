@@ -6,8 +6,12 @@ use tributary_chain::operation::{
     AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, OpenAccount, OpenMerchant,
     RegistryChange, SetFloat, SetStatus,
 };
+use tributary_chain::placement::PlaceAccount;
 use tributary_chain::set_rules::SetRules;
 use tributary_chain::shape::{ShapeBytes, ShapeChange};
+use tributary_chain::succession::{
+    ChangeValidators, NewValidator, ValidatorChange, ValidatorOrder,
+};
 use tributary_chain::{
     AccountStatus, Action, Batch, Counters, Message, Operation, Statement, StatementRow,
 };
@@ -87,6 +91,18 @@ pub fn actions() -> Vec<Action> {
         Action::Register(registry_changes().remove(0)),
         Action::SetRules(SetRules { chain: ChainId::new(2), version: 6, limits: None }),
         Action::ChangeShape(ShapeChange::AbortMove(3)),
+        Action::PlaceAccount(PlaceAccount {
+            open: OpenAccount { account: user(), asset: ASSET, owner: None },
+            purpose: Some("payroll".parse().unwrap()),
+            is_reserved: true,
+        }),
+        Action::ChangeValidators(ChangeValidators {
+            chain: ChainId::new(2),
+            order: ValidatorOrder::Change(ValidatorChange {
+                add: Some(NewValidator { number: 3, key: signing_key(4).public() }),
+                remove: Some(1),
+            }),
+        }),
     ]
 }
 

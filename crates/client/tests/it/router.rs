@@ -180,7 +180,7 @@ pub fn prove_routes(genesis: &Genesis, routes: RouteTable, signer: ChainId) -> R
         channels_root: Hash::ZERO,
     };
     let hash = header.hash(&genesis.hash());
-    let certificate = Certificate { votes: vec![Vote::sign(0, &validator_key(signer), &hash)] };
+    let certificate = Certificate::new(vec![Vote::sign(0, &validator_key(signer), &hash)]);
     RoutesProof { header, descendants: Vec::new(), certificate, parts, routes }
 }
 

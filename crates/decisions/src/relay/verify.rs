@@ -7,8 +7,8 @@
 //! This is not needed for safety: the destination chain verifies everything again during execution.
 //! It keeps useless deliveries from a faulty replica away from the destination.
 //!
-//! The relay knows the validators of the genesis, and learns later ones from the `ValidatorSet`
-//! messages that it delivers. A relay that starts after such a change does not know the current
+//! The relay knows the validators of the genesis, and learns later ones from what it
+//! delivers. A relay that starts after such a change does not know the current
 //! validators. It then leaves the check of the signatures to the destination.
 
 use thiserror::Error;
@@ -119,6 +119,13 @@ impl Verifier {
             self.last_accepted = Some((delivery.leaf.sent_sequence, delivery.leaf.sent_digest));
         } else if let Some(digest) = self.digest_after(delivery) {
             self.last_accepted = Some((delivery.last_sequence(), digest));
+        }
+        let Delivery { certificate, header, .. } = delivery;
+        if !certificate.successions.is_empty()
+            && let Ok(later) = certificate.verify_from(&self.cluster, header, &self.validators)
+            && let Some(last) = later.last()
+        {
+            self.validators = (*last).clone();
         }
         for message in &delivery.messages {
             if let Message::ValidatorSet(next) = message
@@ -255,7 +262,7 @@ pub(crate) mod samples {
             path: tree.path(0).unwrap(),
             channels,
             header,
-            certificate: Certificate { votes },
+            certificate: Certificate::new(votes),
         }
     }
 

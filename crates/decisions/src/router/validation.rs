@@ -83,8 +83,8 @@ pub fn chain_of_operation(
     routes: &RouteTable,
     hf_chain: ChainId,
 ) -> Result<ChainId, RouterError> {
-    if let Action::SetRules(set) = &operation.action {
-        return Ok(set.chain);
+    if let Some(chain) = operation.action.named_chain() {
+        return Ok(chain);
     }
     let Some((account, class)) = account_of_operation(&operation.action) else {
         return Ok(hf_chain);
@@ -108,7 +108,10 @@ pub fn account_of_operation(action: &Action) -> Option<(AccountId, AccountClass)
         Action::OpenMerchant(open) => Some((open.account, AccountClass::Hf)),
         Action::SetMerchantStatus(set) => Some((set.account, AccountClass::Hf)),
         Action::SetFloat(set) => Some((set.account, AccountClass::Hf)),
-        Action::Register(_) | Action::SetRules(_) | Action::ChangeShape(_) => None,
+        Action::Register(_)
+        | Action::SetRules(_)
+        | Action::ChangeShape(_)
+        | Action::ChangeValidators(_) => None,
     }
 }
 

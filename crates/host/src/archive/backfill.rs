@@ -65,7 +65,8 @@ pub struct BackfillContext<S> {
     pub reader: Arc<BlockReader>,
     /// Requests for missing blocks.
     pub missing: Arc<MissingBlocks>,
-    pub peers: Vec<S>,
+    /// Lists the other replicas.
+    pub peers: Box<dyn Fn() -> Vec<S> + Send + Sync>,
     /// Logs forged blocks.
     pub refusals: Arc<Refusals>,
 }
@@ -113,6 +114,7 @@ impl<S: BlockSource> Backfill<S> {
             } else if let Some(gap) = self.gaps.pop() {
                 self.fill(gap).await?;
             } else {
+                self.context.missing.tell_complete();
                 self.context.missing.wait().await;
             }
             self.metrics.missing(self.gaps.blocks());
@@ -232,8 +234,9 @@ impl<S: BlockSource> Backfill<S> {
                 }
             },
         };
-        for _ in 0..self.context.peers.len() {
-            if let Some(left) = self.ask(self.next_peer, gap, top).await? {
+        let peers = (self.context.peers)();
+        for _ in 0..peers.len() {
+            if let Some(left) = self.ask(&peers[self.next_peer % peers.len()], gap, top).await? {
                 self.failures = 0;
                 self.retry_wait_ms = RETRY_WAIT_MS_MIN;
                 if let Some(left) = left {
@@ -243,7 +246,7 @@ impl<S: BlockSource> Backfill<S> {
                 self.rest(started.elapsed().min(most)).await;
                 return Ok(());
             }
-            self.next_peer = (self.next_peer + 1) % self.context.peers.len();
+            self.next_peer = (self.next_peer + 1) % peers.len();
         }
         self.gaps.push_last(gap);
         self.failures += 1;
@@ -276,11 +279,10 @@ impl<S: BlockSource> Backfill<S> {
     /// the peer gave no valid blocks; else the rest of the gap.
     async fn ask(
         &self,
-        peer: usize,
+        peer: &S,
         gap: Gap,
         top: Hash,
     ) -> Result<Option<Option<Gap>>, StorageFault> {
-        let peer = &self.context.peers[peer];
         let most = BLOCKS_PER_REPLY_MAX as u64 - 1;
         let low = gap.low.max(BlockHeight::new(gap.high.get().saturating_sub(most)));
         let reply = timeout(Duration::from_millis(REPLY_WAIT_MS_MAX), peer.blocks(low..=gap.high));

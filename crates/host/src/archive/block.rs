@@ -222,7 +222,7 @@ pub(crate) mod samples {
         let key = SigningKey::from_seed([1; 32]);
         let institution = InstitutionId::new(1);
         let batch = Batch::sign(&Hash::ZERO, CHAIN, institution, &key, vec![], records, vec![]);
-        let body = Body { clocks: vec![], deliveries: vec![], batches: vec![batch] };
+        let body = Body { clocks: vec![], deliveries: vec![], batches: vec![batch], step: None };
         let (body, outcomes) = (body.to_bytes().into(), outcomes.to_bytes().into());
         StoredBlock { header: header(height, time), body, outcomes }
     }
@@ -277,7 +277,12 @@ mod tests {
             late: vec![(PaymentRecord::from(&payment(id(6))), receipt(6))],
         };
         let header = stored_block(9, 1_000, vec![], vec![]).header;
-        Block::new(header, Body { clocks: vec![], deliveries: vec![], batches }, outcomes).unwrap()
+        Block::new(
+            header,
+            Body { clocks: vec![], deliveries: vec![], batches, step: None },
+            outcomes,
+        )
+        .unwrap()
     }
 
     #[test]

@@ -55,7 +55,7 @@ mod tests {
     use tributary_storage::memory::MemoryDisk;
 
     use super::*;
-    use crate::archive::verify::samples::{chain, rules};
+    use crate::archive::verify::samples::{chain, rules, validators};
     use crate::archive::verify::stored;
 
     fn at(height: u64) -> BlockHeight {
@@ -84,7 +84,7 @@ mod tests {
             let found = certified(&reader, at(height)).unwrap().unwrap();
             let heights: Vec<_> = found.descendants.iter().map(|it| it.height.get()).collect();
             assert_eq!((found.header.height, heights), (at(height), descendants));
-            let (cluster, set) = (rules().cluster, rules().validators);
+            let (cluster, set) = (rules().cluster, validators());
             let Certified { header, descendants, certificate } = found;
             certificate.verify_descent(&cluster, &header, &descendants, &set).unwrap();
         }

@@ -12,12 +12,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
 use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, skip_attachments};
-use tributary_chain::body::{BODY_BATCHES_MAX, BODY_DELIVERIES_MAX, ClockReport};
-use tributary_chain::certificate::VALIDATORS_MAX;
-use tributary_chain::{Batch, Delivery, Operation};
+use tributary_chain::body::BODY_BATCHES_MAX;
+use tributary_chain::{Batch, Body, Operation};
 use tributary_ledger::outcome::Subject;
 use tributary_replica::ExecutedBlock;
-use tributary_types::codec::{Decode, DecodeError, Reader, decode_list};
+use tributary_types::codec::{Decode, DecodeError, Reader};
 use tributary_types::{
     BlockHeight, ChainId, InstitutionId, PaymentId, PaymentRecord, PublicKey, Signature, TimeMs,
 };
@@ -95,8 +94,7 @@ impl IdTimes {
     pub fn of_executed(block: &ExecutedBlock) -> Result<Self, DecodeError> {
         let mut times = Self::NONE;
         let mut reader = Reader::new(&block.body);
-        decode_list::<ClockReport>(&mut reader, "clock reports", VALIDATORS_MAX)?;
-        decode_list::<Delivery>(&mut reader, "deliveries", BODY_DELIVERIES_MAX)?;
+        Body::decode_up_to_batches(&mut reader)?;
         for _ in 0..reader.count("batches", BODY_BATCHES_MAX, Batch::BYTES_MIN)? {
             times.add_batch(&mut reader)?;
         }
@@ -184,7 +182,7 @@ mod tests {
     use crate::archive::block::samples::{account, committed, payment, pending, stored_block};
     use tributary_chain::batch::OwnerSignature;
     use tributary_chain::operation::{AccountStatus, SetStatus};
-    use tributary_chain::{Action, Body};
+    use tributary_chain::{Action, ClockReport};
     use tributary_ledger::outcome::BlockOutcomes;
     use tributary_types::{
         AccountClass, Amount, Encode as _, Hash, OutcomeCode, Receipt, SigningKey,
@@ -284,7 +282,12 @@ mod tests {
                 signatures.collect(),
             );
             let clocks = vec![ClockReport { validator: 0, time: TimeMs::new(1) }];
-            let body = Body { clocks, deliveries: vec![], batches: vec![batch.clone(), batch] };
+            let body = Body {
+                clocks,
+                deliveries: vec![],
+                batches: vec![batch.clone(), batch],
+                step: Some(tributary_chain::succession::ValidatorStep::Decide(1)),
+            };
             let receipt = Receipt::refused(OutcomeCode::Committed, Amount::ZERO);
             let outcomes = BlockOutcomes {
                 receipts: vec![receipt; 2 * (operations.len() + payments.len())],

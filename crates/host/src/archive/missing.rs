@@ -1,5 +1,6 @@
 //! Requests to the backfill for missing blocks, and its reports of fetched ones.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use tokio::sync::{Notify, watch};
@@ -11,6 +12,8 @@ use tributary_types::BlockHeight;
 #[derive(Debug)]
 pub struct MissingBlocks {
     request: Mutex<MissingRequest>,
+    /// Changes only under the lock of `request`.
+    may_lack_blocks: AtomicBool,
     changed: Notify,
     fetched: watch::Sender<BlockHeight>,
 }
@@ -27,7 +30,12 @@ pub struct MissingRequest {
 impl Default for MissingBlocks {
     fn default() -> Self {
         let (fetched, _) = watch::channel(BlockHeight::new(0));
-        Self { request: Mutex::default(), changed: Notify::new(), fetched }
+        Self {
+            request: Mutex::default(),
+            may_lack_blocks: false.into(),
+            changed: Notify::new(),
+            fetched,
+        }
     }
 }
 
@@ -35,7 +43,20 @@ impl MissingBlocks {
     /// The replica goes on from a state that it did not execute itself, at least in part. So blocks
     /// up to this header may be missing. The state is durable.
     pub fn state_is_at(&self, header: Header) {
-        self.update(|request| request.state = Some(header));
+        self.update(|request| {
+            request.state = Some(header);
+            self.may_lack_blocks.store(true, Ordering::Relaxed);
+        });
+    }
+
+    /// Reports that no gap is left below the state that the backfill has taken.
+    pub fn tell_complete(&self) {
+        let request = self.request.lock().unwrap_or_else(PoisonError::into_inner);
+        self.may_lack_blocks.store(request.state.is_some(), Ordering::Relaxed);
+    }
+
+    pub fn may_lack_blocks(&self) -> bool {
+        self.may_lack_blocks.load(Ordering::Relaxed)
     }
 
     pub fn demand(&self, height: BlockHeight) {

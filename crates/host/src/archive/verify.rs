@@ -1,9 +1,11 @@
 //! Checks that blocks served by a peer belong to the chain. Nothing is taken on trust:
 //! - A header must have the hash that the header above it names as its parent.
 //! - Body and outcomes must have the roots that the header names.
-//! - A certificate must be signed by the validators of the genesis.
+//! - A certificate must be signed by the validators that its header names.
 //!
 //! So one correct header is enough to check all blocks below it.
+
+use std::sync::{Arc, Mutex, PoisonError};
 
 use thiserror::Error;
 use tributary_chain::{Body, CertificateError, Header, ValidatorSet};
@@ -14,13 +16,38 @@ use tributary_wire::node::ArchivedBlock;
 
 use crate::archive::block::Block;
 
-/// What is known of a chain from the genesis alone.
+/// What is known of a chain without its archive.
 #[derive(Debug, Clone)]
 pub struct ChainRules {
     pub chain: ChainId,
     /// Hash of the genesis.
     pub cluster: Hash,
-    pub validators: ValidatorSet,
+    pub validators: ValidatorSets,
+}
+
+/// Every validator set of a chain up to the replica's state, the newest first. Clones share them.
+#[derive(Debug, Clone, Default)]
+pub struct ValidatorSets(Arc<Mutex<Vec<ValidatorSet>>>);
+
+impl ValidatorSets {
+    pub fn update<'a>(&self, sets: impl Iterator<Item = &'a ValidatorSet>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = sets.cloned().collect();
+    }
+
+    fn of(&self, header: &Header) -> Result<ValidatorSet, CertificateError> {
+        let (sets, found) =
+            (self.0.lock().unwrap_or_else(PoisonError::into_inner), header.validator_set);
+        sets.iter().find(|set| set.hash() == found).cloned().ok_or_else(|| {
+            let expected = sets.first().map_or(Hash::ZERO, ValidatorSet::hash);
+            CertificateError::WrongSet { expected, found }
+        })
+    }
+}
+
+impl From<ValidatorSet> for ValidatorSets {
+    fn from(set: ValidatorSet) -> Self {
+        Self(Arc::new(Mutex::new(vec![set])))
+    }
 }
 
 /// Why a block does not belong to the chain. The peer that served it is faulty or lies.
@@ -92,8 +119,8 @@ impl ChainRules {
             return Err(ForgedBlock::Outcomes { height, expected, found });
         }
         match &served.certificate {
-            Some(certificate) => certificate
-                .verify(&self.cluster, header, &self.validators)
+            Some(certificate) => (self.validators.of(header))
+                .and_then(|set| certificate.verify(&self.cluster, header, &set))
                 .map_err(|error| ForgedBlock::Certificate { height, error }),
             None => Ok(()),
         }
@@ -125,12 +152,16 @@ pub(crate) mod samples {
         (1..=3).map(|seed| SigningKey::from_seed([seed; 32])).collect()
     }
 
+    pub fn validators() -> ValidatorSet {
+        rules().validators.0.lock().unwrap()[0].clone()
+    }
+
     pub fn rules() -> ChainRules {
         let keys = keys().iter().map(SigningKey::public).collect();
         ChainRules {
             chain: ChainId::new(1),
             cluster: Hash::ZERO,
-            validators: ValidatorSet::new(0, keys).unwrap(),
+            validators: ValidatorSet::new(0, keys).unwrap().into(),
         }
     }
 
@@ -150,13 +181,13 @@ pub(crate) mod samples {
                 .unwrap()
                 .tree(&decode_exact(&body).unwrap());
             header.parent = parent;
-            header.validator_set = rules.validators.hash();
+            header.validator_set = validators().hash();
             header.body_root = Body::root_of_bytes(&body);
             header.receipts_root = receipts_root(&tree.commitment());
             parent = rules.hash(&header);
             let vote = |(number, key)| Vote::sign(number, key, &parent);
             let votes = (0..).zip(&keys()[..2]).map(vote).collect();
-            let certificate = height.is_multiple_of(2).then_some(Certificate { votes });
+            let certificate = height.is_multiple_of(2).then_some(Certificate::new(votes));
             let (body, outcomes) = (body.into(), outcomes.into());
             ArchivedBlock { header, body, outcomes, certificate }
         };
@@ -176,7 +207,7 @@ pub(crate) mod samples {
         let stranger = SigningKey::from_seed([9; 32]);
         let hash = rules().hash(&block.header);
         let votes = (0..2).map(|number| Vote::sign(number, &stranger, &hash)).collect();
-        let certificate = Certificate { votes };
+        let certificate = Certificate::new(votes);
         vec![
             ("header", forge(&|block| block.header.time = TimeMs::new(1))),
             ("body", forge(&|block| block.body = other.body.to_vec())),

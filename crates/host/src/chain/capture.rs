@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use tributary_chain::{Certificate, Header};
-use tributary_ledger::Ledger;
+use tributary_ledger::{Ledger, Outgoing};
 use tributary_types::{BlockHeight, ChainId};
 
 use super::published::{CertifiedView, LeafProof};
@@ -34,8 +34,8 @@ impl Captures {
             // After the last message: this gives the proof without messages.
             let outgoing = ledger.outgoing(channel.peer, channel.sent, 0);
             if let Some(outgoing) = outgoing {
-                let (leaf, path) = (outgoing.leaf, outgoing.path);
-                let proof = LeafProof { leaf, path, channels: outgoing.channels };
+                let Outgoing { leaf, path, channels, successions, .. } = outgoing;
+                let proof = LeafProof { leaf, path, channels, successions };
                 leaves.insert(channel.peer, proof);
             }
         }

@@ -26,6 +26,7 @@ use super::published::{CertifiedView, Published, PublishedStatus};
 use crate::archive::ArchiveJob;
 use crate::archive::blocks::BlockReader;
 use crate::archive::missing::MissingBlocks;
+use crate::archive::verify::ValidatorSets;
 use crate::log::{LogJob, SharedLog};
 use crate::network::PeerNetwork;
 use crate::server::refusals::Refusals;
@@ -76,6 +77,8 @@ pub struct Outputs {
     pub certified: watch::Sender<Option<Arc<CertifiedView>>>,
     /// Where refused messages of peers are noted.
     pub refusals: Arc<Refusals>,
+    /// To the backfill.
+    pub validator_sets: ValidatorSets,
     /// Records whether the replica's disk was lost.
     pub data_dir: PathBuf,
 }
@@ -140,6 +143,10 @@ pub struct ChainDriver {
     pub(super) progress: Progress,
     /// When the chain's own thread stops waiting for an input.
     pub(super) wakes_at: Instant,
+    /// The revision of the validators that the log and the backfill know.
+    pub(super) validators_revision: u64,
+    /// The members without a node in the topology, as last logged.
+    pub(super) unplaced: Vec<u16>,
     next_request: u64,
     tick: Duration,
     started: Instant,
@@ -172,6 +179,8 @@ impl ChainDriver {
         Self {
             chain,
             validator,
+            validators_revision: replica.ledger().validators().revision,
+            unplaced: Vec::new(),
             metrics: ChainMetrics::new(replica.ledger()),
             replica,
             queues,
@@ -249,10 +258,13 @@ impl ChainDriver {
             return;
         }
         self.clock_updated_at = Some(now);
+        let lacks_blocks = self.saving.is_some() || self.outputs.missing.may_lack_blocks();
+        self.replica.handle_archive_state(lacks_blocks);
         self.replica.handle_tick(self.now());
         if now >= self.next_measure {
             self.next_measure = now + Duration::from_millis(MEASURE_INTERVAL_MS);
             self.metrics.measure(&self.replica, &self.queues);
+            self.report_unplaced_validators();
         }
     }
 
@@ -378,7 +390,8 @@ impl ChainDriver {
     pub(super) fn publish(&self) {
         let (status, ledger) = (self.replica.status(), self.replica.ledger());
         let (time, restricts_reads) = (ledger.header().time, ledger.restricts_reads());
-        self.outputs.published.set(PublishedStatus { status, time, restricts_reads });
+        let has_left = ledger.validators().has_left(self.validator);
+        self.outputs.published.set(PublishedStatus { status, time, restricts_reads, has_left });
     }
 }
 

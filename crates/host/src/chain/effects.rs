@@ -78,6 +78,7 @@ impl ChainDriver {
                 if complete {
                     // This may be a received state, whose header may be certified next.
                     self.captures.capture(self.replica.ledger());
+                    self.note_validators();
                     self.saving = Some((checkpoint.index, checkpoint.header.clone()));
                 }
                 let done = self.outputs.completed.clone();
@@ -122,6 +123,7 @@ impl ChainDriver {
 
     fn executed(&mut self, block: Arc<ExecutedBlock>) -> Result<(), End> {
         self.captures.capture(self.replica.ledger());
+        self.note_validators();
         self.metrics.executed(self.replica.ledger(), &block);
         let reader = self.outputs.reader.clone();
         reader.block_is_executed(block.clone());

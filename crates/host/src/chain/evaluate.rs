@@ -96,6 +96,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         }
         Query::Books => AnswerValue::Books(Box::new(ledger.books())),
         Query::Shape => AnswerValue::Shape(ledger.shape().map(Box::new)),
+        Query::Validators => AnswerValue::Validators(Box::new(ledger.validators_view())),
         Query::Channels => {
             let all = ledger.channel_status().into_iter();
             AnswerValue::Channels(all.filter(|it| !ledger.is_inactive(it.peer)).collect())

@@ -27,6 +27,7 @@ mod input;
 mod proof;
 mod published;
 mod shared_chain;
+mod validators;
 
 pub use driver::{ChainDriver, Outputs, Queues};
 pub use handle::{ChainHandle, OVERLOADED_RETRY_MS};

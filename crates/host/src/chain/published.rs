@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use tributary_chain::merkle::{MerklePath, TreeCommitment};
+use tributary_chain::succession::Succession;
 use tributary_chain::{Certificate, ChannelLeaf, Header};
 use tributary_replica::ReplicaStatus;
 use tributary_types::{ChainId, TimeMs};
@@ -22,6 +23,8 @@ pub struct PublishedStatus {
     pub time: TimeMs,
     /// Whether its rules show an institution only what concerns it.
     pub restricts_reads: bool,
+    /// Whether the chain has removed this validator.
+    pub has_left: bool,
 }
 
 impl Published {
@@ -52,4 +55,6 @@ pub struct LeafProof {
     pub leaf: ChannelLeaf,
     pub path: MerklePath,
     pub channels: TreeCommitment,
+    /// For the certificate, if the receiver may not know its validators.
+    pub successions: Vec<Succession>,
 }

@@ -20,8 +20,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tokio::sync::watch;
 use tributary_replica::PeerMessage;
-use tributary_service::wall_clock;
+use tributary_service::{Topology, wall_clock};
 use tributary_transport::{FairLimit, FairPermit, Handler, Identity, Role};
 use tributary_types::ChainId;
 use tributary_types::codec::decode_shared;
@@ -52,6 +53,7 @@ const UNCOUNTED_BYTES_MAX: usize = 256;
 /// Serves every connection to this node.
 pub struct Server {
     cluster: Arc<Cluster>,
+    topology: watch::Receiver<Arc<Topology>>,
     chains: BTreeMap<ChainId, ChainHandle>,
     /// Bounds the bytes of all requests that are worked on.
     bytes: Arc<FairLimit>,
@@ -63,16 +65,22 @@ pub struct Server {
     stop: Arc<Stop>,
 }
 
+/// What decides whether another node is heard.
+pub struct Peers {
+    pub topology: watch::Receiver<Arc<Topology>>,
+    pub generations: Arc<Generations>,
+}
+
 impl Server {
     /// `chains` are those that this node hosts.
     #[must_use]
     pub fn new(
         cluster: Arc<Cluster>,
+        Peers { topology, generations }: Peers,
         chains: BTreeMap<ChainId, ChainHandle>,
         limits: &Limits,
         signatures: Arc<SignaturePool>,
         refusals: Arc<Refusals>,
-        generations: Arc<Generations>,
         stop: Arc<Stop>,
     ) -> Self {
         let parameters = cluster.genesis.parameters;
@@ -86,6 +94,7 @@ impl Server {
         let admission = Admission::new(cluster.hash, signatures, limits.submissions_max);
         Self {
             cluster,
+            topology,
             chains,
             bytes: FairLimit::new(limits.request_bytes_max),
             admission,
@@ -142,7 +151,7 @@ impl Server {
             NodeRequest::Blocks { chain, from, to } => {
                 let (chain, reads) = (self.chain(chain)?, &self.queries.archive);
                 if chain.published.get().is_some_and(|it| it.restricts_reads)
-                    && !access::hosts(&self.cluster.topology, caller, chain.chain)
+                    && !access::hosts(&self.topology.borrow(), caller, chain.chain)
                 {
                     return Err(query::denied(
                         caller,
@@ -189,7 +198,7 @@ impl Server {
     /// Hands another validator's frame to its chain.
     fn take_frame(&self, peer: &Identity, payload: &Bytes) -> Result<(), String> {
         let frame = PeerFrame::decode(payload).map_err(|e| e.to_string())?;
-        access::check_frame(&self.cluster.topology, peer, &frame)?;
+        access::check_frame(&self.topology.borrow(), peer, &frame)?;
         let message: PeerMessage = decode_shared(&frame.message).map_err(|e| e.to_string())?;
         let Some(chain) = self.chains.get(&frame.chain) else {
             return Err(format!("chain {} has no replica here", frame.chain));
@@ -207,7 +216,7 @@ impl Server {
 impl Handler for Server {
     fn admit(&self, peer: &Identity) -> Result<(), String> {
         let admitted = match peer.role {
-            Role::Node => self.cluster.topology.node(&peer.name).is_some(),
+            Role::Node => self.topology.borrow().node(&peer.name).is_some(),
             Role::Relay | Role::Router(_) | Role::Auditor => true,
             Role::Institution(_) | Role::Merchant(_) => false,
         };

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
-use tributary_chain::Delivery;
 use tributary_chain::channel::OutboxSlice;
+use tributary_chain::{Certificate, Delivery};
 use tributary_types::ChainId;
 use tributary_wire::node::{NodeError, OUTGOING_WAIT_MS_MAX};
 
@@ -81,6 +81,9 @@ async fn delivery(
         path: proof.path.clone(),
         channels: proof.channels,
         header: view.header.clone(),
-        certificate: view.certificate.clone(),
+        certificate: Certificate {
+            votes: view.certificate.votes.clone(),
+            successions: proof.successions.clone(),
+        },
     }))
 }

@@ -92,6 +92,7 @@ impl Queries {
             | Query::Channels
             | Query::AllChannels
             | Query::Shape
+            | Query::Validators
             | Query::Settlement => state(chain, StateRead::State(query)).await?,
             Query::Merchants { from, limit } => {
                 state(chain, StateRead::Merchants { reader, from, limit }).await?

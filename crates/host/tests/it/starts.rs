@@ -107,7 +107,7 @@ fn files_that_do_not_fit_together_are_named() {
     let map = toml::to_string(&cluster.topology).unwrap();
     for (from, to, expected) in [
         ("chain = 2", "chain = 0", "topology: chain 0 is not in the genesis"),
-        ("validator = 0", "validator = 5", "chain 1 has 1 validators, there is no number 5"),
+        ("validator = 0", "validator = 5", "has replicas 1/0, the topology 1/5"),
         (
             "\"hf-aggregator\"",
             "\"shard-node\"",

@@ -170,7 +170,12 @@ impl World {
         let (cluster, chain) = (*self.ledger.cluster(), self.ledger.chain());
         let batch = Batch::sign(&cluster, chain, BANK, &key, operations, payments, Vec::new());
         let batches = if batch.outcome_count() == 0 { Vec::new() } else { vec![batch] };
-        Body { clocks: vec![ClockReport { validator: 0, time: self.now }], deliveries, batches }
+        Body {
+            clocks: vec![ClockReport { validator: 0, time: self.now }],
+            deliveries,
+            batches,
+            step: None,
+        }
     }
 
     /// A body of payments of one minor unit each.
@@ -277,7 +282,7 @@ pub fn delivery(
 
 pub fn certify(cluster: &Hash, header: &Header) -> Certificate {
     let seed = if header.chain == HF_CHAIN { HF_VALIDATOR } else { USER_VALIDATOR };
-    Certificate { votes: vec![Vote::sign(0, &key(seed), &header.hash(cluster))] }
+    Certificate::new(vec![Vote::sign(0, &key(seed), &header.hash(cluster))])
 }
 
 /// Checks that every payment and operation of the block was committed.

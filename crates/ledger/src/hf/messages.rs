@@ -43,7 +43,10 @@ impl HfChain {
         match message {
             Message::Statement(statement) => self.credit(core, source, statement),
             Message::FundRequest(request) => self.answer(core, source, request),
-            Message::Shape(bytes) => core.receive_report(source, &ShapeMessage::of(bytes)?, time),
+            Message::Shape(bytes) => match ShapeMessage::of(bytes)? {
+                ShapeMessage::NewValidators(_) => Ok(()),
+                report => core.receive_report(source, &report, time),
+            },
             _ => Err(RuleBroken("message that user chains never send to the HF chain")),
         }
     }

@@ -33,6 +33,7 @@ impl HfChain {
             Action::SetFloat(set) => self.set_float(core, institution, set),
             Action::Register(change) => register(core, institution, change),
             Action::SetRules(set) => core.check_rules_change(institution, set),
+            Action::ChangeValidators(order) => core.change_validators(institution, order),
             Action::ChangeShape(change) => self.change_shape(core, institution, change, time),
             Action::OpenAccount(_) | Action::PlaceAccount(_) | Action::SetAccountStatus(_) => {
                 Err(OutcomeCode::WrongChain.into())

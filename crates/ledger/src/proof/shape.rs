@@ -94,18 +94,3 @@ impl ShapeProof {
         write_canonical(self)
     }
 }
-
-/// A field that only files have. Messages keep the form of the first release.
-pub(super) mod in_files {
-    use serde::{Deserialize as _, Deserializer, Serialize as _, Serializer};
-
-    type Field = Option<Box<super::ShapeProof>>;
-
-    pub fn serialize<S: Serializer>(field: &Field, to: S) -> Result<S::Ok, S::Error> {
-        if to.is_human_readable() { field.serialize(to) } else { to.serialize_unit() }
-    }
-
-    pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Field, D::Error> {
-        if from.is_human_readable() { Field::deserialize(from) } else { Ok(None) }
-    }
-}

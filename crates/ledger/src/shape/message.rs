@@ -43,6 +43,9 @@ pub(crate) enum ShapeMessage {
     IdQuestions(Vec<IdQuestion>),
     IdAnswers(Vec<(IdQuestion, IdUse)>),
     TransferMoved(TransferMoved),
+
+    /// Between any chains, with the version of the set. Only its acknowledgement matters.
+    NewValidators(u64),
 }
 
 canonical_enum!(ShapeMessage, "shape message", {
@@ -64,6 +67,7 @@ canonical_enum!(ShapeMessage, "shape message", {
     16 => IdAnswers(Vec<(IdQuestion, IdUse)>),
     17 => TransferMoved(TransferMoved),
     18 => Placement(PlacementEntry),
+    19 => NewValidators(u64),
 });
 
 /// All rows are sent. The receiver owns the group's slots up to `last`.

@@ -1,7 +1,7 @@
 //! What a chain stores about the shape, and how it learns of chains and route tables.
 
-use tributary_chain::Inbox;
 use tributary_chain::placement::PlacementEntry;
+use tributary_chain::{Inbox, ValidatorSet};
 use tributary_routing::{RouteTable, route_account};
 use tributary_types::{AccountId, ChainId, Domain, Hash, SlotRange, TimeMs, canonical};
 
@@ -12,13 +12,16 @@ use crate::core::Core;
 use crate::expiring::{ExpiringTable, Paged as _};
 use crate::hashed::Hashed;
 use crate::limits::CHAINS_MAX;
+use crate::validators::{PeerValidators, Validators};
 
-/// Before version 7 of the rules it is empty, and no root or page contains it.
+/// Before version 7 of the rules it never changes, and no root or page contains it.
 #[derive(Debug, Clone)]
 pub(crate) struct ShapeState {
     /// Ascending, without this chain itself.
     pub(crate) added: Hashed<Vec<AddedChain>>,
     pub(crate) placement: Hashed<Vec<PlacementEntry>>,
+    pub(crate) validators: Hashed<Validators>,
+    pub(crate) peer_validators: Hashed<PeerValidators>,
     pub(super) plan: Hashed<Plan>,
     pub(super) slots: Hashed<Slots>,
     pub(crate) answers: ExpiringTable<IdAnswer>,
@@ -85,6 +88,8 @@ pub(crate) struct ShapePage {
     plan: Plan,
     slots: Slots,
     routes: RouteTable,
+    validators: Validators,
+    peer_validators: PeerValidators,
 }
 
 canonical!(ShapePage {
@@ -93,14 +98,18 @@ canonical!(ShapePage {
     plan: Plan,
     slots: Slots,
     routes: RouteTable,
+    validators: Validators,
+    peer_validators: PeerValidators,
 });
 
 impl ShapeState {
-    pub(crate) fn new(is_added: bool) -> Self {
+    pub(crate) fn new(is_added: bool, validators: ValidatorSet) -> Self {
         let slots = Slots { has_moves: is_added, is_empty: is_added, ..Slots::default() };
         Self {
             added: Hashed::new(Vec::new()),
             placement: Hashed::new(Vec::new()),
+            validators: Hashed::new(Validators::first(validators)),
+            peer_validators: Hashed::new(PeerValidators::default()),
             plan: Hashed::new(Plan::default()),
             slots: Hashed::new(slots),
             answers: ExpiringTable::default(),
@@ -125,7 +134,8 @@ impl ShapeState {
     /// Extends the hash of registry, rules and terms by the shape.
     pub(crate) fn commit(&mut self, before: Hash) -> Hash {
         let own = ((self.plan.commit(), self.slots.commit()), self.answers.commit());
-        self.rest = Domain::StatePart.hash_value(&(before, own));
+        let validators = (self.validators.commit(), self.peer_validators.commit());
+        self.rest = Domain::StatePart.hash_value(&(before, (own, validators)));
         Self::root(self.rest, self.added.commit(), self.placement.commit())
     }
 
@@ -137,6 +147,8 @@ impl ShapeState {
     pub(crate) const fn take_dirty(&mut self) -> bool {
         self.added.take_dirty()
             | self.placement.take_dirty()
+            | self.validators.take_dirty()
+            | self.peer_validators.take_dirty()
             | self.plan.take_dirty()
             | self.slots.take_dirty()
     }
@@ -198,11 +210,16 @@ impl Core {
             plan: self.shape.plan.get().clone(),
             slots: self.shape.slots.get().clone(),
             routes: self.rules.routes.clone(),
+            validators: self.shape.validators.get().clone(),
+            peer_validators: self.shape.peer_validators.get().clone(),
         }
     }
 
     pub(crate) fn restore_shape(&mut self, page: ShapePage) -> Result<(), String> {
-        let ShapePage { added, placement, plan, slots, routes } = page;
+        let ShapePage { added, placement, plan, slots, routes, validators, peer_validators } = page;
+        validators.verify(&self.rules.cluster, self.rules.chain, &self.rules.first_validators)?;
+        self.shape.validators = Hashed::new(validators);
+        self.shape.peer_validators = Hashed::new(peer_validators);
         for added in added {
             if !self.can_add(added.id) {
                 return Err(format!("chain {} is out of order, or one too many", added.id));

@@ -162,14 +162,14 @@ impl Ledger {
         let ProvedPayment { record, receipt, path, tree, header, descendants, certificate } =
             proved;
         let rules = &self.core.rules;
-        let validators = match self.core.channels.inbox(header.chain) {
-            None if header.chain == rules.chain => &rules.validators,
-            // The payer may have moved here since.
-            Some(inbox) if self.core.shape.has_moves() && inbox.evidence().is_none() => {
-                inbox.validators()
-            }
-            _ => return None,
-        };
+        // The payer may have moved here since.
+        let is_trusted_peer = self.core.shape.has_moves()
+            && self.core.channels.inbox(header.chain).is_some_and(|it| it.evidence().is_none());
+        if header.chain != rules.chain && !is_trusted_peer {
+            return None;
+        }
+        let signed = descendants.last().unwrap_or(header);
+        let validators = self.core.set_with_hash(header.chain, &signed.validator_set)?;
         let is_in_block = !receipt.replay
             && header.receipts_root == receipts_root(tree)
             && path.proves(&outcome_leaf(Subject::Payment(record), receipt), tree);

@@ -27,6 +27,7 @@ impl UserChain {
             Action::PlaceAccount(place) => place_account(core, institution, place, time),
             Action::SetAccountStatus(set) => self.set_status(core, institution, set),
             Action::SetRules(set) => core.check_rules_change(institution, set),
+            Action::ChangeValidators(order) => core.change_validators(institution, order),
             Action::OpenMerchant(_)
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)

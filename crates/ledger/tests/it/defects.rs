@@ -19,7 +19,7 @@ use crate::puppet::Puppet;
 fn defect_1_bypassing_the_relay_creates_no_money() {
     let (mut world, shop) = World::settled();
     let mut minted = world.delivery(ONE, HF);
-    minted.certificate = Certificate { votes: Vec::new() };
+    minted.certificate = Certificate::new(Vec::new());
     let refused = world.deliver(HF, minted).unwrap_err();
     assert!(matches!(refused, InboxError::Certificate(CertificateError::NoQuorum { .. })));
     assert_eq!(world.available(shop), 0, "execution verifies, too");
@@ -53,7 +53,7 @@ fn defect_3_keys_from_the_sender_are_ignored() {
         (vec![real, Vote { validator: 1, ..made_up }], CertificateError::WrongSignature(1)),
     ] {
         let mut forged = genuine.clone();
-        forged.certificate = Certificate { votes };
+        forged.certificate = Certificate::new(votes);
         assert_eq!(world.deliver(HF, forged), Err(InboxError::Certificate(expected)));
     }
     assert_eq!(world.available(shop), 0);

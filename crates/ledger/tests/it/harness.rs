@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::certificate::Vote;
 use tributary_chain::operation::{FloatPolicy, InstitutionEntry};
+use tributary_chain::succession::ValidatorStep;
 use tributary_chain::{Action, Batch, Body, Certificate, ClockReport, Delivery, Header, Operation};
 use tributary_ledger::{
     BlockResult, BooksSummary, ChainSpec, Genesis, Ledger, OutcomeProof, Page, PageKey, Parameters,
@@ -94,14 +95,14 @@ pub fn genesis(user_chains: u16, parameters: Parameters) -> Genesis {
 pub fn certify(genesis: &Genesis, header: &Header) -> Certificate {
     let hash = header.hash(&genesis.hash());
     let vote = |index| Vote::sign(index, &validator_key(header.chain, index), &hash);
-    Certificate { votes: (0..VALIDATORS - 1).map(vote).collect() }
+    Certificate::new((0..VALIDATORS - 1).map(vote).collect())
 }
 
 /// The proof of one outcome of the chain's last block.
 pub fn outcome_proof(world: &World, chain: ChainId, index: u32) -> Option<OutcomeProof> {
     let body = decode_exact(world.bodies[&chain].last().unwrap()).unwrap();
     let executed = &world.last[&chain];
-    let certificate = certify(&world.genesis, &executed.header);
+    let certificate = world.certificate(chain);
     let header = executed.header.clone();
     OutcomeProof::from_block(header, Vec::new(), certificate, &body, &executed.outcomes, index)
 }
@@ -251,9 +252,29 @@ impl World {
         batches: Vec<Batch>,
         deliveries: Vec<Delivery>,
     ) -> BlockResult {
+        self.block_with_step(chain, batches, deliveries, None)
+    }
+
+    /// Of the last header, by the present validators.
+    pub fn certificate(&self, chain: ChainId) -> Certificate {
+        let (ledger, cluster) = (self.ledger(chain), self.genesis.hash());
+        let (now, hash) = (ledger.validators(), ledger.header().hash(&cluster));
+        let vote =
+            |(index, number): (u16, &u16)| Vote::sign(index, &validator_key(chain, *number), &hash);
+        Certificate::new((0..).zip(&now.numbers).take(now.set.quorum()).map(vote).collect())
+    }
+
+    pub fn block_with_step(
+        &mut self,
+        chain: ChainId,
+        batches: Vec<Batch>,
+        deliveries: Vec<Delivery>,
+        step: Option<ValidatorStep>,
+    ) -> BlockResult {
         let time = self.now.plus_ms(self.ahead_ms.get(&chain).copied().unwrap_or(0));
-        let clocks = (0..VALIDATORS).map(|validator| ClockReport { validator, time });
-        let body = Body { clocks: clocks.collect(), deliveries, batches };
+        let clocks =
+            self.ledger(chain).validators().all().map(|validator| ClockReport { validator, time });
+        let body = Body { clocks: clocks.collect(), deliveries, batches, step };
         let bytes = body.to_bytes();
         let body: Body = decode_exact(&bytes).unwrap();
         let ledger = self.ledgers.get_mut(&chain).unwrap();

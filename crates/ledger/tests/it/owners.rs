@@ -61,7 +61,7 @@ fn signed_batch(
 /// Executes the batches in one block with each verifier. All results must be equal.
 fn check(world: &World, batches: Vec<Batch>, expected: &[OutcomeCode]) -> Vec<Vec<SignatureCheck>> {
     let clocks = (0..3).map(|validator| ClockReport { validator, time: world.now }).collect();
-    let body = Body { clocks, deliveries: Vec::new(), batches };
+    let body = Body { clocks, deliveries: Vec::new(), batches, step: None };
     let root = Body::root_of_bytes(&body.to_bytes());
     let execute = |verifier: &dyn SignatureVerifier| -> (BlockResult, Vec<Page>) {
         let mut ledger = world.ledger(ONE).clone();

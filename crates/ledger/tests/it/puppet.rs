@@ -79,7 +79,7 @@ impl Puppet {
         };
         let hash = header.hash(&self.cluster);
         let votes = (0..).zip(&self.keys).map(|(index, key)| Vote::sign(index, key, &hash));
-        let certificate = Certificate { votes: votes.collect() };
+        let certificate = Certificate::new(votes.collect());
         let slice = self.outbox.slice(after, DELIVERY_BYTES_MAX).unwrap();
         Delivery {
             first_sequence: slice.first_sequence,

@@ -6,12 +6,13 @@ mod liars;
 mod moves;
 mod placement;
 mod random;
+mod validators;
 
 use tributary_chain::operation::OpenAccount;
 use tributary_chain::set_rules::SetRules;
 use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
 use tributary_chain::terms::{CallerKey, PaymentTerms, Purpose, RefundTerms, Terms};
-use tributary_chain::{Action, Batch, ValidatorSet};
+use tributary_chain::{Action, Batch, Certificate, ValidatorSet};
 use tributary_ledger::shape::{ChainStatus, Obstacle, Phase, ShapeView};
 use tributary_ledger::{Ledger, Parameters, ShapeProof};
 use tributary_types::OutcomeCode::{self, *};
@@ -21,8 +22,8 @@ use tributary_types::{
 };
 
 use crate::harness::{
-    BANK, GBP, HF, Item, ONE, OTHER, TWO, World, amount, certify, float, institution_key,
-    outcome_proof, validator_key,
+    BANK, GBP, HF, Item, ONE, OTHER, TWO, World, amount, float, institution_key, outcome_proof,
+    validator_key,
 };
 
 const THREE: ChainId = ChainId::new(3);
@@ -94,7 +95,8 @@ impl World {
 
     fn shape_proof(&self) -> ShapeProof {
         let header = self.ledger(HF).header().clone();
-        let certificate = certify(&self.genesis, &header);
+        let successions = self.ledger(HF).validators().successions.clone();
+        let certificate = Certificate { successions, ..self.certificate(HF) };
         self.ledger(HF).prove_shape().unwrap().certified(header, Vec::new(), certificate)
     }
 

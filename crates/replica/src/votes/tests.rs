@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::signing::{SIGNED_HEIGHTS, SIGNED_SPAN_MS};
+use tributary_chain::ValidatorSet;
 use tributary_types::{ChainId, Domain, TimeMs};
 
 fn key(validator: u16) -> SigningKey {
@@ -40,7 +41,7 @@ fn vote(validator: u16, header: &Header) -> HeaderVote {
 fn votes(validators: u16) -> Votes {
     let keys = (0..validators).map(|validator| key(validator).public()).collect();
     let set = ValidatorSet::new(0, keys).unwrap();
-    Votes::new(set, 0, key(0), BlockHeight::new(0), None)
+    Votes::new(Validators::first(set), 0, key(0), BlockHeight::new(0), None)
 }
 
 fn receive(votes: &mut Votes, validator: u16, header: &Header) -> Counted {
@@ -147,10 +148,10 @@ fn a_header_is_due_in_every_time_span_and_at_every_multiple_of_the_height_interv
 /// restarted or had reached this height by a snapshot.
 #[test]
 fn the_certificate_of_a_peer_replaces_missing_votes() {
-    let executed = Header { validator_set: votes(3).set.hash(), ..header(1, 0) };
+    let executed = Header { validator_set: votes(3).validators.set.hash(), ..header(1, 0) };
     let signed = |header: &Header, validators: [u16; 2]| CertifiedHeader {
         header: header.clone(),
-        certificate: Certificate { votes: validators.map(|v| vote(v, header).vote).to_vec() },
+        certificate: Certificate::new(validators.map(|v| vote(v, header).vote).to_vec()),
     };
     let mut votes = votes(3);
     let good = signed(&executed, [0, 2]);
@@ -206,8 +207,8 @@ fn an_installed_state_without_a_certificate_is_certified_by_others() {
 fn the_certificate_of_another_header_is_divergence() {
     let mut votes = votes(3);
     execute(&mut votes, &header(1, 0));
-    let other = Header { validator_set: votes.set.hash(), ..header(1, 9) };
-    let certificate = Certificate { votes: [1, 2].map(|v| vote(v, &other).vote).to_vec() };
+    let other = Header { validator_set: votes.validators.set.hash(), ..header(1, 9) };
+    let certificate = Certificate::new([1, 2].map(|v| vote(v, &other).vote).to_vec());
     let message = CertifiedHeader { header: other.clone(), certificate };
     let Ok(Tallied::Diverged(Fatality::Diverged { own, other: found, votes, .. })) =
         votes.certified_elsewhere(&Hash::ZERO, message)

@@ -50,7 +50,7 @@ impl HfChain {
         let header = self.ledger.header().clone();
         let vote = Vote::sign(0, &validator_key(0), &header.hash(&self.genesis.hash()));
         let outgoing = self.ledger.outgoing(CHAIN, after, DELIVERY_BYTES).unwrap();
-        outgoing.certified(header, Certificate { votes: vec![vote] })
+        outgoing.certified(header, Certificate::new(vec![vote]))
     }
 }
 

@@ -72,22 +72,11 @@ impl Cluster {
 
     pub fn with_configs(configs: Vec<ReplicaConfig>, seed: u64) -> Self {
         let genesis = genesis(u16::try_from(configs.len()).unwrap());
-        let node = |config| Node {
-            replica: None,
-            config,
-            genesis: genesis.clone(),
-            disk: Disk::default(),
-            life: 0,
-            wall_skew_ms: 0,
-            fatality: None,
-            certified: BTreeMap::new(),
-        };
-        let nodes: Vec<_> = configs.into_iter().map(node).collect();
         let mut cluster = Self {
             genesis,
             network: Network { delay_ms_max: 5, loss_permille: 0 },
             replies: BTreeMap::new(),
-            nodes,
+            nodes: Vec::new(),
             events: BTreeMap::new(),
             now_ms: 0,
             sequence: 0,
@@ -99,10 +88,24 @@ impl Cluster {
             tap: None,
             trace: 0,
         };
-        for validator in cluster.validators() {
-            cluster.start(validator).unwrap();
-        }
+        configs.into_iter().for_each(|config| cluster.add_node(config));
         cluster
+    }
+
+    /// Starts the next validator with an empty disk.
+    pub fn add_node(&mut self, config: ReplicaConfig) {
+        let validator = u16::try_from(self.nodes.len()).unwrap();
+        self.nodes.push(Node {
+            replica: None,
+            config,
+            genesis: self.genesis.clone(),
+            disk: Disk::default(),
+            life: 0,
+            wall_skew_ms: 0,
+            fatality: None,
+            certified: BTreeMap::new(),
+        });
+        self.start(validator).unwrap();
     }
 
     pub fn validators(&self) -> impl Iterator<Item = u16> + use<> {
@@ -241,7 +244,7 @@ impl Cluster {
                 return;
             }
         }
-        panic!("customer {number} was not opened");
+        panic!("customer {number} was not opened\n{}", self.describe());
     }
 
     pub fn await_leader(&mut self) -> Option<u16> {
@@ -271,7 +274,7 @@ impl Cluster {
     #[track_caller]
     pub fn run_until(&mut self, what: &str, condition: impl Fn(&Self) -> bool) {
         self.run_while(20_000, |cluster| !condition(cluster));
-        assert!(condition(self), "never: {what}");
+        assert!(condition(self), "never: {what}\n{}", self.describe());
     }
 
     /// Runs while the condition holds, at most `duration_ms`.
@@ -304,6 +307,19 @@ impl Cluster {
     pub fn live(&self) -> Vec<u16> {
         let lives = |validator: &u16| self.nodes[usize::from(*validator)].replica.is_some();
         self.validators().filter(lives).collect()
+    }
+
+    pub fn describe(&self) -> String {
+        let line = |number| {
+            let (replica, fatality) = (self.replica(number), self.fatality(number));
+            let now = replica.ledger().validators();
+            let (members, change) = (
+                &now.numbers,
+                (now.revision, now.joining(), now.change.map(|it| it.remove), now.is_decided),
+            );
+            format!("{number}: {members:?} {change:?} {:?} {fatality:?}\n", replica.status())
+        };
+        self.live().into_iter().map(line).collect()
     }
 
     pub fn was_sent_snapshot(&self, to: u16) -> bool {

@@ -1,6 +1,6 @@
 //! Runs a cluster: handles events in order of time, and carries out effects.
 
-use tributary_chain::Header;
+use tributary_chain::{Certificate, Header};
 use tributary_replica::{Effect, Now, PeerError, PeerMessage, Replica, RequestId};
 use tributary_types::TimeMs;
 use tributary_types::codec::{Encode, decode_exact};
@@ -97,7 +97,10 @@ impl Cluster {
                 Effect::Executed(block) => self.agree(validator, &block.header),
                 Effect::Certified { header, certificate } => {
                     let set = self.genesis.validator_set(header.chain).unwrap();
-                    certificate.verify(&self.genesis.hash(), &header, &set).unwrap();
+                    let successions =
+                        self.replica(validator).ledger().validators().successions.clone();
+                    let proved = Certificate { successions, ..certificate.clone() };
+                    proved.verify(&self.genesis.hash(), &header, &set).unwrap();
                     let hash = header.hash(&self.genesis.hash());
                     let node = self.node(validator);
                     node.certified.insert(header.height, hash);
@@ -123,7 +126,7 @@ impl Cluster {
             tap.push((from, to, bytes.clone()));
         }
         let lost = self.draw(1_000) < self.network.loss_permille;
-        if lost || self.cut.contains(&(from, to)) {
+        if lost || usize::from(to) >= self.nodes.len() || self.cut.contains(&(from, to)) {
             return;
         }
         let delay_ms = 1 + self.draw(self.network.delay_ms_max);

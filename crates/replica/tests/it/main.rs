@@ -15,5 +15,6 @@ mod failover;
 mod following;
 mod hostile;
 mod leading;
+mod membership;
 mod recovery;
 mod snapshots;

@@ -84,7 +84,7 @@ pub fn certificate(at: u64) -> Certificate {
     let mut signature = [0; 64];
     signature[..8].copy_from_slice(&at.to_le_bytes());
     let signature = Signature::from_bytes(signature);
-    Certificate { votes: vec![Vote { validator: 0, signature }, Vote { validator: 2, signature }] }
+    Certificate::new(vec![Vote { validator: 0, signature }, Vote { validator: 2, signature }])
 }
 
 pub fn page(section: u8, number: u32, content: &[u8]) -> Page {

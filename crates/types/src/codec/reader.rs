@@ -107,6 +107,13 @@ impl<'a> Reader<'a> {
         Ok(found)
     }
 
+    /// Reads [`EXTENDED`](super::EXTENDED) if it comes next.
+    pub fn take_extended(&mut self) -> bool {
+        let rest = self.bytes.strip_prefix(&super::EXTENDED);
+        self.bytes = rest.unwrap_or(self.bytes);
+        rest.is_some()
+    }
+
     /// The number of remaining bytes.
     #[must_use]
     pub fn remaining(&self) -> usize {

@@ -68,7 +68,7 @@ impl Replica {
             rules: Arc::new(rules()),
             reader: Arc::new(reader),
             missing: Arc::clone(&missing),
-            peers,
+            peers: Box::new(move || peers.clone()),
             refusals: Arc::default(),
         });
         Self { store, missing, backfill }

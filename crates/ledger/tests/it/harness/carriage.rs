@@ -5,7 +5,7 @@ use tributary_chain::{Delivery, InboxError};
 use tributary_types::codec::decode_exact;
 use tributary_types::{ChainId, Encode};
 
-use super::{World, certify};
+use super::World;
 
 impl World {
     /// A delivery from `from` with all messages that `to` has not received.
@@ -23,7 +23,7 @@ impl World {
         let ledger = self.ledger(from);
         let outgoing = ledger.outgoing(to, after, bytes_max).expect("not dropped");
         let header = ledger.header().clone();
-        let certificate = certify(&self.genesis, &header);
+        let certificate = self.certificate(from);
         let delivery = outgoing.certified(header, certificate);
         decode_exact(&delivery.to_bytes()).unwrap()
     }

@@ -25,11 +25,9 @@ fn a_forged_header_root_or_key_is_refused() {
     assert!(matches!(refused, InboxError::Certificate(CertificateError::WrongSet { .. })));
     let mut forged = genuine;
     let hash = forged.header.hash(&world.genesis.hash());
-    forged.certificate = Certificate {
-        votes: (0..3_u8)
-            .map(|index| Vote::sign(u16::from(index), &owner_key(index), &hash))
-            .collect(),
-    };
+    forged.certificate = Certificate::new(
+        (0..3_u8).map(|index| Vote::sign(u16::from(index), &owner_key(index), &hash)).collect(),
+    );
     let refused = check_refused(&mut world, forged);
     assert_eq!(refused, InboxError::Certificate(CertificateError::WrongSignature(0)));
     assert_eq!(world.available(shop), 0);

@@ -5,6 +5,7 @@ use tributary_chain::operation::OpenMerchant;
 use tributary_ledger::{ProofError, StateProof};
 
 use super::*;
+use crate::harness::certify;
 
 #[test]
 fn a_chain_that_is_down_blocks_no_merchant_and_gets_all_when_it_comes() {

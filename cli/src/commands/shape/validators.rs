@@ -1,0 +1,333 @@
+//! `validator`: add, replace and remove the validators of a chain while it runs.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::{Args, Subcommand};
+use serde::Serialize;
+use tributary_client::{
+    ChainId, Client, NewValidator, PublicKey, ValidatorChange, ValidatorOrder, Validators,
+    ValidatorsView,
+};
+
+use tributary_service::topology::ReplicaPlace;
+
+use super::operations::Progress;
+use super::{active_chains, add, check_rules, read, recorded, watch};
+use crate::cluster::grow::LocalCluster;
+use crate::exit::tell;
+use crate::output::{Format, Rows, cells, print};
+
+#[derive(Debug, Subcommand)]
+pub enum ValidatorCommand {
+    /// Show the validators of a chain.
+    List {
+        #[arg(long)]
+        chain: ChainId,
+    },
+    /// Add a validator. On a local cluster, also start its node.
+    Add {
+        #[command(flatten)]
+        new: NewArguments,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Add a validator, then remove this one. Also for a lost machine or disk.
+    Replace {
+        /// The number of the validator that leaves.
+        validator: u16,
+        #[command(flatten)]
+        new: NewArguments,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Remove a validator, and say when it is safe to switch it off.
+    Remove {
+        /// The number of the validator that leaves.
+        validator: u16,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// End the change under way. A validator that has joined stays.
+    Abort {
+        #[arg(long)]
+        chain: ChainId,
+    },
+}
+
+#[derive(Debug, Args)]
+pub struct NewArguments {
+    /// The public key of a node that you start yourself.
+    #[arg(long)]
+    key: Option<PublicKey>,
+    /// The new validator's number. With it or `--key`, a repeated command never adds a second one.
+    #[arg(long)]
+    number: Option<u16>,
+    /// On a local cluster: the node that hosts it beside its other chains. That node restarts.
+    #[arg(long, value_name = "NAME", conflicts_with = "key")]
+    node: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub struct Options {
+    #[arg(long)]
+    chain: ChainId,
+    /// Show the plan, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not wait. `operations` shows the progress; repeat the command to finish.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+#[derive(Serialize)]
+struct Listed {
+    validator: u16,
+    status: &'static str,
+    /// `None` if the router does not reach it.
+    height: Option<u64>,
+    key: PublicKey,
+}
+
+pub async fn run(
+    client: &Client,
+    root: &Path,
+    command: ValidatorCommand,
+    format: Format,
+) -> Result<()> {
+    let (new, leaving, options) = match command {
+        ValidatorCommand::List { chain } => return list(client, chain, format).await,
+        ValidatorCommand::Abort { chain } => return abort(client, root, chain, format).await,
+        ValidatorCommand::Add { new, options } => (Some(new), None, options),
+        ValidatorCommand::Replace { validator, new, options } => {
+            (Some(new), Some(validator), options)
+        }
+        ValidatorCommand::Remove { validator, options } => (None, Some(validator), options),
+    };
+    let chain = options.chain;
+    let now = validators(client, chain).await?.validators;
+    check_rules(client).await?;
+    let local = LocalCluster::open(root)?;
+    let number = new.as_ref().map(|new| new.number(&now, leaving)).transpose()?.flatten();
+    check_plan(chain, &now, number, leaving)?;
+    let joining = new.zip(number);
+    if let Some((NewArguments { key: None, node, .. }, validator)) = &joining {
+        let remote = "`cluster up` does not run this cluster here: give the new key by --key";
+        let (local, place) =
+            (local.as_ref().context(remote)?, ReplicaPlace { chain, validator: *validator });
+        node.as_ref().map(|name| local.check_host(name, place)).transpose()?;
+    }
+    if options.dry_run {
+        tell(&plan(chain, &now, number, leaving));
+        return Ok(());
+    }
+    let add = match (&joining, &local) {
+        (Some((NewArguments { key: Some(key), .. }, _)), _) => Some(*key),
+        (Some((_, number)), Some(local)) => Some(local.validator_key(chain, *number)?),
+        _ => None,
+    };
+    let add = add.zip(number).map(|(key, number)| NewValidator { number, key });
+    let change = ValidatorChange { add, remove: leaving };
+    recorded(client.change_validators(chain, ValidatorOrder::Change(change)).await)?;
+    if let Some((new, validator)) = joining.filter(|it| !now.is_member(it.1)) {
+        new.start(client, local.as_ref(), ReplicaPlace { chain, validator }).await?;
+    }
+    if !options.no_wait {
+        finish(client, local, chain, change).await?;
+    }
+    list(client, chain, format).await
+}
+
+impl NewArguments {
+    async fn start(
+        &self,
+        client: &Client,
+        local: Option<&LocalCluster>,
+        place: ReplicaPlace,
+    ) -> Result<()> {
+        let ReplicaPlace { chain, validator } = place;
+        let Some(local) = local.filter(|_| self.key.is_none()) else {
+            tell(&format!(
+                "Validator {validator} of chain {chain} is registered. Add its node to topology.toml \
+                 on every machine, and start it."
+            ));
+            return Ok(());
+        };
+        if heights(client, chain).await?.iter().any(|it| it.0 == validator && it.1.is_some()) {
+            return Ok(());
+        }
+        let is_added = client.genesis().chain(chain).is_none();
+        let birth = if is_added { Some(add::birth(client).await?) } else { None };
+        match &self.node {
+            Some(name) => local.add_to_node(name, place, birth.as_deref())?,
+            None => local.add_validator(chain, validator, birth.as_deref())?,
+        }
+        tell(&format!("Validator {validator} of chain {chain} is starting."));
+        Ok(())
+    }
+
+    /// The number of the validator to add: that of an earlier run of this command, if there was one.
+    /// `None` if an earlier replacement has added its validator, and nothing tells which that was.
+    fn number(&self, now: &Validators, leaving: Option<u16>) -> Result<Option<u16>> {
+        let by_key = now.all().find(|number| self.key.is_some() && now.key_of(*number) == self.key);
+        if let Some(number) = by_key {
+            ensure!(
+                Some(number) != leaving && self.number.is_none_or(|wanted| wanted == number),
+                "this is the key of validator {number}: a new validator needs a new key"
+            );
+            return Ok(by_key);
+        }
+        let is_same_order = now.change.is_some_and(|change| change.remove == leaving);
+        let has_left = leaving.is_some_and(|number| now.has_left(number));
+        let number = match (self.number, self.key) {
+            (Some(number), _) => number,
+            (None, None) if is_same_order => return Ok(now.joining()),
+            (None, None) if has_left => return Ok(None),
+            (None, _) => now.next_number,
+        };
+        ensure!(
+            number == now.next_number || (self.key.is_none() && now.key_of(number).is_some()),
+            "a number is never used twice: the next validator gets {}",
+            now.next_number
+        );
+        Ok(Some(number))
+    }
+}
+
+/// Says in words what the chain would refuse with a code.
+fn check_plan(
+    chain: ChainId,
+    now: &Validators,
+    add: Option<u16>,
+    remove: Option<u16>,
+) -> Result<()> {
+    if let Some(number) = remove {
+        ensure!(number < now.next_number, "chain {chain} has no validator {number}");
+        let is_last = now.numbers == [number] && add.is_none();
+        ensure!(!is_last, "validator {number} is the only one of chain {chain}: replace it");
+    }
+    let add = add.filter(|number| !now.is_member(*number));
+    let remove = remove.filter(|number| now.key_of(*number).is_some());
+    if now.change.is_some_and(|open| (now.joining(), open.remove) != (add, remove)) {
+        bail!(
+            "chain {chain} has another change under way: wait, or `validator abort --chain {chain}`"
+        );
+    }
+    Ok(())
+}
+
+fn plan(chain: ChainId, now: &Validators, add: Option<u16>, remove: Option<u16>) -> String {
+    let mut after = now.numbers.clone();
+    after.extend(add.filter(|number| !now.is_member(*number)));
+    after.retain(|number| Some(*number) != remove);
+    let spare = after.len().saturating_sub(1) / 2;
+    let after: Vec<_> = after.iter().map(u16::to_string).collect();
+    format!(
+        "Chain {chain} would have the validators {}, and go on without {spare} of them.",
+        after.join(", ")
+    )
+}
+
+async fn finish(
+    client: &Client,
+    local: Option<LocalCluster>,
+    chain: ChainId,
+    change: ValidatorChange,
+) -> Result<()> {
+    let joining = change.add.map(|new| new.number);
+    local.as_ref().map(LocalCluster::unlock).transpose()?;
+    watch(async || {
+        if let (Some(local), Some(number)) = (&local, joining) {
+            local.check_node(chain, number)?;
+        }
+        Ok(progress(client, chain).await?.map(|progress| progress.to_string()))
+    })
+    .await?;
+    let now = client.validators(chain).await?.value.validators;
+    local.map(|local| local.remove_validators_that_left(chain, &now)).transpose()?;
+    let is_done = joining.is_none_or(|number| now.is_member(number))
+        && change.remove.is_none_or(|number| !now.is_member(number));
+    ensure!(is_done, "the change was aborted");
+    if let Some(number) = joining {
+        tell(&format!("Validator {number} of chain {chain} votes."));
+    }
+    if let Some(number) = change.remove {
+        tell(&format!(
+            "Validator {number} has left chain {chain}, and every chain knows. It is safe to switch \
+             it off. Destroy its key."
+        ));
+    }
+    Ok(())
+}
+
+async fn abort(client: &Client, root: &Path, chain: ChainId, format: Format) -> Result<()> {
+    let before = validators(client, chain).await?.validators;
+    let number = before.joining().or(before.change.and_then(|change| change.remove));
+    let number = number.with_context(|| format!("chain {chain} has no change under way"))?;
+    ensure!(!before.is_decided, "too late: the next validators of chain {chain} are decided");
+    recorded(client.change_validators(chain, ValidatorOrder::Abort(number)).await)?;
+    let now = client.validators(chain).await?.value.validators;
+    LocalCluster::open(root)?.map(|it| it.remove_validators_that_left(chain, &now)).transpose()?;
+    list(client, chain, format).await
+}
+
+async fn validators(client: &Client, chain: ChainId) -> Result<ValidatorsView> {
+    let shape = read(client).await?.value;
+    ensure!(active_chains(client, &shape).contains(&chain), "there is no active chain {chain}");
+    Ok(client.validators(chain).await?.value)
+}
+
+async fn list(client: &Client, chain: ChainId, format: Format) -> Result<()> {
+    let now = validators(client, chain).await?.validators;
+    let heights = heights(client, chain).await?;
+    let mut rows = Rows::new(&["validator", "status", "height", "key"]);
+    let mut all = Vec::new();
+    for (validator, key) in now.all().filter_map(|number| Some((number, now.key_of(number)?))) {
+        let status = match now.change.and_then(|change| change.remove) {
+            _ if !now.is_member(validator) => "joining",
+            Some(number) if number == validator => "leaving",
+            _ => "voting",
+        };
+        let height = heights.iter().find(|it| it.0 == validator).and_then(|it| it.1);
+        let shown = height.map(|height| height.to_string());
+        rows.push(cells![validator.to_string(), status, shown, key.to_string()]);
+        all.push(Listed { validator, status, height, key });
+    }
+    print(format, &rows, &all)
+}
+
+/// Of the validators in the router's topology.
+async fn heights(client: &Client, chain: ChainId) -> Result<Vec<(u16, Option<u64>)>> {
+    let chains = client.chains().await?.into_iter().filter(|it| it.chain == chain);
+    let replicas = chains.flat_map(|it| it.replicas);
+    Ok(replicas.map(|(number, status)| (number, status.map(|it| it.height.get()))).collect())
+}
+
+/// `None` if the chain's validators do not change, and every active chain knows them.
+pub async fn progress(client: &Client, chain: ChainId) -> Result<Option<Progress>> {
+    let answer = client.validators(chain).await?;
+    let ValidatorsView { validators: now, mut uninformed } = answer.value;
+    let (done, waits_for) = match (now.change, now.joining()) {
+        (None, _) if uninformed.is_empty() => return Ok(None),
+        (None, _) => {
+            let active = active_chains(client, &read(client).await?.value);
+            uninformed.retain(|peer| active.contains(peer));
+            let Some(peer) = uninformed.first() else { return Ok(None) };
+            (2, format!("chain {peer} to acknowledge the new validators, through a relay"))
+        }
+        _ if now.is_decided => (1, "the validators to sign the next set".to_owned()),
+        (_, None) => {
+            (0, "a quorum of the other validators to be up, with all old blocks".to_owned())
+        }
+        (_, Some(number)) => {
+            let found = heights(client, chain).await?.into_iter().find(|it| it.0 == number);
+            let what = match found.map(|it| it.1) {
+                None => "to be in topology.toml".to_owned(),
+                Some(None) => "to start".to_owned(),
+                Some(Some(height)) => format!("to catch up: block {height} of {}", answer.height),
+            };
+            (0, format!("validator {number} {what}"))
+        }
+    };
+    Ok(Some(Progress::of_validators(chain, done, waits_for)))
+}

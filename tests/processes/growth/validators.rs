@@ -1,0 +1,94 @@
+//! An operator replaces validators while a cluster runs.
+
+use super::*;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_payments_are_proved_and_refunded_when_all_first_validators_are_gone() {
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    let earlier = cluster.client().await;
+    let paid = cluster.id_of("pay ann shop 10.00");
+    cluster.says(
+        "validator replace 0 --chain 1 --dry-run",
+        0,
+        &["validators 1, and go on without 0"],
+    );
+    for chain in [1, 2, 3, 1] {
+        let line = format!("validator replace 0 --chain {chain}");
+        cluster.says(&line, 0, &["safe to switch it off", "1 voting"]);
+    }
+    wait_until("the first nodes are stopped", WAIT, || {
+        ["shard-1", "hf-1"].iter().all(|name| cluster.pid(name).is_none())
+    });
+    cluster.says(&format!("refund {paid} 4.00"), 0, &[]);
+    cluster.says("chain add --take-share", 0, &["Chain 4 is active"]);
+    cluster.says("chain move --slots 0-16383 --to 4", 0, &[]);
+    let on_drained = cluster.id_of("pay ann shop 3.00");
+    cluster.says("chain drain 4 --into 2", 0, &["validator replace"]);
+    cluster.says("validator replace 0 --chain 4 --node hf-2", 1, &["cannot host chain 4"]);
+    cluster.says("validator replace 0 --chain 4 --node shard-1-2", 0, &["safe to switch it off"]);
+    wait_until("the drained chain's node is stopped", WAIT, || cluster.pid("shard-4-1").is_none());
+    cluster.stop();
+    cluster.start(&[]);
+
+    cluster.says(&format!("refund {paid} 1.00 --refunded-before 4.00"), 0, &[]);
+    let proof = format!("{}/proof.json", cluster.dir());
+    for id in [paid, on_drained, cluster.id_of("pay ann shop 2.00")] {
+        cluster.says(&format!("payment {id} --proof {proof}"), 0, &[]);
+        cluster.says(&format!("verify {proof}"), 0, &["committed"]);
+    }
+    for client in [earlier, cluster.client().await] {
+        let ann = client.resolve_user(&"ann".parse().unwrap()).await.unwrap();
+        let shop = client.resolve_merchant(&"shop".parse().unwrap()).await.unwrap();
+        for account in [ann, shop] {
+            let proof = client.prove_balance(account).await.unwrap().unwrap();
+            assert_eq!(proof.certificate.successions.len(), 2);
+            proof.verify(client.genesis()).unwrap();
+        }
+    }
+    cluster.says("rules upgrade", 0, &[]);
+    cluster.says("merchants --settled", 0, &["10.00 GBP"]);
+    cluster.says("books", 0, &["4 chains balance"]);
+}
+
+#[test]
+fn a_validator_that_never_comes_and_wrong_orders_end_in_a_sentence() {
+    let cluster = Cluster::up(SMALL);
+    let key = SigningKey::from_seed([7; 32]).public();
+    let add = format!("validator add --chain 1 --key {key} --no-wait");
+    for _ in 0..2 {
+        cluster.says(&add, 0, &["Validator 1 of chain 1 is registered", "1 joining"]);
+    }
+    cluster.open_market();
+    for (line, code, sentence) in [
+        ("operations", 0, "validator 1 to be in topology.toml"),
+        ("validator replace 0 --chain 1", 1, "another change under way"),
+        ("validator abort --chain 1", 0, "0 voting"),
+        ("validator abort --chain 1", 1, "no change under way"),
+        ("validator add --chain 1 --number 1", 1, "the next validator gets 2"),
+        ("validator remove 0 --chain 1", 1, "the only one of chain 1"),
+        ("validator remove 7 --chain 1", 1, "no validator 7"),
+        ("validator list --chain 9", 1, "no active chain 9"),
+        ("operations", 0, "Nothing is under way"),
+    ] {
+        cluster.says(line, code, &[sentence]);
+    }
+    let own = cluster.json(&["validator", "list", "--chain", "1"])[0]["key"].clone();
+    let again = format!("validator replace 0 --chain 1 --key {}", own.as_str().unwrap());
+    cluster.says(&again, 1, &["needs a new key"]);
+
+    cluster.signal("relay-1", Signal::SIGSTOP);
+    cluster.says(
+        "validator replace 0 --chain 1 --no-wait",
+        0,
+        &["Validator 2 of chain 1 is starting"],
+    );
+    wait_until("only the other chains are missing", WAIT, || {
+        cluster.run(&["operations"]).contains("chain 2 to acknowledge")
+    });
+    cluster.signal("relay-1", Signal::SIGCONT);
+    cluster.says("validator replace 0 --chain 1", 0, &["safe to switch it off", "2 voting"]);
+    cluster.wait_ready();
+    cluster.signal("shard-1", Signal::SIGKILL);
+    cluster.says("books", 0, &["3 chains balance"]);
+}
