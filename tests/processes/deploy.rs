@@ -55,9 +55,10 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     let mut new = NEWCOMERS.map(|name| site.machine(name));
     add_chain(&mut old, &mut new);
     old[0].says("tributary chain split 1 --into 5", 0, "5 active 2730");
+    let golf = add_validator(&mut old, site.machine("golf"));
     old[1].says("tributary books", 0, "");
     old[1].says("tributary deploy join first.json", 1, "the bundle lacks delta-shard");
-    old.iter().chain(&new).for_each(Machine::assert_secrets_stayed);
+    old.iter().chain(&new).chain([&golf]).for_each(Machine::assert_secrets_stayed);
 
     let charlie = &mut old[2];
     if fs::exists(FAKETIME).expect("readable") {
@@ -98,6 +99,22 @@ fn add_chain<'a>(old: &mut [Machine<'a>], new: &mut [Machine<'a>]) {
     crate::cluster::wait_until("the chain is active", std::time::Duration::from_secs(60), || {
         old[0].says("tributary chain slots", 0, "").contains("5 active")
     });
+}
+
+/// The HF chain gets a fourth validator, whose key is not in the genesis.
+fn add_validator<'a>(old: &mut [Machine<'a>], mut new: Machine<'a>) -> Machine<'a> {
+    let said = new.says("tributary deploy init golf --address 10.20.7.10 --for-chain 4", 0, "");
+    let key = said.split(' ').find(|word| word.len() == 64).expect("a key");
+    let add = format!("tributary validator add --chain 4 --key {key}");
+    old[0].says(&format!("{add} --no-wait"), 0, "Validator 3 of chain 4");
+    old[0].says("tributary deploy admit golf.json", 1, "a number from 3 on by --validator");
+    old[0].says("tributary deploy admit golf.json --validator 3", 0, "golf-hf");
+    for machine in old.iter_mut().chain([&mut new]) {
+        machine.says("tributary deploy join bundle.json --start", 0, "");
+    }
+    old[0].says(&add, 0, key);
+    new.says("tributary deploy check --wait 60", 0, "alpha-hf ok");
+    new
 }
 
 #[test]
