@@ -18,8 +18,8 @@ use tributary_wire::node::{ArchivedBlock, NodeReply, NodeRequest};
 use crate::archive::backfill::BlockSource;
 use crate::chain::Completion;
 
-/// By validator.
-pub type PeerLinks = BTreeMap<u16, PeerLink>;
+/// By validator. `None` if the topology no longer has this replica.
+pub type PeerLinks = Option<BTreeMap<u16, PeerLink>>;
 
 /// Links to the other validators of one chain.
 #[derive(Debug)]
@@ -51,23 +51,32 @@ impl PeerNetwork {
             validator: *validator,
             link: link.clone(),
         };
-        move || links.borrow().iter().map(archive).collect()
+        move || links.borrow().iter().flatten().map(archive).collect()
     }
 
-    /// Whether the topology names a node for this other validator.
-    pub fn knows(&self, validator: u16) -> bool {
-        self.links.borrow().contains_key(&validator)
+    /// Whether the topology still has this replica.
+    pub fn is_placed(&self) -> bool {
+        self.links.borrow().is_some()
+    }
+
+    /// Whether the topology has this replica and lacks that other validator.
+    pub fn lacks(&self, validator: u16) -> bool {
+        self.links.borrow().as_ref().is_some_and(|links| !links.contains_key(&validator))
     }
 
     /// Queues a frame. Returns false if it is lost.
     #[must_use]
     pub fn send(&self, to: u16, frame: Vec<u8>) -> bool {
-        self.links.borrow().get(&to).is_some_and(|link| link.send(frame).is_ok())
+        self.links
+            .borrow()
+            .as_ref()
+            .and_then(|links| links.get(&to))
+            .is_some_and(|link| link.send(frame).is_ok())
     }
 
     /// Sends a frame on a stream of its own and reports the result.
     pub fn send_large(&self, to: u16, frame: Vec<u8>, done: Sender<Completion>) {
-        let link = self.links.borrow().get(&to).cloned();
+        let link = self.links.borrow().as_ref().and_then(|links| links.get(&to)).cloned();
         self.runtime.spawn(async move {
             let sent = match link {
                 Some(link) => link.send_large(Bytes::from(frame)).await.is_ok(),

@@ -1,6 +1,7 @@
 //! Follows the topology file while a node runs: validators come and go, and addresses change.
 //!
-//! The node's own address and replicas stay those of its start.
+//! The node's own address and replicas stay those of its start. A replica that the topology no longer
+//! has falls silent: a validator does not always learn from its chain that it has left.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -50,7 +51,7 @@ impl TopologyFollower {
 
     /// Connects a replica to the other validators of its chain. Needs a runtime.
     pub fn dial(&mut self, place: ReplicaPlace, inputs: Sender<PeerInput>) -> PeerNetwork {
-        let (links, receiver) = watch::channel(PeerLinks::new());
+        let (links, receiver) = watch::channel(None);
         let mut replica = Replica { place, inputs, links, nodes: BTreeMap::new() };
         replica.follow(&self.topology.borrow(), &mut self.links);
         self.replicas.push(replica);
@@ -75,7 +76,9 @@ impl TopologyFollower {
         let mut peers = PeerNodes::new();
         for replica in &self.replicas {
             let names = replica.nodes.values().map(|(name, _)| name.clone());
-            peers.extend(names.zip(replica.links.borrow().values().cloned()));
+            peers.extend(
+                names.zip(replica.links.borrow().iter().flat_map(|it| it.values().cloned())),
+            );
         }
         self.peers.send_replace(peers);
     }
@@ -84,18 +87,26 @@ impl TopologyFollower {
 impl Replica {
     fn follow(&mut self, topology: &Topology, node_links: &mut NodeLinks) {
         let ReplicaPlace { chain, validator: own } = self.place;
+        let is_placed = topology.node_of(chain, own).is_some();
+        if !is_placed && self.links.borrow().is_some() {
+            tracing::info!(
+                "validator {own} of chain {chain} is no longer in the topology: it falls silent"
+            );
+        }
         let has_left = |validator: &u16, (name, _): &mut (String, _)| {
-            topology.node_of(chain, *validator).is_none_or(|node| node.name != *name)
+            !is_placed || topology.node_of(chain, *validator).is_none_or(|node| node.name != *name)
         };
         self.nodes.extract_if(.., has_left).for_each(|(_, (_, task))| task.abort());
-        let mut links = PeerLinks::new();
-        for (validator, node) in topology.nodes_of(chain).into_iter().filter(|it| it.0 != own) {
+        let mut links = BTreeMap::new();
+        for (validator, node) in
+            topology.nodes_of(chain).into_iter().filter(|it| is_placed && it.0 != own)
+        {
             let link = node_links.to(&node.name, node.address);
             let report = || tokio::spawn(report_ends(validator, link.clone(), self.inputs.clone()));
             self.nodes.entry(validator).or_insert_with(|| (node.name.clone(), report()));
             links.insert(validator, link);
         }
-        self.links.send_replace(links);
+        self.links.send_replace(is_placed.then_some(links));
     }
 }
 

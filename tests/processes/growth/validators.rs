@@ -52,6 +52,20 @@ async fn old_payments_are_proved_and_refunded_when_all_first_validators_are_gone
 }
 
 #[test]
+fn a_validator_that_does_not_learn_that_it_has_left_harms_no_other_chain_of_its_node() {
+    let cluster = Cluster::up(&["--chains", "2", "--relays", "1"]);
+    cluster.open_market();
+    cluster.signal("shard-1", Signal::SIGSTOP);
+    cluster.says("validator remove 0 --chain 1", 0, &["safe to switch it off"]);
+    cluster.signal("shard-1", Signal::SIGCONT);
+    cluster.wait_ready();
+    cluster.signal("shard-2", Signal::SIGSTOP);
+    cluster.says("validator list --chain 2", 0, &["0 voting"]);
+    cluster.signal("shard-2", Signal::SIGCONT);
+    cluster.says("books", 0, &["3 chains balance"]);
+}
+
+#[test]
 fn a_validator_that_never_comes_and_wrong_orders_end_in_a_sentence() {
     let cluster = Cluster::up(SMALL);
     let key = SigningKey::from_seed([7; 32]).public();

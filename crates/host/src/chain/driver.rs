@@ -390,7 +390,8 @@ impl ChainDriver {
     pub(super) fn publish(&self) {
         let (status, ledger) = (self.replica.status(), self.replica.ledger());
         let (time, restricts_reads) = (ledger.header().time, ledger.restricts_reads());
-        let has_left = ledger.validators().has_left(self.validator);
+        let has_left =
+            ledger.validators().has_left(self.validator) || !self.outputs.network.is_placed();
         self.outputs.published.set(PublishedStatus { status, time, restricts_reads, has_left });
     }
 }

@@ -23,7 +23,7 @@ pub struct PublishedStatus {
     pub time: TimeMs,
     /// Whether its rules show an institution only what concerns it.
     pub restricts_reads: bool,
-    /// Whether the chain has removed this validator.
+    /// Whether the chain or the topology has removed this validator.
     pub has_left: bool,
 }
 

@@ -21,7 +21,7 @@ impl ChainDriver {
     /// A replica that is behind may still count validators that have left, so this is no error.
     pub(super) fn report_unplaced_validators(&mut self) {
         let members = self.replica.ledger().validators().numbers.iter().copied();
-        let is_unplaced = |it: &u16| *it != self.validator && !self.outputs.network.knows(*it);
+        let is_unplaced = |it: &u16| *it != self.validator && self.outputs.network.lacks(*it);
         let unplaced: Vec<_> = members.filter(is_unplaced).collect();
         for validator in unplaced.iter().filter(|it| !self.unplaced.contains(it)) {
             tracing::warn!("topology: no node hosts validator {validator} of chain {}", self.chain);

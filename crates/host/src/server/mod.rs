@@ -198,11 +198,21 @@ impl Server {
     /// Hands another validator's frame to its chain.
     fn take_frame(&self, peer: &Identity, payload: &Bytes) -> Result<(), String> {
         let frame = PeerFrame::decode(payload).map_err(|e| e.to_string())?;
-        access::check_frame(&self.topology.borrow(), peer, &frame)?;
-        let message: PeerMessage = decode_shared(&frame.message).map_err(|e| e.to_string())?;
-        let Some(chain) = self.chains.get(&frame.chain) else {
-            return Err(format!("chain {} has no replica here", frame.chain));
+        let chain = access::check_frame(&self.topology.borrow(), peer, &frame).and_then(|()| {
+            let unhosted = || format!("chain {} has no replica here", frame.chain);
+            self.chains.get(&frame.chain).ok_or_else(unhosted)
+        });
+        let chain = match chain {
+            Ok(chain) => chain,
+            // While validators change, two nodes may have different topologies. Their connection
+            // stays open, because it carries their other chains.
+            Err(reason) if peer.role == Role::Node => {
+                self.refusals.note(&peer.to_string(), &reason);
+                return Ok(());
+            }
+            Err(reason) => return Err(reason),
         };
+        let message: PeerMessage = decode_shared(&frame.message).map_err(|e| e.to_string())?;
         if self.generations.awaits(&peer.name) {
             return Ok(());
         }
