@@ -1,5 +1,6 @@
-//! The operator adds chains, and splits, moves and drains them during the faults, one order after
-//! the other. It uses the command line, kills some of its commands, and repeats each until it
+//! The operator adds chains, splits, moves and drains them, and replaces validators during the faults,
+//! one order after the other.
+//! It uses the command line, kills some of its commands, and repeats each until it
 //! succeeds. It records where each payer was, and when.
 
 use std::collections::BTreeMap;
@@ -18,7 +19,8 @@ use crate::history::{Micros, Stay};
 use crate::workload::Log;
 
 /// The first orders of every run. Later ones are drawn from them.
-const ORDERS: [Order; 5] = [Order::Add, Order::Split, Order::Move, Order::Drain, Order::Abort];
+const ORDERS: [Order; 6] =
+    [Order::Add, Order::Split, Order::Replace, Order::Move, Order::Drain, Order::Abort];
 /// Each added chain has three more processes.
 const ADDED_MAX: usize = 3;
 /// Longer than any fault lasts.
@@ -41,6 +43,8 @@ pub enum Order {
     Drain,
     /// A move that is aborted at once.
     Abort,
+    /// Of a validator.
+    Replace,
 }
 
 /// What the operator has done.
@@ -84,8 +88,12 @@ impl<'a> Operator<'a> {
         let mut shape = self.wait_until_idle(Instant::now() + ORDER_WITHIN)?;
         while !self.log.is_over() {
             let order = first.next().unwrap_or_else(|| self.pick(&ORDERS));
-            let Some(line) = self.command(order, &shape) else { continue };
             let (begin, deadline) = (self.log.now(), Instant::now() + ORDER_WITHIN);
+            let line = match order {
+                Order::Replace => Some(self.replacement(&shape, deadline)?),
+                _ => self.command(order, &shape),
+            };
+            let Some(line) = line else { continue };
             self.note("operator", &line);
             self.repeat(&line, deadline)?;
             if order == Order::Abort {
@@ -123,8 +131,22 @@ impl<'a> Operator<'a> {
                 let wait = if order == Order::Abort { " --no-wait" } else { "" };
                 format!("chain move --slots {first}-{last} --to {to}{wait}")
             }
-            Order::Add | Order::Split | Order::Drain => return None,
+            Order::Add | Order::Split | Order::Drain | Order::Replace => return None,
         })
+    }
+
+    /// Each new validator is one more process. So one of the first validators of a chain leaves only
+    /// while all of them are there.
+    fn replacement(&mut self, shape: &ShapeView, deadline: Instant) -> Result<String> {
+        let first = self.client.genesis().chains.iter().map(|chain| chain.id);
+        let chain = self.pick(&first.chain(shape.added.iter().map(|it| it.id)).collect::<Vec<_>>());
+        let client = self.client.with_deadline(deadline.saturating_duration_since(Instant::now()));
+        let now = self.runtime.block_on(client.validators(chain))?.value.validators;
+        let (old, new) = match now.next_number {
+            new if usize::from(new) == now.numbers.len() => (self.pick(&now.numbers), new),
+            new => (new - 1, new),
+        };
+        Ok(format!("validator replace {old} --chain {chain} --number {new}"))
     }
 
     fn repeat(&mut self, line: &str, deadline: Instant) -> Result<()> {

@@ -24,7 +24,7 @@ pub struct Options {
     /// Connect processes by UNIX sockets, which cannot lose packets
     #[arg(long)]
     shortcuts: bool,
-    /// Add chains, and split, move and drain them during the faults
+    /// Add chains, split, move and drain them, and replace validators during the faults
     #[arg(long)]
     operator: bool,
 }
