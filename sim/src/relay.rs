@@ -9,6 +9,7 @@
 use std::sync::Arc;
 
 use tributary_chain::Delivery;
+use tributary_chain::channel::message_hash;
 use tributary_decisions::relay::cursor::Cursor;
 use tributary_decisions::relay::verify::Verifier;
 use tributary_types::{ChainId, Encode};
@@ -17,6 +18,7 @@ use tributary_wire::node::NodeError;
 use crate::context::Context;
 use crate::event::{Answer, Ask, Event};
 use crate::liars;
+use crate::prng::Chance;
 use crate::trace::Place;
 
 /// How long a relay waits for an answer.
@@ -27,6 +29,8 @@ const OUTGOING_TIMEOUT_US: u64 = 2_000_000;
 const PAUSE_US_MAX: u64 = 200_000;
 /// Longest time until a relay learns of an added chain.
 const NEW_CHAINS_US_MAX: u64 = 1_000_000;
+/// With growth, a delivery has room for only some messages, as with a large hand-over.
+const IN_PARTS: Chance = Chance::percent(30);
 
 pub struct Relay {
     number: u16,
@@ -171,7 +175,12 @@ impl Relay {
         self.ask(channel, from, turn, ask, OUTGOING_TIMEOUT_US, context);
     }
 
-    fn deliver(&mut self, channel: usize, delivery: Arc<Delivery>, context: &mut Context) {
+    fn deliver(&mut self, channel: usize, mut delivery: Arc<Delivery>, context: &mut Context) {
+        let count = delivery.messages.len();
+        if context.scenario.growth && count > 1 && context.process_prng.happens(IN_PARTS) {
+            context.trace.count("growth: delivery in parts");
+            keep_messages(Arc::make_mut(&mut delivery), 1 + context.process_prng.index(count - 1));
+        }
         let ChannelRelay { to, leader, cursor, .. } = self.channel_relays[channel];
         if let Err(error) = self.channel_relays[channel].verifier.verify(&delivery) {
             let text = format!("a relay refuses a true delivery to chain {to}: {error}");
@@ -217,4 +226,10 @@ impl Relay {
         let pause_us = context.process_prng.between(longest_us / 4, longest_us);
         context.after(pause_us, Event::RelayDue { relay, life, channel, step });
     }
+}
+
+/// Replaces the messages after the first `count` by their hashes.
+fn keep_messages(delivery: &mut Delivery, count: usize) {
+    let later = delivery.messages.split_off(count);
+    delivery.tail.splice(..0, later.iter().map(message_hash));
 }

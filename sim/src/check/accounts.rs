@@ -55,6 +55,10 @@ impl AccountChecks {
                 Subject::Payment(record) => {
                     let Ok(payment) = record.parse() else { continue };
                     let is_late = index as usize >= outcomes.receipts.len();
+                    if !is_late {
+                        let known = self.places.known(&payment, receipt.code);
+                        known.map_err(Violation::at("places", header))?;
+                    }
                     let booking = self.once.payment(chain, &payment, receipt, is_late);
                     self.places.book(&payment, booking.map_err(&twice)?);
                     let position = Position::new(header.height, index).unwrap_or_default();

@@ -47,6 +47,7 @@ mod conservation;
 mod durability;
 mod liveness;
 mod model;
+mod nodes;
 mod once;
 mod once_per_payer;
 mod order;
@@ -63,8 +64,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tributary_chain::{Body, Certificate, Header};
 use tributary_ledger::rules_version::RULES_OF_ADDED_CHAIN;
 use tributary_ledger::{Genesis, Ledger, ShapeProof};
-use tributary_replica::store::Checkpoint;
-use tributary_replica::{ExecutedBlock, ReplicaStatus};
+use tributary_replica::ExecutedBlock;
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
 use tributary_types::{BlockHeight, ChainId, Hash, OutcomeCode, TimeMs};
@@ -307,18 +307,6 @@ impl Checks {
         self.check("certificates", known);
     }
 
-    /// A replica starts to save a state that it executed or received. Its log ends at `log_last`.
-    pub fn checkpoint(&mut self, checkpoint: &Checkpoint, node: u16, log_last: u64) {
-        let known = self.agreement.known(&checkpoint.header, node);
-        self.check("agreement", known);
-        self.bounds.save_begins(node, checkpoint.header.chain, log_last);
-    }
-
-    /// The state is saved.
-    pub fn saved(&mut self, node: u16, chain: ChainId, log_last: u64) {
-        self.bounds.save_ends(node, chain, log_last);
-    }
-
     /// A replica answers a batch.
     pub fn acknowledged(&mut self, told: SentReceipts, disks: &[Disk]) {
         let told = self.acknowledged.told(told, disks);
@@ -345,17 +333,6 @@ impl Checks {
         self.time_advanced.contains(&chain)
     }
 
-    /// A node sends a message to another validator.
-    pub fn sent(&mut self, chain: ChainId, node: u16, bytes: &[u8], disks: &[Disk]) {
-        if let Some(disk) = disks.get(usize::from(node)) {
-            let sent = durability::sent(chain, bytes, disk);
-            self.check(
-                "durability",
-                sent.map_err(|text| format!("node {node} chain {chain}: {text}")),
-            );
-        }
-    }
-
     /// A router replies to a request with these outcomes of its payments.
     pub fn replied(&mut self, outcomes: impl Iterator<Item = (Payment, Outcome)>) {
         self.order.replied(outcomes);
@@ -371,43 +348,6 @@ impl Checks {
     /// never admitted.
     pub fn concludes(&mut self, number: OrderNumber, order: &Order, code: Option<OutcomeCode>) {
         self.concluded.concludes(number, order, code);
-    }
-
-    pub fn damage(&mut self, node: u16, chain: ChainId) {
-        self.damaged.insert((node, chain));
-    }
-
-    /// A node gets a new disk.
-    pub fn replaced(&mut self, node: u16) {
-        self.damaged.retain(|(damaged, _)| *damaged != node);
-    }
-
-    pub fn started(&mut self, node: u16, chain: ChainId) {
-        if self.damaged.contains(&(node, chain)) {
-            self.violate("restart", format!("node {node} starts chain {chain} from changed bytes"));
-        }
-    }
-
-    /// A replica refuses to start. Returns whether the node stays down.
-    pub fn refused_to_start(&mut self, node: u16, chain: ChainId, error: &str) -> bool {
-        if !self.damaged.contains(&(node, chain)) {
-            self.violate("restart", format!("node {node} chain {chain}: {error}"));
-        }
-        true
-    }
-
-    /// Checks the limits of a replica.
-    pub fn inspect(&mut self, node: u16, status: &ReplicaStatus, ledger: &Ledger) {
-        let bounded = self.bounds.replica(node, status, ledger);
-        let chain = ledger.chain();
-        self.check("bounds", bounded.map_err(|text| format!("node {node} chain {chain}: {text}")));
-    }
-
-    /// Checks the limit of a queue of the simulation.
-    pub fn inspect_queues(&mut self, what: &str, found: usize, limit: usize) {
-        if found > limit {
-            self.violate("bounds", format!("{found} {what}, at most {limit} are allowed"));
-        }
     }
 
     /// The run is over. Checks that all books balance and all states are complete.

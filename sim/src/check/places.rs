@@ -11,7 +11,7 @@ use tributary_chain::{AccountStatus, Action};
 use tributary_ledger::{AccountView, Ledger};
 use tributary_routing::{RouteTable, route_account};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, AssetId, ChainId, PublicKey, SlotRange};
+use tributary_types::{AccountId, AssetId, ChainId, OutcomeCode, PublicKey, SlotRange};
 
 use super::once_per_payer::Booking;
 use crate::cluster::Cluster;
@@ -52,6 +52,19 @@ impl Places {
             }
             Action::SetAccountStatus(set) => self.change(set.account, |it| it.status = set.status),
             _ => {}
+        }
+    }
+
+    /// Fails if a payment of a batch was refused for an unknown account that is open somewhere.
+    pub fn known(&self, payment: &Payment, code: OutcomeCode) -> Result<(), String> {
+        let unknown = match code {
+            OutcomeCode::UnknownDebitAccount => payment.debit,
+            OutcomeCode::UnknownCreditAccount => payment.credit,
+            _ => return Ok(()),
+        };
+        match self.accounts.get(&unknown) {
+            Some(found) => Err(format!("{code} for {payment:?}, although there is {found:?}")),
+            None => Ok(()),
         }
     }
 

@@ -27,6 +27,7 @@ fn the_operator_completes_every_kind_of_order() {
         "growth: order paused",
         "growth: order aborted",
         "growth: account moved",
+        "growth: delivery in parts",
         "growth: hold moved",
         "growth: key moved",
         "moved: sent on",

@@ -1,0 +1,71 @@
+//! Calls the checkers for what a node process does beside executing: it saves, sends and starts.
+
+use tributary_ledger::Ledger;
+use tributary_replica::ReplicaStatus;
+use tributary_replica::store::Checkpoint;
+use tributary_types::ChainId;
+
+use super::{Checks, durability};
+use crate::disk::Disk;
+
+impl Checks {
+    /// A replica starts to save a state that it executed or received. Its log ends at `log_last`.
+    pub fn checkpoint(&mut self, checkpoint: &Checkpoint, node: u16, log_last: u64) {
+        let known = self.agreement.known(&checkpoint.header, node);
+        self.check("agreement", known);
+        self.bounds.save_begins(node, checkpoint.header.chain, log_last);
+    }
+
+    /// The state is saved.
+    pub fn saved(&mut self, node: u16, chain: ChainId, log_last: u64) {
+        self.bounds.save_ends(node, chain, log_last);
+    }
+
+    /// A node sends a message to another validator.
+    pub fn sent(&mut self, chain: ChainId, node: u16, bytes: &[u8], disks: &[Disk]) {
+        if let Some(disk) = disks.get(usize::from(node)) {
+            let sent = durability::sent(chain, bytes, disk);
+            self.check(
+                "durability",
+                sent.map_err(|text| format!("node {node} chain {chain}: {text}")),
+            );
+        }
+    }
+
+    pub fn damage(&mut self, node: u16, chain: ChainId) {
+        self.damaged.insert((node, chain));
+    }
+
+    /// A node gets a new disk.
+    pub fn replaced(&mut self, node: u16) {
+        self.damaged.retain(|(damaged, _)| *damaged != node);
+    }
+
+    pub fn started(&mut self, node: u16, chain: ChainId) {
+        if self.damaged.contains(&(node, chain)) {
+            self.violate("restart", format!("node {node} starts chain {chain} from changed bytes"));
+        }
+    }
+
+    /// A replica refuses to start. Returns whether the node stays down.
+    pub fn refused_to_start(&mut self, node: u16, chain: ChainId, error: &str) -> bool {
+        if !self.damaged.contains(&(node, chain)) {
+            self.violate("restart", format!("node {node} chain {chain}: {error}"));
+        }
+        true
+    }
+
+    /// Checks the limits of a replica.
+    pub fn inspect(&mut self, node: u16, status: &ReplicaStatus, ledger: &Ledger) {
+        let bounded = self.bounds.replica(node, status, ledger);
+        let chain = ledger.chain();
+        self.check("bounds", bounded.map_err(|text| format!("node {node} chain {chain}: {text}")));
+    }
+
+    /// Checks the limit of a queue of the simulation.
+    pub fn inspect_queues(&mut self, what: &str, found: usize, limit: usize) {
+        if found > limit {
+            self.violate("bounds", format!("{found} {what}, at most {limit} are allowed"));
+        }
+    }
+}
