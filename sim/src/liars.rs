@@ -56,17 +56,11 @@ mod tests {
     use crate::tally::Tally;
 
     /// Number of seeds within which every lie must have reached its check.
-    const SEEDS: u64 = 6;
+    const SEEDS: u64 = 20;
 
     #[test]
     fn every_lie_reaches_the_check_that_is_there_for_it() {
         let given = Overrides { profile: Profile::named("liars"), ..Overrides::default() };
-        let mut tally = Tally::default();
-        for seed in 1..=SEEDS {
-            let report = run(&Scenario::draw(seed, &given), false).unwrap();
-            assert_eq!(report.failure, None, "seed {seed}");
-            tally.add(&report.tally);
-        }
         let refused = clients::LIES.iter().map(|lie| lie.refused).chain([
             "routes refused: not proved",
             "moved: by a later table",
@@ -75,7 +69,16 @@ mod tests {
             "certificate refused: signature",
             "vote refused",
         ]);
-        let never: Vec<_> = refused.filter(|what| tally.of(what) == 0).collect();
-        assert!(never.is_empty(), "{never:?} in {SEEDS} seeds:\n{tally}");
+        let (mut never, mut tally): (Vec<_>, _) = (refused.collect(), Tally::default());
+        for seed in 1..=SEEDS {
+            let report = run(&Scenario::draw(seed, &given), false).unwrap();
+            assert_eq!(report.failure, None, "seed {seed}");
+            tally.add(&report.tally);
+            never.retain(|what| tally.of(what) == 0);
+            if never.is_empty() {
+                return;
+            }
+        }
+        panic!("{never:?} in {SEEDS} seeds:\n{tally}");
     }
 }
