@@ -70,3 +70,5 @@ pub const GROUP_ROWS_MAX: usize = 49_152;
 pub const FORMER_OWNERS_MAX: usize = 4_096;
 /// Most answers of former owners about ids that one chain keeps.
 pub const ID_ANSWERS_MAX: usize = 1 << 23;
+/// Most bytes of the earlier validator sets that a chain keeps of all its peers: about 30,000 sets.
+pub const FORMER_SETS_BYTES_MAX: usize = 4 << 20;

@@ -24,6 +24,7 @@ use tributary_types::{
 
 use crate::core::Core;
 use crate::ledger::Ledger;
+use crate::limits::FORMER_SETS_BYTES_MAX;
 use crate::refusal::Refusal;
 use crate::shape::ShapeMessage;
 
@@ -285,9 +286,17 @@ impl Core {
             && !announced.any(|it| it.0 == peer && it.1 <= acknowledged)
     }
 
+    /// An honest peer has fewer than its limit. Beyond a limit, the set's proofs make no refund here.
     pub(crate) fn keep_former_sets(&mut self, peer: ChainId, sets: &[ValidatorSet]) {
-        for set in sets {
-            self.shape.peer_validators.change().former.push((peer, set.clone()));
+        if sets.is_empty() {
+            return;
+        }
+        let former = &mut self.shape.peer_validators.change().former;
+        let bytes = |it: &(ChainId, ValidatorSet)| it.to_bytes().len();
+        let of_peer: usize = former.iter().filter(|it| it.0 == peer).map(bytes).sum();
+        let of_all: usize = former.iter().map(bytes).sum();
+        if of_peer < SUCCESSIONS_BYTES_MAX && of_all < FORMER_SETS_BYTES_MAX {
+            former.extend(sets.iter().map(|set| (peer, set.clone())));
         }
     }
 

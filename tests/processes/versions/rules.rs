@@ -54,6 +54,30 @@ fn old_front_ends_of_a_grown_cluster_pay_and_get_no_wrong_answer() {
     }
 }
 
+#[test]
+fn old_front_ends_pay_and_read_after_a_change_of_validators_and_refuse_later_proofs() {
+    let files = scratch();
+    let Some(released) = Programs::released(files.path()) else { return };
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    for chain in 1..=3 {
+        cluster.says(&format!("validator replace 0 --chain {chain}"), 0, &[]);
+    }
+    // A new router fetches a route table that the later validators have signed.
+    cluster.signal("router-1", Signal::SIGKILL);
+    cluster.wait_ready();
+    let paid = released.json(cluster.path(), &["pay", "ann", "shop", "100"]);
+    let (id, proof) =
+        (paid["id"].as_str().expect("an id"), format!("{}/proof.json", cluster.dir()));
+    for read in [&["payment", id][..], &["account", "ann"], &["merchants", "--settled"], &["books"]]
+    {
+        released.run(cluster.path(), read);
+    }
+    cluster.says(&format!("payment {id} --proof {proof}"), 0, &[]);
+    let output = released.run_raw(cluster.path(), &["verify", &proof]);
+    assert_eq!(output.status.code(), Some(1), "{}", released.failure(&output));
+}
+
 fn proof_file(mixed: &MixedCluster) -> String {
     format!("{}/proof.json", mixed.cluster.dir())
 }

@@ -232,3 +232,26 @@ fn more_than_a_hundred_replacements_fit_a_delivery() {
     assert!(successions.to_bytes().len() <= SUCCESSIONS_BYTES_MAX);
     world.carry(ONE, HF).unwrap();
 }
+
+#[test]
+fn a_faulty_quorum_that_changes_its_set_without_end_does_not_fill_its_peer() {
+    let mut world = World::upgraded(1, Parameters::default());
+    let (cluster, keys) = (world.genesis.hash(), world.validators(ONE).set.keys().to_vec());
+    let sign =
+        |hash| [0, 1].map(|index| Vote::sign(index, &validator_key(ONE, index), &hash)).to_vec();
+    let succession = |version| {
+        let next = ValidatorSet::new(version, keys.clone()).unwrap();
+        Succession { votes: sign(Succession::signing_hash(&cluster, ONE, &next)), next }
+    };
+    let sizes = [0, 1, 2, 3].map(|round| {
+        let successions: Vec<_> = (1..=250).map(|it| succession(250 * round + it)).collect();
+        let mut delivery = world.delivery(ONE, HF);
+        delivery.header.height = tributary_types::BlockHeight::new(100 + round);
+        delivery.header.validator_set = successions[249].next.hash();
+        delivery.certificate =
+            Certificate { votes: sign(delivery.header.hash(&cluster)), successions };
+        world.deliver(HF, delivery).unwrap();
+        world.all_pages(HF).to_bytes().len()
+    });
+    assert!(sizes[1] - sizes[0] > 20_000 && sizes[3] - sizes[2] < 100, "{sizes:?}");
+}
