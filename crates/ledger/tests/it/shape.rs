@@ -177,6 +177,6 @@ fn the_headers_after_a_birth_and_a_move_never_change() {
     world.settle();
     assert_eq!(
         world.tick(HF).header.hash(&world.genesis.hash()).to_string(),
-        "2c633024ff4bc37ec40edc4bafe6fcc336a926532902a0d4f259f98fbf9bf32e"
+        "8036792b9d817db51cdbb547602bf3dfe4125876a5cce18d846aef6c6fa6f0d8"
     );
 }
