@@ -82,7 +82,9 @@ impl Ledger {
     pub fn messages_through(&self, peer: ChainId, after: u64, through: u64) -> Option<OutboxSlice> {
         let outbox = self.core.channels.outbox(peer)?;
         let after = after.max(outbox.acknowledged_sequence());
-        let mut slice = outbox.slice(after, SLICE_BYTES_MAX - DELIVERY_PROOF_BYTES_MAX)?;
+        // The header may be from a time when the peer still needed the successions.
+        let reserved = DELIVERY_PROOF_BYTES_MAX + SUCCESSIONS_BYTES_MAX;
+        let mut slice = outbox.slice(after, SLICE_BYTES_MAX - reserved)?;
         let wanted = usize::try_from(through.saturating_sub(after)).unwrap_or(usize::MAX);
         slice.messages.truncate(wanted);
         slice.tail.truncate(wanted - slice.messages.len());
