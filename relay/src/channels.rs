@@ -76,8 +76,7 @@ impl Channels {
     pub(crate) async fn follow(mut self, mut file: TopologyFile) {
         let log = RefusalLog::default();
         loop {
-            // A file that is being written can be empty.
-            if let Some(topology) = file.changed().filter(|it| !it.nodes.is_empty()) {
+            if let Some(topology) = file.changed_with_nodes() {
                 for (id, chain) in &self.chains {
                     chain.client.set_links(links_of(*id, &topology, &mut self.links));
                 }

@@ -45,8 +45,7 @@ impl ChainStarter {
     pub(crate) async fn follow(mut self, mut file: TopologyFile) -> Infallible {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            // A file that is being written can be empty.
-            if let Some(topology) = file.changed().filter(|it| !it.nodes.is_empty()) {
+            if let Some(topology) = file.changed_with_nodes() {
                 self.apply(&topology);
             }
         }

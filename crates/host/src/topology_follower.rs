@@ -62,8 +62,7 @@ impl TopologyFollower {
     pub async fn run(mut self, mut file: TopologyFile) -> Result<(), Infallible> {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
-            // A file that is being written can be empty.
-            if let Some(topology) = file.changed().filter(|it| !it.nodes.is_empty()) {
+            if let Some(topology) = file.changed_with_nodes() {
                 self.replicas.iter_mut().for_each(|it| it.follow(&topology, &mut self.links));
                 self.links.retain(|name| topology.node(name).is_some());
                 self.topology.send_replace(Arc::new(topology));

@@ -69,7 +69,7 @@ impl Replica {
     fn hears(&mut self, from: u16, message: &PeerMessage) -> bool {
         let validators = self.ledger.validators();
         if from < validators.next_number {
-            return validators.all().any(|number| number == from);
+            return !validators.has_left(from);
         }
         if let Some(disk_recovery) = &mut self.disk_recovery {
             disk_recovery.ask_too(from);

@@ -31,6 +31,12 @@ impl TopologyFile {
         let warn = |error: &_| tracing::warn!("the last good topology stays in use: {error}");
         Topology::load(&self.path).inspect_err(warn).ok()
     }
+
+    /// As [`TopologyFile::changed`], but passes over a topology without nodes: a file that is being
+    /// written can be empty.
+    pub fn changed_with_nodes(&mut self) -> Option<Topology> {
+        self.changed().filter(|topology| !topology.nodes.is_empty())
+    }
 }
 
 #[cfg(test)]
