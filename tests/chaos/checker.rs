@@ -10,8 +10,9 @@
 //! | `order` | payments of one payer are executed in the order in which they were made |
 //! | `home` | a payment is executed by the chain that had its payer at that time |
 //! | `time` | no new id is refused as expired or from the future, so block time is correct |
+//! | `rights` | own reads are never denied; foreign reads, writes without a right and revoked certificates are never answered |
 //! | `books` | the books of all chains balance |
-//! | `enough` | payments were acknowledged, reads answered, and faults injected; in a long run, every possible kind |
+//! | `enough` | payments were acknowledged, reads answered, every right tested, and faults injected; in a long run, every possible kind |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -20,7 +21,8 @@ use std::ops::RangeInclusive;
 use tributary_client::{OutcomeCode, PaymentId};
 
 use crate::history::{
-    Answer, FinalOutcome, History, Kind, Micros, PAID, Place, Read, Subject, Submission,
+    Answer, FinalOutcome, History, Kind, Micros, PAID, Place, Probe, Read, Reply, Right, Subject,
+    Submission,
 };
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +44,7 @@ type Rule = fn(&History) -> Vec<String>;
 /// Checks every rule.
 #[must_use]
 pub fn check(history: &History) -> Vec<Violation> {
-    let rules: [(&'static str, Rule); 10] = [
+    let rules: [(&'static str, Rule); 11] = [
         ("definite", definite),
         ("acknowledged", acknowledged),
         ("once", once),
@@ -51,6 +53,7 @@ pub fn check(history: &History) -> Vec<Violation> {
         ("order", order),
         ("home", home),
         ("time", time),
+        ("rights", rights),
         ("books", |history| history.books.iter().cloned().collect()),
         ("enough", enough),
     ];
@@ -70,6 +73,21 @@ fn time(history: &History) -> Vec<String> {
     found.collect()
 }
 
+fn rights(history: &History) -> Vec<String> {
+    let is_wrong = |probe: &&Probe| match (probe.right, &probe.reply) {
+        (_, Reply::Absent) => true,
+        (Right::OwnRead, reply) => matches!(reply, Reply::Denied(_)),
+        (Right::ReadBeforeUpgrade, _) => false,
+        (Right::ForeignRead | Right::ForeignWrite | Right::Revoked, reply) => {
+            *reply == Reply::Answered
+        }
+    };
+    let line = |Probe { what, right, invoked, reply }: &Probe| {
+        format!("{right:?} at {invoked} µs was {reply:?}: {what}")
+    };
+    history.probes.iter().filter(is_wrong).map(line).collect()
+}
+
 /// A run without payments, reads or faults would not violate any other rule.
 fn enough(history: &History) -> Vec<String> {
     let lacking = [
@@ -80,7 +98,11 @@ fn enough(history: &History) -> Vec<String> {
     let lacking = lacking.into_iter().filter(|(is_lacking, _)| *is_lacking);
     let missed = history.faults.iter().filter(|fault| fault.is_due && fault.struck == 0);
     let missed = missed.map(|fault| format!("no {} struck in a long run", fault.kind));
-    lacking.map(|(_, what)| what.to_owned()).chain(missed).collect()
+    let untested = Right::ALL.into_iter().filter(|(right, _)| {
+        *right != Right::ReadBeforeUpgrade && matches!(history.replies(*right), [0, 0, _])
+    });
+    let untested = untested.map(|(_, name)| format!("no {name} got a reply"));
+    lacking.map(|(_, what)| what.to_owned()).chain(missed).chain(untested).collect()
 }
 
 /// The first submission of each id.

@@ -21,6 +21,14 @@ fn read(subject: Subject, times: (Micros, Micros), paid: u128) -> Read {
     Read { subject, invoked, completed, totals: [(PAID, paid)].into() }
 }
 
+fn probe(right: Right, reply: Reply) -> Probe {
+    Probe { what: "a reader".to_owned(), right, invoked: 0, reply }
+}
+
+fn denied() -> Reply {
+    Reply::Denied("no right".to_owned())
+}
+
 /// Two acknowledged payments and a refund; two payments without an answer, of which one was
 /// committed; and a repeated payment.
 fn good() -> History {
@@ -41,6 +49,12 @@ fn good() -> History {
             read(Subject::Merchant(0), (36, 39), 20),
             read(Subject::Payer(0), (72, 75), 20),
             read(Subject::Payer(0), (76, 78), 30),
+        ],
+        probes: vec![
+            probe(Right::OwnRead, Reply::Answered),
+            probe(Right::ForeignRead, denied()),
+            probe(Right::ForeignWrite, denied()),
+            probe(Right::Revoked, denied()),
         ],
         final_outcomes: [
             (id(1), FinalOutcome::Committed(place(100))),
@@ -80,6 +94,30 @@ fn broken(change: impl FnOnce(&mut History)) -> Vec<&'static str> {
 #[test]
 fn a_good_history_violates_no_rule() {
     assert_eq!(check(&good()), []);
+}
+
+#[test]
+fn a_reply_against_a_right_is_found() {
+    let added = |right, reply| broken(|history| history.probes.push(probe(right, reply)));
+    assert_eq!(added(Right::OwnRead, denied()), ["rights"]);
+    for right in [Right::ForeignRead, Right::ForeignWrite, Right::Revoked] {
+        assert_eq!(added(right, Reply::Answered), ["rights"]);
+    }
+    for (right, _) in Right::ALL {
+        assert_eq!(added(right, Reply::Absent), ["rights"]);
+        assert_eq!(added(right, Reply::Unanswered("no answer".to_owned())), [""; 0]);
+    }
+    for reply in [Reply::Answered, denied()] {
+        assert_eq!(added(Right::ReadBeforeUpgrade, reply), [""; 0]);
+    }
+}
+
+#[test]
+fn a_right_that_was_never_tested_is_found() {
+    for index in 0..good().probes.len() {
+        let reply = Reply::Unanswered("no answer".to_owned());
+        assert_eq!(broken(|history| history.probes[index].reply = reply), ["enough"]);
+    }
 }
 
 #[test]

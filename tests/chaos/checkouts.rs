@@ -1,11 +1,10 @@
-//! Shops that use keys, holds, splits and refunds during the faults.
+//! Shops that use keys, holds, splits and refunds during the faults, once the rules allow that.
 //!
 //! Two front-ends send every step at once, each under new ids, until both have a final answer. Only
 //! keys and the refunded sums keep them from paying twice. Every checkout costs its customer the
 //! same, so the final balances show whether a step was lost or doubled.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -27,6 +26,8 @@ const REFUNDED: u128 = 400;
 /// The legs of the split.
 const PRICE: u128 = 90;
 const FEE: u128 = 10;
+/// The payment that each shop takes under the first rules, and refunds under the newest.
+const EARLY: u128 = 70;
 /// Short, so that many attempts end with an unknown outcome.
 const ATTEMPT: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(50);
@@ -68,15 +69,20 @@ pub async fn start(clients: &[Client], log: &Arc<Log>) -> Result<JoinSet<Result<
             merchant: open(format!("store-{number}")).await?,
             platform: open(format!("platform-{number}")).await?,
         };
-        shops.spawn(shop.run(Arc::clone(log)));
+        let early = PaymentDraft::between(customer, shop.merchant, Amount::new(EARLY), asset);
+        shops.spawn(shop.run(client.pay_one(&early).await?.id, Arc::clone(log)));
     }
     Ok(shops)
 }
 
 impl Shop {
-    async fn run(self, log: Arc<Log>) -> Result<u128> {
+    async fn run(self, early: PaymentId, log: Arc<Log>) -> Result<u128> {
+        while log.upgraded().is_none() {
+            sleep(PAUSE).await;
+        }
+        self.refund_once(early, EARLY, "early").await?;
         let mut count = 0;
-        while !log.stop.load(Ordering::Relaxed) {
+        while count == 0 || !log.is_over() {
             self.checkout(count).await.with_context(|| format!("checkout {count}"))?;
             count += 1;
         }
@@ -105,9 +111,14 @@ impl Shop {
         self.once(&Instruction::void(&hold), key("void")?).await?;
         let fee = vec![Leg { merchant: self.platform, amount: Amount::new(FEE) }];
         self.once(&Instruction::split(&draft(PRICE), fee), key("split")?).await?;
+        self.refund_once(paid, REFUNDED, &number.to_string()).await
+    }
 
+    /// Two refunds race, of which the payment allows only one.
+    async fn refund_once(&self, paid: PaymentId, amount: u128, name: &str) -> Result<()> {
+        let key = |step: &str| Key::new(&format!("{name} {step}"));
         let found = self.front_ends[0].with_deadline(STEP_WITHIN).refundable(paid, None).await?;
-        let refund = found.refund(Amount::new(REFUNDED), None);
+        let refund = found.refund(Amount::new(amount), None);
         match self.race(&refund, [key("refund")?, key("rival refund")?]).await? {
             [Ok(_), Err(OutcomeCode::RefundExceedsPayment)]
             | [Err(OutcomeCode::RefundExceedsPayment), Ok(_)] => Ok(()),

@@ -27,7 +27,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// Creates a cluster from the programs in a folder, and starts it.
-    pub fn up(programs: &Path, has_shortcuts: bool) -> Result<Self> {
+    pub fn up(programs: &Path, has_shortcuts: bool, has_old_rules: bool) -> Result<Self> {
         let scratch = tempfile::tempdir()?;
         let from = programs.join("tributary");
         std::fs::copy(&from, scratch.path().join("tributary"))
@@ -39,8 +39,9 @@ impl Cluster {
         }
         let cluster =
             Self { scratch, confined: None, is_kept: false, has_clocks: library.is_some() };
-        let ways: &[&str] = if has_shortcuts { &[] } else { &["--no-shortcuts"] };
-        cluster.tributary(&[&["up"], ways].concat())?;
+        let options = [(!has_shortcuts, "--no-shortcuts"), (has_old_rules, "--old-rules")];
+        let options = options.into_iter().filter_map(|(is_set, option)| is_set.then_some(option));
+        cluster.tributary(&["up"].into_iter().chain(options).collect::<Vec<_>>())?;
         for node in cluster.topology().nodes.iter().filter(|_| cluster.has_clocks) {
             clocks::check(cluster.pid(&node.name).context("a node does not run")?)?;
         }
@@ -53,12 +54,23 @@ impl Cluster {
         loaded.inspect_err(|error| eprintln!("{error}")).unwrap_or_default()
     }
 
-    /// A call of `tributary` on this cluster.
+    /// A call of `tributary` on this cluster. Relative paths begin at its directory, once that exists.
     pub fn command(&self) -> Command {
         let mut command = Command::new(self.scratch.path().join("tributary"));
         command.env("TRIBUTARY_CLUSTER", self.directory());
         command.env("PATH", clocks::search_path(self.scratch.path()));
+        if self.directory().is_dir() {
+            command.current_dir(self.directory());
+        }
         command
+    }
+
+    /// Runs a command, which must succeed. Returns its output.
+    pub fn run(&self, line: &str) -> Result<String> {
+        let output = self.command().args(line.split(' ')).output();
+        let output = output.context("tributary does not start")?;
+        ensure!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+        Ok(String::from_utf8(output.stdout)?)
     }
 
     /// Starts the processes that do not run, and waits until all are ready.
@@ -82,11 +94,7 @@ impl Cluster {
     }
 
     fn tributary(&self, arguments: &[&str]) -> Result<()> {
-        let output = self.command().arg("cluster").args(arguments).output();
-        let output = output.context("tributary does not start")?;
-        let reason = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "cluster {arguments:?}: {reason}");
-        Ok(())
+        self.run(&format!("cluster {}", arguments.join(" "))).map(drop)
     }
 
     /// The cluster's directory.

@@ -79,6 +79,49 @@ pub struct Read {
     pub totals: BTreeMap<&'static str, u128>,
 }
 
+/// What the holder of a certificate may expect of a [`Probe`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Right {
+    OwnRead,
+    ForeignRead,
+    /// An institution's foreign read, which the old rules allow.
+    ReadBeforeUpgrade,
+    ForeignWrite,
+    /// A read that the certificate could make until it was revoked.
+    Revoked,
+}
+
+impl Right {
+    /// Every kind with its name in the report.
+    pub const ALL: [(Self, &'static str); 5] = [
+        (Self::OwnRead, "own reads"),
+        (Self::ForeignRead, "foreign reads"),
+        (Self::ReadBeforeUpgrade, "foreign reads before the upgrade"),
+        (Self::ForeignWrite, "writes without a right"),
+        (Self::Revoked, "reads with a revoked certificate"),
+    ];
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Reply {
+    Answered,
+    /// The cluster said that there is no such thing. Probes ask only about things that exist.
+    Absent,
+    Denied(String),
+    Unanswered(String),
+}
+
+/// A request that tests a right.
+#[derive(Debug, Clone)]
+pub struct Probe {
+    /// Reader, request and subject.
+    pub what: String,
+    pub right: Right,
+    /// When the request was sent.
+    pub invoked: Micros,
+    pub reply: Reply,
+}
+
 /// Sum of all payments from a payer's account, or to a merchant's proxies.
 pub const PAID: &str = "paid";
 
@@ -123,6 +166,7 @@ pub struct FaultCount {
 pub struct History {
     pub submissions: Vec<Submission>,
     pub reads: Vec<Read>,
+    pub probes: Vec<Probe>,
     pub final_outcomes: BTreeMap<PaymentId, FinalOutcome>,
     pub payers: Vec<PayerTotals>,
     /// For each payer, in order.
@@ -141,6 +185,19 @@ impl History {
             one.kind == Kind::Payment && matches!(one.answer, Answer::Committed(_))
         };
         self.submissions.iter().filter(is_told).count()
+    }
+
+    /// How many probes of a kind were answered, denied, and neither.
+    pub fn replies(&self, right: Right) -> [usize; 3] {
+        let mut counts = [0; 3];
+        for probe in self.probes.iter().filter(|probe| probe.right == right) {
+            counts[match probe.reply {
+                Reply::Answered | Reply::Absent => 0,
+                Reply::Denied(_) => 1,
+                Reply::Unanswered(_) => 2,
+            }] += 1;
+        }
+        counts
     }
 
     /// Number of faults that struck.

@@ -2,13 +2,13 @@
 //! clients got, that no payment was lost, doubled or reordered.
 //!
 //! ```text
-//! chaos [--minutes M | --seconds S] [--seed N] [--shortcuts] [--operator]
+//! chaos [--minutes M | --seconds S] [--seed N] [--shortcuts] [--operator] [--upgrade]
 //!
 //!  payers and readers ──▶ history ──▶ checker ──▶ violations
 //!         │                  ▲
 //!     processes ◀── nemesis  └── final state of the cluster
 //!         ▲
-//!      operator
+//!  operator, upgrade, revocations
 //! ```
 //!
 //! The seed chooses the faults and payments, but not their exact timing, so a run cannot be
@@ -20,33 +20,44 @@ mod history;
 mod checkouts;
 mod clocks;
 mod cluster;
+mod commands;
 mod cuts;
 mod ending;
 mod faults;
+mod holders;
 mod nemesis;
 mod operator;
 mod packets;
+mod revocations;
+mod rights;
 mod system;
+mod upgrade;
 mod workload;
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use clap::Parser;
+use rand::SeedableRng as _;
+use rand::rngs::SmallRng;
+use tokio::runtime::Handle;
 use tributary_client::{Client, ClientConfig};
 
 use checker::Violation;
 use cluster::Cluster;
+use commands::Commands;
 use faults::Fault;
-use history::{Answer, FaultCount, History};
+use history::{Answer, FaultCount, History, Right};
 use nemesis::Nemesis;
 use operator::{Operator, Work};
+use revocations::Revocations;
+use rights::Rights;
 use system::Network;
 use workload::{Log, Parties};
 
@@ -79,6 +90,9 @@ struct Arguments {
     /// Add chains, and split, move and drain them during the faults
     #[arg(long)]
     operator: bool,
+    /// Begin with the rules of the first release, and upgrade them during the faults
+    #[arg(long)]
+    upgrade: bool,
     /// The folder of the programs [default: that of this program]
     #[arg(long)]
     programs: Option<PathBuf>,
@@ -103,7 +117,7 @@ fn run(arguments: &Arguments, network: Option<Network>) -> Result<usize> {
     let beside = own.parent().context("the path of this program has no folder")?.to_owned();
     let programs = arguments.programs.as_ref().unwrap_or(&beside);
     let has_shortcuts = arguments.shortcuts || network.is_none();
-    let mut cluster = Cluster::up(programs, has_shortcuts)?;
+    let mut cluster = Cluster::up(programs, has_shortcuts, arguments.upgrade)?;
     if network.is_some() {
         cluster.stop()?;
         if let Err(error) = cluster.confine(CONFINED_NODE, CONFINED_MIB) {
@@ -122,42 +136,42 @@ fn run(arguments: &Arguments, network: Option<Network>) -> Result<usize> {
     outcome
 }
 
+impl Arguments {
+    /// How long the faults last.
+    fn length(&self) -> Duration {
+        Duration::from_secs_f64(self.seconds.unwrap_or(self.minutes * 60.0))
+    }
+}
+
 fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -> Result<usize> {
-    let seconds = arguments.seconds.unwrap_or(arguments.minutes * 60.0);
-    let (length, begin) = (Duration::from_secs_f64(seconds), Instant::now());
+    let (seed, begin) = (arguments.seed, Instant::now());
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let (clients, parties) = runtime.block_on(prepare(cluster))?;
     let log = Arc::new(Log::new());
+    if !arguments.upgrade {
+        log.set_upgraded(0);
+    }
     let shops = runtime.block_on(checkouts::start(&clients, &log))?;
+    let rights = runtime.block_on(Rights::start(cluster, &clients[0], &parties, &log, seed))?;
     let mut tasks = {
         let _inside = runtime.enter();
-        workload::start(&clients, &parties, &log, arguments.seed)
+        workload::start(&clients, &parties, &log, seed)
     };
     let is_over = AtomicBool::new(false);
-    let mut nemesis = Nemesis::new(cluster, arguments.seed, network, &is_over);
-    let reader = (clients[0].clone(), runtime.handle().clone());
-    let mut operator = Operator::new(cluster, reader, &parties.payers, &log, arguments.seed);
-    let (recovered, operated) = std::thread::scope(|scope| {
-        let operating = arguments.operator.then(|| scope.spawn(|| operator.run()));
-        run_for(length, &mut nemesis, &is_over);
-        log.stop.store(true, Ordering::Relaxed);
-        (cluster.start(), operating.map(|thread| thread.join().expect("the operator panicked")))
-    });
-    recovered.context("the cluster does not recover from the faults")?;
-    operated.transpose().context("violated")?;
-    let mut history = runtime.block_on(async {
-        while tasks.join_next().await.is_some() {}
-        std::mem::take(&mut *log.history.lock().unwrap_or_else(PoisonError::into_inner))
-    });
+    let mut nemesis = Nemesis::new(cluster, seed, network, &is_over);
+    let faults = || run_for(arguments.length(), &mut nemesis, &is_over);
+    let work =
+        operate(cluster, arguments, (&clients[0], runtime.handle()), &parties, &log, faults)?;
+    runtime.block_on(async { while tasks.join_next().await.is_some() {} });
+    runtime.block_on(rights.finish(HEALED_WITHIN))?;
+    let mut history = std::mem::take(&mut *log.history());
     let checkouts: Result<u128> = runtime.block_on(shops.join_all()).into_iter().sum();
     let client = clients[0].with_deadline(HEALED_WITHIN);
     let concluded = runtime.block_on(ending::conclude(&client, &parties, &mut history));
-    history.faults = nemesis.counts(length);
-    history.stays.clone_from(&operator.work.stays);
-    report(arguments.seed, &history, &nemesis, begin.elapsed());
-    if arguments.operator {
-        report_work(&operator.work);
-    }
+    history.faults = nemesis.counts(arguments.length());
+    history.stays.clone_from(&work.stays);
+    report(seed, &history, &nemesis, begin.elapsed());
+    report_work(&work, arguments, &log);
     let violations = match &concluded {
         Ok(()) => checker::check(&history),
         Err(_) => Vec::new(),
@@ -174,6 +188,39 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     Ok(violations.len())
 }
 
+/// Gives the operators' commands while `faults` runs. Then stops the clients, and heals the cluster.
+fn operate(
+    cluster: &Cluster,
+    arguments: &Arguments,
+    (client, runtime): (&Client, &Handle),
+    parties: &Parties,
+    log: &Log,
+    faults: impl FnOnce(),
+) -> Result<Work> {
+    let (length, mut random) = (arguments.length(), SmallRng::seed_from_u64(!arguments.seed));
+    let [ordering, upgrading, commands] =
+        [(); 3].map(|()| Commands { cluster, log, random: SmallRng::from_rng(&mut random) });
+    let mut operator = Operator::new(ordering, (client.clone(), runtime.clone()), &parties.payers);
+    let merchant = parties.merchants[0];
+    let revocations = Revocations { commands, runtime: runtime.clone(), merchant, length };
+    let (recovered, operated, revoked) = std::thread::scope(|scope| {
+        let operating = scope.spawn(|| {
+            if arguments.upgrade {
+                operator.work.upgrade_commands = upgrade::run(upgrading, length)?;
+            }
+            if arguments.operator { operator.run() } else { Ok(()) }
+        });
+        let revoking = scope.spawn(|| revocations.run());
+        faults();
+        log.stop.store(true, Ordering::Relaxed);
+        (cluster.start(), operating.join(), revoking.join())
+    });
+    recovered.context("the cluster does not recover from the faults")?;
+    operated.expect("the operator panicked").context("violated")?;
+    let revoked = revoked.expect("a revocation panicked").context("violated")?;
+    Ok(Work { revoked, ..operator.work })
+}
+
 fn run_for(length: Duration, nemesis: &mut Nemesis<'_>, is_over: &AtomicBool) {
     std::thread::scope(|scope| {
         let working = scope.spawn(|| nemesis.run());
@@ -183,7 +230,7 @@ fn run_for(length: Duration, nemesis: &mut Nemesis<'_>, is_over: &AtomicBool) {
     });
 }
 
-/// Writes all violations, submissions and reads to `chaos.txt` in the cluster's directory.
+/// Writes all violations, submissions, reads and probes to `chaos.txt` in the cluster's directory.
 fn record(directory: &Path, history: &History, violations: &[Violation]) -> Result<()> {
     let mut file = BufWriter::new(File::create(directory.join("chaos.txt"))?);
     for violation in violations {
@@ -197,6 +244,9 @@ fn record(directory: &Path, history: &History, violations: &[Violation]) -> Resu
     }
     for read in &history.reads {
         writeln!(file, "{read:?}")?;
+    }
+    for probe in &history.probes {
+        writeln!(file, "{probe:?}")?;
     }
     Ok(file.flush()?)
 }
@@ -236,9 +286,21 @@ fn report(seed: u64, history: &History, nemesis: &Nemesis<'_>, took: Duration) {
     println!("refused: {}", answered(|answer| matches!(answer, Answer::Refused(_))));
     println!("without an answer: {}", answered(|answer| matches!(answer, Answer::Unanswered(_))));
     println!("reads: {}", history.reads.len());
+    for (right, name) in Right::ALL {
+        let [answered, denied, unanswered] = history.replies(right);
+        println!("{name}: {answered} answered, {denied} denied, {unanswered} without an answer");
+    }
 }
 
-fn report_work(work: &Work) {
+fn report_work(work: &Work, arguments: &Arguments, log: &Log) {
+    println!("revoked certificates: {}", work.revoked);
+    if let Some(at) = log.upgraded().filter(|_| arguments.upgrade) {
+        let (seconds, commands) = (Duration::from_micros(at).as_secs_f64(), work.upgrade_commands);
+        println!("upgrade: after {seconds:.1} s, by command {commands}");
+    }
+    if !arguments.operator {
+        return;
+    }
     println!("orders: {}", work.completed.values().sum::<u64>());
     for (order, count) in &work.completed {
         println!("  {}: {count}", format!("{order:?}").to_lowercase());

@@ -1,20 +1,16 @@
 //! The operator adds chains, splits, moves and drains them, and replaces validators during the faults,
-//! one order after the other.
-//! It uses the command line, kills some of its commands, and repeats each until it
-//! succeeds. It records where each payer was, and when.
+//! one order after the other. It records where each payer was, and when.
 
 use std::collections::BTreeMap;
-use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use rand::rngs::SmallRng;
+use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
-use rand::{RngExt as _, SeedableRng as _};
 use tokio::runtime::Handle;
 use tributary_client::{AccountId, ChainId, Client, ShapeView, Slot};
 
-use crate::cluster::Cluster;
+use crate::commands::{Commands, Kills, POLL};
 use crate::history::{Micros, Stay};
 use crate::workload::Log;
 
@@ -25,12 +21,8 @@ const ORDERS: [Order; 6] =
 const ADDED_MAX: usize = 3;
 /// Longer than any fault lasts.
 const ORDER_WITHIN: Duration = Duration::from_secs(300);
-/// One in this many commands is killed, after so many milliseconds.
-const KILLED_ONE_IN: u32 = 4;
-const KILLED_AFTER_MS: std::ops::Range<u64> = 0..600;
 /// Pause between two orders, in milliseconds.
 const QUIET_MS: std::ops::Range<u64> = 200..2_000;
-const POLL: Duration = Duration::from_millis(50);
 const SLOT_LAST: u16 = 16_383;
 /// Most slots that a move takes on each side of a payer's slot.
 const AROUND_MAX: u16 = 1_500;
@@ -51,16 +43,19 @@ pub enum Order {
 #[derive(Default)]
 pub struct Work {
     pub completed: BTreeMap<Order, u64>,
+    /// How often `rules upgrade` was started.
+    pub upgrade_commands: u64,
+    /// Number of certificates.
+    pub revoked: usize,
     /// For each payer.
     pub stays: Vec<Vec<Stay>>,
 }
 
 pub struct Operator<'a> {
-    cluster: &'a Cluster,
+    commands: Commands<'a>,
     client: Client,
     runtime: Handle,
     log: &'a Log,
-    random: SmallRng,
     /// Of the payers.
     slots: Vec<Slot>,
     pub work: Work,
@@ -68,18 +63,16 @@ pub struct Operator<'a> {
 
 impl<'a> Operator<'a> {
     pub fn new(
-        cluster: &'a Cluster,
+        commands: Commands<'a>,
         (client, runtime): (Client, Handle),
         payers: &[AccountId],
-        log: &'a Log,
-        seed: u64,
     ) -> Self {
         let stay = |payer: &AccountId| {
             vec![Stay { chain: client.chain_of(*payer).get(), from: 0, until: Micros::MAX }]
         };
         let work = Work { stays: payers.iter().map(stay).collect(), ..Work::default() };
         let slots = payers.iter().filter_map(|payer| payer.slot()).collect();
-        Self { cluster, client, runtime, log, random: SmallRng::seed_from_u64(!seed), slots, work }
+        Self { log: commands.log, commands, client, runtime, slots, work }
     }
 
     /// Works until the clients stop, and finishes its last order. Fails if an order does not end.
@@ -94,15 +87,14 @@ impl<'a> Operator<'a> {
                 _ => self.command(order, &shape),
             };
             let Some(line) = line else { continue };
-            self.note("operator", &line);
-            self.repeat(&line, deadline)?;
+            self.commands.repeat(&line, &Kills::SOME, deadline)?;
             if order == Order::Abort {
                 self.abort(deadline)?;
             }
             shape = self.wait_until_idle(deadline).with_context(|| line.clone())?;
-            self.note("done", &line);
+            self.log.note("done", &line);
             self.record(order, &shape, begin);
-            std::thread::sleep(Duration::from_millis(self.random.random_range(QUIET_MS)));
+            std::thread::sleep(Duration::from_millis(self.commands.random.random_range(QUIET_MS)));
         }
         Ok(())
     }
@@ -125,7 +117,7 @@ impl<'a> Operator<'a> {
             }
             Order::Drain if owners.len() > 1 => format!("chain drain {giver}"),
             Order::Move | Order::Abort => {
-                let around = self.random.random_range(0..AROUND_MAX);
+                let around = self.commands.random.random_range(0..AROUND_MAX);
                 let (first, last) = (slot.get().saturating_sub(around), slot.get() + around);
                 let (last, to) = (last.min(SLOT_LAST), self.pick(&chains));
                 let wait = if order == Order::Abort { " --no-wait" } else { "" };
@@ -149,38 +141,11 @@ impl<'a> Operator<'a> {
         Ok(format!("validator replace {old} --chain {chain} --number {new}"))
     }
 
-    fn repeat(&mut self, line: &str, deadline: Instant) -> Result<()> {
-        loop {
-            let is_killed = self.random.random_range(0..KILLED_ONE_IN) == 0;
-            let early = Duration::from_millis(self.random.random_range(KILLED_AFTER_MS));
-            let end = if is_killed { Instant::now() + early } else { deadline };
-            let Some(reason) = self.attempt(line, end)? else { return Ok(()) };
-            ensure!(Instant::now() < deadline, "`{line}` does not succeed: {reason}");
-            self.note("repeated", &format!("{line}: {reason}"));
-            std::thread::sleep(POLL);
-        }
-    }
-
-    /// Runs a command, at most until `end`. Returns why it did not succeed.
-    fn attempt(&self, line: &str, end: Instant) -> Result<Option<String>> {
-        let said = tempfile::NamedTempFile::new()?;
-        let mut command = self.cluster.command();
-        command.args(line.split(' ')).stdout(Stdio::null()).stderr(said.reopen()?);
-        let mut child = command.spawn().context("tributary does not start")?;
-        while child.try_wait()?.is_none() && Instant::now() < end {
-            std::thread::sleep(POLL);
-        }
-        child.kill()?;
-        let status = child.wait()?;
-        let said = std::fs::read_to_string(said.path())?;
-        let last = said.lines().rfind(|line| line.starts_with("error")).or(said.lines().last());
-        Ok((!status.success()).then(|| format!("{status} {}", last.unwrap_or_default())))
-    }
-
     /// The move may end by itself at any moment, so a refused abort is no error.
     fn abort(&self, deadline: Instant) -> Result<()> {
         while let Some(open) = self.shape(deadline)?.moves.first() {
-            let refused = self.attempt(&format!("operations abort {}", open.number), deadline)?;
+            let refused =
+                self.commands.attempt(&format!("operations abort {}", open.number), deadline)?;
             ensure!(Instant::now() < deadline, "move {} is not aborted: {refused:?}", open.number);
         }
         Ok(())
@@ -215,10 +180,6 @@ impl<'a> Operator<'a> {
     }
 
     fn pick<T: Copy>(&mut self, among: &[T]) -> T {
-        *among.choose(&mut self.random).expect("there is a choice")
-    }
-
-    fn note(&self, what: &str, line: &str) {
-        println!("{:>6.1} s  {what}: {line}", Duration::from_micros(self.log.now()).as_secs_f64());
+        *among.choose(&mut self.commands.random).expect("there is a choice")
     }
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -100,7 +100,9 @@ impl Parties {
 pub struct Log {
     begin: Instant,
     requests: AtomicU64,
-    pub history: Mutex<History>,
+    history: Mutex<History>,
+    /// When every chain had the newest rules.
+    upgraded: OnceLock<Micros>,
     /// Tells the clients to stop.
     pub stop: AtomicBool,
 }
@@ -111,6 +113,7 @@ impl Log {
             begin: Instant::now(),
             requests: AtomicU64::new(0),
             history: Mutex::default(),
+            upgraded: OnceLock::new(),
             stop: AtomicBool::new(false),
         }
     }
@@ -123,8 +126,25 @@ impl Log {
         self.stop.load(Ordering::Relaxed)
     }
 
+    pub fn set_upgraded(&self, at: Micros) {
+        self.upgraded.get_or_init(|| at);
+    }
+
+    pub fn upgraded(&self) -> Option<Micros> {
+        self.upgraded.get().copied()
+    }
+
+    pub fn history(&self) -> MutexGuard<'_, History> {
+        self.history.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Prints a line with the time.
+    pub fn note(&self, what: &str, line: &str) {
+        println!("{:>6.1} s  {what}: {line}", Duration::from_micros(self.now()).as_secs_f64());
+    }
+
     fn add(&self, submissions: Vec<Submission>, reads: Vec<Read>) {
-        let mut history = self.history.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut history = self.history();
         history.submissions.extend(submissions);
         history.reads.extend(reads);
     }

@@ -1,5 +1,5 @@
-//! Short runs of `chaos`: no payment is lost, doubled or reordered. `cargo xtask chaos` runs
-//! longer.
+//! Short runs of `chaos`: no payment is lost, doubled or reordered, and every right holds.
+//! `cargo xtask chaos` runs longer.
 //!
 //! Faults that this machine does not permit are left out. Network faults need root, `unshare` and
 //! `tc`. If the machine has these, no network fault may be left out.
@@ -18,8 +18,9 @@ const FAULTS_MIN: u64 = 3;
 const NETWORK_FAULTS: [&str; 4] = ["partition", "split", "loss", "slow network"];
 
 #[test]
-fn twenty_seconds_of_chaos_violate_no_rule() {
-    let (shown, left_out) = run(&[]);
+fn twenty_seconds_of_chaos_violate_no_rule_with_an_upgrade() {
+    let (shown, left_out) = run(&["--upgrade"]);
+    assert!(value(&shown, "upgrade").is_some(), "{shown}");
     if has_networks() {
         assert_eq!(network_fault_count(&left_out), 0, "{shown}");
     }
@@ -48,6 +49,7 @@ fn run(options: &[&str]) -> (String, Vec<String>) {
     assert!(figure("payments acknowledged") > 0, "{shown}");
     assert!(figure("checkouts") > 0, "{shown}");
     assert!(figure("reads") > 0, "{shown}");
+    assert!(figure("revoked certificates") > 0, "{shown}");
     assert!(figure("faults") >= FAULTS_MIN, "{shown}");
     let left_out = value(&report, "left out")
         .unwrap_or_else(|| panic!("the report does not list the faults left out: {shown}"));

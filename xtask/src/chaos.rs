@@ -27,6 +27,9 @@ pub struct Options {
     /// Add chains, split, move and drain them, and replace validators during the faults
     #[arg(long)]
     operator: bool,
+    /// Begin with the rules of the first release, and upgrade them during the faults
+    #[arg(long)]
+    upgrade: bool,
 }
 
 /// Builds and runs `chaos`. Fails if the cluster does not recover or a check fails.
@@ -37,7 +40,8 @@ pub fn run(options: &Options) -> Result<()> {
     let mut chaos = command::program(target_dir()?.join("release").join("chaos"));
     chaos
         .args(["--minutes", &minutes, "--seed", &seed])
-        .args(options.operator.then_some("--operator"));
+        .args(options.operator.then_some("--operator"))
+        .args(options.upgrade.then_some("--upgrade"));
     command::run(if options.shortcuts { chaos.arg("--shortcuts") } else { &mut chaos })
 }
 
