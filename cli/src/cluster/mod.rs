@@ -88,7 +88,6 @@ async fn upgrade_rules(root: &Path) -> anyhow::Result<()> {
 
 /// Starts a supervisor if none runs, and waits until every process is ready.
 async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
-    let topology = Topology::load(&layout.topology())?;
     let deadline = Instant::now() + READY_WAIT;
     let mut started: Option<Child> = None;
     loop {
@@ -101,6 +100,8 @@ async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
             command.args(["cluster", "supervise", "--dir"]).arg(layout.root());
             started = Some(processes::spawn(layout, SUPERVISOR, command)?);
         }
+        // A node may leave the topology meanwhile.
+        let topology = Topology::load(&layout.topology())?;
         let states = status::process_states(layout, &topology).await;
         let waiting = states.iter().find(|state| !state.ready);
         if waiting.is_none() && (started.is_some() || is_supervised(layout)) {

@@ -66,6 +66,17 @@ fn a_validator_that_does_not_learn_that_it_has_left_harms_no_other_chain_of_its_
 }
 
 #[test]
+fn cluster_up_does_not_wait_for_a_node_that_leaves_meanwhile() {
+    let cluster = Cluster::up(&["--chains", "1", "--relays", "1"]);
+    cluster.signal("hf-3", Signal::SIGSTOP);
+    let up = cluster.spawn(&["cluster", "up"]);
+    cluster.says("validator remove 2 --chain 2", 0, &["safe to switch it off"]);
+    let output = up.wait_with_output().unwrap();
+    cluster.signal("hf-3", Signal::SIGCONT);
+    assert!(output.status.success(), "{}", text(&output.stderr));
+}
+
+#[test]
 fn a_validator_that_never_comes_and_wrong_orders_end_in_a_sentence() {
     let cluster = Cluster::up(SMALL);
     let key = SigningKey::from_seed([7; 32]).public();
