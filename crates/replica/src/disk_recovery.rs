@@ -142,7 +142,10 @@ impl Replica {
     /// Answers a replica that has lost its disk.
     pub(crate) fn answer_disk_recovery(&mut self, from: u16, request: DiskRecoveryRequest) {
         let DiskRecoveryRequest { since, last_index } = request;
-        self.lost_disks.insert(from, self.now.map_or(0, |now| now.monotonic_ms));
+        // Only a member's lost disk uses up a fault that the set tolerates.
+        if self.ledger.validators().is_member(from) {
+            self.lost_disks.insert(from, self.now_ms());
+        }
         let status = self.disk_recovery.is_none().then(|| self.engine.raft_status());
         self.engine.forget_lost_entries(from, last_index);
         let (reply, validators) = (DiskRecoveryReply { since, status }, self.ledger.validators());

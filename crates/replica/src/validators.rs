@@ -65,7 +65,7 @@ impl Replica {
     }
 
     /// A validator that has left is not heard. One that was added after this replica's state may
-    /// lead by now, so it is heard as far as that takes.
+    /// lead by now, or may have lost its disk too, so it is heard as far as these take.
     fn hears(&mut self, from: u16, message: &PeerMessage) -> bool {
         let validators = self.ledger.validators();
         if from < validators.next_number {
@@ -76,7 +76,11 @@ impl Replica {
         }
         matches!(
             message,
-            PeerMessage::Raft(_) | PeerMessage::Snapshot(_) | PeerMessage::DiskRecoveryMembers(_)
+            PeerMessage::Raft(_)
+                | PeerMessage::Snapshot(_)
+                | PeerMessage::DiskRecovery(_)
+                | PeerMessage::DiskRecoveryReply(_)
+                | PeerMessage::DiskRecoveryMembers(_)
         )
     }
 

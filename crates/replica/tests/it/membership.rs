@@ -236,6 +236,18 @@ fn a_lost_disk_is_recovered_from_the_present_validators() {
     cluster.check_members_have(&[0]);
 }
 
+#[test]
+fn two_lost_disks_are_recovered_although_their_empty_states_do_not_know_each_other() {
+    let mut cluster = upgraded(5, 0, config);
+    cluster.replace(2, config);
+    cluster.crash(2);
+    for number in [4, 5] {
+        cluster.lose_disk(number);
+        cluster.restart(number);
+    }
+    cluster.check_members_have(&[0]);
+}
+
 /// The cluster checks after every step that all replicas execute the same headers, and verifies
 /// every certificate from the genesis.
 #[test]

@@ -161,6 +161,7 @@ fn a_leader_that_lost_its_own_disk_must_still_prove_its_snapshot() {
         result
     };
     assert!(matches!(hear_lost(leader), Err(PeerError::UnprovedSnapshot(_))));
+    assert!(matches!(hear_lost(3), Err(PeerError::UnprovedSnapshot(_))), "no member");
     assert_eq!(
         hear_lost(3 - leader - behind),
         Ok(()),
