@@ -91,6 +91,7 @@ impl Client {
             context.scenario.sleep.is_some_and(|sleep| sleep.lasts_at(context.now_us / 1_000));
         let mut orders = self.workload.operator_orders(context);
         orders.extend(self.workload.shape_order(context));
+        orders.extend(self.workload.validator_order(context));
         if !context.healing && !sleeps && self.open.len() < OPEN_ORDERS_MAX {
             orders.extend(self.workload.new_orders(context));
         }

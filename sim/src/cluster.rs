@@ -1,5 +1,4 @@
-//! Everything that is fixed before the first block: keys, genesis, and which node hosts which
-//! replicas.
+//! Keys, genesis, and the topology: which node hosts which replicas.
 
 use std::collections::BTreeMap;
 
@@ -41,6 +40,9 @@ pub struct Cluster {
     homes: BTreeMap<(ChainId, u16), u16>,
     /// The chains and validators that each node hosts.
     nodes: Vec<Vec<(ChainId, u16)>>,
+    /// The validators of each chain that have a node, ascending.
+    placed: BTreeMap<ChainId, Vec<u16>>,
+    /// The first set of each chain.
     sets: BTreeMap<ChainId, ValidatorSet>,
     replicas: u16,
 }
@@ -129,6 +131,8 @@ impl Cluster {
         let set = |chain: &ChainId| Some((*chain, ValidatorSet::new(0, validators(*chain)).ok()?));
         let sets = chains.iter().chain(&planned).filter_map(set).collect();
         let (hash, replicas) = (genesis.hash(), scenario.replicas);
+        let placed =
+            chains.iter().chain(&planned).map(|it| (*it, (0..replicas).collect())).collect();
         Ok(Self {
             genesis,
             hash,
@@ -139,6 +143,7 @@ impl Cluster {
             never_up,
             homes,
             nodes,
+            placed,
             sets,
             replicas,
         })
@@ -150,7 +155,40 @@ impl Cluster {
         self.homes.get(&(chain, validator)).copied().unwrap_or(0)
     }
 
-    /// The replicas of a node: each chain with the validator's index in it.
+    /// Gives a validator a new node, and returns its number.
+    pub fn add_node(&mut self, chain: ChainId, validator: u16) -> u16 {
+        let node = self.node_count();
+        self.nodes.push(vec![(chain, validator)]);
+        self.homes.insert((chain, validator), node);
+        self.placed.entry(chain).or_default().push(validator);
+        node
+    }
+
+    pub fn remove_replica(&mut self, chain: ChainId, validator: u16) {
+        self.nodes.iter_mut().for_each(|hosted| hosted.retain(|it| *it != (chain, validator)));
+        self.placed.entry(chain).or_default().retain(|it| *it != validator);
+    }
+
+    /// The validators of a chain that have a node, ascending.
+    #[must_use]
+    pub fn placed(&self, chain: ChainId) -> &[u16] {
+        self.placed.get(&chain).map_or(&[], Vec::as_slice)
+    }
+
+    /// This validator if it has a node, or else the next one in turn that has.
+    #[must_use]
+    pub fn placed_from(&self, chain: ChainId, validator: u16) -> u16 {
+        let placed = self.placed(chain);
+        placed.iter().find(|it| **it >= validator).or(placed.first()).copied().unwrap_or(0)
+    }
+
+    /// The validator that a caller tries after this one.
+    #[must_use]
+    pub fn placed_after(&self, chain: ChainId, validator: u16) -> u16 {
+        self.placed_from(chain, self.placed_from(chain, validator) + 1)
+    }
+
+    /// The replicas of a node: each chain with the validator's number in it.
     #[must_use]
     pub fn hosted(&self, node: u16) -> &[(ChainId, u16)] {
         self.nodes.get(usize::from(node)).map_or(&[], Vec::as_slice)
@@ -172,6 +210,7 @@ impl Cluster {
         u16::try_from(self.nodes.len()).unwrap_or(u16::MAX)
     }
 
+    /// The size of every first set.
     #[must_use]
     pub const fn replicas(&self) -> u16 {
         self.replicas
@@ -182,7 +221,11 @@ impl Cluster {
         self.sets.get(&chain)
     }
 
-    /// How many replicas of a chain may fail while the others still form a quorum.
+    pub fn first_sets(&self) -> impl Iterator<Item = (ChainId, &ValidatorSet)> {
+        self.sets.iter().map(|(chain, set)| (*chain, set))
+    }
+
+    /// How many validators of a first set may fail while the others still form a quorum.
     #[must_use]
     pub const fn spare(&self) -> u16 {
         (self.replicas - 1) / 2

@@ -41,11 +41,14 @@ struct Args {
     /// Let some runs last many virtual minutes, with pauses of the front-ends in some.
     #[arg(long)]
     long: bool,
+    /// Make orders this many times as rare and runs as many times as long. Faults stay as frequent.
+    #[arg(long)]
+    calm: Option<NonZero<u64>>,
     /// Whether every chain gets the newest rules; in half of the runs unless given.
     #[arg(long)]
     upgrades: Option<bool>,
-    /// Whether an operator adds chains and moves slots; in a quarter of the runs with upgrades
-    /// unless given. It implies upgrades.
+    /// Whether an operator adds chains, moves slots and changes validators; in a quarter of the runs
+    /// with upgrades unless given. It implies upgrades.
     #[arg(long)]
     growth: Option<bool>,
     /// Print everything that happens.
@@ -90,6 +93,7 @@ pub fn main() -> ExitCode {
         growth: args.growth,
         wide: args.wide,
         long: args.long,
+        calm: args.calm,
     };
     // The report of the violation says more than the panic message would.
     std::panic::set_hook(Box::new(|_| {}));
@@ -141,12 +145,12 @@ fn print_outcome(outcome: &Outcome, args: &Args, elapsed: Duration) {
     if args.tally {
         print!("{}", outcome.tally);
     }
-    let Outcome { seeds, blocks, .. } = outcome;
+    let Outcome { seeds, blocks, orders, .. } = outcome;
     let minutes = elapsed.as_secs_f64() / 60.0;
     let [faulty_hours, upgraded_hours, hours] =
         [outcome.faulty_ms, outcome.upgraded_ms, outcome.virtual_ms].map(hours);
     println!(
-        "{seeds} seeds from {} in {minutes:.1} minutes, {:.0} a minute, {blocks} blocks; \
+        "{seeds} seeds from {} in {minutes:.1} minutes, {:.0} a minute, {blocks} blocks, {orders} orders; \
          {hours:.2} virtual hours, {faulty_hours:.2} with faults, \
          {upgraded_hours:.2} with the newest rules on all chains, {:.2} a minute",
         args.seed,

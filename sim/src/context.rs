@@ -1,5 +1,11 @@
 //! The state that all parts of the simulation share: time, network, disks, trace and checkers.
 
+use std::collections::BTreeMap;
+
+use tributary_chain::ValidatorSet;
+use tributary_ledger::Validators;
+use tributary_types::ChainId;
+
 use crate::archive::Archive;
 use crate::check::Checks;
 use crate::cluster::Cluster;
@@ -13,6 +19,7 @@ use crate::prng::Prng;
 use crate::scenario::Scenario;
 use crate::schedule::Schedule;
 use crate::trace::{Note, Place, Trace};
+use crate::validators::Roster;
 
 pub struct Context {
     pub scenario: Scenario,
@@ -28,6 +35,7 @@ pub struct Context {
     /// Empty in a run without upgrades.
     pub archive: Archive,
     pub growth: Growth,
+    pub rosters: BTreeMap<ChainId, Roster>,
     pub checks: Checks,
     /// The faults are over, and the cluster recovers.
     pub healing: bool,
@@ -49,6 +57,7 @@ impl Context {
             Some(_) => Disk::absent(),
             None => Disk::default(),
         };
+        let roster = |set: &ValidatorSet| Roster::new(Validators::first(set.clone()));
         Ok(Self {
             now_us: 0,
             schedule: Schedule::default(),
@@ -58,6 +67,7 @@ impl Context {
             orders: Orders::default(),
             archive: Archive::default(),
             growth: Growth::default(),
+            rosters: cluster.first_sets().map(|(chain, set)| (chain, roster(set))).collect(),
             checks,
             healing: false,
             process_prng: root.fork("processes"),
@@ -85,6 +95,12 @@ impl Context {
         }
     }
 
+    /// A longest pause of the operator, stretched while a calm run has faults.
+    #[must_use]
+    pub const fn operator_pause(&self, usual_us: u64) -> u64 {
+        if self.healing { usual_us } else { usual_us * self.scenario.calm }
+    }
+
     /// A new number for a call.
     pub const fn next_call(&mut self) -> u64 {
         self.calls += 1;
@@ -96,10 +112,12 @@ impl Context {
         self.trace.note(Note { at_us: self.now_us, what, place: (place, chain), numbers });
     }
 
-    /// Whether the node exists. Those of an added chain exist from its birth.
+    /// Whether the node exists. Those of an added chain exist from its birth, and a node ends with
+    /// its last replica.
     #[must_use]
     pub fn exists(&self, node: u16) -> bool {
         self.disks.get(usize::from(node)).is_some_and(|disk| !disk.is_absent())
+            && !self.cluster.hosted(node).is_empty()
     }
 
     /// Panics if the node does not exist, which would be a bug of the simulator.

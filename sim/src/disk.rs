@@ -124,6 +124,13 @@ impl Disk {
         self.lost_disk.take_if(|_| self.recovering.is_empty());
     }
 
+    /// Deletes the data of a replica that is switched off for good.
+    pub fn remove(&mut self, chain: ChainId) {
+        self.open();
+        self.chains.remove(&chain);
+        self.recovered(chain);
+    }
+
     pub fn write(&mut self, number: u64, write: LogWrite) {
         self.unsynced.push_back((number, write));
     }

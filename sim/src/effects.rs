@@ -11,7 +11,7 @@ use crate::check::{SentReceipts, Witness};
 use crate::clock::true_time;
 use crate::context::Context;
 use crate::event::{Answer, Event};
-use crate::hosted::{Caller, HostedReplica, Purpose};
+use crate::hosted::{Caller, HostedReplica, Purpose, with_successions};
 use crate::liars;
 use crate::node::Node;
 use crate::prng::Chance;
@@ -86,11 +86,12 @@ impl Node {
                 let ledger = hosted.replica.ledger();
                 let now = true_time(context.now_us);
                 let witness = Witness { node, now, ledger, disks: &context.disks };
-                context.checks.executed(&block, &witness);
+                context.checks.executed(&block, &witness, &context.cluster);
                 if context.scenario.upgrades {
                     context.archive.executed(&block, ledger, context.now_us);
                 }
                 context.observe_shape(ledger);
+                context.observe_validators(ledger);
             }
             Effect::Certified { header, certificate } => {
                 hosted.certified(place, header, certificate, context);
@@ -161,6 +162,9 @@ impl Node {
         let home = context.cluster.home(chain, to);
         let message = liars::validators::message(hosted, message, context);
         let names_sender = matches!(message, PeerMessage::Raft(_) | PeerMessage::Snapshot(_));
+        if let PeerMessage::Change(notice) = &message {
+            context.checks.change_notice(chain, notice);
+        }
         let bytes = message.to_bytes();
         context.checks.sent(chain, self.number, &bytes, &context.disks);
         let (here, there) = (Place::Node(self.number), Place::Node(home));
@@ -203,9 +207,10 @@ impl HostedReplica {
             [header.height.get(), first_bytes(&header)],
         );
         let ledger = self.replica.ledger();
-        context.checks.certified(&header, &certificate, &context.cluster, node, ledger);
+        let from_genesis = with_successions(&certificate, ledger);
+        context.checks.certified(&header, &from_genesis, node, ledger);
         context.archive.certified(&header, &certificate);
-        context.observe_births(&header, &certificate, ledger);
+        context.observe_births(&header, &from_genesis, ledger);
         self.publish(&header, &certificate);
         context.disk(node).certified(header, certificate);
         for (to, call, answer) in self.answer_outgoing_calls() {

@@ -77,6 +77,11 @@ pub enum Event {
         node: u16,
         life: u64,
     },
+    /// The operator switches a validator off that has left.
+    SwitchOff {
+        chain: ChainId,
+        validator: u16,
+    },
     /// A relay or router calls a node.
     Call {
         node: u16,
@@ -176,6 +181,7 @@ impl Event {
             Self::Inspect => (17, 0),
             Self::SaveBeforeStop { node, .. } => (18, place(*node, 0)),
             Self::PeerEnded { node, chain, .. } => (19, place(*node, chain.get())),
+            Self::SwitchOff { chain, validator } => (20, place(*validator, chain.get())),
         }
     }
 }

@@ -2,13 +2,15 @@
 //!
 //! The simulation stays within what the design promises to survive. At most one clock of a chain is
 //! far off at a time. The replicas that lie or have lost data are never more than a quorum can
-//! spare. A new disk is installed only when no message is on its way any more that was sent with
+//! spare, also after an ordered change of validators. A new disk is installed only when no message is on its way any more that was sent with
 //! the old one. Everything else may strike at once.
+
+use tributary_types::ChainId;
 
 use crate::context::Context;
 use crate::disk::{ActiveDiskFaults, Disk, Part};
 use crate::event::Event;
-use crate::liars::lying_validator;
+use crate::liars::has_lying_validators;
 use crate::node::Node;
 use crate::profile::{Fault, Profile};
 use crate::trace::Place;
@@ -173,7 +175,9 @@ impl World {
 
     fn places(&self) -> Vec<Place> {
         let scenario = &self.context.scenario;
-        let nodes = (0..self.context.cluster.node_count()).map(Place::Node);
+        let cluster = &self.context.cluster;
+        let nodes = (0..cluster.node_count()).filter(|node| !cluster.hosted(*node).is_empty());
+        let nodes = nodes.map(Place::Node);
         let relays = (0..scenario.relays).map(Place::Relay);
         let routers = (0..scenario.routers).map(Place::Router);
         nodes.chain(relays).chain(routers).chain((0..scenario.clients).map(Place::Client)).collect()
@@ -269,16 +273,21 @@ impl World {
     /// Whether each chain of a node can do without the node's data. A chain of three tolerates one
     /// replica that lies or has lost its data; these may be the same one.
     fn can_spare(&self, node: u16) -> bool {
-        let Context { cluster, .. } = &self.context;
-        let liar = lying_validator(&self.context);
-        self.context.exists(node)
-            && cluster.hosted(node).iter().all(|(chain, validator)| {
-                let hosts = |other: &u16| cluster.hosted(*other).iter().any(|(c, _)| c == chain);
-                let others = (0..cluster.node_count()).filter(|other| *other != node).filter(hosts);
-                let lost = others.filter(|other| self.is_lost(*other)).count();
-                let lies = liar.is_some_and(|liar| liar != *validator);
-                lost + usize::from(lies) < usize::from(cluster.spare())
+        let Context { cluster, rosters, .. } = &self.context;
+        let has_liars = has_lying_validators(&self.context);
+        let tolerates = |(chain, validator): &(ChainId, u16)| {
+            let is_faulty =
+                |other: &&u16| *other != validator && self.is_lost(cluster.home(*chain, **other));
+            let lies = has_liars && rosters[chain].liar != *validator;
+            rosters[chain].coming_sets().iter().all(|set| {
+                set.iter().filter(is_faulty).count() + usize::from(lies)
+                    < set.len().saturating_sub(1) / 2
             })
+        };
+        // A replica with an empty disk judges by the first set whether it can recover.
+        self.context.exists(node)
+            && cluster.spare() > 0
+            && cluster.hosted(node).iter().all(tolerates)
     }
 
     /// Whether a node lacks data that was on its disk.

@@ -25,7 +25,7 @@ const OUTGOING_CALLS_MAX: usize = 256;
 
 pub struct HostedReplica {
     pub chain: ChainId,
-    /// Index in the chain's validator set.
+    /// Its number among the chain's validators.
     pub validator: u16,
     pub replica: Replica,
     /// The caller of each open request.
@@ -159,7 +159,8 @@ impl HostedReplica {
     pub fn routes(&self) -> Option<RoutesProof> {
         let View { certificate, capture } = self.view.as_ref()?;
         let parts = capture.routes.clone()?;
-        Some(parts.certified(capture.header.clone(), Vec::new(), certificate.clone()))
+        let certificate = with_successions(certificate, self.replica.ledger());
+        Some(parts.certified(capture.header.clone(), Vec::new(), certificate))
     }
 
     /// Keeps a call open until there is something to answer it with.
@@ -198,6 +199,12 @@ impl HostedReplica {
     }
 }
 
+/// A certificate as readers pass it on, who have only the genesis.
+#[must_use]
+pub fn with_successions(certificate: &Certificate, ledger: &Ledger) -> Certificate {
+    Certificate { successions: ledger.validators().successions.clone(), ..certificate.clone() }
+}
+
 /// The messages and acknowledgements that the certified header proves and the caller lacks.
 fn delivery(ledger: &Ledger, view: &View, outgoing_call: &OutgoingCall) -> Option<Delivery> {
     let View { certificate, capture } = view;
@@ -225,6 +232,6 @@ fn delivery(ledger: &Ledger, view: &View, outgoing_call: &OutgoingCall) -> Optio
         path: proof.path.clone(),
         channels: proof.channels,
         header: capture.header.clone(),
-        certificate: certificate.clone(),
+        certificate: Certificate { successions: proof.successions.clone(), ..certificate.clone() },
     })
 }

@@ -17,7 +17,7 @@ use tributary_chain::Delivery;
 
 use crate::context::Context;
 
-pub use validators::lying_validator;
+pub use validators::{has_lying_validators, lying_validator};
 
 /// Most deliveries, batches and so on that liars keep for reuse, of each kind.
 const KEPT_MAX: usize = 24;

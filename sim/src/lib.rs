@@ -38,6 +38,7 @@ pub mod orders;
 pub mod relay;
 pub mod router;
 mod routes;
+pub mod validators;
 pub mod workload;
 
 pub mod faults;

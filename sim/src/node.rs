@@ -64,6 +64,9 @@ impl Node {
             let mut lag = Prng::new(context.scenario.seed).fork_nth("lag", chain.get().into());
             clock.set_back(lag.between(0, faults.lag_ms_max));
         }
+        if context.healing {
+            clock.repair();
+        }
         Self {
             number,
             life: 0,
@@ -90,7 +93,8 @@ impl Node {
     /// Starts the process from its disk, unless it runs already.
     pub fn start(&mut self, context: &mut Context) {
         let installed_at_us = context.disk(self.number).installed_at_us;
-        if self.runs() || self.is_dead || context.now_us < installed_at_us {
+        let is_installed = context.exists(self.number) && installed_at_us <= context.now_us;
+        if self.runs() || self.is_dead || !is_installed {
             return;
         }
         self.life += 1;
@@ -142,9 +146,16 @@ impl Node {
             return;
         }
         let (chain, mut restored) = (config.chain, restored.clone());
+        let identity = (config.validator, config.key.public());
         let Some(mistake) = mistakes::at_start(&mut config, &mut restored, &mut prng) else {
             return;
         };
+        // A stored state may not know a later validator yet, and forgets one that has left.
+        let is_known = identity.0 < context.cluster.replicas()
+            && context.rosters[&chain].now.is_member(identity.0);
+        if !is_known && identity != (config.validator, config.key.public()) {
+            return;
+        }
         match Replica::new(config, self.genesis(context), restored) {
             Ok(_) => {
                 let text = format!("node {} starts chain {chain} with {mistake}", self.number);
@@ -186,7 +197,8 @@ impl Node {
     /// The operating system tells some peers that the process has ended.
     fn tell_peers(&self, context: &mut Context) {
         for (chain, peer) in context.cluster.hosted(self.number).to_vec() {
-            for other in (0..context.cluster.replicas()).filter(|other| *other != peer) {
+            let placed = context.cluster.placed(chain).to_vec();
+            for other in placed.into_iter().filter(|other| *other != peer) {
                 if context.process_prng.happens(END_IS_TOLD) {
                     let is_late = context.process_prng.happens(END_TOLD_LATE);
                     let longest = if is_late { RESTART_US_MAX } else { END_TOLD_US_MAX };

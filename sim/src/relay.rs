@@ -107,16 +107,16 @@ impl Relay {
         if is_stale {
             return;
         }
-        let replicas = context.cluster.replicas();
         let channel_relay = &mut self.channel_relays[channel];
-        if !context.is_relayed(channel_relay.from) || !context.is_relayed(channel_relay.to) {
+        let ChannelRelay { from, to, leader, turn, .. } = *channel_relay;
+        if !context.is_relayed(from) || !context.is_relayed(to) {
             return self.pause(channel, NEW_CHAINS_US_MAX, context);
         }
         if channel_relay.call != 0 {
             // There was no answer: try another replica.
-            channel_relay.turn = (channel_relay.turn + 1) % replicas;
+            channel_relay.turn = context.cluster.placed_after(from, turn);
             if channel_relay.carried.is_some() || channel_relay.cursor.is_none() {
-                channel_relay.leader = (channel_relay.leader + 1) % replicas;
+                channel_relay.leader = context.cluster.placed_after(to, leader);
                 channel_relay.cursor = None;
             }
             channel_relay.carried = None;
@@ -150,8 +150,8 @@ impl Relay {
                 self.pause(channel, 0, context);
             }
             Answer::Error(NodeError::NotLeader { leader: hint, .. }) => {
-                let replicas = context.cluster.replicas();
-                channel_relay.leader = hint.unwrap_or((channel_relay.leader + 1) % replicas);
+                let next = context.cluster.placed_after(channel_relay.to, channel_relay.leader);
+                channel_relay.leader = hint.unwrap_or(next);
                 channel_relay.carried = None;
                 self.pause(channel, 20_000, context);
             }
@@ -214,7 +214,7 @@ impl Relay {
         channel_relay.step += 1;
         let (relay, life, step) = (self.number, self.life, channel_relay.step);
         context.after(timeout_us, Event::RelayDue { relay, life, channel, step });
-        let node = context.cluster.home(chain, validator);
+        let node = context.cluster.home(chain, context.cluster.placed_from(chain, validator));
         let from = Place::Relay(self.number);
         context.send(from, Place::Node(node), Event::Call { node, from, call, chain, ask });
     }

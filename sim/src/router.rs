@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::terms::PaymentTerms;
-use tributary_chain::{Action, Operation};
 use tributary_decisions::router::quota::Quota;
 use tributary_decisions::router::redirects::{Next, Redirects};
 use tributary_decisions::router::request_part::{RequestPart, payment_index};
@@ -215,14 +214,14 @@ impl Router {
         }
         self.has_asked = true;
         self.set_timer(ROUTES_US, ROUTES_TASK, 0, context);
-        self.routes_turn = (self.routes_turn + 1) % context.cluster.replicas();
+        self.routes_turn = context.cluster.placed_after(context.cluster.hf, self.routes_turn);
         self.routes_call = self.ask(context.cluster.hf, self.routes_turn, Ask::Routes, context);
     }
 
     /// Returns the number of the call.
     fn ask(&self, chain: ChainId, validator: u16, ask: Ask, context: &mut Context) -> u64 {
         let (from, call) = (Place::Router(self.number), context.next_call());
-        let node = context.cluster.home(chain, validator);
+        let node = context.cluster.home(chain, context.cluster.placed_from(chain, validator));
         context.send(from, Place::Node(node), Event::Call { node, from, call, chain, ask });
         call
     }
@@ -286,7 +285,9 @@ fn split(
 /// Whether the chain refuses a whole batch with this order. The order is sent anyway, but alone.
 fn goes_alone(order: &Order, context: &Context) -> bool {
     match &order.item {
-        Item::Do(Operation { action: Action::SetRules(_), .. }) => order.institution != BANK,
+        Item::Do(operation) if operation.action.named_chain().is_some() => {
+            order.institution != BANK
+        }
         _ => order.awaits_upgrade(&context.archive),
     }
 }

@@ -1,6 +1,8 @@
 //! The scenario of one run: topology, rules, load and faults. Everything is drawn from the seed
 //! unless the command line gives it.
 
+use std::num::NonZero;
+
 use tributary_ledger::Parameters;
 use tributary_ledger::rules_version::RULES_MAX;
 use tributary_replica::Limits;
@@ -24,6 +26,8 @@ const GROWTH: Chance = Chance::percent(25);
 const GROWS_AT_ONCE: Chance = Chance::percent(70);
 /// Longest id window of a run with growth, so that ids expire during moves.
 const GROWTH_WINDOW_S_MAX: u64 = 20;
+/// Ticks are most of the work in a calm run, so they are as rare as in production.
+const CALM_TICK_MS: u64 = 50;
 /// The last version of the rules without terms.
 const OLD_RULES_MAX: u64 = 5;
 
@@ -61,6 +65,8 @@ pub struct Scenario {
     pub merchants: u64,
     /// Mean time between two orders of one front-end.
     pub order_every_ms: u64,
+    /// Front-ends and the operator give orders this many times less often.
+    pub calm: u64,
     /// When front-ends place no new orders, if ever.
     pub sleep: Option<Sleep>,
 }
@@ -97,6 +103,8 @@ pub struct Overrides {
     /// Let some runs last many virtual minutes, most of them with pauses. Id windows pass, logs are
     /// cut many times, and chains become idle.
     pub long: bool,
+    /// Make orders this many times as rare and runs as many times as long. Faults stay as frequent.
+    pub calm: Option<NonZero<u64>>,
 }
 
 impl Scenario {
@@ -116,7 +124,8 @@ impl Scenario {
         let drawn = Profile::random(&mut faults);
         let mut load = root.fork("load");
         let is_long = given.long && root.fork("length").happens(LONG);
-        let times = if is_long { LONG_TIMES } else { 1 };
+        let calm = given.calm.map_or(1, NonZero::get);
+        let times = calm * if is_long { LONG_TIMES } else { 1 };
         let mut sleep = root.fork("sleep");
         let sleeps = given.long && sleep.happens(PAUSES[usize::from(!is_long)]);
         let mut rules = root.fork("rules");
@@ -146,12 +155,13 @@ impl Scenario {
             upgrades,
             growth,
             limits: limits(&mut root.fork("limits")),
-            tick_ms: shape.between(2, 5) * 10,
+            tick_ms: (shape.between(2, 5) * 10).max(if calm > 1 { CALM_TICK_MS } else { 0 }),
             election_ticks: u32::try_from(shape.between(10, 20)).unwrap_or(20),
             users: load.between(4, 8),
             // Splits need several merchants.
             merchants: load.between(1, 4) + if upgrades { 2 } else { 0 },
             order_every_ms: load.between(40, 400),
+            calm,
             sleep: sleeps.then(|| Sleep {
                 awake_ms: sleep.between(2, 20) * 1_000,
                 asleep_ms: sleep.between(5, 90) * 1_000,
@@ -183,6 +193,9 @@ impl Scenario {
         }
         if let Some(growth) = given.growth {
             command.push_str(&format!(" --growth {growth}"));
+        }
+        if let Some(calm) = given.calm {
+            command.push_str(&format!(" --calm {calm}"));
         }
         if given.wide {
             command.push_str(" --wide");

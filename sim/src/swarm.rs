@@ -31,6 +31,7 @@ pub struct Outcome {
     pub upgraded_ms: u64,
     pub virtual_ms: u64,
     pub blocks: u64,
+    pub orders: usize,
     /// Longest virtual time to recover after the faults, in ms.
     pub healing_ms_max: u64,
     pub tally: Tally,
@@ -97,6 +98,7 @@ fn add(
     sum.virtual_ms += report.virtual_ms;
     sum.upgraded_ms += report.upgraded_ms;
     sum.blocks += report.blocks;
+    sum.orders += report.orders;
     sum.healing_ms_max = sum.healing_ms_max.max(report.healing_ms.unwrap_or(0));
     sum.tally.add(&report.tally);
     let is_lowest = sum.failed.as_ref().is_none_or(|(other, _)| other.seed > scenario.seed);

@@ -10,6 +10,7 @@ mod operator;
 mod payments;
 mod shape;
 mod terms;
+mod validators;
 
 use std::collections::BTreeMap;
 
@@ -48,6 +49,7 @@ pub struct Workload {
     rules_due_us: BTreeMap<ChainId, u64>,
     /// When the operator next looks at the shape.
     shape_due_us: u64,
+    validators_due_us: u64,
     has_opened: bool,
     has_issued: bool,
 }
@@ -87,6 +89,7 @@ impl Workload {
             recent: Vec::new(),
             rules_due_us: operator::schedule(client, &mut prng.fork("operator"), context),
             shape_due_us: 0,
+            validators_due_us: 0,
             has_opened: false,
             has_issued: false,
         }
@@ -103,6 +106,8 @@ impl Workload {
         } else if !self.has_issued {
             self.has_issued = true;
             if is_first { self.issue_to_all_accounts(context) } else { Vec::new() }
+        } else if context.scenario.calm > 1 && self.prng.below(context.scenario.calm) > 0 {
+            Vec::new()
         } else {
             let count =
                 if self.prng.happens(BURST) { self.prng.between(2, BURST_ORDERS) } else { 1 };

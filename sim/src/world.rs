@@ -12,6 +12,7 @@ use crate::relay::Relay;
 use crate::router::Router;
 use crate::scenario::Scenario;
 use crate::trace::Place;
+use crate::validators::Roster;
 
 /// Virtual time within which the cluster must recover after the faults.
 pub const HEAL_US_MAX: u64 = 60_000_000;
@@ -76,8 +77,15 @@ impl World {
     /// The status of every replica, one line each.
     #[must_use]
     pub fn describe(&self) -> Vec<String> {
-        let mut lines = Vec::new();
-        for node in &self.nodes {
+        let rosters = self.context.rosters.iter().filter(|(_, it)| it.now.revision > 0);
+        let members = |(chain, Roster { now, .. }): (_, &Roster)| {
+            format!(
+                "chain {chain} has {:?}, decided {}, {:?}",
+                now.numbers, now.is_decided, now.change
+            )
+        };
+        let mut lines: Vec<_> = rosters.map(members).collect();
+        for node in self.nodes.iter().filter(|node| self.context.exists(node.number)) {
             if !node.runs() {
                 lines.push(format!("{} does not run, dead {}", node.place(), node.is_dead));
             }
@@ -132,6 +140,13 @@ impl World {
         Ok(())
     }
 
+    /// Makes the machines that the operator has put into the topology.
+    fn add_new_nodes(&mut self) {
+        for number in (0..self.context.cluster.node_count()).skip(self.nodes.len()) {
+            self.nodes.push(Node::new(number, &self.context));
+        }
+    }
+
     fn verdict(&self) -> Result<(), Violation> {
         self.context.checks.violation().map_or(Ok(()), |violation| Err(violation.clone()))
     }
@@ -178,6 +193,7 @@ impl World {
                     node.crash(context);
                 }
             }),
+            Event::SwitchOff { chain, validator } => self.switch_off(chain, validator),
             Event::Fault(index) => self.inject_fault(index),
             Event::FaultEnds(temporary_fault) => self.end_fault(temporary_fault),
             Event::Inspect => self.inspect(),
@@ -221,6 +237,7 @@ impl World {
     }
 
     pub(crate) fn with_node(&mut self, number: u16, act: impl FnOnce(&mut Node, &mut Context)) {
+        self.add_new_nodes();
         if let Some(node) = self.nodes.get_mut(usize::from(number)) {
             act(node, &mut self.context);
         }

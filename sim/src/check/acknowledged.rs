@@ -7,14 +7,12 @@ use tributary_chain::Header;
 use tributary_ledger::BlockOutcomes;
 use tributary_types::{BlockHeight, ChainId, OutcomeCode, Receipt};
 
-use crate::cluster::Cluster;
 use crate::disk::Disk;
 use crate::model::ids::is_kept;
 use crate::orders::OrderNumber;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Acknowledged {
-    quorum: usize,
     blocks: BTreeMap<(ChainId, BlockHeight), Block>,
     /// The highest block of which receipts were sent.
     told: BTreeMap<ChainId, BlockHeight>,
@@ -37,14 +35,11 @@ struct Block {
     header: Header,
     body: Vec<u8>,
     receipts: Vec<Receipt>,
+    /// The nodes of the validators before this block.
+    nodes: Vec<u16>,
 }
 
 impl Acknowledged {
-    pub fn new(cluster: &Cluster) -> Self {
-        let quorum = usize::from(cluster.replicas() / 2 + 1);
-        Self { quorum, blocks: BTreeMap::new(), told: BTreeMap::new(), early: Vec::new() }
-    }
-
     pub fn height(&self, chain: ChainId) -> BlockHeight {
         self.told.get(&chain).copied().unwrap_or(BlockHeight::new(0))
     }
@@ -55,10 +50,11 @@ impl Acknowledged {
         header: &Header,
         body: &[u8],
         outcomes: &BlockOutcomes,
+        nodes: Vec<u16>,
         disks: &[Disk],
     ) -> Result<(), String> {
         let (header, body, receipts) = (header.clone(), body.to_vec(), outcomes.receipts.clone());
-        self.blocks.insert((header.chain, header.height), Block { header, body, receipts });
+        self.blocks.insert((header.chain, header.height), Block { header, body, receipts, nodes });
         std::mem::take(&mut self.early).into_iter().try_for_each(|told| self.told(told, disks))
     }
 
@@ -76,9 +72,11 @@ impl Acknowledged {
             return Err(format!("{}: sent {receipts:?}, the block has {stands:?}", place()));
         }
         let holds = |disk: &&Disk| disk.holds_block(&block.header, &block.body);
-        let durable = disks.iter().filter(holds).count();
-        if durable < self.quorum {
-            return Err(format!("{}: sent when durable on {durable} of {}", place(), self.quorum));
+        let of_members = block.nodes.iter().filter_map(|node| disks.get(usize::from(*node)));
+        let quorum = block.nodes.len() / 2 + 1;
+        let durable = of_members.filter(holds).take(quorum).count();
+        if durable < quorum {
+            return Err(format!("{}: sent when durable on {durable} of {quorum}", place()));
         }
         let highest = self.told.entry(chain).or_insert(height);
         *highest = height.max(*highest);

@@ -1,13 +1,11 @@
 //! A certificate is valid: it is for one header and has votes of a quorum of distinct validators of
-//! the chain. This code is independent of the production code that verifies certificates.
+//! the header's set. This code is independent of the production code that verifies certificates.
 
 use std::collections::BTreeSet;
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Certificate, Header, ValidatorSet};
 use tributary_types::Hash;
-
-use crate::cluster::Cluster;
 
 #[derive(Debug, Default)]
 pub struct Certificates {
@@ -17,16 +15,16 @@ pub struct Certificates {
 }
 
 impl Certificates {
-    /// Checks a certificate that a replica reports. `hash` is that of its header.
+    /// Checks a certificate that a replica reports. `hash` and `set` are those of its header.
     pub fn certified(
         &mut self,
         header: &Header,
         hash: &Hash,
         certificate: &Certificate,
-        cluster: &Cluster,
+        set: Option<&ValidatorSet>,
     ) -> Result<(), String> {
         let place = || format!("chain {} height {}", header.chain, header.height);
-        let set = cluster.set(header.chain).ok_or_else(|| format!("{}: no such chain", place()))?;
+        let set = set.ok_or_else(|| format!("{}: no succession leads to its set", place()))?;
         let mut signers = BTreeSet::new();
         for vote in &certificate.votes {
             if !self.signs(vote, hash, set) || !signers.insert(vote.validator) {

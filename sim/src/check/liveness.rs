@@ -1,10 +1,12 @@
 //! After the faults, the cluster recovers: all orders are decided, all statements have reached the
 //! HF chain, all channels are empty, all replicas are equal, upgrades are complete, holds have
 //! ended without further orders, and the block time of idle chains advances on request. All moves
-//! end and all added chains become active, even beside one that never comes up.
+//! end and all added chains become active, even beside one that never comes up. Every change of
+//! validators ends, and those that have left become safe to switch off.
 
 use std::collections::BTreeMap;
 
+use tributary_ledger::Validators;
 use tributary_ledger::shape::ShapeView;
 use tributary_types::ChainId;
 
@@ -30,6 +32,7 @@ pub fn unfinished(cluster: &ClusterView<'_>) -> Option<String> {
 #[must_use]
 pub fn under_way(cluster: &ClusterView<'_>) -> Option<String> {
     undecided(cluster)
+        .or_else(|| changing_validators(cluster.context))
         .or_else(|| unequal(cluster))
         .or_else(|| unsettled(cluster))
         .or_else(|| not_upgraded(cluster.context))
@@ -42,6 +45,16 @@ fn growing(context: &Context) -> Option<String> {
     let joins = joining.iter().any(|it| !context.is_abandoned(it.chain));
     (joins || !moves.is_empty() || step.is_some())
         .then(|| format!("the shape still changes: {joining:?}, {moves:?}, {step:?}"))
+}
+
+fn changing_validators(context: &Context) -> Option<String> {
+    context.rosters.iter().find_map(|(chain, roster)| {
+        let (Validators { numbers, change, .. }, placed) =
+            (&roster.now, context.cluster.placed(*chain));
+        (change.is_some() || numbers != placed).then(|| {
+            format!("chain {chain} has {numbers:?} and {change:?}; running are {placed:?}")
+        })
+    })
 }
 
 fn not_upgraded(context: &Context) -> Option<String> {
@@ -97,8 +110,8 @@ fn unequal(cluster: &ClusterView<'_>) -> Option<String> {
             }
         }
     }
-    let quorum = usize::from(context.cluster.replicas() / 2 + 1);
-    let short = alive.iter().find(|(_, count)| **count < quorum);
+    let short =
+        alive.iter().find(|(chain, count)| **count < context.rosters[chain].now.set.quorum());
     short.map(|(chain, count)| format!("chain {chain} has {count} replicas left"))
 }
 

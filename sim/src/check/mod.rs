@@ -8,7 +8,8 @@
 //! | --- | --- |
 //! | agreement | replicas execute equal headers at every height; block time never goes back |
 //! | time | one wrong clock cannot move block time into the future |
-//! | certificates | a certificate is for an executed header, signed by a quorum of the chain |
+//! | certificates | a certificate is for an executed header, signed by a quorum of its set |
+//! | validators | they change by an operator's order, one at a time; a quorum signs the next set |
 //! | once | an id moves money at most once; a replay returns the first outcome |
 //! | once per payer | an id is decided once for each payer, over all chains |
 //! | places | an account is live in exactly one place, with the totals that its outcomes give |
@@ -58,6 +59,7 @@ mod state;
 mod status;
 mod terms;
 mod time;
+mod validators;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -117,6 +119,7 @@ pub struct Checks {
     violation: Option<Violation>,
     agreement: agreement::Agreement,
     certificates: certificates::Certificates,
+    validators: validators::ValidatorChecks,
     once: once::Once,
     accounts: accounts::AccountChecks,
     order: order::RequestOrder,
@@ -150,6 +153,7 @@ impl Checks {
             violation: None,
             agreement: agreement::Agreement::new(cluster),
             certificates: certificates::Certificates::default(),
+            validators: validators::ValidatorChecks::new(cluster),
             once: once::Once::default(),
             accounts: accounts::AccountChecks::new(cluster),
             order: order::RequestOrder::default(),
@@ -159,7 +163,7 @@ impl Checks {
             conservation: conservation::Conservation::new(every),
             predicted: (!scenario.growth).then(|| model::Predicted::new(cluster, every)),
             balances: balances::Balances::new(cluster),
-            acknowledged: acknowledged::Acknowledged::new(cluster),
+            acknowledged: acknowledged::Acknowledged::default(),
             concluded: concluded::Concluded::new(scenario),
             bounds: bounds::Bounds::new(scenario),
             proofs: proofs::Proofs::new(cluster, every),
@@ -211,7 +215,7 @@ impl Checks {
     }
 
     /// A replica executed a block. Its ledger may have executed later ones already.
-    pub fn executed(&mut self, block: &ExecutedBlock, witness: &Witness<'_>) {
+    pub fn executed(&mut self, block: &ExecutedBlock, witness: &Witness<'_>, cluster: &Cluster) {
         let header = &block.header;
         let Witness { node, now, ledger, disks } = *witness;
         match self.agreement.executed(header, node) {
@@ -234,8 +238,12 @@ impl Checks {
             let checked = terms.executed(header, &body, &block.outcomes, &mut self.tally);
             self.report(checked);
         }
-        let told = self.acknowledged.executed(header, &block.body, &block.outcomes, disks);
+        let members = self.validators.present(header.chain).into_iter().flat_map(|it| &it.numbers);
+        let nodes = members.map(|number| cluster.home(header.chain, *number)).collect();
+        let told = self.acknowledged.executed(header, &block.body, &block.outcomes, nodes, disks);
         self.check("acknowledged", told);
+        let validators = self.validators.executed(header, &body, &block.outcomes, &mut self.tally);
+        self.report(validators.map_err(Violation::at("validators", header)));
         self.check_model(|model| model.executed(header, &body, &block.outcomes));
         self.concluded.executed(header, &body, &block.outcomes);
         self.auditor.executed(block);
@@ -247,6 +255,8 @@ impl Checks {
 
     /// Checks the newest state of a chain.
     fn state(&mut self, ledger: &Ledger) {
+        let validators = self.validators.state(ledger);
+        self.report(validators.map_err(Violation::at("validators", ledger.header())));
         let channels = self.channels.state(ledger);
         self.check("channels", channels);
         let conservation = self.conservation.state(ledger);
@@ -292,7 +302,6 @@ impl Checks {
         &mut self,
         header: &Header,
         certificate: &Certificate,
-        cluster: &Cluster,
         node: u16,
         ledger: &Ledger,
     ) {
@@ -301,7 +310,8 @@ impl Checks {
         let audited = self.auditor.certified(header, certificate, ledger);
         self.check("proofs", audited);
         let hash = self.agreement.hash(header);
-        let certified = self.certificates.certified(header, &hash, certificate, cluster);
+        let set = self.validators.signers(header).map(|members| &members.set);
+        let certified = self.certificates.certified(header, &hash, certificate, set);
         self.check("certificates", certified);
         let known = self.agreement.known(header, node);
         self.check("certificates", known);

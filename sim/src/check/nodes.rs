@@ -1,7 +1,9 @@
 //! Calls the checkers for what a node process does beside executing: it saves, sends and starts.
 
+use tributary_chain::Header;
 use tributary_ledger::Ledger;
 use tributary_replica::ReplicaStatus;
+use tributary_replica::peer::ChangeNotice;
 use tributary_replica::store::Checkpoint;
 use tributary_types::ChainId;
 
@@ -30,6 +32,19 @@ impl Checks {
                 sent.map_err(|text| format!("node {node} chain {chain}: {text}")),
             );
         }
+    }
+
+    /// A validator tells the others that it is ready for a change.
+    pub fn change_notice(&mut self, chain: ChainId, notice: &ChangeNotice) {
+        if notice.signature.is_some() {
+            self.check("validators", self.validators.signed(chain, notice.revision));
+        }
+    }
+
+    /// The numbers of the validators that sign a header.
+    #[must_use]
+    pub fn signers(&self, header: &Header) -> Option<&[u16]> {
+        Some(&self.validators.signers(header)?.numbers)
     }
 
     pub fn damage(&mut self, node: u16, chain: ChainId) {

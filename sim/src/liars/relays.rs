@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::channel::{channels_root, extend_digest, message_hash};
-use tributary_chain::{Certificate, Delivery, DenseTree};
+use tributary_chain::succession::Succession;
+use tributary_chain::{Delivery, DenseTree, ValidatorSet};
 use tributary_types::{BlockHeight, Hash};
 
 use super::messages::forge_message;
+use super::validators::Liar;
 use super::{KEPT_MAX, lying_validator};
-use crate::cluster::{strangers_key, validator_key};
+use crate::cluster::strangers_key;
 use crate::context::Context;
 use crate::prng::Prng;
 
@@ -97,12 +99,16 @@ fn lie(honest: &Arc<Delivery>, other: Delivery, context: &mut Context) -> (&'sta
 
 fn lie_about_signers(drawn: u64, lie: &mut Delivery, context: &mut Context) -> &'static str {
     match drawn {
+        11 | 12 if context.scenario.growth && context.liar_prng.below(2) == 0 => {
+            forge_succession(lie, context);
+            "lie: a set that no quorum named"
+        }
         11 => {
             forge_header(lie, None, context);
             "lie: a header that strangers signed"
         }
         12 => {
-            forge_header(lie, lying_validator(context), context);
+            forge_header(lie, lying_validator(&lie.header, context), context);
             "lie: a header that one validator signed"
         }
         13 => {
@@ -133,7 +139,7 @@ fn drop_message(lie: &mut Delivery, prng: &mut Prng) {
 
 /// Forges a header that commits to the forged messages, and signs it with unregistered keys. With
 /// `member`, that validator makes its own signature or all of them.
-fn forge_header(lie: &mut Delivery, member: Option<u16>, context: &mut Context) {
+fn forge_header(lie: &mut Delivery, member: Option<Liar>, context: &mut Context) {
     let prng = &mut context.liar_prng;
     let (from, to) = (lie.header.chain, lie.leaf.peer);
     forge_message(lie, prng);
@@ -153,15 +159,30 @@ fn forge_header(lie: &mut Delivery, member: Option<u16>, context: &mut Context) 
     lie.header.channels_root = channels_root(&lie.channels);
     lie.header.height = BlockHeight::new(lie.header.height.get() + prng.below(3));
     let hash = lie.header.hash(&context.cluster.hash);
-    let chain = lie.header.chain;
     let signs_all = lie.header.height.get().is_multiple_of(2);
     let sign = |index: u16| match member {
-        Some(member) if signs_all || index == member => {
-            Vote::sign(member, &validator_key(chain, member), &hash)
-        }
+        Some(member) if signs_all || index == member.index => member.sign(&hash),
         _ => Vote::sign(index, &strangers_key(u32::from(index)), &hash),
     };
-    lie.certificate = Certificate::new((0..context.cluster.replicas()).map(sign).collect());
+    let count = context.checks.signers(&lie.header).map_or(0, <[u16]>::len);
+    lie.certificate.votes = (0..).take(count).map(sign).collect();
+}
+
+/// Forges a header of a made-up next set. Of the true set, at most the liar signs the succession.
+fn forge_succession(lie: &mut Delivery, context: &mut Context) {
+    let (chain, liar) = (lie.header.chain, lying_validator(&lie.header, context));
+    let version = context.rosters[&chain].now.set.version() + 1;
+    let Ok(next) = ValidatorSet::new(version, vec![strangers_key(0).public()]) else { return };
+    forge_header(lie, None, context);
+    lie.header.validator_set = next.hash();
+    let cluster = &context.cluster.hash;
+    let signed = Succession::signing_hash(cluster, chain, &next);
+    let votes = match liar {
+        Some(liar) if context.liar_prng.below(2) == 0 => liar.sign_for_all(&signed),
+        _ => liar.iter().map(|liar| liar.sign(&signed)).collect(),
+    };
+    lie.certificate.successions.push(Succession { next, votes });
+    lie.certificate.votes = vec![Vote::sign(0, &strangers_key(0), &lie.header.hash(cluster))];
 }
 
 fn repeat_signer(lie: &mut Delivery) {

@@ -1,15 +1,14 @@
 //! A lying router uses a route table that is old or made up, and signs orders that were never
 //! placed. A lying validator proves a false table to others.
 
+use tributary_chain::Batch;
 use tributary_chain::batch::OwnerSignature;
-use tributary_chain::certificate::Vote;
-use tributary_chain::{Batch, Certificate};
 use tributary_ledger::RoutesProof;
 use tributary_routing::RouteTable;
 use tributary_types::{Hash, InstitutionId};
 
 use super::lying_validator;
-use crate::cluster::{Cluster, SHOPS, institution_key, strangers_key, validator_key};
+use crate::cluster::{Cluster, SHOPS, institution_key};
 use crate::context::Context;
 use crate::prng::{Chance, Prng};
 
@@ -63,10 +62,11 @@ fn other_table(cluster: &Cluster, version: u64, prng: &mut Prng) -> Option<Route
 
 /// The answer of a node to a request for the route table, which may be forged.
 pub fn proof(validator: u16, honest: RoutesProof, context: &mut Context) -> RoutesProof {
-    let lies = lying_validator(context) == Some(validator) && !context.healing;
-    if !lies || !context.liar_prng.happens(MISPROVES) {
+    let liar = lying_validator(&honest.header, context).filter(|liar| liar.number == validator);
+    let Some(liar) = liar.filter(|_| !context.healing && context.liar_prng.happens(MISPROVES))
+    else {
         return honest;
-    }
+    };
     let Context { cluster, liar_prng: prng, .. } = context;
     let version = honest.routes.version() + prng.below(4) - 1;
     let Some(routes) = other_table(cluster, version, prng) else { return honest };
@@ -78,18 +78,10 @@ pub fn proof(validator: u16, honest: RoutesProof, context: &mut Context) -> Rout
     if drawn > 1 {
         lie.header.state_root = lie.parts.root();
     }
-    let (chain, hash) = (lie.header.chain, lie.header.hash(&cluster.hash));
-    let own = Vote::sign(validator, &validator_key(chain, validator), &hash);
-    let made_up = |index: u16| match index == validator {
-        true => own,
-        false => Vote::sign(index, &strangers_key(u32::from(index)), &hash),
-    };
+    let hash = lie.header.hash(&cluster.hash);
     match drawn {
-        3 => lie.certificate = Certificate::new(vec![own; lie.certificate.votes.len()]),
-        4 => {
-            let votes = (0..cluster.replicas()).map(made_up).collect();
-            lie.certificate = Certificate::new(votes);
-        }
+        3 => lie.certificate.votes.fill(liar.sign(&hash)),
+        4 => lie.certificate.votes = liar.sign_for_all(&hash),
         _ => {}
     }
     context.trace.count("lie: a table with an invalid proof");

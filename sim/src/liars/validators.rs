@@ -15,11 +15,47 @@ use crate::prng::{Chance, Prng};
 /// A lying validator sends a certificate instead of a vote.
 const CERTIFIES: Chance = Chance::percent(35);
 
-/// The lying validator of each chain, if the chain tolerates one.
+/// A lying validator in one set.
+#[derive(Debug, Clone, Copy)]
+pub struct Liar {
+    chain: ChainId,
+    pub number: u16,
+    /// Its place in the set, which certificates name.
+    pub index: u16,
+    pub set_size: u16,
+}
+
+impl Liar {
+    /// Its vote in a certificate.
+    #[must_use]
+    pub fn sign(&self, hash: &Hash) -> Vote {
+        Vote::sign(self.index, &validator_key(self.chain, self.number), hash)
+    }
+
+    /// Its own vote, and made-up ones of all others.
+    #[must_use]
+    pub fn sign_for_all(&self, hash: &Hash) -> Vec<Vote> {
+        let in_the_name_of = |index: u16| match index == self.index {
+            true => self.sign(hash),
+            false => Vote::sign(index, &strangers_key(u32::from(index)), hash),
+        };
+        (0..self.set_size).map(in_the_name_of).collect()
+    }
+}
+
 #[must_use]
-pub fn lying_validator(context: &Context) -> Option<u16> {
-    let lies = context.scenario.profile.liars.validator != Chance::NEVER;
-    (lies && context.cluster.spare() > 0).then(|| context.cluster.replicas() - 1)
+pub fn has_lying_validators(context: &Context) -> bool {
+    context.scenario.profile.liars.validator != Chance::NEVER && context.cluster.spare() > 0
+}
+
+/// The lying validator among the signers of a header, if their set tolerates one.
+#[must_use]
+pub fn lying_validator(header: &Header, context: &Context) -> Option<Liar> {
+    let chain = header.chain;
+    let number = context.rosters.get(&chain).filter(|_| has_lying_validators(context))?.liar;
+    let numbers = context.checks.signers(header).filter(|numbers| numbers.len() > 2)?;
+    let (index, _) = (0..).zip(numbers).find(|(_, it)| **it == number)?;
+    Some(Liar { chain, number, index, set_size: u16::try_from(numbers.len()).ok()? })
 }
 
 /// The message of a validator, which may be forged.
@@ -29,21 +65,22 @@ pub fn message(hosted: &HostedReplica, honest: PeerMessage, context: &mut Contex
         PeerMessage::Vote(vote) if context.scenario.profile.liars.quorum && from > 0 => {
             PeerMessage::Vote(vote_of_a_quorum(chain, from, vote))
         }
-        PeerMessage::Vote(_) | PeerMessage::Certified(_) | PeerMessage::Snapshot(_)
-            if lies_now(from, context) =>
-        {
-            let executed = hosted.replica.ledger().header().clone();
-            lie(from, honest, executed, context)
+        PeerMessage::Vote(_) | PeerMessage::Certified(_) | PeerMessage::Snapshot(_) => {
+            let executed = hosted.replica.ledger().header();
+            match lies_now(from, executed, context) {
+                Some(liar) => lie(liar, honest, executed.clone(), context),
+                None => honest,
+            }
         }
         _ => honest,
     }
 }
 
 /// Forges a message. `executed` is the last executed header.
-fn lie(from: u16, honest: PeerMessage, executed: Header, context: &mut Context) -> PeerMessage {
+fn lie(from: Liar, honest: PeerMessage, executed: Header, context: &mut Context) -> PeerMessage {
     match honest {
         PeerMessage::Vote(vote) if !context.liar_prng.happens(CERTIFIES) => {
-            PeerMessage::Vote(forged_vote(from, vote, &executed, context))
+            PeerMessage::Vote(forged_vote(from.number, vote, &executed, context))
         }
         PeerMessage::Certified(CertifiedHeader { header, certificate }) => {
             let real = Some(certificate);
@@ -69,9 +106,10 @@ fn vote_of_a_quorum(chain: ChainId, from: u16, honest: HeaderVote) -> HeaderVote
     HeaderVote { header_hash, vote, ..honest }
 }
 
-fn lies_now(from: u16, context: &mut Context) -> bool {
+fn lies_now(from: u16, executed: &Header, context: &mut Context) -> Option<Liar> {
     let chance = context.scenario.profile.liars.validator;
-    !context.healing && lying_validator(context) == Some(from) && context.liar_prng.happens(chance)
+    let liar = lying_validator(executed, context).filter(|liar| liar.number == from)?;
+    (!context.healing && context.liar_prng.happens(chance)).then_some(liar)
 }
 
 fn forged_vote(
@@ -113,12 +151,11 @@ fn forged_vote(
 
 /// An invalid certificate for a true or changed header.
 fn forged_certificate(
-    from: u16,
+    from: Liar,
     mut header: Header,
     real: Option<Certificate>,
     context: &mut Context,
 ) -> CertifiedHeader {
-    let (chain, replicas) = (header.chain, context.cluster.replicas());
     let prng = &mut context.liar_prng;
     let drawn = prng.below(5);
     // True signatures are only a lie for another header.
@@ -127,23 +164,16 @@ fn forged_certificate(
         change(&mut header, prng);
     }
     let hash = header.hash(&context.cluster.hash);
-    let own = Vote::sign(from, &validator_key(chain, from), &hash);
-    let in_the_name_of = |validator: u16| match validator == from {
-        true => own,
-        false => Vote::sign(validator, &strangers_key(u32::from(validator)), &hash),
-    };
+    let own = from.sign(&hash);
     let (what, votes) = match (drawn, real) {
         (_, Some(real)) => ("lie: a certificate of another header", real.votes),
         (0, None) => ("lie: a certificate without votes", Vec::new()),
         (1, None) => ("lie: a certificate of too few", vec![own]),
         (2, None) => {
-            let votes = vec![own; usize::from(replicas)];
+            let votes = vec![own; usize::from(from.set_size)];
             ("lie: a certificate with one vote repeated", votes)
         }
-        _ => {
-            let votes = (0..replicas).map(in_the_name_of).collect();
-            ("lie: a certificate with made-up signatures", votes)
-        }
+        _ => ("lie: a certificate with made-up signatures", from.sign_for_all(&hash)),
     };
     context.trace.count(what);
     CertifiedHeader { header, certificate: Certificate::new(votes) }

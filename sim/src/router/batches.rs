@@ -127,7 +127,7 @@ impl Router {
             NextStep::SameReplica { wait_ms } => wait_ms * 1_000,
             NextStep::OtherReplica(hint) => {
                 let leader = self.leaders.entry(batch.chain).or_insert(0);
-                *leader = hint.unwrap_or((*leader + 1) % context.cluster.replicas());
+                *leader = hint.unwrap_or(context.cluster.placed_after(batch.chain, *leader));
                 PAUSE_US_MAX
             }
         };

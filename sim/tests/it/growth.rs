@@ -19,6 +19,12 @@ fn the_operator_completes_every_kind_of_order() {
         "growth: hold moved",
         "growth: key moved",
         "moved: sent on",
+        "validators: addition completed",
+        "validators: replacement completed",
+        "validators: removal completed",
+        "validators: change aborted",
+        "validators: never comes",
+        "validators: switched off",
     ];
     for seed in 201..=220 {
         let report = run(&Scenario::draw(seed, &given), false).unwrap();

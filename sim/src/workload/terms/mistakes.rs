@@ -153,10 +153,12 @@ fn forge(proof: &mut ProvedPayment, level: u64, context: &Context) -> Option<()>
     let height = BlockHeight::new(signed.height.get() - 1);
     proof.header = Header { receipts_root: receipts_root(&proof.tree), height, ..signed.clone() };
     let hash = proof.header.hash(&context.cluster.hash);
-    let sign = |chain, validator| Vote::sign(validator, &validator_key(chain, validator), &hash);
+    let numbers = context.checks.signers(&signed)?;
+    let key = |chain, index| validator_key(chain, numbers[usize::from(index)]);
+    let sign = |chain, index| Vote::sign(index, &key(chain, index), &hash);
     let votes = &mut proof.certificate.votes;
     // One validator helps, unless it alone is a quorum.
-    let helper = (context.cluster.replicas() > 1).then(|| sign(signed.chain, votes[0].validator));
+    let helper = (numbers.len() > 1).then(|| sign(signed.chain, votes[0].validator));
     match level {
         2 => {}
         3 => proof.descendants = vec![signed],
