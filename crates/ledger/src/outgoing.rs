@@ -10,8 +10,11 @@ use tributary_types::{AccountId, ChainId, Hash};
 use crate::ledger::{ChainState, Ledger};
 use crate::proof::{ProvedLeaf, RoutesProofParts, StateProofParts};
 
-/// Most bytes of messages and hashes in one delivery. The rest of it is for the proof.
-const SLICE_BYTES_MAX: usize = DELIVERY_BYTES_MAX - (16 << 10);
+/// How many bytes of messages and hashes fit into a delivery of `bytes_max`.
+const fn room_for_messages(bytes_max: usize, has_successions: bool) -> usize {
+    let successions = if has_successions { SUCCESSIONS_BYTES_MAX } else { 0 };
+    bytes_max.saturating_sub(DELIVERY_PROOF_BYTES_MAX + successions)
+}
 
 /// The part of a delivery that the ledger has, as of its last block. Header and certificate are
 /// missing.
@@ -58,12 +61,11 @@ impl Ledger {
     /// the peer has acknowledged them.
     #[must_use]
     pub fn outgoing(&self, peer: ChainId, after: u64, bytes_max: usize) -> Option<Outgoing> {
-        let (successions, reserved) = match self.core.is_uninformed(peer) {
-            true => (self.validators().successions.clone(), SUCCESSIONS_BYTES_MAX),
-            false => (Vec::new(), 0),
-        };
-        let bytes_max = bytes_max.saturating_sub(DELIVERY_PROOF_BYTES_MAX + reserved);
-        let slice = self.core.channels.outbox(peer)?.slice(after, bytes_max)?;
+        let is_uninformed = self.core.is_uninformed(peer);
+        let successions =
+            if is_uninformed { self.validators().successions.clone() } else { Vec::new() };
+        let room = room_for_messages(bytes_max, is_uninformed);
+        let slice = self.core.channels.outbox(peer)?.slice(after, room)?;
         let (leaf, path, channels) = self.core.channels.prove(peer)?;
         Some(Outgoing {
             first_sequence: slice.first_sequence,
@@ -83,8 +85,7 @@ impl Ledger {
         let outbox = self.core.channels.outbox(peer)?;
         let after = after.max(outbox.acknowledged_sequence());
         // The header may be from a time when the peer still needed the successions.
-        let reserved = DELIVERY_PROOF_BYTES_MAX + SUCCESSIONS_BYTES_MAX;
-        let mut slice = outbox.slice(after, SLICE_BYTES_MAX - reserved)?;
+        let mut slice = outbox.slice(after, room_for_messages(DELIVERY_BYTES_MAX, true))?;
         let wanted = usize::try_from(through.saturating_sub(after)).unwrap_or(usize::MAX);
         slice.messages.truncate(wanted);
         slice.tail.truncate(wanted - slice.messages.len());

@@ -1,13 +1,15 @@
 //! Chains change their validators, and peers and proofs follow.
 
 use tributary_chain::certificate::Vote;
+use tributary_chain::channel::DELIVERY_BYTES_MAX;
+use tributary_chain::operation::{INSTITUTION_KEYS_MAX, InstitutionEntry, RegistryChange};
 use tributary_chain::succession::{
     ChangeValidators, NewValidator, SUCCESSIONS_BYTES_MAX, Succession, ValidatorChange,
     ValidatorOrder, ValidatorStep,
 };
-use tributary_chain::{CertificateError, InboxError};
+use tributary_chain::{CertificateError, Delivery, InboxError};
 use tributary_ledger::Validators;
-use tributary_types::{Encode as _, PublicKey};
+use tributary_types::{Encode as _, InstitutionId, PublicKey};
 
 use super::*;
 
@@ -58,6 +60,23 @@ impl World {
             .order_validators(chain, change(chain, Some(now.next_number), Some(now.numbers[0])));
         self.carry_out_change(chain);
         code
+    }
+
+    /// Returns how many validators were replaced.
+    fn replace_until_refused(&mut self, chain: ChainId) -> u16 {
+        let mut count = 0;
+        while self.order_validators(chain, change(chain, Some(count + 3), Some(count))) == Committed
+        {
+            for _ in 0..2 {
+                let now = self.validators(chain);
+                let switch = ValidatorStep::Switch(self.succession(chain, now.set.quorum()));
+                for step in [ValidatorStep::Decide(now.revision), switch] {
+                    self.block_with_step(chain, Vec::new(), Vec::new(), Some(step));
+                }
+            }
+            count += 1;
+        }
+        count
     }
 }
 
@@ -216,21 +235,44 @@ fn wrong_orders_are_refused_and_repeated_ones_change_nothing() {
 #[test]
 fn more_than_a_hundred_replacements_fit_a_delivery() {
     let mut world = World::upgraded(1, Parameters::default());
-    let mut count = 0;
-    while world.order_validators(ONE, change(ONE, Some(count + 3), Some(count))) == Committed {
-        for _ in 0..2 {
-            let now = world.validators(ONE);
-            let switch = ValidatorStep::Switch(world.succession(ONE, now.set.quorum()));
-            for step in [ValidatorStep::Decide(now.revision), switch] {
-                world.block_with_step(ONE, Vec::new(), Vec::new(), Some(step));
-            }
-        }
-        count += 1;
-    }
+    let count = world.replace_until_refused(ONE);
     assert!(count > 100, "{count}");
     let Certificate { successions, .. } = world.delivery(ONE, HF).certificate;
     assert!(successions.to_bytes().len() <= SUCCESSIONS_BYTES_MAX);
     world.carry(ONE, HF).unwrap();
+}
+
+#[test]
+fn a_full_delivery_has_room_for_the_most_successions() {
+    let mut world = World::upgraded(1, Parameters::default());
+    world.replace_until_refused(HF);
+    // Each is a message of 2 KiB.
+    let register = |number: u32| {
+        let key = |index| institution_key(InstitutionId::new(number << 8 | index)).public();
+        Action::Register(RegistryChange::Institution(InstitutionEntry {
+            id: InstitutionId::new(number),
+            name: format!("bank-{number}").parse().unwrap(),
+            keys: (0..).take(INSTITUTION_KEYS_MAX).map(key).collect(),
+            operator: false,
+        }))
+    };
+    let items: Vec<_> = (100..600).map(|it| Item::Do(world.operation(register(it)))).collect();
+    for part in items.chunks(100) {
+        assert!(world.submit(HF, part).iter().all(|receipt| receipt.code == Committed));
+    }
+
+    let of_ledger = world.delivery(HF, ONE);
+    let (after, through) = (world.received(ONE, HF), of_ledger.leaf.sent_sequence);
+    let slice = world.ledger(HF).messages_through(ONE, after, through).unwrap();
+    let of_node = Delivery { messages: slice.messages, tail: slice.tail, ..of_ledger.clone() };
+    for delivery in [&of_ledger, &of_node] {
+        let bytes = delivery.to_bytes().len();
+        assert!(!delivery.tail.is_empty(), "all messages fit");
+        assert!((DELIVERY_BYTES_MAX - (16 << 10)..=DELIVERY_BYTES_MAX).contains(&bytes), "{bytes}");
+    }
+    world.deliver(ONE, of_node).unwrap();
+    world.carry(HF, ONE).unwrap();
+    assert_eq!(world.received(ONE, HF), through);
 }
 
 #[test]
