@@ -1,5 +1,6 @@
 //! An operator adds chains and moves slots while a cluster runs.
 
+mod import;
 mod placement;
 mod validators;
 
@@ -11,46 +12,8 @@ use tributary_client::{Amount, Instruction, Key, PaymentDraft, SigningKey, Verdi
 use tributary_service::Topology;
 
 use crate::cluster::{Cluster, SMALL, scratch, shown, text, wait_until};
-use crate::data::payments;
-use crate::import::check_totals;
 
 const WAIT: Duration = Duration::from_secs(120);
-
-#[test]
-fn an_import_is_right_to_the_penny_while_slots_move_validators_change_and_processes_die() {
-    let files = scratch();
-    let data = payments(files.path());
-    let cluster = Cluster::up(&["--chains", "2"]);
-    cluster.says("chain add", 0, &["Chain 4 is active"]);
-    let mut import = cluster.spawn(&["--output", "json", "import", shown(&data.path)]);
-    let steps = [
-        ("split 1 --into 4", "relay-1"),
-        ("drain 2", "shard-4-1"),
-        ("move --slots 0-5000,9000-12000 --to 2", "hf-1"),
-        ("drain 4", "shard-1"),
-    ];
-    for (number, (order, victim)) in steps.iter().cycle().enumerate() {
-        if number >= steps.len() && import.try_wait().expect("a child").is_some() {
-            break;
-        }
-        cluster.says(&format!("chain {order} --rate 2000 --no-wait"), 0, &[]);
-        if number < steps.len() {
-            cluster.signal(victim, Signal::SIGKILL);
-            let chain = [1, 3, 2, 4][number];
-            cluster.says(&format!("validator replace 1 --chain {chain}"), 0, &["safe to switch"]);
-        }
-        wait_until(order, WAIT, || {
-            cluster.run(&["books"]);
-            cluster.json(&["operations"]).as_array().expect("a list").is_empty()
-        });
-    }
-    let output = import.wait_with_output().expect("the import ends");
-    assert!(output.status.success(), "{}", text(&output.stderr));
-    check_totals(&cluster, &data.totals);
-    let again = cluster.json(&["import", shown(&data.path)]);
-    assert_eq!(again["submitted"], 0, "{again}");
-    assert_eq!(again["outcomes"]["committed"], data.rows, "{again}");
-}
 
 #[test]
 fn everything_of_an_account_works_after_its_move_and_a_restart() {
