@@ -26,7 +26,8 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
         return Err(NodeError::Unavailable("the state has moved on: ask again".to_owned()));
     }
     if let Some(account) = account_of(read).filter(|account| ledger.is_elsewhere(*account)) {
-        let reason = format!("account {account} is not on chain {}; connect again", ledger.chain());
+        let (chain, next) = (ledger.chain(), "connect again, or upgrade the client");
+        let reason = format!("account {account} is not on chain {chain}; {next}");
         return Err(NodeError::Refused(outdated::text(&reason)));
     }
     let named = if let StateRead::LastEntry(id) = read { Some(*id) } else { account_of(read) };

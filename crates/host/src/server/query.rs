@@ -42,8 +42,10 @@ impl Queries {
         // The replica may have been behind the upgrade of its rules at the first check.
         let reader = check(as_of)?;
         if query.needs_all_chains() && chains < as_of.chains_needed {
+            // The first release shows this as the error of a transfer or refund that it waits for.
             return Err(NodeError::Refused(outdated::text(
-                "this read needs a client and a router that follow them (rules version 7)",
+                "this read needs a client and a router that follow them (rules version 7). A payment \
+                 that was submitted may be paid: repeat it only with its id",
             )));
         }
         let submitter = match reader {
