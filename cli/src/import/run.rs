@@ -20,7 +20,7 @@ use super::journal::Journal;
 use super::no_journal;
 use super::plan::plan;
 use super::rows::{BadRow, Row, RowKind, Rows, read};
-use super::setup::{asset, open, openings, use_placed_id};
+use super::setup::{asset, open, openings, replace_wrong_issuers, use_placed_id};
 use super::submit::{Item, submit};
 use crate::arguments::ImportArguments;
 use crate::names::customers;
@@ -72,6 +72,7 @@ pub async fn run(
 
     let mut items = rows.rows.iter().map(|row| item(&client, row)).collect::<Result<Vec<_>>>()?;
     let mut funding = openings(&client, &plan, openings_wanted, &digest(&rows.rows))?;
+    replace_wrong_issuers(&client, &mut journal, &funding)?;
     check_known(&journal, &rows.rows, &items, &funding)?;
     if journal.is_empty() {
         no_journal::warn(&client, &plan, arguments.yes).await?;

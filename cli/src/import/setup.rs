@@ -5,9 +5,10 @@ use std::collections::HashMap;
 use anyhow::{Context, Error, Result, anyhow, bail};
 use tributary_client::{
     AccountId, AccountName, AssetCode, AssetId, Client, FloatPolicy, NewUser, OperationError,
-    OutcomeCode, Payment, PaymentDraft, PaymentKind, reference_of,
+    OutcomeCode, Payment, PaymentDraft, PaymentKind, new_payment_id, reference_of,
 };
 
+use super::journal::Journal;
 use super::plan::{Opening, Plan, PlannedAccount};
 use super::run::content_of;
 use super::submit::Item;
@@ -55,6 +56,35 @@ pub fn use_placed_id(client: &Client, placed: &PlacedIds, item: &mut Item) {
         (None, None) => return,
     };
     item.draft = PaymentDraft::new(kind, debit, credit, amount, asset).with_reference(reference);
+}
+
+/// An import of the first release names the wrong issuer for a customer that has moved. No chain ever
+/// executes that payment, so its reference goes to the right one.
+pub fn replace_wrong_issuers(
+    client: &Client,
+    journal: &mut Journal,
+    funding: &[Item],
+) -> Result<()> {
+    for item in funding {
+        let open = journal.entry(&item.reference).filter(|entry| entry.outcome.is_none());
+        let Some(other) = open.map(|entry| entry.content).filter(|it| *it != item.content) else {
+            continue;
+        };
+        let payment = *item.draft.payment();
+        let content_with = |chain| {
+            content_of(&Payment { debit: client.issuer(payment.asset, chain), ..payment }.into())
+        };
+        if client
+            .routes()
+            .user_chains()
+            .into_iter()
+            .chain(client.chain_ids())
+            .any(|it| content_with(it) == other)
+        {
+            journal.assign(&item.reference, new_payment_id(), item.content)?;
+        }
+    }
+    Ok(())
 }
 
 async fn open_merchants(client: &Client, merchants: &[PlannedAccount]) -> Result<()> {

@@ -7,7 +7,9 @@ use nix::sys::signal::Signal;
 
 use super::mixed::MixedCluster;
 use super::release::Programs;
-use crate::cluster::{Cluster, SMALL, scratch, text, wait_until};
+use crate::cluster::{Cluster, SMALL, scratch, shown, text, wait_until};
+use crate::data::sample_rows;
+use crate::import::check_totals;
 
 #[test]
 fn the_upgrade_waits_for_every_replica_and_old_front_ends_and_relays_go_on() {
@@ -52,6 +54,21 @@ fn old_front_ends_of_a_grown_cluster_pay_and_get_no_wrong_answer() {
         assert!(!output.status.success(), "{read:?}");
         assert!(text(&output.stderr).contains("slots have moved"), "{}", released.failure(&output));
     }
+
+    let fails = |line: &[&str], sentence: &str| {
+        let output = released.run_raw(cluster.path(), line);
+        let said = released.failure(&output);
+        assert!(output.status.code() == Some(1) && said.contains(sentence), "{said}");
+    };
+    fails(&["payment", id], "A payment that was submitted may be paid");
+    fails(&["pay", "issuer", "ann", "100"], "wrong_chain");
+    cluster.says("account ann", 0, &["balance 99.00 GBP"]);
+    let data = sample_rows(files.path(), 40);
+    fails(&["import", shown(&data.path)], "wrong_chain");
+    assert_eq!(cluster.json(&["import", shown(&data.path)])["outcomes"]["committed"], data.rows);
+    let mut totals = data.totals;
+    totals.extend([("shop".to_owned(), (100, 0)), ("platform".to_owned(), (0, 0))]);
+    check_totals(&cluster, &totals);
 }
 
 #[test]
