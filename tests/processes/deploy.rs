@@ -14,7 +14,8 @@ use tributary_router::RouterSettings;
 use tributary_service::Topology;
 use tributary_service::settings::{Settings, load_from};
 
-use self::machine::{FAKETIME, Machine, Site};
+pub use self::machine::FAKETIME;
+use self::machine::{Machine, Site};
 use crate::cluster::{scratch, shown};
 use crate::data::tests_folder;
 

@@ -5,13 +5,15 @@ mod placement;
 mod validators;
 
 use std::fs;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tributary_client::{Amount, Instruction, Key, PaymentDraft, SigningKey, Verdict};
 use tributary_service::Topology;
 
-use crate::cluster::{Cluster, SMALL, scratch, shown, text, wait_until};
+use crate::cluster::{Cluster, SMALL, program, scratch, shown, text, wait_until};
+use crate::deploy::FAKETIME;
 
 const WAIT: Duration = Duration::from_secs(120);
 
@@ -31,6 +33,10 @@ fn everything_of_an_account_works_after_its_move_and_a_restart() {
     for _ in 0..2 {
         cluster.says("chain add --take-share --id 4", 0, &["4 active 5461"]);
     }
+    cluster.signal("relay-1", Signal::SIGSTOP);
+    cluster.says("chain drain 1 --no-wait", 0, &[]);
+    cluster.says("chain drain 1 --into 2", 1, &["move 2 takes some of these slots elsewhere"]);
+    cluster.signal("relay-1", Signal::SIGCONT);
     cluster.says("chain drain 1", 0, &["no accounts and no money", "4 active 8192"]);
     cluster.says("chain drain 2", 0, &["4 active 16384 0-16383"]);
     cluster.says("chain drain 4", 1, &["no other chain has slots"]);
@@ -109,7 +115,7 @@ fn a_chain_that_never_comes_and_wrong_orders_end_in_a_sentence() {
         ("chain move --slots 9-16384 --to 1", 2, "0-16383"),
         ("chain cancel 4", 0, "cancelled"),
         ("chain add --id 4", 1, "above 4"),
-        ("operations abort 1", 1, "no move 1"),
+        ("operations abort 1", 1, "no move 1 is under way; `chain cancel`"),
     ] {
         cluster.says(line, code, &[sentence]);
     }
@@ -122,6 +128,38 @@ fn a_chain_that_never_comes_and_wrong_orders_end_in_a_sentence() {
     cluster.says("operations abort 1", 0, &["Nothing is under way"]);
     cluster.signal("relay-1", Signal::SIGCONT);
     cluster.says("chain move --slots 7 --to 2", 0, &["1 active 8191 0-6,8-8191"]);
+}
+
+#[test]
+fn a_new_chain_whose_clock_is_ahead_gets_no_slots() {
+    if !fs::exists(FAKETIME).unwrap() {
+        println!("left out: there is no {FAKETIME}");
+        return;
+    }
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    // The test starts the node itself. The supervisor then finds it by its pid file.
+    cluster.signal("supervisor", Signal::SIGSTOP);
+    let add = cluster.spawn(&["chain", "add", "--take-share"]);
+    let topology = cluster.path().join("topology.toml");
+    wait_until("the node is set up", WAIT, || {
+        Topology::load(&topology).unwrap().node("shard-4-1").is_some()
+    });
+    let start = r#"echo $$ >"$1/run/shard-4-1.pid"
+        exec "$0" run shard-node --config "$1/shard-4-1/config.toml""#;
+    let mut node = Command::new(FAKETIME);
+    node.args(["-m", "--exclude-monotonic", "-f", "+2h", "sh", "-c", start]).arg(program());
+    node.arg(cluster.path().canonicalize().unwrap()).stderr(Stdio::null());
+    let mut node = node.spawn().unwrap();
+    let output = add.wait_with_output().unwrap();
+    cluster.signal("supervisor", Signal::SIGCONT);
+    let said = text(&output.stderr);
+    assert!(!output.status.success() && said.contains("the time of chain 4 is "), "{said}");
+    cluster.says("chain drain 1 --into 4", 1, &["ahead of this machine's"]);
+    cluster.says("chain drain 1", 0, &["2 active 16384", "4 active 0"]);
+    cluster.says("pay ann shop 1.00", 0, &["committed"]);
+    cluster.stop();
+    node.wait().unwrap();
 }
 
 #[test]

@@ -2,6 +2,12 @@
 
 use super::*;
 
+/// Kills a node, which cannot start again.
+fn lose(cluster: &Cluster, node: &str) {
+    fs::remove_file(cluster.path().join(node).join("config.toml")).expect("removed");
+    cluster.signal(node, Signal::SIGKILL);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn old_payments_are_proved_and_refunded_when_all_first_validators_are_gone() {
     let cluster = Cluster::up(SMALL);
@@ -68,12 +74,22 @@ fn a_validator_that_does_not_learn_that_it_has_left_harms_no_other_chain_of_its_
 #[test]
 fn cluster_up_does_not_wait_for_a_node_that_leaves_meanwhile() {
     let cluster = Cluster::up(&["--chains", "1", "--relays", "1"]);
-    cluster.signal("hf-3", Signal::SIGSTOP);
+    lose(&cluster, "hf-3");
     let up = cluster.spawn(&["cluster", "up"]);
     cluster.says("validator remove 2 --chain 2", 0, &["safe to switch it off"]);
     let output = up.wait_with_output().unwrap();
-    cluster.signal("hf-3", Signal::SIGCONT);
     assert!(output.status.success(), "{}", text(&output.stderr));
+}
+
+#[test]
+fn a_chain_gets_a_new_validator_while_another_chain_is_down() {
+    let cluster = Cluster::up(SMALL);
+    cluster.says("chain add", 0, &[]);
+    lose(&cluster, "shard-4-1");
+    cluster.says("validator replace 0 --chain 1 --no-wait", 0, &["Another chain does not answer"]);
+    wait_until("the new validator votes", WAIT, || {
+        cluster.json(&["validator", "list", "--chain", "1"])[0]["validator"] == 1
+    });
 }
 
 #[test]
@@ -112,7 +128,8 @@ fn a_validator_that_never_comes_and_wrong_orders_end_in_a_sentence() {
         cluster.run(&["operations"]).contains("chain 2 to acknowledge")
     });
     cluster.signal("relay-1", Signal::SIGCONT);
-    cluster.says("validator replace 0 --chain 1", 0, &["safe to switch it off", "2 voting"]);
+    let said = ["has left already", "safe to switch it off", "2 voting"];
+    cluster.says("validator replace 0 --chain 1", 0, &said);
     cluster.wait_ready();
     cluster.signal("shard-1", Signal::SIGKILL);
     cluster.says("books", 0, &["3 chains balance"]);

@@ -26,6 +26,8 @@ use crate::output::Format;
 const POLL: Duration = Duration::from_millis(100);
 /// Time between two lines about the progress.
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+/// A chain that is down must not keep the others from being shown or mended.
+const CHAIN_WAIT: Duration = Duration::from_secs(3);
 const RULES_NEEDED: u64 = 7;
 const OLD_RULES: &str =
     "chains and slots are fixed: upgrade all programs, then run `tributary rules upgrade`";

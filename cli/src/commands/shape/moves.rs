@@ -8,12 +8,14 @@ use std::collections::BTreeSet;
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::json;
 use tributary_client::{
-    ChainId, ChainStatus, Client, Move, MoveSlots, ShapeChange, ShapeView, Slot, SlotRange,
+    ChainId, ChainStatus, Client, ClockOffset, Move, MoveSlots, ShapeChange, ShapeView, Slot,
+    SlotRange, wall_clock,
 };
 use tributary_routing::{RouteTable, plan};
 
 use super::{Options, check_rules, operations, order, read, user_chains, watch};
 use crate::commands::word;
+use crate::connect::CLOCK_OFFSET_MAX;
 use crate::exit::tell;
 use crate::output::{Format, Rows, print};
 
@@ -57,13 +59,21 @@ impl Wanted {
                     .context("no other chain has slots: name one by --into")?
             }
         };
-        if let Some(Move { number, .. }) = shape.moves.iter().find(|it| it.contradicts(&ranges)) {
+        let is_contrary = |it: &&Move| it.contradicts(&ranges) || self.is_diverted_by(shape, it);
+        if let Some(Move { number, .. }) = shape.moves.iter().find(is_contrary) {
             bail!(
                 "move {number} takes some of these slots elsewhere: wait for it, or run \
                  `operations abort {number}`"
             );
         }
         Ok(ranges)
+    }
+
+    /// Whether a move takes slots of a drained chain to one that the drain does not name.
+    fn is_diverted_by(&self, shape: &ShapeView, open: &Move) -> bool {
+        let Self::Drain { chain, into } = self else { return false };
+        let mut rest = shape.routes.misplaced(&open.ranges);
+        !into.is_empty() && rest.any(|(from, slots)| from == *chain && !into.contains(&slots.chain))
     }
 }
 
@@ -84,10 +94,11 @@ pub async fn run(
         }
     }
     check_rules(client).await?;
+    let ranges = wanted.plan(&shape)?;
+    check_clocks(client, &ranges).await?;
     if options.dry_run {
         return show_plan(&shape, Some(wanted), format);
     }
-    let ranges = wanted.plan(&shape)?;
     let future = future_table(&shape)?.with(&ranges)?;
     let changes = shape.routes.misplaced(future.user_ranges());
     let own = changes.filter(|(from, slots)| [*from, slots.chain].contains(&chain));
@@ -105,6 +116,24 @@ pub async fn run(
         }
     }
     show_slots(client, format).await
+}
+
+/// A receiver whose block time is ahead would refuse the payments of the moved accounts as expired, and
+/// moving them back would not help. Times behind tell nothing: an idle chain makes no blocks.
+async fn check_clocks(client: &Client, ranges: &[SlotRange]) -> Result<()> {
+    let times: Vec<_> = client.rules().await?.iter().map(|it| (it.chain, it.time)).collect();
+    // The HF chain's time counts too, in case this machine's clock is behind.
+    let of_hf = times.iter().filter(|it| it.0 == client.genesis().hf_chain());
+    let now = of_hf.fold(wall_clock(), |now, it| now.max(it.1));
+    for (chain, time) in times.into_iter().filter(|it| ranges.iter().any(|to| to.chain == it.0)) {
+        let offset = ClockOffset::between(time, now);
+        ensure!(
+            !offset.is_ahead || offset.distance <= CLOCK_OFFSET_MAX,
+            "the time of chain {chain} is {offset} this machine's, so it would refuse payments: set \
+             the clocks of its machines, then wait that long or use another chain"
+        );
+    }
+    Ok(())
 }
 
 async fn wait_until_moved(client: &Client, awaited: &[SlotRange]) -> Result<()> {

@@ -2,7 +2,6 @@
 //! and what each waits for.
 
 use std::fmt;
-use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Subcommand;
@@ -12,12 +11,9 @@ use tributary_client::{
     wall_clock,
 };
 
-use super::{active_chains, order, read, validators};
+use super::{CHAIN_WAIT, active_chains, order, read, validators};
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
-
-/// A chain that is down must not keep the others from being shown.
-const CHAIN_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Subcommand)]
 pub enum OperationsCommand {
@@ -103,7 +99,9 @@ async fn change(client: &Client, command: OperationsCommand) -> Result<()> {
         OperationsCommand::Abort { number } => (number, None, ShapeChange::AbortMove(number)),
     };
     let open = read(client).await?.value.moves.into_iter().find(|open| open.number == number);
-    let Move { ranges, .. } = open.with_context(|| format!("no move {number} is under way"))?;
+    let others = "`chain cancel` ends a join, and `validator abort` a change of validators";
+    let Move { ranges, .. } =
+        open.with_context(|| format!("no move {number} is under way; {others}"))?;
     if let Some(accounts_per_second) = rate {
         order(client, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second })).await?;
     }

@@ -13,7 +13,7 @@ use tributary_client::{
 use tributary_service::topology::ReplicaPlace;
 
 use super::operations::Progress;
-use super::{active_chains, add, check_rules, read, recorded, watch};
+use super::{CHAIN_WAIT, active_chains, add, check_rules, read, recorded, watch};
 use crate::cluster::grow::LocalCluster;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
@@ -106,10 +106,21 @@ pub async fn run(
     };
     let chain = options.chain;
     let now = validators(client, chain).await?.validators;
-    check_rules(client).await?;
+    match tokio::time::timeout(CHAIN_WAIT, check_rules(client)).await {
+        Ok(checked) => checked?,
+        // If that chain has older rules, its channel only waits for `rules upgrade`.
+        Err(_) => {
+            tell("Another chain does not answer. The change is not over until that one is back.")
+        }
+    }
     let local = LocalCluster::open(root)?;
     let number = new.as_ref().map(|new| new.number(&now, leaving)).transpose()?.flatten();
     check_plan(chain, &now, number, leaving)?;
+    if new.is_some() && number.is_none() && now.change.is_none() {
+        tell(
+            "That validator has left already, so this command adds none. `validator add` adds one.",
+        );
+    }
     let joining = new.zip(number);
     if let Some((NewArguments { key: None, node, .. }, validator)) = &joining {
         let remote = "`cluster up` does not run this cluster here: give the new key by --key";
