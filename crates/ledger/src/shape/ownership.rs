@@ -54,7 +54,9 @@ impl Item {
         institution: InstitutionId,
     ) -> Option<Self> {
         match action {
-            Action::OpenAccount(open) => Some(Self::new(id, open.account, content, institution)),
+            _ if let Some(open) = action.opening() => {
+                Some(Self::new(id, open.account, content, institution))
+            }
             Action::SetAccountStatus(set) => Some(Self::new(id, set.account, content, institution)),
             _ => None,
         }

@@ -4,7 +4,7 @@ use tributary_chain::AccountStatus;
 use tributary_chain::placement::{PlaceAccount, Placement};
 use tributary_ledger::ProofError;
 use tributary_routing::route_account;
-use tributary_types::{AssetId, InstitutionId};
+use tributary_types::{AssetId, Detail, InstitutionId};
 
 use super::*;
 use crate::harness::EUR;
@@ -98,6 +98,21 @@ fn a_chain_opens_only_in_the_slots_of_the_rule_and_uses_them_all() {
     assert_eq!(world.act_as(ONE, OTHER, step(opening(user(1, 7)), "", false)), Unauthorized);
     let used = (10..30).map(|number| world.place(opening(user(number, 0)), ""));
     assert_eq!(std::collections::BTreeSet::from_iter(used), [5, 6, ON_TWO].into());
+}
+
+#[test]
+fn a_step_of_an_opening_is_not_executed_again_after_its_slot_has_moved() {
+    let (mut world, ..) = scene();
+    let repeated = [Item::Do(world.operation(step(opening(user(1, 0)), "", false)))];
+    assert_eq!(world.submit(ONE, &repeated)[0].code, Committed);
+    assert_eq!(world.order(moving(slots(0, 0, THREE), u32::MAX)), Committed);
+    world.relay();
+    for next in [THREE, ONE] {
+        let detail = world.submit(THREE, &repeated)[0].detail();
+        assert!(matches!(detail, Detail::MovedTo(chain, _) if chain == next), "{detail:?}");
+        world.relay();
+    }
+    assert!(world.submit(ONE, &repeated)[0].replay);
 }
 
 #[test]
