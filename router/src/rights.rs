@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use tokio::task::JoinSet;
+use tributary_decisions::rights::Reader;
 use tributary_transport::{Identity, Role};
 use tributary_types::{AccountId, PaymentId};
 use tributary_wire::denial;
@@ -21,24 +22,17 @@ use crate::metric;
 /// # Errors
 /// [`RouterError::Refused`].
 pub fn check(peer: &Identity, request: &RouterRequest) -> Result<(), RouterError> {
-    if matches!(peer.role, Role::Institution(_)) {
+    let front_end = match peer.role {
+        Role::Institution(institution) => Reader::Institution(institution),
+        Role::Merchant(account) => Reader::Merchant(account),
+        Role::Auditor => Reader::Unrestricted,
+        Role::Node | Role::Relay | Role::Router(_) => Reader::Public,
+    };
+    if front_end.may_request(request) {
         return Ok(());
     }
-    match request {
-        RouterRequest::Hello
-        | RouterRequest::Query { .. }
-        | RouterRequest::QueryOfChains { .. }
-        | RouterRequest::Cluster
-        | RouterRequest::Clock
-        | RouterRequest::KnownRules => Ok(()),
-        RouterRequest::Pay { .. }
-        | RouterRequest::PayWithTerms { .. }
-        | RouterRequest::Operate(_)
-        | RouterRequest::Forward(_) => {
-            metric::denied("write");
-            Err(RouterError::Refused(denial::text(&format!("{peer} may only read"))))
-        }
-    }
+    metric::denied("write");
+    Err(RouterError::Refused(denial::text(&format!("{peer} may only read"))))
 }
 
 /// Reads from `chain` with the rights of `peer`.

@@ -30,7 +30,6 @@ mod log;
 mod measure;
 mod network;
 mod readiness;
-mod rights;
 mod server;
 mod stop;
 mod storage;

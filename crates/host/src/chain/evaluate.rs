@@ -1,5 +1,6 @@
 //! Reads that the state alone answers: pure functions of the ledger.
 
+use tributary_decisions::rights::Reader;
 use tributary_ledger::{Ledger, MerchantView};
 use tributary_types::AccountId;
 use tributary_wire::node::NodeError;
@@ -8,7 +9,6 @@ use tributary_wire::{outdated, placed};
 
 use super::input::{AsOf, Found, StateRead};
 use super::proof::ProofCapture;
-use crate::rights::Reader;
 
 /// Answers one read from the current state.
 ///

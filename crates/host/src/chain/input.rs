@@ -11,6 +11,7 @@ use std::time::Instant;
 use tokio::sync::oneshot;
 use tributary_chain::channel::OutboxSlice;
 use tributary_chain::{Batch, Delivery};
+use tributary_decisions::rights::Reader;
 use tributary_ledger::proof::{RoutesProofParts, ShapeProofParts, StateProofParts};
 use tributary_replica::PeerMessage;
 use tributary_types::{AccountId, BlockHeight, ChainId, PaymentId, Position, PublicKey, TimeMs};
@@ -18,7 +19,6 @@ use tributary_wire::node::{NodeError, Submitted};
 use tributary_wire::query::{AnswerValue, Query};
 
 use super::proof::ProofCapture;
-use crate::rights::Reader;
 
 /// Work that the chain handed to another thread is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,19 +4,18 @@
 //! | --- | --- |
 //! | submit | router, for its own institution's batches |
 //! | deliver, outgoing | relay |
-//! | query | router, relay, node, auditor; [`crate::rights`] limits the answer |
+//! | query | router, relay, node, auditor; [`Reader`] limits the answer |
 //! | merchant's query | router, for its own institution's merchants |
 //! | blocks | node; from rules 6 only one that hosts the chain |
 //! | cluster, generation | node |
 //! | peer frame | node, as the validator that the topology places there |
 
+use tributary_decisions::rights::Reader;
 use tributary_service::Topology;
 use tributary_transport::{Identity, Role};
 use tributary_types::ChainId;
 use tributary_wire::node::{NodeError, NodeRequest};
 use tributary_wire::peer::PeerFrame;
-
-use crate::rights::Reader;
 
 pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeError> {
     match (request, peer.role) {
@@ -43,6 +42,15 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
             Role::Router(institution),
         ) if Reader::Institution(institution).covers(*merchant) => Ok(()),
         _ => Err(NodeError::Forbidden(peer.role.kind().to_string())),
+    }
+}
+
+/// For a peer's own queries.
+pub const fn reader(role: Role) -> Reader {
+    match role {
+        Role::Auditor => Reader::Unrestricted,
+        Role::Router(institution) => Reader::Institution(institution),
+        Role::Node | Role::Relay | Role::Institution(_) | Role::Merchant(_) => Reader::Public,
     }
 }
 

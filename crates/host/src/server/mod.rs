@@ -21,6 +21,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::watch;
+use tributary_decisions::rights::Reader;
 use tributary_replica::PeerMessage;
 use tributary_service::{Topology, wall_clock};
 use tributary_transport::{FairLimit, FairPermit, Handler, Identity, Role};
@@ -37,7 +38,6 @@ use crate::cluster::Cluster;
 use crate::config::Limits;
 use crate::generation::Generations;
 use crate::measure;
-use crate::rights::Reader;
 use crate::server::archive_reads::ArchiveReads;
 use crate::server::outgoing::{ChannelCursor, outgoing};
 use crate::server::query::Queries;
@@ -133,13 +133,13 @@ impl Server {
                 Ok(NodeReply::Outgoing(found.map(|delivery| Box::new(Canonical(delivery)))))
             }
             NodeRequest::Query { chain, query } => {
-                self.query(caller, Reader::of(caller.role), 0, chain, query).await
+                self.query(caller, access::reader(caller.role), 0, chain, query).await
             }
             NodeRequest::MerchantQuery { chain, merchant, query } => {
                 self.query(caller, Reader::Merchant(merchant), 0, chain, query).await
             }
             NodeRequest::QueryOfChains { chain, chains, merchant, query } => {
-                let reader = merchant.map_or(Reader::of(caller.role), Reader::Merchant);
+                let reader = merchant.map_or(access::reader(caller.role), Reader::Merchant);
                 self.query(caller, reader, chains, chain, query).await
             }
             NodeRequest::Cluster => Ok(NodeReply::Cluster(self.cluster.hash)),

@@ -1,6 +1,7 @@
 //! Queries. The leader answers all but the status, after a read barrier, so reads never go back in
 //! time.
 
+use tributary_decisions::rights::Reader;
 use tributary_ledger::rules_version::RULES_MAX;
 use tributary_types::AccountId;
 use tributary_types::Position;
@@ -14,7 +15,6 @@ use crate::archive::history::{self, ReadError};
 use crate::archive::search::IdWindow;
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
 use crate::measure;
-use crate::rights::Reader;
 
 /// What queries need besides the chain.
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! Who may read what. Pure.
+//! Who may read what, and who may write.
 //!
 //! A query that names an account is decided by the id alone, so a denial does not tell whether the
 //! account exists. A query that names a payment is decided by the two accounts in its answer.
@@ -6,10 +6,10 @@
 use std::fmt;
 
 use tributary_ledger::proof::OutcomeSubject;
-use tributary_transport::Role;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, AccountId, Detail, InstitutionId, Receipt};
 use tributary_wire::query::{AnswerValue, PaymentFound, Query};
+use tributary_wire::router::RouterRequest;
 
 /// For whom a query is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,20 +22,30 @@ pub enum Reader {
 }
 
 impl Reader {
-    /// For a peer's own queries.
-    pub const fn of(role: Role) -> Self {
-        match role {
-            Role::Auditor => Self::Unrestricted,
-            Role::Router(institution) => Self::Institution(institution),
-            Role::Node | Role::Relay | Role::Institution(_) | Role::Merchant(_) => Self::Public,
+    /// Whether a router serves this request of a front-end. Only an institution writes.
+    #[must_use]
+    pub const fn may_request(self, request: &RouterRequest) -> bool {
+        match request {
+            RouterRequest::Hello
+            | RouterRequest::Query { .. }
+            | RouterRequest::QueryOfChains { .. }
+            | RouterRequest::Cluster
+            | RouterRequest::Clock
+            | RouterRequest::KnownRules => true,
+            RouterRequest::Pay { .. }
+            | RouterRequest::PayWithTerms { .. }
+            | RouterRequest::Operate(_)
+            | RouterRequest::Forward(_) => matches!(self, Self::Institution(_)),
         }
     }
 
     /// Rules before version 6 restrict only merchants.
+    #[must_use]
     pub const fn under_rules(self, restricts_reads: bool) -> Self {
         if restricts_reads || matches!(self, Self::Merchant(_)) { self } else { Self::Unrestricted }
     }
 
+    #[must_use]
     pub fn covers(self, account: AccountId) -> bool {
         match self {
             Self::Unrestricted => true,
@@ -94,6 +104,7 @@ impl Reader {
 
     /// What this reader may see of the answer to a checked query; `None` for nothing. For an
     /// outcome, `submitter` is the institution that signed its batch.
+    #[must_use]
     pub fn narrow(
         self,
         mut value: AnswerValue,
@@ -175,23 +186,26 @@ impl fmt::Display for Reader {
 #[cfg(test)]
 mod tests {
     use tributary_ledger::{Hold, KeyScope, RefundedPayment};
-    use tributary_types::{PaymentId, TimeMs};
+    use tributary_types::{Amount, AssetId, PaymentId, Slot, TimeMs};
 
     use super::*;
-    use crate::archive::block::samples::{account, payment};
+
+    fn account(class: AccountClass, name: &str) -> AccountId {
+        let slot = Slot::new(1).unwrap();
+        AccountId::named(class, InstitutionId::new(1), &name.parse().unwrap(), slot)
+    }
 
     /// Which of these pass: the accounts' institution, another one, the shop, another merchant, a
     /// relay, an auditor.
     fn allowed(passes: impl Fn(Reader) -> bool) -> String {
         let [shop, other] = ["shop", "other"].map(|name| account(AccountClass::Hf, name));
-        let router = |institution| Reader::of(Role::Router(institution));
         let readers = [
-            router(shop.institution()),
-            router(InstitutionId::MAX),
+            Reader::Institution(shop.institution()),
+            Reader::Institution(InstitutionId::MAX),
             Reader::Merchant(shop),
             Reader::Merchant(other),
-            Reader::of(Role::Relay),
-            Reader::of(Role::Auditor),
+            Reader::Public,
+            Reader::Unrestricted,
         ];
         readers.into_iter().map(|reader| if passes(reader) { 'y' } else { '-' }).collect()
     }
@@ -213,7 +227,7 @@ mod tests {
             assert_eq!([under(false), under(true)], [before_upgrade, after], "{query:?}");
         }
         let time = TimeMs::new(1);
-        let Payment { id, amount, asset, .. } = payment(PaymentId::new(time, [1; 10]));
+        let (id, amount, asset) = (PaymentId::new(time, [1; 10]), Amount::new(5), AssetId::new(1));
         let hold = Hold { id, payer, merchant, asset, amount, remaining: amount, until: time };
         let refunded = RefundedPayment { id, payer, merchant, refunded: amount, paid: time };
         for value in [AnswerValue::Hold(Some(hold)), AnswerValue::Refunded(Some(refunded))] {
