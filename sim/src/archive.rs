@@ -14,7 +14,12 @@ use tributary_ledger::{Ledger, OutcomeProof};
 use tributary_replica::ExecutedBlock;
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
-use tributary_types::{BlockHeight, ChainId, OutcomeCode, PaymentKind, Receipt};
+use tributary_types::{
+    BlockHeight, ChainId, InstitutionId, OutcomeCode, PaymentKind, Position, Receipt,
+};
+use tributary_wire::query::PaymentFound;
+
+use crate::check::outcomes::{Origin, with_terms};
 
 /// The lists of payments are in the order of their certificates.
 #[derive(Default)]
@@ -113,10 +118,39 @@ impl Archive {
 impl ArchivedPayment {
     #[must_use]
     pub fn proof(&self) -> Option<ProvedPayment> {
+        self.outcome_proof()?.into_payment()
+    }
+
+    #[must_use]
+    pub fn found(&self) -> Option<PaymentFound> {
+        let Header { height, time, .. } = self.block.block.header;
+        let position = Position::new(height, self.index)?;
+        Some(PaymentFound { payment: Some(self.payment), receipt: self.receipt, position, time })
+    }
+
+    /// The institution that signed its batch; `None` for a late outcome.
+    #[must_use]
+    pub fn submitter(&self) -> Option<InstitutionId> {
+        self.origin()?.institution
+    }
+
+    /// Its institution, and the hash of its caller's key.
+    #[must_use]
+    pub fn key(&self) -> Option<(InstitutionId, u128)> {
+        let origin = self.origin()?;
+        Some((origin.institution?, origin.terms?.key?.hash))
+    }
+
+    fn origin(&self) -> Option<Origin<'_>> {
+        let mut all = with_terms(&self.block.body, &self.block.block.outcomes);
+        all.nth(usize::try_from(self.index).ok()?).map(|(.., origin)| origin)
+    }
+
+    #[must_use]
+    pub fn outcome_proof(&self) -> Option<OutcomeProof> {
         let CertifiedBlock { block, body, descendants, certificate } = &*self.block;
         let (header, after, votes) =
             (block.header.clone(), descendants.clone(), certificate.clone());
-        OutcomeProof::from_block(header, after, votes, body, &block.outcomes, self.index)?
-            .into_payment()
+        OutcomeProof::from_block(header, after, votes, body, &block.outcomes, self.index)
     }
 }

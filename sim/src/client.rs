@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use tributary_decisions::sdk::undecided::{ItemError, ItemResult, RoundFailure, Undecided};
 use tributary_types::{Detail, OutcomeCode};
 
+use crate::check::names::reserved_id;
 use crate::clock::true_time;
 use crate::context::Context;
 use crate::event::{Event, OrderResult};
@@ -137,6 +138,10 @@ impl Client {
     ) {
         let soon_us = context.now_us + self.prng.between(50_000, 500_000);
         let code = match result {
+            Ok(outcome) if let Some(account) = reserved_id(&outcome.receipt) => {
+                context.growth.reserved.push(account);
+                return self.conclude(order, progress, Some(outcome.receipt.code), context);
+            }
             Ok(outcome) => Some(outcome.receipt.code),
             Err(ItemError::Refused(_) | ItemError::Malformed { .. }) => None,
             Err(ItemError::Unanswered { .. }) => {

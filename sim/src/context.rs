@@ -95,10 +95,11 @@ impl Context {
         }
     }
 
-    /// A longest pause of the operator, stretched while a calm run has faults.
+    /// The end of a pause of the operator. A calm run stretches it, but not beyond the faults.
     #[must_use]
-    pub const fn operator_pause(&self, usual_us: u64) -> u64 {
-        if self.healing { usual_us } else { usual_us * self.scenario.calm }
+    pub fn after_operator_pause(&self, usual_us: u64) -> u64 {
+        let stretched_us = self.now_us + usual_us * self.scenario.calm;
+        stretched_us.min(self.scenario.faulty_ms * 1_000).max(self.now_us + usual_us)
     }
 
     /// A new number for a call.

@@ -152,6 +152,32 @@ impl World {
         }
     }
 
+    /// A chain that tolerates two faults stands if one disk is lost, two other replicas need a
+    /// snapshot, and the remaining ones are too few to prove it. The operator then does what the
+    /// guide says. No smaller chain gets this help.
+    pub(crate) fn allow_unproved_snapshots(&mut self) {
+        let replicas = self.nodes.iter().flat_map(|node| {
+            node.hosted.iter().map(|(chain, hosted)| (node.number, *chain, hosted.replica.status()))
+        });
+        let (lost, intact): (Vec<_>, Vec<_>) = replicas.partition(|it| it.2.recovering_lost_disk);
+        for (node, chain, status) in intact {
+            let tolerates_two = self.context.rosters[&chain].now.numbers.len() >= 5;
+            if tolerates_two && status.is_catching_up && lost.iter().any(|it| it.1 == chain) {
+                self.with_node(node, |node, context| {
+                    if node.accepts_unproved_snapshots.insert(chain) {
+                        context.note(
+                            node.place(),
+                            chain.get(),
+                            "unproved snapshots allowed",
+                            [0, 0],
+                        );
+                        node.crash(context);
+                    }
+                });
+            }
+        }
+    }
+
     /// Cuts some endpoints off from all others, or only their messages to the others.
     fn partition(&mut self, both_ways: bool) {
         let places = self.places();

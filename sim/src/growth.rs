@@ -9,7 +9,7 @@ use tributary_chain::{Certificate, Header};
 use tributary_ledger::shape::{AddedChain, ChainStatus, Move, Obstacle, ShapeView};
 use tributary_ledger::{Genesis, Ledger};
 use tributary_routing::RouteTable;
-use tributary_types::{BlockHeight, ChainId, SlotRange};
+use tributary_types::{AccountId, BlockHeight, ChainId, SlotRange};
 
 use crate::context::Context;
 use crate::event::Event;
@@ -27,6 +27,8 @@ pub struct Growth {
     pub birth: Option<Genesis>,
     /// The moves that were ordered, each with the line of the tally for its completion.
     pub ordered: Vec<(Vec<SlotRange>, &'static str)>,
+    /// The ids that first steps of openings have named. Any front-end takes the second step.
+    pub reserved: Vec<AccountId>,
     /// The true tables that routers have asked for, by version.
     pub proved_routes: BTreeMap<u64, RouteTable>,
 }

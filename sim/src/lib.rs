@@ -35,6 +35,7 @@ pub mod archive;
 pub mod client;
 pub mod growth;
 pub mod orders;
+mod readers;
 pub mod relay;
 pub mod router;
 mod routes;

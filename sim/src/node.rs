@@ -3,7 +3,7 @@
 //! A process may end at any moment, even between two effects of one step. Only its disk and clock
 //! survive.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use tributary_ledger::Genesis;
 use tributary_replica::store::Checkpoint;
@@ -45,6 +45,8 @@ pub struct Node {
     pub paused_until_us: u64,
     /// Whether the node stays down. Only a new disk brings it back.
     pub is_dead: bool,
+    /// The chains for which the operator has switched this setting on.
+    pub accepts_unproved_snapshots: BTreeSet<ChainId>,
     /// Its replicas; empty while the process does not run.
     pub hosted: BTreeMap<ChainId, HostedReplica>,
     began_us: u64,
@@ -73,6 +75,7 @@ impl Node {
             clock,
             paused_until_us: 0,
             is_dead: false,
+            accepts_unproved_snapshots: BTreeSet::new(),
             hosted: BTreeMap::new(),
             began_us: 0,
             syncing: 0,
@@ -104,7 +107,8 @@ impl Node {
         context.note(self.place(), 0, "starts", [self.life, 0]);
         context.disk(self.number).open();
         for (chain, validator) in context.cluster.hosted(self.number).to_vec() {
-            let config = context.cluster.replica_config(&context.scenario, chain, validator);
+            let mut config = context.cluster.replica_config(&context.scenario, chain, validator);
+            config.accept_unproved_snapshots = self.accepts_unproved_snapshots.contains(&chain);
             let restored = context.disk(self.number).restored(chain);
             if let Ok(restored) = &restored {
                 self.start_wrongly(config.clone(), restored, context);

@@ -8,6 +8,7 @@ mod mistakes;
 mod operations;
 mod operator;
 mod payments;
+mod placement;
 mod shape;
 mod terms;
 mod validators;
@@ -38,6 +39,8 @@ const BURST: Chance = Chance::percent(8);
 const BURST_ORDERS: u64 = 12;
 /// Share of orders with terms, in a run with upgrades.
 const WITH_TERMS: Chance = Chance::percent(55);
+/// Share of orders that concern placement, in a run with growth.
+const PLACEMENT: Chance = Chance::percent(6);
 
 pub struct Workload {
     client: u16,
@@ -117,6 +120,9 @@ impl Workload {
     }
 
     fn draw_order(&mut self, context: &mut Context) -> Option<Order> {
+        if context.scenario.growth && self.prng.happens(PLACEMENT) {
+            return self.placement_order(context);
+        }
         let has_terms = context.scenario.upgrades && self.prng.happens(WITH_TERMS);
         let order = if has_terms { self.draw_with_terms(context) } else { None };
         order.or_else(|| self.draw_from(&ORDER_KINDS, context))

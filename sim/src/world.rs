@@ -8,6 +8,7 @@ use crate::context::Context;
 use crate::event::Event;
 use crate::node::Node;
 use crate::prng::Prng;
+use crate::readers::Readers;
 use crate::relay::Relay;
 use crate::router::Router;
 use crate::scenario::Scenario;
@@ -16,6 +17,8 @@ use crate::validators::Roster;
 
 /// Virtual time within which the cluster must recover after the faults.
 pub const HEAL_US_MAX: u64 = 60_000_000;
+/// Virtual time after the faults from which the operator helps a chain that stands.
+const OPERATOR_WAITS_US: u64 = 15_000_000;
 /// Interval of the check of all queues and logs against their limits.
 const INSPECT_US: u64 = 500_000;
 /// Most events that may be scheduled.
@@ -29,6 +32,7 @@ pub struct World {
     pub(crate) routers: Vec<Router>,
     pub(crate) relays: Vec<Relay>,
     pub(crate) clients: Vec<Client>,
+    readers: Readers,
     pub(crate) fault_prng: Prng,
     /// Nodes whose clock is far off, or was until recently.
     pub(crate) wrong_clocks: BTreeSet<u16>,
@@ -42,6 +46,7 @@ impl World {
     /// A world in which no process runs yet.
     pub fn new(scenario: Scenario, prints: bool) -> Result<Self, String> {
         let fault_prng = Prng::new(scenario.seed).fork("strikes");
+        let readers = Readers::new(scenario.seed);
         let mut context = Context::new(scenario, prints)?;
         let nodes =
             (0..context.cluster.node_count()).map(|number| Node::new(number, &context)).collect();
@@ -57,6 +62,7 @@ impl World {
             routers,
             relays,
             clients,
+            readers,
             fault_prng,
             wrong_clocks: BTreeSet::new(),
             damaged: BTreeSet::new(),
@@ -243,7 +249,7 @@ impl World {
         }
     }
 
-    /// Checks all limits, and whether the cluster has recovered.
+    /// Checks all limits, one request of a reader, and whether the cluster has recovered.
     fn inspect(&mut self) {
         for node in &self.nodes {
             for hosted in node.hosted.values() {
@@ -253,10 +259,14 @@ impl World {
             let unsynced = self.context.disk(node.number).unsynced();
             self.context.checks.inspect_queues("unsynced writes", unsynced, UNSYNCED_MAX);
         }
+        self.readers.act(&self.nodes, &mut self.context);
         let scheduled = self.context.schedule.len();
         self.context.checks.inspect_queues("scheduled events", scheduled, SCHEDULED_MAX);
         if self.context.healing && self.unfinished().is_none() {
             self.healed_at_us = Some(self.context.now_us);
+        }
+        if self.context.now_us > self.context.scenario.faulty_ms * 1_000 + OPERATOR_WAITS_US {
+            self.allow_unproved_snapshots();
         }
         if !self.context.healing || under_way(&self.cluster_view()).is_none() {
             for node in &mut self.nodes {

@@ -1,12 +1,13 @@
 //! Calls the checkers that follow user accounts and their ids from chain to chain.
 
-use tributary_chain::{Action, Body, Header};
+use tributary_chain::{Action, Body, Header, Operation};
 use tributary_ledger::outcome::Subject;
 use tributary_ledger::{BlockOutcomes, Ledger};
 use tributary_types::{Position, SlotRange};
 use tributary_wire::query::PaymentFound;
 
 use super::Violation;
+use super::names::Names;
 use super::once_per_payer::OncePerPayer;
 use super::places::Places;
 use super::status::Status;
@@ -17,14 +18,15 @@ use crate::tally::Tally;
 #[derive(Debug)]
 pub struct AccountChecks {
     once: OncePerPayer,
+    names: Names,
     places: Places,
     status: Status,
 }
 
 impl AccountChecks {
     pub fn new(cluster: &Cluster) -> Self {
-        let (once, status) = Default::default();
-        Self { once, places: Places::new(cluster), status }
+        let (once, names, status) = Default::default();
+        Self { once, names, places: Places::new(cluster), status }
     }
 
     /// A block was executed for the first time.
@@ -33,9 +35,17 @@ impl AccountChecks {
         header: &Header,
         body: &Body,
         outcomes: &BlockOutcomes,
+        tally: &mut Tally,
     ) -> Result<(), Violation> {
         let (chain, twice) = (header.chain, Violation::at("once per payer", header));
         for (index, (subject, receipt)) in (0..).zip(outcomes.iter(body)) {
+            if let Subject::Operation(Operation { action: Action::PlaceAccount(place), .. }) =
+                subject
+            {
+                self.names
+                    .executed(place, receipt, tally)
+                    .map_err(Violation::at("names", header))?;
+            }
             if receipt.replay || !is_kept(receipt.code) {
                 continue;
             }
@@ -43,6 +53,7 @@ impl AccountChecks {
                 Subject::Operation(operation) => {
                     let account = match &operation.action {
                         Action::OpenAccount(open) => open.account,
+                        Action::PlaceAccount(place) => place.open.account,
                         Action::SetAccountStatus(set) => set.account,
                         _ => continue,
                     };

@@ -1,20 +1,23 @@
 //! The final answer that a front-end got is what the chain decided. A front-end must not count a
 //! payment as done that is in no block, nor as refused if a block has executed it.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::terms::Terms;
-use tributary_chain::{Action, Body, Header, Operation};
+use tributary_chain::{Action, Body, Header};
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
+use tributary_routing::routing_account;
 use tributary_types::codec::Encode as _;
 use tributary_types::{
-    ChainId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Signature, TimeMs,
+    ChainId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Signature, SlotRange, TimeMs,
 };
 
 use super::outcomes::with_terms;
 use crate::model::ids::is_kept;
 use crate::orders::{Item, Order, OrderNumber, refuses_terms};
+use crate::prng::Chance;
+use crate::profile::Liars;
 use crate::scenario::Scenario;
 
 /// The outcomes of each content, by chain. Several contents may have the same id.
@@ -23,7 +26,7 @@ type Decided = BTreeMap<Hash, BTreeMap<ChainId, OutcomeCode>>;
 #[derive(Debug)]
 pub struct Concluded {
     window_back_ms: u64,
-    growth: bool,
+    liars: Liars,
     decided: Decided,
     /// The contents of payments that were pending, by their contents without terms.
     pending: BTreeMap<Hash, Hash>,
@@ -32,8 +35,12 @@ pub struct Concluded {
     times: BTreeMap<ChainId, TimeMs>,
     /// The last answer to each order; no code if the order was never admitted.
     concluded: BTreeMap<OrderNumber, Conclusion>,
-    /// The front-ends that ordered the same content. Some of them may not be authorised.
-    askers: BTreeMap<Hash, HashSet<Asker>>,
+    /// The submission that got each content decided.
+    deciders: BTreeMap<Hash, Asker>,
+    /// Contents that a block refused as expired when their time was over.
+    expired: BTreeSet<Hash>,
+    /// Slots, each with a chain that has handed them over.
+    former_owners: Vec<SlotRange>,
 }
 
 /// An institution, and the owner signature of its order.
@@ -47,19 +54,24 @@ struct Conclusion {
     content: Hash,
     code: Option<OutcomeCode>,
     has_key: bool,
+    asker: Asker,
+    /// The chain that the order names, if it was sent to another one.
+    right_chain: Option<ChainId>,
 }
 
 impl Concluded {
     pub const fn new(scenario: &Scenario) -> Self {
         Self {
             window_back_ms: scenario.parameters.id_window_back_ms,
-            growth: scenario.growth,
+            liars: scenario.profile.liars,
             decided: Decided::new(),
             pending: BTreeMap::new(),
             undecided: BTreeSet::new(),
             times: BTreeMap::new(),
             concluded: BTreeMap::new(),
-            askers: BTreeMap::new(),
+            deciders: BTreeMap::new(),
+            expired: BTreeSet::new(),
+            former_owners: Vec::new(),
         }
     }
 
@@ -73,7 +85,11 @@ impl Concluded {
             }
             if receipt.replay && origin.has_key() || origin.terms.is_some() && refuses_terms(code) {
                 self.undecided.insert((hash, code));
+            } else if code == OutcomeCode::Expired {
+                self.expired.extend(self.is_past(header.chain, subject).then_some(hash));
             } else if is_kept(code) && !receipt.replay {
+                let asker = origin.institution.map(|it| (it, origin.owner_signature.copied()));
+                self.deciders.extend(asker.map(|asker| (hash, asker)));
                 self.decided.entry(hash).or_default().insert(header.chain, code);
                 if code.is_pending() {
                     self.pending.insert(content(subject, None), hash);
@@ -82,27 +98,27 @@ impl Concluded {
         }
     }
 
+    pub fn handed_over(&mut self, slots: SlotRange, giver: ChainId) {
+        self.former_owners.push(SlotRange { chain: giver, ..slots });
+    }
+
     /// A front-end stops asking about an order.
     pub fn concludes(&mut self, number: OrderNumber, order: &Order, code: Option<OutcomeCode>) {
-        let (id, subject, signature) = match &order.item {
-            // A malformed record is never executed.
-            Item::Pay(record, signature) => match PaymentId::from_bytes(*record.id_bytes()) {
-                Ok(id) => (id, Subject::Payment(record), *signature),
-                Err(_) => return,
-            },
-            // It was refused for going to the wrong chain. A lying router may take it to the right one.
-            Item::Do(Operation { action: Action::SetRules(set), .. })
-                if set.chain != order.chain && code.is_none() =>
-            {
-                return;
-            }
-            Item::Do(operation) => (operation.id, Subject::Operation(operation), None),
+        let (subject, named_chain) = match &order.item {
+            Item::Pay(record, _) => (Subject::Payment(record), None),
+            Item::Do(operation) => (Subject::Operation(operation), operation.action.named_chain()),
         };
-        let content = content(subject, order.terms.as_deref());
-        let conclusion =
-            Conclusion { chain: order.chain, id, content, code, has_key: order.has_key() };
+        let Some(id) = id_of(subject) else { return };
+        let conclusion = Conclusion {
+            chain: order.chain,
+            id,
+            content: content(subject, order.terms.as_deref()),
+            code,
+            has_key: order.has_key(),
+            asker: (order.institution, order.owner_signature()),
+            right_chain: named_chain.filter(|named| *named != order.chain),
+        };
         self.concluded.insert(number, conclusion);
-        self.askers.entry(content).or_default().insert((order.institution, signature));
     }
 
     /// The run is over. Fails if a front-end got a wrong final answer.
@@ -113,7 +129,7 @@ impl Concluded {
     }
 
     fn examine(&self, conclusion: &Conclusion) -> Result<(), String> {
-        let Conclusion { chain, id, content, code, has_key } = *conclusion;
+        let Conclusion { chain, id, content, code, has_key, asker, right_chain } = *conclusion;
         if code.is_some_and(|code| self.undecided.contains(&(content, code))) {
             return Ok(());
         }
@@ -125,17 +141,25 @@ impl Concluded {
                 Ok(())
             };
         };
+        let other_asker = self.deciders.get(&content).filter(|decider| **decider != asker);
+        let damages_batches = self.liars.router || self.liars.client != Chance::NEVER;
         let is_right = match code {
             Some(code) if is_kept(code) => decided.values().any(|other| *other == code),
             // Long after the decision, a chain refuses the id as expired. The front-end must then
             // look for the outcome elsewhere.
-            Some(OutcomeCode::Expired) if self.is_past(chain, id) => true,
-            // Another front-end ordered the same content and may be authorised.
-            Some(code) if is_about_asker(code) && self.askers[&content].len() > 1 => true,
+            Some(OutcomeCode::Expired) if self.expired.contains(&content) => true,
+            // Another front-end ordered the same content and is authorised.
+            Some(code) if is_about_asker(code) && other_asker.is_some() => true,
             // The last of many such refusals may be that of a damaged batch.
-            None if self.askers[&content].len() > 1 => true,
+            None if other_asker.is_some() && damages_batches => true,
+            // It was refused for going to the wrong chain, and a liar took it to the right one.
+            None if damages_batches && decided.keys().eq(&right_chain) => true,
             // The same key of another institution is another key, and so other content.
-            Some(OutcomeCode::IdReused) if has_key && self.askers[&content].len() > 1 => true,
+            Some(OutcomeCode::IdReused)
+                if has_key && other_asker.is_some_and(|it| it.0 != asker.0) =>
+            {
+                true
+            }
             // Several refusals are possible, depending on which answer arrived first.
             _ => !decided.values().copied().any(moves),
         };
@@ -146,11 +170,33 @@ impl Concluded {
         Err(format!("answered {told} for {id} of chain {chain}, decided is {decided:?}"))
     }
 
-    /// Whether an id is older than the id window of the chain. With growth, any chain may have had
-    /// its slot.
-    fn is_past(&self, chain: ChainId, id: PaymentId) -> bool {
-        let mut times = self.times.iter().filter(|(other, _)| self.growth || **other == chain);
-        times.any(|(_, time)| id.time() < time.minus_ms(self.window_back_ms))
+    /// Whether an id is older than the id window of the chain, or of a former owner of its slot.
+    fn is_past(&self, chain: ChainId, subject: Subject<'_>) -> bool {
+        let account = match subject {
+            Subject::Payment(record) => {
+                record.parse().ok().map(|it| routing_account(it.debit, it.credit))
+            }
+            Subject::Operation(operation) => match &operation.action {
+                Action::OpenAccount(open) => Some(open.account),
+                Action::PlaceAccount(place) => Some(place.open.account),
+                Action::SetAccountStatus(set) => Some(set.account),
+                _ => None,
+            },
+        };
+        let had_slot = |it: &&SlotRange| account.is_some_and(|account| it.has_user(account));
+        let chains = self.former_owners.iter().filter(had_slot).map(|it| it.chain).chain([chain]);
+        let newest = chains.filter_map(|chain| self.times.get(&chain)).max();
+        id_of(subject)
+            .zip(newest)
+            .is_some_and(|(id, time)| id.time() < time.minus_ms(self.window_back_ms))
+    }
+}
+
+/// `None` for a malformed record, which is never executed.
+fn id_of(subject: Subject<'_>) -> Option<PaymentId> {
+    match subject {
+        Subject::Payment(record) => PaymentId::from_bytes(*record.id_bytes()).ok(),
+        Subject::Operation(operation) => Some(operation.id),
     }
 }
 

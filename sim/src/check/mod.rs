@@ -13,6 +13,7 @@
 //! | once | an id moves money at most once; a replay returns the first outcome |
 //! | once per payer | an id is decided once for each payer, over all chains |
 //! | places | an account is live in exactly one place, with the totals that its outcomes give |
+//! | names | a name has one account, whatever placement rules come and end |
 //! | order | the payments of one payer in one request execute in that order |
 //! | status | the SDK's verdict on a payment is what its chain decided |
 //! | rules | only the operator changes the rules; no block before the upgrade contains terms |
@@ -32,6 +33,7 @@
 //! | encoding | every message of a replica to its peers can be decoded |
 //! | replies | every request gets at most one answer, which fits the request |
 //! | reads | a read sees everything that was acknowledged before it |
+//! | rights | a reader sees all that concerns it and nothing else; only institutions write |
 //! | bounds | queues, logs and outboxes stay within their limits |
 //! | restart | a process can start from whatever a crash left; it refuses damaged data |
 //! | liveness | after the faults all is decided and settled, replicas are equal, time advances |
@@ -48,13 +50,15 @@ mod conservation;
 mod durability;
 mod liveness;
 mod model;
+pub(crate) mod names;
 mod nodes;
 mod once;
 mod once_per_payer;
 mod order;
-mod outcomes;
+pub(crate) mod outcomes;
 mod places;
 mod proofs;
+pub mod rights;
 mod state;
 mod status;
 mod terms;
@@ -232,7 +236,7 @@ impl Checks {
         };
         let once = self.once.executed(header.chain, &body, &block.outcomes);
         self.check("once", once);
-        let accounts = self.accounts.executed(header, &body, &block.outcomes);
+        let accounts = self.accounts.executed(header, &body, &block.outcomes, &mut self.tally);
         self.report(accounts);
         if let Some(terms) = self.terms.get_mut(&header.chain) {
             let checked = terms.executed(header, &body, &block.outcomes, &mut self.tally);
@@ -274,6 +278,7 @@ impl Checks {
     fn accounts_and_terms(&mut self, ledger: &Ledger) -> Result<(), Violation> {
         let (giver, time) = (ledger.chain(), ledger.header().time);
         for slots in self.accounts.state(ledger, &mut self.tally)? {
+            self.concluded.handed_over(slots, giver);
             let Some(mut terms) = self.terms.remove(&giver) else { continue };
             if let Some(receiver) = self.terms.get_mut(&slots.chain) {
                 terms.hand_over(slots, time, receiver, &mut self.tally);

@@ -4,13 +4,14 @@ use tributary_chain::Body;
 use tributary_chain::terms::{self, Terms};
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
-use tributary_types::{InstitutionId, Receipt};
+use tributary_types::{InstitutionId, Receipt, Signature};
 
 /// Empty for a late outcome.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Origin<'a> {
     pub institution: Option<InstitutionId>,
     pub terms: Option<&'a Terms>,
+    pub owner_signature: Option<&'a Signature>,
 }
 
 impl Origin<'_> {
@@ -24,9 +25,12 @@ pub fn with_terms<'a>(
     outcomes: &'a BlockOutcomes,
 ) -> impl Iterator<Item = (Subject<'a>, &'a Receipt, Origin<'a>)> {
     let mut origins = body.batches.iter().flat_map(|batch| {
-        let payments = (0..).take(batch.payments.len()).map(|at| terms::find(&batch.terms, at));
-        let all = batch.operations.iter().map(|_| None).chain(payments);
-        all.map(|terms| Origin { institution: Some(batch.institution), terms })
+        let payments = (0..).take(batch.payments.len());
+        let payments =
+            payments.map(|at| (terms::find(&batch.terms, at), batch.owner_signature(at)));
+        let all = batch.operations.iter().map(|_| (None, None)).chain(payments);
+        let institution = Some(batch.institution);
+        all.map(move |(terms, owner_signature)| Origin { institution, terms, owner_signature })
     });
     let outcomes = outcomes.iter(body);
     outcomes.map(move |(subject, receipt)| (subject, receipt, origins.next().unwrap_or_default()))

@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use tributary_chain::placement::PlaceAccount;
 use tributary_chain::{AccountStatus, Action};
 use tributary_ledger::{AccountView, Ledger};
 use tributary_routing::{RouteTable, route_account};
@@ -45,7 +46,7 @@ impl Places {
     /// An operation was committed.
     pub fn operation(&mut self, action: &Action) {
         match action {
-            Action::OpenAccount(open) => {
+            Action::OpenAccount(open) | Action::PlaceAccount(PlaceAccount { open, .. }) => {
                 let (asset, owner, status) = (open.asset, open.owner, AccountStatus::Open);
                 let row = Row { asset, owner, status, debits: 0, credits: 0 };
                 self.accounts.entry(open.account).or_insert((row, None));

@@ -24,7 +24,7 @@ impl Workload {
             return None;
         }
         let shape = context.growth.shape.clone()?;
-        self.shape_due_us = context.now_us + self.prng.below(context.operator_pause(PAUSE_US_MAX));
+        self.shape_due_us = context.after_operator_pause(self.prng.below(PAUSE_US_MAX));
         let paused = shape.moves.iter().find(|it| it.is_paused);
         let change = if context.healing || paused.is_some() && self.prng.below(3) == 0 {
             ShapeChange::ResumeMove(paused?.number)

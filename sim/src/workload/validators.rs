@@ -28,8 +28,7 @@ impl Workload {
         if self.client != 0 || !context.scenario.growth || context.now_us < self.validators_due_us {
             return None;
         }
-        self.validators_due_us =
-            context.now_us + self.prng.below(context.operator_pause(PAUSE_US_MAX));
+        self.validators_due_us = context.after_operator_pause(self.prng.below(PAUSE_US_MAX));
         let (chain, order) = match missing_validator(context) {
             Some((chain, number)) if context.healing || self.prng.below(3) == 0 => {
                 (chain, ValidatorOrder::Abort(number))

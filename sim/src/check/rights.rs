@@ -1,0 +1,120 @@
+//! Each holder of a certificate sees all that concerns it and nothing else, and only institutions
+//! write. This follows the table "Who may read" of the reference, without the production code.
+
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, Detail, InstitutionId, Receipt};
+use tributary_wire::query::{AnswerValue, Query};
+
+use super::Checks;
+
+/// The first version of the rules that restricts institutions.
+const RESTRICTING_RULES: u64 = 6;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Holder {
+    Institution(InstitutionId),
+    Merchant(AccountId),
+    Auditor,
+}
+
+/// Whom an answer concerns.
+#[derive(Debug, Clone, Default)]
+pub struct Topic {
+    pub is_public: bool,
+    pub accounts: Vec<AccountId>,
+    pub submitter: Option<InstitutionId>,
+    /// The payer whose balance a refusal states.
+    pub balance_of: Option<AccountId>,
+    /// Whether the account is on another chain than at first. Only for the tally.
+    pub has_moved: bool,
+}
+
+impl Topic {
+    #[must_use]
+    pub fn public() -> Self {
+        Self { is_public: true, ..Self::default() }
+    }
+
+    #[must_use]
+    pub fn of_accounts(accounts: &[AccountId]) -> Self {
+        Self { accounts: accounts.to_vec(), ..Self::default() }
+    }
+
+    #[must_use]
+    pub fn of_payment(payment: &Payment, receipt: &Receipt, by: Option<InstitutionId>) -> Self {
+        let balance_of = states_balance(receipt).then_some(payment.debit);
+        Self { submitter: by, balance_of, ..Self::of_accounts(&[payment.debit, payment.credit]) }
+    }
+}
+
+impl Holder {
+    fn may_see(self, topic: &Topic, rules: u64) -> bool {
+        topic.is_public
+            || match self {
+                Self::Auditor => true,
+                Self::Merchant(own) => topic.accounts.contains(&own),
+                Self::Institution(own) => {
+                    rules < RESTRICTING_RULES
+                        || topic.submitter == Some(own)
+                        || topic.accounts.iter().any(|account| account.institution() == own)
+                }
+            }
+    }
+}
+
+impl Checks {
+    /// A chain with this version of the rules has answered a query. `shown` is `None` for a denial.
+    pub fn was_shown(
+        &mut self,
+        holder: Holder,
+        rules: u64,
+        topic: &Topic,
+        query: &Query,
+        shown: Option<&AnswerValue>,
+    ) {
+        let may_see_balance =
+            topic.balance_of.map(|payer| holder.may_see(&Topic::of_accounts(&[payer]), rules));
+        let is_proof = matches!(query, Query::ProveOutcome(_));
+        let may_see = holder.may_see(topic, rules) && !(is_proof && may_see_balance == Some(false));
+        let mut is_right = shown.is_some() == may_see;
+        if let Some(AnswerValue::Payment(Some(found))) = shown {
+            is_right &= states_balance(&found.receipt) == (may_see_balance == Some(true));
+            if may_see_balance == Some(false) {
+                self.tally.count("rights: payer's balance hidden");
+            }
+        }
+        if !is_right {
+            let text =
+                format!("{holder:?} asks {query:?} of {topic:?} by rules {rules}: {shown:?}");
+            return self.violate("rights", text);
+        }
+        self.tally.count(match (holder, may_see) {
+            (Holder::Institution(_), true) => "rights: institution allowed",
+            (Holder::Institution(_), false) => "rights: institution denied",
+            (Holder::Merchant(_), true) => "rights: merchant allowed",
+            (Holder::Merchant(_), false) => "rights: merchant denied",
+            (Holder::Auditor, _) => "rights: auditor allowed",
+        });
+        if topic.has_moved {
+            self.tally.count(if may_see {
+                "rights: moved, allowed"
+            } else {
+                "rights: moved, denied"
+            });
+        }
+    }
+
+    /// A router has decided whether it serves a write.
+    pub fn wrote(&mut self, holder: Holder, is_served: bool) {
+        match (holder, is_served) {
+            (Holder::Institution(_), true) => self.tally.count("rights: institution writes"),
+            (Holder::Merchant(_), false) => self.tally.count("rights: merchant's write denied"),
+            (Holder::Auditor, false) => self.tally.count("rights: auditor's write denied"),
+            _ => self.violate("rights", format!("a write of {holder:?}: served is {is_served}")),
+        }
+    }
+}
+
+fn states_balance(receipt: &Receipt) -> bool {
+    matches!(receipt.detail(), Detail::Available(_))
+}
