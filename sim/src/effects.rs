@@ -135,6 +135,22 @@ impl Node {
         }
     }
 
+    pub fn snapshot_sent(
+        &mut self,
+        chain: ChainId,
+        to: u16,
+        succeeded: bool,
+        context: &mut Context,
+    ) {
+        self.input(chain, context, |hosted, _| {
+            if succeeded {
+                hosted.replica.handle_snapshot_sent(to);
+            } else {
+                hosted.replica.handle_snapshot_failed(to);
+            }
+        });
+    }
+
     fn save(
         &mut self,
         chain: ChainId,

@@ -248,22 +248,6 @@ impl Node {
         }
     }
 
-    pub fn snapshot_sent(
-        &mut self,
-        chain: ChainId,
-        to: u16,
-        succeeded: bool,
-        context: &mut Context,
-    ) {
-        self.input(chain, context, |hosted, _| {
-            if succeeded {
-                hosted.replica.handle_snapshot_sent(to);
-            } else {
-                hosted.replica.handle_snapshot_failed(to);
-            }
-        });
-    }
-
     /// The files of the log take too much space.
     pub fn want_space(&mut self, context: &mut Context) {
         for chain in self.chains() {

@@ -80,17 +80,12 @@ use crate::auditor::Auditor;
 use crate::cluster::Cluster;
 use crate::disk::Disk;
 use crate::orders::{Order, OrderNumber};
-use crate::prng::{Chance, Prng};
+use crate::prng::Prng;
 use crate::scenario::Scenario;
 use crate::tally::Tally;
 
 pub use acknowledged::SentReceipts;
 pub use liveness::{ClusterView, under_way, unfinished};
-
-/// Share of runs in which whole states are checked after every block.
-const THOROUGH: Chance = Chance::percent(10);
-/// Blocks between two checks of whole states in all other runs.
-const BLOCKS_BETWEEN: u64 = 16;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
@@ -151,7 +146,7 @@ pub struct Checks {
 impl Checks {
     /// Checkers that have seen nothing.
     pub fn new(scenario: &Scenario, cluster: &Cluster) -> Result<Self, String> {
-        let every = blocks_between(scenario);
+        let every = state::blocks_between(scenario);
         let terms = || terms::TermsChecks::new(scenario.parameters.rules);
         Ok(Self {
             violation: None,
@@ -395,11 +390,4 @@ impl Checks {
             self.violate(checker, text);
         }
     }
-}
-
-/// Blocks between two checks of whole states. These cost more than the blocks, so only some runs
-/// check after every block.
-fn blocks_between(scenario: &Scenario) -> u64 {
-    let is_thorough = Prng::new(scenario.seed).fork("thorough").happens(THOROUGH);
-    if is_thorough { 1 } else { BLOCKS_BETWEEN }
 }

@@ -3,6 +3,14 @@
 
 use tributary_ledger::Ledger;
 
+use crate::prng::{Chance, Prng};
+use crate::scenario::Scenario;
+
+/// Share of runs in which whole states are checked after every block.
+const THOROUGH: Chance = Chance::percent(10);
+/// Blocks between two checks of whole states in all other runs.
+const BLOCKS_BETWEEN: u64 = 16;
+
 #[derive(Debug)]
 pub struct State {
     /// Number of blocks between two verifications of all hashes.
@@ -28,4 +36,11 @@ impl State {
     pub fn whole(ledger: &Ledger) -> Result<(), String> {
         ledger.validate().map_err(|violation| violation.to_string())
     }
+}
+
+/// Blocks between two checks of whole states. These cost more than the blocks, so only some runs
+/// check after every block.
+pub fn blocks_between(scenario: &Scenario) -> u64 {
+    let is_thorough = Prng::new(scenario.seed).fork("thorough").happens(THOROUGH);
+    if is_thorough { 1 } else { BLOCKS_BETWEEN }
 }
