@@ -37,7 +37,8 @@ pub struct AdmissionControl {
     requests: Arc<FairLimit>,
     /// Counts the bytes of large requests, shared fairly between front-ends.
     large_bytes: Arc<FairLimit>,
-    large_bytes_max: usize,
+    /// Of all batch queues of one chain.
+    chain_payments_max: usize,
     payments_per_second_max: Option<u32>,
     /// By name of the front-end. Requests of different front-ends do not wait for each other.
     quotas: DashMap<String, Quota>,
@@ -46,10 +47,11 @@ pub struct AdmissionControl {
 }
 
 impl AdmissionControl {
-    /// `queue_count` is the number of batch queues to all chains together.
+    /// `chain_count` is the number of chains that the router reaches.
     #[must_use]
-    pub fn new(role: Role, limits: &RouterLimits, queue_count: usize) -> Self {
-        let large_bytes_max = large_bytes_max(limits.queue_payments_max, queue_count);
+    pub fn new(role: Role, limits: &RouterLimits, chain_count: usize) -> Self {
+        let chain_payments_max = (limits.queue_payments_max as usize)
+            .saturating_mul(usize::from(limits.queues_per_chain.get()));
         // A single front-end gets half of a [`FairLimit`], so the total is twice the limit of one
         // front-end. One more, so that a second front-end has capacity even if the limit is 1.
         let in_flight_max = limits.requests_in_flight_max.saturating_mul(2).saturating_add(1);
@@ -58,13 +60,18 @@ impl AdmissionControl {
             in_flight: Arc::new(Semaphore::new(in_flight_max as usize)),
             in_flight_max,
             requests: FairLimit::new(in_flight_max as usize),
-            large_bytes: FairLimit::new(large_bytes_max.saturating_mul(2)),
-            large_bytes_max,
+            large_bytes: FairLimit::new(large_bytes_max(chain_payments_max, chain_count)),
+            chain_payments_max,
             payments_per_second_max: limits.payments_per_second_max,
             quotas: DashMap::new(),
             started: Instant::now(),
             refusals: RefusalLog::default(),
         }
+    }
+
+    /// The room for large requests grows with the number of chains.
+    pub fn set_chain_count(&self, chain_count: usize) {
+        self.large_bytes.resize(large_bytes_max(self.chain_payments_max, chain_count));
     }
 
     /// Admits a request of `bytes` bytes until the returned permit is dropped.
@@ -98,7 +105,7 @@ impl AdmissionControl {
         let large_bytes = match bytes {
             ..=SMALL_REQUEST_BYTES => None,
             // A request larger than the whole limit of a front-end counts as the whole limit.
-            _ => Some(self.large_bytes.acquire(peer, bytes.min(self.large_bytes_max))?),
+            _ => Some(self.large_bytes.acquire(peer, bytes.min(self.large_bytes.size() / 2))?),
         };
         Some(AdmissionPermit {
             _in_flight: in_flight,
@@ -151,12 +158,12 @@ pub struct AdmissionPermit {
     _large_bytes: Option<FairPermit>,
 }
 
-/// Most bytes of large requests that one front-end may have under way: as many payments as fill
-/// five eighths of all batch queues. If the load is spread over the chains, whole requests are
-/// refused here, before a single queue has to refuse a part of one.
-fn large_bytes_max(queue_payments_max: u32, queue_count: usize) -> usize {
-    let payments = (queue_payments_max as usize).saturating_mul(queue_count) / 8 * 5;
-    payments.saturating_mul(size_of::<PaymentRecord>())
+/// Most bytes of large requests under way. One front-end gets half: as many payments as fill five
+/// eighths of all batch queues. If the load is spread over the chains, whole requests are refused
+/// here, before a single queue has to refuse a part of one.
+fn large_bytes_max(chain_payments_max: usize, chain_count: usize) -> usize {
+    let payments = chain_payments_max.saturating_mul(chain_count) / 8 * 5;
+    payments.saturating_mul(2 * size_of::<PaymentRecord>())
 }
 
 #[cfg(test)]
@@ -194,6 +201,17 @@ mod tests {
         drop((first, half));
         drop((admit(full).unwrap(), second, small));
         assert_eq!(admission.in_flight(), 0);
+    }
+
+    #[test]
+    fn added_chains_make_room_for_more_large_requests() {
+        let limits = RouterLimits { queue_payments_max: 8_192, ..RouterLimits::default() };
+        let admission = AdmissionControl::new(Role::Router(INSTITUTION), &limits, 4);
+        let (peer, full) = (front_end("a"), 8_192 * size_of::<PaymentRecord>());
+        let fill = || std::iter::from_fn(|| admission.admit(&peer, full).ok()).collect::<Vec<_>>();
+        let before = fill();
+        admission.set_chain_count(8);
+        assert_eq!((before.len(), fill().len()), (2, 3));
     }
 
     #[test]

@@ -13,6 +13,7 @@ use tributary_types::ChainId;
 use crate::batch_queue::Signer;
 use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
+use crate::frontend::FrontEndHandler;
 use crate::leader;
 use crate::settings::RouterLimits;
 
@@ -23,6 +24,7 @@ pub(crate) struct ChainStarter {
     pub(crate) signer: Option<Arc<Signer>>,
     pub(crate) limits: RouterLimits,
     pub(crate) chains: watch::Sender<Chains>,
+    pub(crate) handler: Arc<FrontEndHandler>,
     pub(crate) supervisor: Supervisor,
 }
 
@@ -40,6 +42,7 @@ impl ChainStarter {
             }
         }
         self.links.retain(|name| topology.node(name).is_some());
+        self.handler.admission.set_chain_count(topology.chains().len());
     }
 
     pub(crate) async fn follow(mut self, mut file: TopologyFile) -> Infallible {

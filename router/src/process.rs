@@ -103,7 +103,6 @@ impl Router {
             return Err(StartError::NoReplica(spec.id));
         }
         let hf_chain = genesis.chain(genesis.hf_chain()).ok_or(StartError::NoHfChain)?.id;
-        let queue_count = topology.chains().len() * usize::from(limits.queues_per_chain.get());
         let (routes, (chains, queues)) =
             (Arc::new(Routes::new(genesis)), watch::channel(Chains::new()));
         let handler = Arc::new(FrontEndHandler {
@@ -111,7 +110,7 @@ impl Router {
             routes,
             hf_chain,
             queues_per_chain: limits.queues_per_chain,
-            admission: AdmissionControl::new(role, &limits, queue_count),
+            admission: AdmissionControl::new(role, &limits, topology.chains().len()),
             queues,
             metrics: RequestMetrics::new(),
         });
@@ -120,7 +119,7 @@ impl Router {
         // Nothing can fail from here on, so a failed start leaves no task behind.
         let links = NodeLinks::new(endpoint.clone());
         let mut starter =
-            ChainStarter { links, signer, limits, chains, supervisor: supervisor.clone() };
+            ChainStarter { links, signer, limits, chains, handler: Arc::clone(&handler), supervisor: supervisor.clone() };
         starter.apply(&topology);
         let hf_client = Arc::clone(handler.queues.borrow()[&hf_chain].chain());
         let follow_routes = routes::follow(Arc::clone(&handler.routes), hf_client);

@@ -12,12 +12,12 @@ use crate::identity::Identity;
 
 #[derive(Debug)]
 pub struct FairLimit {
-    size: usize,
     taken: Mutex<Taken>,
 }
 
 #[derive(Debug, Default)]
 struct Taken {
+    size: usize,
     all: usize,
     by_peer: HashMap<Arc<Identity>, usize>,
 }
@@ -26,7 +26,17 @@ impl FairLimit {
     /// `size` is the number of connections, requests or bytes.
     #[must_use]
     pub fn new(size: usize) -> Arc<Self> {
-        Arc::new(Self { size, taken: Mutex::default() })
+        Arc::new(Self { taken: Mutex::new(Taken { size, ..Taken::default() }) })
+    }
+
+    #[must_use]
+    pub fn size(&self) -> usize {
+        self.taken().size
+    }
+
+    /// What peers hold stays theirs, also above the new size.
+    pub fn resize(&self, size: usize) {
+        self.taken().size = size;
     }
 
     /// Takes `amount` until the returned value is dropped. `None` if not enough is free for this
@@ -36,8 +46,8 @@ impl FairLimit {
         let mut taken = self.taken();
         let by_peer = taken.by_peer.get(peer).map_or(amount, |held| held.saturating_add(amount));
         let all = taken.all.saturating_add(amount);
-        let is_first = taken.all == 0 && amount <= self.size;
-        if !is_first && by_peer > self.size.saturating_sub(all) {
+        let is_first = taken.all == 0 && amount <= taken.size;
+        if !is_first && by_peer > taken.size.saturating_sub(all) {
             return None;
         }
         taken.all = all;
