@@ -42,7 +42,8 @@ impl Parties {
     /// A payment from the first payer of a user chain to the first merchant. `chain` is the index
     /// of the chain. `None` if the chain has no payer.
     pub fn draft_on(&self, chain: usize) -> Option<PaymentDraft> {
-        let payer = self.payers.iter().position(|payer| payer.chain == chain)?;
+        let payer = self.payers.partition_point(|payer| payer.chain < chain);
+        self.payers.get(payer).filter(|payer| payer.chain == chain)?;
         let payment = DrawnPayment { kind: PaymentKind::Payment, payer, other: self.merchants[0] };
         Some(self.draft(new_payment_id(), &payment))
     }
