@@ -7,7 +7,7 @@
 //! A batch costs the chain about the same whatever its size. So after a batch that joined several
 //! requests, the queue pauses for as long as that batch took, or until the next batch is full.
 //! Batches are then larger, and half as many. After a batch with a single request there is no
-//! pause.
+//! pause. A part that follows its moved account ends the pause, because it needs several batches.
 //!
 //! A part is never split, and parts keep their order: see [`RequestPart`].
 
@@ -87,9 +87,17 @@ impl Capacity {
     }
 }
 
+/// Whether a part may wait in the queue's pause.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Urgency {
+    MayWait,
+    EndsPause,
+}
+
 /// A part that waits for its batch.
 struct QueuedPart {
     part: RequestPart,
+    urgency: Urgency,
     /// Canonical bytes of the part in a batch.
     bytes: usize,
     result_sender: oneshot::Sender<PartResult>,
@@ -127,14 +135,18 @@ impl BatchQueue {
     ///
     /// # Errors
     /// [`RouterError::Overloaded`] at once if the queue is full.
-    pub fn enqueue(&self, part: RequestPart) -> Result<oneshot::Receiver<PartResult>, RouterError> {
+    pub fn enqueue(
+        &self,
+        part: RequestPart,
+        urgency: Urgency,
+    ) -> Result<oneshot::Receiver<PartResult>, RouterError> {
         let overloaded = || RouterError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS };
         let items = u32::try_from(part.item_count()).map_err(|_| overloaded())?;
         let permit = Arc::clone(&self.capacity.free)
             .try_acquire_many_owned(items)
             .map_err(|_| overloaded())?;
         let (result_sender, result) = oneshot::channel();
-        let queued = QueuedPart { bytes: part.bytes(), part, result_sender, permit };
+        let queued = QueuedPart { bytes: part.bytes(), part, urgency, result_sender, permit };
         self.parts.try_send(queued).map_err(|_| overloaded())?;
         Ok(result)
     }
@@ -178,7 +190,7 @@ impl BatchSender {
             let queued = match self.parts.try_recv() {
                 Ok(queued) => queued,
                 // Tokio's timer rounds up to the next millisecond, even if the deadline has passed.
-                Err(_) if Instant::now() >= pause_end => return None,
+                Err(_) if builder.is_urgent || Instant::now() >= pause_end => return None,
                 Err(_) => timeout_at(pause_end, self.parts.recv()).await.ok()??,
             };
             if !builder.has_room_for(&queued.part, queued.bytes)
@@ -208,6 +220,7 @@ struct BatchBuilder {
     terms_bytes: usize,
     /// Canonical bytes of `joined`.
     bytes: usize,
+    is_urgent: bool,
 }
 
 /// What is left of a part once its items are in `joined`.
@@ -234,12 +247,13 @@ impl BatchBuilder {
     }
 
     fn add(&mut self, queued: QueuedPart) {
-        let QueuedPart { part, bytes, result_sender, permit } = queued;
+        let QueuedPart { part, urgency, bytes, result_sender, permit } = queued;
         if result_sender.is_closed() {
             // The request was cancelled, and its part was not sent yet.
             return;
         }
         let (operations, payments) = (part.operations.len(), part.payments.len());
+        self.is_urgent |= urgency == Urgency::EndsPause;
         self.bytes += bytes;
         self.terms_bytes += terms::bytes_max(&part.terms);
         self.payments_and_legs += part.payments_and_legs();
@@ -343,7 +357,8 @@ mod tests {
     #[tokio::test]
     async fn without_a_pause_only_waiting_parts_are_joined() {
         let (batch_queue, mut task) = batch_queue();
-        let results = [2, 3].map(|payments| batch_queue.enqueue(part(payments)).unwrap());
+        let results =
+            [2, 3].map(|payments| batch_queue.enqueue(part(payments), Urgency::MayWait).unwrap());
         let mut builder = BatchBuilder::default();
         {
             let filling = pin!(task.fill(&mut builder, Instant::now()));
@@ -362,13 +377,29 @@ mod tests {
             let left_over = task.fill(&mut builder, Instant::now() + LONG).await;
             (builder.joined.payments.len(), left_over.map(|queued| queued.part.item_count()))
         });
-        let mut results = vec![batch_queue.enqueue(part(BATCH_PAYMENTS_MAX - 10)).unwrap()];
+        let mut results =
+            vec![batch_queue.enqueue(part(BATCH_PAYMENTS_MAX - 10), Urgency::MayWait).unwrap()];
         tokio::task::yield_now().await;
-        results.push(batch_queue.enqueue(part(9)).unwrap());
+        results.push(batch_queue.enqueue(part(9), Urgency::MayWait).unwrap());
         tokio::task::yield_now().await;
         assert!(!filling.is_finished(), "it pauses: one more payment would fit");
-        results.push(batch_queue.enqueue(part(2)).unwrap());
+        results.push(batch_queue.enqueue(part(2), Urgency::MayWait).unwrap());
         assert_eq!(filling.await.unwrap(), (BATCH_PAYMENTS_MAX - 1, Some(2)));
+    }
+
+    #[tokio::test]
+    async fn an_urgent_part_ends_a_pause() {
+        let (batch_queue, mut task) = batch_queue();
+        let mut builder = BatchBuilder::default();
+        let mut context = Context::from_waker(Waker::noop());
+        let mut results = vec![batch_queue.enqueue(part(2), Urgency::MayWait).unwrap()];
+        {
+            let mut filling = pin!(task.fill(&mut builder, Instant::now() + LONG));
+            assert!(filling.as_mut().poll(&mut context).is_pending());
+            results.push(batch_queue.enqueue(part(3), Urgency::EndsPause).unwrap());
+            assert!(matches!(filling.poll(&mut context), Poll::Ready(None)));
+        }
+        assert_eq!(builder.joined.payments.len(), 5);
     }
 
     #[test]

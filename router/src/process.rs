@@ -118,8 +118,14 @@ impl Router {
         let address = listener.local_addr().map_err(StartError::Address)?;
         // Nothing can fail from here on, so a failed start leaves no task behind.
         let links = NodeLinks::new(endpoint.clone());
-        let mut starter =
-            ChainStarter { links, signer, limits, chains, handler: Arc::clone(&handler), supervisor: supervisor.clone() };
+        let mut starter = ChainStarter {
+            links,
+            signer,
+            limits,
+            chains,
+            handler: Arc::clone(&handler),
+            supervisor: supervisor.clone(),
+        };
         starter.apply(&topology);
         let hf_client = Arc::clone(handler.queues.borrow()[&hf_chain].chain());
         let follow_routes = routes::follow(Arc::clone(&handler.routes), hf_client);

@@ -8,7 +8,7 @@ use tributary_decisions::router::split_request::SplitRequest;
 use tributary_wire::router::RouterError;
 
 use super::FrontEndHandler;
-use crate::batch_queue::PartResult;
+use crate::batch_queue::{PartResult, Urgency};
 use crate::metric;
 
 /// For each part in a queue: the indexes of its items in the request, and the receiver of their
@@ -17,7 +17,7 @@ type PendingParts = Vec<(Vec<usize>, oneshot::Receiver<PartResult>)>;
 
 impl FrontEndHandler {
     pub(super) async fn execute(&self, request: &mut SplitRequest) {
-        self.send(request).await;
+        self.send(request, Urgency::MayWait).await;
         if Redirects::are_needed(request) {
             Box::pin(self.follow_moved(request)).await;
         }
@@ -31,7 +31,7 @@ impl FrontEndHandler {
             match next {
                 Next::Send(items) => {
                     metric::items_rerouted(items);
-                    self.send(request).await;
+                    self.send(request, Urgency::EndsPause).await;
                 }
                 Next::Wait(pause) => tokio::time::sleep(pause).await,
                 Next::Finish => return metric::redirected(begin.elapsed()),
@@ -40,8 +40,8 @@ impl FrontEndHandler {
     }
 
     /// Puts all parts into their queues, then waits for the outcomes.
-    async fn send(&self, request: &mut SplitRequest) {
-        for (items, result) in self.enqueue(request) {
+    async fn send(&self, request: &mut SplitRequest, urgency: Urgency) {
+        for (items, result) in self.enqueue(request, urgency) {
             let stopped = |_| Err(RouterError::OutcomeUnknown("the router is stopping".to_owned()));
             match result.await.unwrap_or_else(stopped) {
                 Ok(part) => request.handle_outcomes(&items, part.outcomes()),
@@ -52,13 +52,13 @@ impl FrontEndHandler {
 
     /// Puts every part into its queue. The items of a part that the queue refuses get the error as
     /// their result.
-    fn enqueue(&self, request: &mut SplitRequest) -> PendingParts {
+    fn enqueue(&self, request: &mut SplitRequest, urgency: Urgency) -> PendingParts {
         let (parts, queues) = (request.poll_parts(), self.queues.borrow());
         let mut pending = Vec::with_capacity(parts.len());
         for (queue_id, routed) in parts {
             let queue = queues.get(&queue_id.chain).and_then(|it| it.batch_queue(queue_id.number));
             let enqueued = match queue {
-                Some(queue) => queue.enqueue(routed.part),
+                Some(queue) => queue.enqueue(routed.part, urgency),
                 None => Err(self.unknown_chain(queue_id.chain)),
             };
             match enqueued {
