@@ -9,7 +9,7 @@
 //! | `current` | a read includes all payments acknowledged before it, and none that were not submitted yet |
 //! | `order` | payments of one payer are executed in the order in which they were made |
 //! | `home` | a payment is executed by the chain that had its payer at that time |
-//! | `time` | no new id is refused as expired or from the future, so block time is correct |
+//! | `time` | no new id is refused as expired, or as from the future unless a clock is behind |
 //! | `rights` | own reads are never denied; foreign reads, writes without a right and revoked certificates are never answered |
 //! | `books` | the books of all chains balance |
 //! | `enough` | payments were acknowledged, reads answered, every right tested, and faults injected; in a long run, every possible kind |
@@ -63,14 +63,23 @@ pub fn check(history: &History) -> Vec<Violation> {
     violations.collect()
 }
 
-/// The clocks of clients are correct, and clients do not repeat old ids.
+/// The clocks of clients are correct, and clients do not repeat old ids. But a chain's time stands
+/// still while one validator is away and the clock of another is behind.
 fn time(history: &History) -> Vec<String> {
     let wrong = [OutcomeCode::Expired, OutcomeCode::FromFuture].map(|code| code.to_string());
     let found = history.submissions.iter().filter_map(|one| match &one.answer {
+        answer if answer.is_from_future() && was_a_clock_behind(history, one) => None,
         Answer::Refused(why) if wrong.contains(why) => Some(format!("{}: {why}", one.id)),
         _ => None,
     });
     found.collect()
+}
+
+fn was_a_clock_behind(history: &History, submission: &Submission) -> bool {
+    let ends = history.clock_changes.iter().skip(1).map(|(at, _)| *at).chain([Micros::MAX]);
+    history.clock_changes.iter().zip(ends).any(|((begin, is_behind), end)| {
+        *is_behind && *begin <= submission.completed && submission.invoked <= end
+    })
 }
 
 fn rights(history: &History) -> Vec<String> {
@@ -147,7 +156,7 @@ fn acknowledged(history: &History) -> Vec<String> {
                 told == place || *kind == Kind::Refund && told.0 == place.0
             }
             (Answer::Committed(_), _) => false,
-            (Answer::Refused(_), Some(FinalOutcome::Committed(_))) => false,
+            (Answer::Refused(_), Some(FinalOutcome::Committed(_))) => answer.is_from_future(),
             _ => true,
         };
         if !holds {

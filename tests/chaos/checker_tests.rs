@@ -50,6 +50,7 @@ fn good() -> History {
             read(Subject::Payer(0), (72, 75), 20),
             read(Subject::Payer(0), (76, 78), 30),
         ],
+        clock_changes: Vec::new(),
         probes: vec![
             probe(Right::OwnRead, Reply::Answered),
             probe(Right::ForeignRead, denied()),
@@ -272,6 +273,23 @@ fn a_new_id_that_is_refused_for_its_time_is_found() {
             history.submissions[4].answer = Answer::Refused(code.to_owned());
         };
         assert_eq!(broken(refused), ["time"]);
+    }
+}
+
+#[test]
+fn only_a_clock_that_is_behind_meanwhile_excuses_from_future() {
+    for (code, is_over, expected) in [
+        ("from_future", false, vec![]),
+        ("from_future", true, vec!["time"]),
+        ("expired", false, vec!["time"]),
+    ] {
+        let found = broken(|history| {
+            let submission = &mut history.submissions[4];
+            submission.answer = Answer::Refused(code.to_owned());
+            let end = if is_over { submission.invoked - 1 } else { submission.completed };
+            history.clock_changes = vec![(0, true), (end, false)];
+        });
+        assert_eq!(found, expected);
     }
 }
 

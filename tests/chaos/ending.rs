@@ -113,6 +113,7 @@ fn told(submissions: &[Submission]) -> BTreeMap<PaymentId, FinalOutcome> {
             Answer::Committed(place) => {
                 final_outcomes.insert(*id, FinalOutcome::Committed(*place));
             }
+            _ if answer.is_from_future() => {}
             Answer::Refused(why) => {
                 final_outcomes.entry(*id).or_insert_with(|| FinalOutcome::Refused(why.clone()));
             }

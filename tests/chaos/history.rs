@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use tributary_client::PaymentId;
+use tributary_client::{OutcomeCode, PaymentId};
 
 /// Microseconds since the run began. All clients use the same monotonic clock.
 pub type Micros = u64;
@@ -176,6 +176,15 @@ pub struct History {
     pub books: Option<String>,
     /// The kinds of faults that were possible.
     pub faults: Vec<FaultCount>,
+    /// Ascending: when the clocks were changed, and whether one was far behind from then on.
+    pub clock_changes: Vec<(Micros, bool)>,
+}
+
+impl Answer {
+    /// Such a refusal leaves the id free, so another submission can still execute.
+    pub fn is_from_future(&self) -> bool {
+        matches!(self, Self::Refused(why) if why == OutcomeCode::FromFuture.as_str())
+    }
 }
 
 impl History {

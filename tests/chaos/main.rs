@@ -169,6 +169,9 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     let client = clients[0].with_deadline(HEALED_WITHIN);
     let concluded = runtime.block_on(ending::conclude(&client, &parties, &mut history));
     history.faults = nemesis.counts(arguments.length());
+    let clock_changes = nemesis.clock_changes.iter();
+    history.clock_changes =
+        clock_changes.map(|(at, is_back)| (log.time_of(*at), *is_back)).collect();
     history.stays.clone_from(&work.stays);
     report(seed, &history, &nemesis, begin.elapsed());
     report_work(&work, arguments, &log);

@@ -55,6 +55,8 @@ pub struct Nemesis<'a> {
     wild: u32,
     /// How often each fault struck.
     struck: BTreeMap<Fault, u64>,
+    /// Each change of the clocks, and whether it set one far back.
+    pub clock_changes: Vec<(Instant, bool)>,
 }
 
 impl<'a> Nemesis<'a> {
@@ -76,7 +78,7 @@ impl<'a> Nemesis<'a> {
         let plan = Plan::new(is_possible, &mut random);
         let wild = random.random_range(NODE_NUMBERS);
         let (begin, struck) = (Instant::now(), BTreeMap::new());
-        Self { cluster, random, plan, until, begin, wild, struck }
+        Self { cluster, random, plan, until, begin, wild, struck, clock_changes: Vec::new() }
     }
 
     /// How often each possible kind of fault struck. Each is due if the run is long enough for one
@@ -117,6 +119,7 @@ impl<'a> Nemesis<'a> {
         }
         if self.cluster.has_clocks {
             self.set_clocks(&mut |_| 0);
+            self.clock_changes.push((Instant::now(), false));
         }
     }
 
@@ -263,6 +266,7 @@ impl<'a> Nemesis<'a> {
         let wild = WILD_SECONDS[self.random.random_range(0..WILD_SECONDS.len())];
         let (number, mut random) = (self.wild, SmallRng::from_rng(&mut self.random));
         self.note(Fault::Clocks, &format!("nodes {number} by {wild} s"));
+        self.clock_changes.push((Instant::now(), wild < 0));
         self.set_clocks(&mut |node| {
             let skew = random.random_range(-SKEW_MS_MAX..=SKEW_MS_MAX);
             if node == number { wild * 1_000 } else { skew }

@@ -119,7 +119,11 @@ impl Log {
     }
 
     pub fn now(&self) -> Micros {
-        Micros::try_from(self.begin.elapsed().as_micros()).unwrap_or(Micros::MAX)
+        self.time_of(Instant::now())
+    }
+
+    pub fn time_of(&self, instant: Instant) -> Micros {
+        Micros::try_from(instant.duration_since(self.begin).as_micros()).unwrap_or(Micros::MAX)
     }
 
     pub fn is_over(&self) -> bool {
