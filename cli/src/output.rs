@@ -106,8 +106,7 @@ impl Cell {
     /// Text that a spreadsheet would run gets an apostrophe in front.
     pub fn in_csv(&self) -> String {
         match self {
-            Self::Text(text) if is_formula(text) => format!("'{text}"),
-            Self::Text(text) => text.clone(),
+            Self::Text(text) => tributary_client::csv_cell(text).into_owned(),
             Self::Money(money) => money.minor().to_string(),
         }
     }
@@ -118,14 +117,6 @@ impl Cell {
             Self::Money(_) => true,
         }
     }
-}
-
-/// Names such as `+4479460000` or `-shop` can call nothing, and stay as they are.
-fn is_formula(text: &str) -> bool {
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    let text = text.trim_start();
-    text.starts_with('=')
-        || text.strip_prefix(['+', '-', '@']).is_some_and(|rest| !rest.bytes().all(is_plain))
 }
 
 /// A result as rows of named columns.

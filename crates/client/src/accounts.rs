@@ -134,6 +134,13 @@ pub struct MerchantPages {
 }
 
 impl MerchantPages {
+    /// Leaves out the oldest `count` merchants. Call it before the first page is read.
+    #[must_use]
+    pub fn skip(mut self, count: u32) -> Self {
+        self.current = self.chains.next().map(|chain| (chain, count));
+        self
+    }
+
     /// The next page; `None` after the last one.
     ///
     /// # Errors
@@ -238,7 +245,7 @@ impl HistoryPages {
 
     /// The next entries, at most `limit` and at most a page. The chain can return fewer, but at
     /// least one unless there is none.
-    async fn page(&mut self, limit: u32) -> Result<Option<Vec<HistoryEntry>>, AskError> {
+    pub(crate) async fn page(&mut self, limit: u32) -> Result<Option<Vec<HistoryEntry>>, AskError> {
         let Self { account, before, .. } = *self;
         let query = Query::History { account, before, limit: limit.min(PAGE_ENTRIES_MAX) };
         let answer = self.client.read_as(self.chain, query, "a history", |value| match value {

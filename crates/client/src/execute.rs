@@ -37,9 +37,22 @@ impl Client {
     /// outcome, repeat the call or ask [`Client::instruction_status`].
     pub async fn execute(&self, instruction: &Instruction) -> Result<Done, PayError> {
         let deadline = Instant::now() + self.deadline();
+        let last = self.execute_all(std::slice::from_ref(instruction)).await.remove(0);
+        self.conclude_instruction(instruction, last, deadline).await
+    }
+
+    /// As [`Client::conclude_payment`], for one result of [`Client::execute_all`].
+    ///
+    /// # Errors
+    /// As [`Client::execute`].
+    pub async fn conclude_instruction(
+        &self,
+        instruction: &Instruction,
+        last: ItemResult,
+        deadline: Instant,
+    ) -> Result<Done, PayError> {
         let id = instruction.payment().id;
         let unknown = |reason: String| PayError::Unknown { id, reason };
-        let last = self.execute_all(std::slice::from_ref(instruction)).await.remove(0);
         if let Err(ItemError::Unanswered { last, .. }) = last {
             return Err(unknown(last));
         }

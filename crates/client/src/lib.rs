@@ -63,6 +63,7 @@
 //! | [`Client::payment`] | the status by the id alone |
 //! | [`Client::wait_until_final`] | waits until pending payments are final |
 //! | [`Client::account`], [`Client::account_history`] | a user account and its payments, newest first |
+//! | [`Client::payment_page`] | the payments of a user or merchant, page by page, with a cursor |
 //! | [`Client::merchant`], [`Client::merchants`] | one merchant on all chains; your merchants |
 //! | [`Client::merchant_profile`], [`Client::merchant_profiles`] | merchants of all institutions |
 //! | [`Client::wait_until_settled`] | waits until what is committed now has reached the HF chain |
@@ -188,6 +189,7 @@ pub mod clock;
 pub mod holds;
 pub mod money;
 pub mod names;
+pub mod payment_list;
 pub mod payments;
 pub mod proofs;
 pub mod registry;
@@ -201,6 +203,7 @@ pub use tributary_decisions::sdk::verdict;
 pub mod error;
 
 mod chain_outcome;
+mod csv_cell;
 mod routers;
 mod shape;
 
@@ -210,6 +213,7 @@ pub use accounts::{HistoryPages, MerchantPages, MerchantReport};
 pub use chains::ChainOverview;
 pub use client::{AsOf, Client};
 pub use clock::ClockOffset;
+pub use csv_cell::csv_cell;
 pub use draft::PaymentDraft;
 pub use error::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, OperationError,
@@ -225,6 +229,7 @@ pub use names::NewUser;
 pub use operations::{operation, status_change};
 pub use order::{Order, reference_of};
 pub use paid::{Paid, PayError};
+pub use payment_list::{InvalidCursor, PaymentCursor, PaymentPage};
 pub use proofs::{verify_balance, verify_outcome};
 pub use refunds::Refundable;
 pub use rules::{RulesChanged, RulesError, UnreadyReplica};

@@ -13,7 +13,7 @@ use crate::client::Client;
 use crate::clock::ClockOffset;
 use crate::draft::PaymentDraft;
 use crate::error::AskError;
-use crate::undecided::ItemError;
+use crate::undecided::{ItemError, ItemResult};
 use crate::verdict::{LocatedOutcome, Verdict};
 
 /// How often the chains are asked while an id has expired on some of them only.
@@ -95,9 +95,24 @@ impl Client {
     /// [`PayError`], which says what to do next.
     pub async fn pay_one(&self, draft: &PaymentDraft) -> Result<Paid, PayError> {
         let deadline = Instant::now() + self.deadline();
+        let result = self.pay(&[*draft]).await.remove(0);
+        self.conclude_payment(draft, result, deadline).await
+    }
+
+    /// Makes of one result of [`Client::pay`] what [`Client::pay_one`] would return. Until
+    /// `deadline`, it asks for an earlier outcome and waits for a pending one.
+    ///
+    /// # Errors
+    /// [`PayError`], which says what to do next.
+    pub async fn conclude_payment(
+        &self,
+        draft: &PaymentDraft,
+        result: ItemResult,
+        deadline: Instant,
+    ) -> Result<Paid, PayError> {
         let (id, payment) = (draft.id(), draft.payment());
         let unknown = |reason: String| PayError::Unknown { id, reason };
-        let mut outcome = match self.pay(&[*draft]).await.remove(0) {
+        let mut outcome = match result {
             Ok(outcome) => outcome,
             // Even if this call sent nothing, an earlier one may have.
             Err(ItemError::Unanswered { last, .. }) => return Err(unknown(last)),
