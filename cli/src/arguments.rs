@@ -8,6 +8,7 @@ use clap::{Args, Parser, Subcommand};
 use clap_complete::Shell;
 use tributary_loadtest::Load;
 
+use crate::api::ApiCommand;
 use crate::certificates::CertificatesArguments;
 use crate::commands::manage::{AccountsCommand, MerchantsCommand};
 use crate::commands::merchant::MerchantArguments;
@@ -96,6 +97,9 @@ pub enum UserCommand {
     /// Issue a certificate for a merchant, auditor or front-end; or revoke one.
     #[command(alias = "certificate")]
     Certificates(CertificatesArguments),
+    /// Serve the HTTP API, and manage its keys.
+    #[command(subcommand)]
+    Api(ApiCommand),
     /// Import a file of payments. A repeated import never pays twice.
     Import(ImportArguments),
     /// List your merchants with their balances; or open, freeze, reopen or close one.

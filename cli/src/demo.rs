@@ -1,20 +1,23 @@
 //! `demo`: starts a cluster, imports the sample, and shows balances and books.
 
 use std::io::Write as _;
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use tributary_client::Client;
+use tributary_gateway::Gateway;
+use tributary_gateway::api_keys::{ApiKeys, Rights, Scope};
 
 use crate::arguments::{ImportArguments, UpArguments};
-use crate::cluster;
 use crate::commands::{books, chains, merchants};
 use crate::connect::{connect, quoted};
 use crate::import::plan::Opening;
 use crate::output::{Format, print_line};
 use crate::sample::{SampleParameters, write_csv};
 use crate::signals::stop_signal;
+use crate::{api, cluster};
 
 /// Runs the demo. The cluster stays up until Ctrl-C, unless `once` is set or something fails.
 pub async fn run(once: bool) -> Result<()> {
@@ -37,17 +40,28 @@ pub async fn run(once: bool) -> Result<()> {
         outcome = start_and_import(&root, &arguments, start) => outcome,
         () = &mut signal => Err(anyhow::anyhow!("interrupted")),
     };
-    if outcome.is_ok() && !once {
-        print_examples(&root)?;
-        signal.await;
-        // The terminal may be gone.
-        _ = writeln!(std::io::stdout(), "\nStopping.");
-    }
+    let outcome = match outcome {
+        Ok(client) if !once => stay_up(client, &root, signal).await,
+        ended => ended.map(drop),
+    };
     let stopped = if root.exists() { cluster::down(&root).await } else { Ok(()) };
     outcome.and(stopped)
 }
 
-async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) -> Result<()> {
+/// Serves the HTTP API until the signal comes.
+async fn stay_up(client: Client, root: &Path, signal: impl Future<Output = ()>) -> Result<()> {
+    let settings = api::local_settings(root, (Ipv4Addr::LOCALHOST, 0).into());
+    let (_, key) =
+        ApiKeys::new(&settings.api_keys).create("demo", Rights::Scopes(Scope::ALL.into()))?;
+    let gateway = Gateway::bind(client, &settings).await?;
+    print_examples(root, &gateway.url(), &key)?;
+    gateway.serve(signal).await;
+    // The terminal may be gone.
+    _ = writeln!(std::io::stdout(), "\nStopping.");
+    Ok(())
+}
+
+async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) -> Result<Client> {
     cluster::up(root, arguments).await?;
     print_line!("Up after {:.1} s. Importing the sample.\n", start.elapsed().as_secs_f64())?;
     let file = root.join("sample.csv");
@@ -73,7 +87,7 @@ async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) 
     print_line!("")?;
     show_chains(&client, root).await?;
     print_line!("\nAll of it in {:.1} s.", start.elapsed().as_secs_f64())?;
-    Ok(())
+    Ok(client)
 }
 
 async fn show_chains(client: &Client, root: &Path) -> Result<()> {
@@ -81,13 +95,14 @@ async fn show_chains(client: &Client, root: &Path) -> Result<()> {
 }
 
 /// Prints commands to try. They work in a new terminal.
-fn print_examples(root: &Path) -> Result<()> {
+fn print_examples(root: &Path, url: &str, key: &str) -> Result<()> {
     let program = std::env::current_exe().context("cannot find this program's own file")?;
     let programs = quoted(program.parent().unwrap_or(&program));
     let root = quoted(root);
     print_line!(
         "\nThe cluster stays up until Ctrl-C. In another terminal:\n\n  \
          export PATH={programs}:\"$PATH\" TRIBUTARY_CLUSTER={root}\n  \
+         export API={url} API_KEY={key}\n  \
          tributary cluster status\n  \
          tributary merchant m1\n  \
          tributary pay issuer c1 10.00\n  \
@@ -95,7 +110,9 @@ fn print_examples(root: &Path) -> Result<()> {
          tributary pay m1 c1 0.50\n  \
          tributary statement m1 | tail\n  \
          tributary merchants --settled\n  \
-         tributary books\n\n\
+         tributary books\n  \
+         curl -H \"Authorization: Bearer $API_KEY\" $API/v1/merchants/m1\n\n\
+         To try the HTTP API in a browser: {url}/v1/docs\n\
          Configuration, keys and logs are in {root}."
     )?;
     Ok(())

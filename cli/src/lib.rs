@@ -4,6 +4,7 @@
 //! Results go to stdout, logs to stderr. Exit code 0: done. 1: refused or failed. 2: wrong usage.
 //! 3: the outcome is unknown.
 
+mod api;
 mod arguments;
 mod certificates;
 mod cluster;
@@ -30,6 +31,7 @@ use clap::CommandFactory;
 use clap::error::ErrorKind;
 use tracing_subscriber::EnvFilter;
 
+use api::ApiCommand;
 use arguments::{Arguments, Command, UserCommand};
 use commands::{
     manage, merchant, merchants, pay, payment, registry, rules, shape, statement, users,
@@ -57,6 +59,9 @@ pub fn main() -> ExitCode {
         Command::Run(role) => run::run(&role),
         Command::Loadtest(load) => {
             tributary_loadtest::main_of(&tributary_loadtest::Arguments { cluster, load })
+        }
+        Command::User(UserCommand::Api(ApiCommand::Serve(it))) => {
+            tributary_gateway::program::main_with(&it.settings(&required(cluster)), false)
         }
         Command::User(command) => run_user_command(cluster, output, command),
     }
@@ -87,6 +92,10 @@ async fn execute(
         UserCommand::Cluster(command) => cluster::run(command, cluster, format).await?,
         UserCommand::Deploy(it) => deploy::run(cluster, it, format).await?,
         UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,
+        UserCommand::Api(ApiCommand::Keys { command }) => {
+            api::keys(&root(), command, format).await?
+        }
+        UserCommand::Api(_) => output::write(&tributary_gateway::openapi())?,
         UserCommand::Import(arguments) => {
             let root = root();
             return import::run(&connect(&root).await?, &root, &arguments, format).await;

@@ -24,6 +24,8 @@ pub enum Role {
     Router(ServiceArgs),
     /// Carry proved messages between the chains of a cluster.
     Relay(ServiceArgs),
+    /// Serve the HTTP API for one institution.
+    Gateway(ServiceArgs),
 }
 
 /// Runs the process until it ends.
@@ -32,6 +34,7 @@ pub fn run(role: &Role) -> ExitCode {
         Role::ShardNode(arguments) => main_of(NodeRole::ShardNode, arguments),
         Role::HfAggregator(arguments) => main_of(NodeRole::HfAggregator, arguments),
         Role::Router(arguments) => router::main_of(arguments),
+        Role::Gateway(arguments) => tributary_gateway::program::main_of(arguments),
         Role::Relay(arguments) => relay::main_of(arguments),
     }
 }

@@ -18,6 +18,7 @@ mod certificates;
 mod chaos;
 mod commands;
 mod deploy;
+mod http;
 mod import;
 mod institutions;
 mod kills;

@@ -5,6 +5,7 @@
 //! D/genesis.json            chains, validators, assets
 //! D/topology.toml           addresses of all processes; the last file to be written
 //! D/client.toml             the command line's configuration
+//! D/api-keys/               hashes of the keys of the HTTP API
 //! D/ca/                     the development CA; copies of its certificates in issued/
 //! D/keys/                   validators' and institutions' signing keys
 //! D/<process>/              config.toml, certificate.pem, key.pem, data/
@@ -36,6 +37,7 @@ fixed_paths! {
     topology = "topology.toml",
     client = "client.toml",
     customer_names = "customer-names.txt",
+    api_keys = "api-keys",
     ca = "ca",
     ca_certificate = "ca/ca.pem",
     ca_key = "ca/ca.key.pem",

@@ -12,7 +12,7 @@ use mimalloc::MiMalloc;
 
 /// Arguments, or names of the program, that stand for a role with mimalloc. If such a word means
 /// something else, the program works all the same.
-const MIMALLOC_ROLES: [&str; 2] = ["router", "loadtest"];
+const MIMALLOC_ROLES: [&str; 4] = ["router", "loadtest", "gateway", "api"];
 
 /// Set before `main`. Memory must return to the allocator that it came from, so this never changes
 /// while there is any.

@@ -7,11 +7,12 @@ use super::Finding;
 use crate::repository::Repository;
 
 /// A heavy dependency, and the crates that may use it.
-const OWNERS: [(&str, &[&str]); 7] = [
+const OWNERS: [(&str, &[&str]); 8] = [
     ("rocksdb", &["tributary-storage"]),
     ("raft-engine", &["tributary-storage"]),
     ("quinn", &["tributary-transport"]),
     ("rustls", &["tributary-transport"]),
+    ("tokio-rustls", &["tributary-gateway", "tributary-tests"]),
     ("rcgen", &["tributary-transport"]),
     ("raft", &["tributary-replica", "tributary-storage"]),
     ("protobuf", &["tributary-replica", "tributary-storage"]),

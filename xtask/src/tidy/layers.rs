@@ -9,7 +9,7 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 25] = [
+const LAYERS: [(&str, u8); 26] = [
     ("tributary-types", 0),
     ("tributary-chain", 1),
     ("tributary-routing", 1),
@@ -25,6 +25,7 @@ const LAYERS: [(&str, u8); 25] = [
     ("tributary-host", 5),
     ("tributary-client", 5),
     ("tributary-router", SERVICES),
+    ("tributary-gateway", SERVICES),
     ("tributary-shard-node", SERVICES),
     ("tributary-relay", SERVICES),
     ("tributary-hf-aggregator", SERVICES),

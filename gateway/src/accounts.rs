@@ -1,0 +1,132 @@
+//! Finds the accounts and currencies that a request names.
+//!
+//! A customer and a merchant can have the same name. So the field decides which one is meant, never
+//! which one exists: otherwise a new customer could get the payments of a merchant.
+
+use std::str::FromStr;
+
+use tributary_client::{
+    AccountClass, AccountId, AccountName, AskError, AssetCode, AssetId, Client, ResolveError,
+};
+
+use crate::caller::{Caller, not_its_merchant};
+use crate::catalogue::Code;
+use crate::limits::NAMES_MAX;
+use crate::problem::Problem;
+
+/// A name at the gateway's institution, or the id of an account of any.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Account {
+    Name(AccountName),
+    Id(AccountId),
+}
+
+impl FromStr for Account {
+    type Err = String;
+
+    /// Every id is longer than any name.
+    fn from_str(text: &str) -> Result<Self, String> {
+        if text.len() <= AccountName::BYTES_MAX {
+            return text.parse().map(Self::Name).map_err(|error| error.to_string());
+        }
+        text.parse().map(Self::Id).map_err(|error| format!("{error}, and too long for a name"))
+    }
+}
+
+impl Caller {
+    pub async fn customer(&self, account: Account) -> Result<AccountId, Problem> {
+        self.account_of(AccountClass::User, account).await
+    }
+
+    pub async fn merchant(&self, account: Account) -> Result<AccountId, Problem> {
+        self.account_of(AccountClass::Hf, account).await
+    }
+
+    /// A merchant's key does not learn which other names exist.
+    pub async fn readable_merchant(&self, account: Account) -> Result<AccountId, Problem> {
+        match (self.only_merchant()?, account) {
+            (None, _) => self.merchant(account).await,
+            (Some(own), Account::Id(id)) if id == own => Ok(own),
+            (Some(own), Account::Name(name)) if own.is_named(own.institution(), &name) => Ok(own),
+            (Some(_), _) => Err(not_its_merchant()),
+        }
+    }
+
+    /// A name is a customer's. An id can also be a merchant's.
+    pub async fn customer_or_merchant(&self, account: Account) -> Result<AccountId, Problem> {
+        match account {
+            Account::Id(id) if id.class() == AccountClass::Hf => Ok(id),
+            _ => self.customer(account).await,
+        }
+    }
+
+    async fn account_of(
+        &self,
+        class: AccountClass,
+        account: Account,
+    ) -> Result<AccountId, Problem> {
+        let what = if class == AccountClass::Hf { "merchant" } else { "customer" };
+        let name = match account {
+            Account::Id(id) if id.class() == class => return Ok(id),
+            Account::Id(id) => {
+                return Err(Code::UnknownAccount.because(format!("{id} is no {what}")));
+            }
+            Account::Name(name) => name,
+        };
+        if let Some(known) = self.api.ids.get(&(class, name)) {
+            return Ok(*known);
+        }
+        match Box::pin(resolve(self.client(), class, name)).await {
+            Ok(id) => {
+                if self.api.ids.len() >= NAMES_MAX {
+                    self.api.ids.clear();
+                }
+                self.api.ids.insert((class, name), id);
+                Ok(id)
+            }
+            Err(ResolveError::Ask(error)) => Err(error.into()),
+            Err(_) => Err(Code::UnknownAccount.because(format!("no {what} is named {name}"))),
+        }
+    }
+
+    pub async fn asset(&self, code: AssetCode) -> Result<AssetId, Problem> {
+        if let Some(known) = self.api.client.asset(code) {
+            return Ok(known.id);
+        }
+        let client = self.client();
+        let found = Box::pin(client.find_asset(code)).await?.map(|asset| asset.id);
+        let unknown = || Code::UnknownCurrency.because(format!("/v1/assets has no {code}"));
+        found.ok_or_else(|| unknown().at("currency"))
+    }
+
+    pub async fn currency(&self, asset: AssetId) -> Result<AssetCode, Problem> {
+        if self.api.client.asset_by_id(asset).is_none() {
+            Box::pin(self.client().assets()).await?;
+        }
+        let unknown = AskError::OtherAnswer { asked: "the assets" };
+        Ok(self.api.client.asset_by_id(asset).ok_or(unknown)?.code)
+    }
+}
+
+async fn resolve(
+    client: Client,
+    class: AccountClass,
+    name: AccountName,
+) -> Result<AccountId, ResolveError> {
+    match class {
+        AccountClass::Hf => client.resolve_merchant(&name).await,
+        _ => client.resolve_user(&name).await,
+    }
+}
+
+/// An account that a path names and that does not exist is not found.
+pub fn in_path(problem: Problem) -> Problem {
+    match problem.0.kind.code {
+        "unknown_account" => no_such_account(),
+        _ => problem,
+    }
+}
+
+pub fn no_such_account() -> Problem {
+    Code::NotFound.because("there is no such account")
+}

@@ -1,0 +1,219 @@
+//! API keys: one file for each, in one directory. A file has the hash of the key, never the key.
+//!
+//! A key's file never changes, and revoking deletes it. Every request looks whether the file is
+//! still there, so a revocation needs no message and holds at once.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, bail};
+use dashmap::DashMap;
+use serde::{Deserialize, Serialize};
+use tributary_client::{AccountId, TimeMs, wall_clock};
+
+/// Lets scanners of secrets recognise a key.
+const PREFIX: &str = "trb_";
+const ID_BYTES: usize = 6;
+/// A gateway often runs as another user. A hash of 256 random bits is no secret.
+const FILE_MODE: u32 = 0o644;
+
+/// A right of an institution's key. None includes another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Scope {
+    /// Takes money from customers: payments, transfers, splits, holds.
+    Pay,
+    /// Takes money from merchants: refunds, payouts.
+    Refund,
+    Read,
+    /// Opens accounts, and lets money enter and leave.
+    Admin,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Rights {
+    Scopes(BTreeSet<Scope>),
+    /// Reads this merchant and its payments.
+    Merchant(AccountId),
+}
+
+/// The content of a key's file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ApiKey {
+    /// The first part of the key, which is no secret.
+    pub id: String,
+    /// What it is for, in the operator's words.
+    pub name: String,
+    pub rights: Rights,
+    pub created: TimeMs,
+    hash: String,
+}
+
+#[derive(Debug)]
+pub struct ApiKeys {
+    directory: PathBuf,
+    /// The keys that were used, each with its file.
+    known: DashMap<blake3::Hash, (Arc<ApiKey>, PathBuf)>,
+}
+
+impl ApiKeys {
+    #[must_use]
+    pub fn new(directory: &Path) -> Self {
+        Self { directory: directory.to_owned(), known: DashMap::new() }
+    }
+
+    /// Returns the key's text too, which is stored nowhere.
+    ///
+    /// # Errors
+    /// If its file cannot be written.
+    pub fn create(&self, name: &str, rights: Rights) -> Result<(ApiKey, String)> {
+        let id = hex::encode(rand::random::<[u8; ID_BYTES]>());
+        let text = format!("{PREFIX}{id}_{}", hex::encode(rand::random::<[u8; 32]>()));
+        let hash = blake3::hash(text.as_bytes()).to_string();
+        let key = ApiKey { id, name: name.to_owned(), rights, created: wall_clock(), hash };
+        let write = || -> io::Result<()> {
+            fs::create_dir_all(&self.directory)?;
+            let mut file = tempfile::NamedTempFile::new_in(&self.directory)?;
+            file.write_all(&serde_json::to_vec_pretty(&key)?)?;
+            file.as_file().set_permissions(fs::Permissions::from_mode(FILE_MODE))?;
+            file.as_file().sync_all()?;
+            file.persist_noclobber(self.path(&key.id))?;
+            self.sync()
+        };
+        write().with_context(|| format!("cannot write to {}", self.directory.display()))?;
+        Ok((key, text))
+    }
+
+    /// `key` is the id, or the whole key. Returns the id.
+    ///
+    /// # Errors
+    /// If there is no such key, or its file cannot be deleted.
+    pub fn revoke<'a>(&self, key: &'a str) -> Result<&'a str> {
+        let Some(id) = id_in(key).or(Some(key).filter(|id| is_id(id))) else {
+            bail!("that is neither an API key nor its id, which has 12 hexadecimal digits");
+        };
+        match fs::remove_file(self.path(id)).and_then(|()| self.sync()) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                bail!("{} has no key {id}", self.directory.display())
+            }
+            removed => removed.with_context(|| format!("cannot revoke key {id}"))?,
+        }
+        Ok(id)
+    }
+
+    /// Oldest first.
+    ///
+    /// # Errors
+    /// If a file cannot be read.
+    pub fn list(&self) -> Result<Vec<ApiKey>> {
+        let entries = match fs::read_dir(&self.directory) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+            found => found.with_context(|| format!("cannot read {}", self.directory.display()))?,
+        };
+        let mut keys = Vec::new();
+        for entry in entries {
+            let path = entry?.path();
+            if path.extension().is_some_and(|it| it == "json") {
+                keys.extend(read(&path)?);
+            }
+        }
+        keys.sort_by_key(|key| key.created);
+        Ok(keys)
+    }
+
+    /// `None` if `text` is no key, or a revoked one.
+    pub(crate) fn find(&self, text: &str) -> Result<Option<Arc<ApiKey>>> {
+        let hash = blake3::hash(text.as_bytes());
+        if let Some(known) = self.known.get(&hash)
+            && known.1.exists()
+        {
+            return Ok(Some(Arc::clone(&known.0)));
+        }
+        self.known.remove(&hash);
+        let Some(path) = id_in(text).map(|id| self.path(id)) else { return Ok(None) };
+        let found =
+            read(&path)?.filter(|key| key.hash.parse().is_ok_and(|it: blake3::Hash| it == hash));
+        Ok(found
+            .map(Arc::new)
+            .inspect(|key| drop(self.known.insert(hash, (Arc::clone(key), path)))))
+    }
+
+    fn path(&self, id: &str) -> PathBuf {
+        self.directory.join(format!("{id}.json"))
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        File::open(&self.directory)?.sync_all()
+    }
+}
+
+fn id_in(key: &str) -> Option<&str> {
+    Some(key.strip_prefix(PREFIX)?.split_once('_')?.0).filter(|id| is_id(id))
+}
+
+fn is_id(text: &str) -> bool {
+    text.len() == 2 * ID_BYTES && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+fn read(path: &Path) -> Result<Option<ApiKey>> {
+    let key = match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        bytes => bytes.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),
+    };
+    key.map(Some).with_context(|| format!("cannot read {}", path.display()))
+}
+
+impl Scope {
+    pub const ALL: [Self; 4] = [Self::Pay, Self::Refund, Self::Read, Self::Admin];
+}
+
+impl fmt::Display for Scope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Pay => "pay",
+            Self::Refund => "refund",
+            Self::Read => "read",
+            Self::Admin => "admin",
+        })
+    }
+}
+
+impl FromStr for Scope {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let found = Self::ALL.into_iter().find(|scope| scope.to_string() == text);
+        found.ok_or("the scopes are pay, refund, read and admin")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_found_by_its_whole_text_until_another_process_revokes_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let [operator, gateway] = [(); 2].map(|()| ApiKeys::new(&directory.path().join("keys")));
+        assert_eq!(operator.list().unwrap(), []);
+        let (key, text) = operator.create("till", Rights::Scopes([Scope::Pay].into())).unwrap();
+        let secret = text.rsplit('_').next().unwrap();
+        assert!(!fs::read_to_string(operator.path(&key.id)).unwrap().contains(secret));
+        for wrong in ["", &text[..text.len() - 1], &key.hash, "trb_../../x_y"] {
+            assert_eq!(gateway.find(wrong).unwrap(), None, "{wrong}");
+        }
+        assert_eq!(gateway.find(&text).unwrap().as_deref(), Some(&key));
+        assert_eq!(operator.list().unwrap(), std::slice::from_ref(&key));
+        assert_eq!(operator.revoke(&text).unwrap(), key.id);
+        assert_eq!(gateway.find(&text).unwrap(), None);
+        assert!(operator.revoke(&key.id).unwrap_err().to_string().contains("has no key"));
+    }
+}

@@ -1,0 +1,154 @@
+//! Reads the body, query and path of a request. Each mistake is a problem that names its place.
+
+use std::fmt;
+use std::str::FromStr;
+
+use axum::extract::{FromRequest, FromRequestParts, Request};
+use axum::http::header;
+use axum::http::request::Parts;
+use futures_util::StreamExt as _;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer};
+
+use crate::caller::too_large;
+use crate::catalogue::Code;
+use crate::limits::{BODY_BYTES_MAX, READ_TIME_MAX, TEXT_CHARACTERS_MAX};
+use crate::problem::Problem;
+
+/// A body that was declared as JSON.
+pub struct JsonBody(Vec<u8>);
+
+pub struct Query<T>(pub T);
+
+/// The one variable part of a path.
+pub struct Segment<T>(pub T);
+
+/// The header `Idempotency-Key`.
+pub struct KeyHeader(pub Option<Text>);
+
+/// A caller's own text, of limited length and not empty.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub struct Text(pub String);
+
+/// A value that is written as the text which it parses from.
+#[derive(Debug, Clone)]
+pub struct Parsed<T>(pub T);
+
+impl<S: Sync> FromRequest<S> for JsonBody {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
+        let declared = request.headers().get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
+        let media_type = declared.and_then(|it| it.split(';').next()).unwrap_or_default();
+        if !media_type.trim().eq_ignore_ascii_case("application/json") {
+            return Err(Code::NotJson.because("send the header `Content-Type: application/json`"));
+        }
+        let (mut chunks, mut bytes) = (request.into_body().into_data_stream(), Vec::new());
+        let read = async {
+            while let Some(chunk) = chunks.next().await {
+                let chunk =
+                    chunk.map_err(|_| Code::InvalidRequest.because("the body is cut off"))?;
+                if bytes.len() + chunk.len() > BODY_BYTES_MAX {
+                    return Err(too_large());
+                }
+                bytes.extend_from_slice(&chunk);
+            }
+            Ok(())
+        };
+        let late =
+            |_| Code::TooSlow.because(format!("a body must arrive within {READ_TIME_MAX:?}"));
+        tokio::time::timeout(READ_TIME_MAX, read).await.map_err(late)??;
+        Ok(Self(bytes))
+    }
+}
+
+impl JsonBody {
+    pub fn is_array(&self) -> bool {
+        self.0.trim_ascii_start().starts_with(b"[")
+    }
+
+    pub fn object<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+        // Serde would take the values of an array as the fields, in order.
+        if !self.0.trim_ascii_start().starts_with(b"{") {
+            return Err(Code::InvalidRequest.because("the body must be a JSON object"));
+        }
+        self.parse()
+    }
+
+    /// Tracking the field takes time, so only a second pass over a wrong body does it.
+    pub fn parse<T: DeserializeOwned>(&self) -> Result<T, Problem> {
+        serde_json::from_slice(&self.0).map_err(|error| {
+            let mut again = serde_json::Deserializer::from_slice(&self.0);
+            let tracked = serde_path_to_error::deserialize::<_, T>(&mut again).err();
+            invalid(&error, tracked.as_ref().map(serde_path_to_error::Error::path))
+        })
+    }
+}
+
+fn invalid(error: &dyn fmt::Display, path: Option<&serde_path_to_error::Path>) -> Problem {
+    let problem = Code::InvalidRequest.because(error.to_string());
+    match path.filter(|path| path.iter().next().is_some()) {
+        Some(path) => problem.at(path),
+        None => problem,
+    }
+}
+
+impl<S: Sync, T: DeserializeOwned> FromRequestParts<S> for Query<T> {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        let pairs = form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
+        let read = serde_path_to_error::deserialize(serde_urlencoded::Deserializer::new(pairs));
+        read.map(Self).map_err(|error| invalid(error.inner(), Some(error.path())))
+    }
+}
+
+/// The query of a route that has none. `?dry_run=true` must not be overlooked and pay.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Nothing {}
+
+impl<S: Send + Sync, T: FromStr<Err: fmt::Display>> FromRequestParts<S> for Segment<T> {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
+        let text = axum::extract::Path::<String>::from_request_parts(parts, state).await;
+        let text = text.map_err(|_| Code::InvalidRequest.because("the path is not UTF-8"))?;
+        text.parse().map(Self).map_err(|error| invalid(&error, None))
+    }
+}
+
+impl<S: Sync> FromRequestParts<S> for KeyHeader {
+    type Rejection = Problem;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        let wrong = |rule: &str| Code::InvalidRequest.because(rule).at("Idempotency-Key");
+        let mut values = parts.headers.get_all("idempotency-key").into_iter();
+        let Some(value) = values.next() else { return Ok(Self(None)) };
+        if values.next().is_some() {
+            return Err(wrong("the header is given twice"));
+        }
+        let text = str::from_utf8(value.as_bytes()).map_err(|_| wrong("it is not UTF-8"))?;
+        Text::try_from(text.to_owned()).map(|it| Self(Some(it))).map_err(|rule| wrong(&rule))
+    }
+}
+
+impl TryFrom<String> for Text {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        match text.chars().count() {
+            1..=TEXT_CHARACTERS_MAX => Ok(Self(text)),
+            count => {
+                Err(format!("it must have 1 to {TEXT_CHARACTERS_MAX} characters, not {count}"))
+            }
+        }
+    }
+}
+
+impl<'de, T: FromStr<Err: fmt::Display>> Deserialize<'de> for Parsed<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer)?.parse().map(Self).map_err(serde::de::Error::custom)
+    }
+}

@@ -1,0 +1,38 @@
+//! Layer 6: the gateway. It serves the HTTP API as one front-end of an institution, by the SDK.
+//!
+//! The way of a request:
+//!
+//! 1. `server` accepts the connection, with `tls` unless it is on loopback.
+//! 2. `caller` finds the request's API key in [`api_keys`].
+//! 3. `input` reads body, query and path within the [`limits`].
+//! 4. A function of `routes` finds the accounts (`accounts`) and makes payments.
+//! 5. `submit` sends them, and makes of the SDK's result a `payment` or a `problem`.
+//!
+//! The gateway decides nothing about money and remembers no payment. Any number of gateways may
+//! run, and a request may be repeated at another one.
+
+pub mod api_keys;
+pub mod limits;
+pub mod program;
+pub mod settings;
+
+mod server;
+mod tls;
+
+mod api;
+mod caller;
+mod input;
+
+mod accounts;
+mod routes;
+mod submit;
+
+mod catalogue;
+mod payment;
+mod problem;
+
+mod openapi;
+
+pub use openapi::openapi;
+pub use server::Gateway;
+pub use settings::GatewaySettings;

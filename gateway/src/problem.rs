@@ -1,0 +1,130 @@
+//! Errors as problem documents of RFC 9457.
+
+use std::fmt::Display;
+
+use axum::Json;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use tributary_client::{AskError, LookupError, OperationError, PaymentId};
+use utoipa::ToSchema;
+
+use crate::catalogue::{Code, ProblemType};
+
+pub const MEDIA_TYPE: &str = "application/problem+json";
+/// The SDK has already repeated for as long as the caller waits.
+const RETRY_AFTER_SECONDS: &str = "1";
+/// Messages quote the caller's text, which can be as long as the body.
+const QUOTED_CHARACTERS_MAX: usize = 500;
+
+/// Boxed, because every result has room for one.
+#[derive(Debug, Clone, Serialize)]
+pub struct Problem(pub Box<Document>);
+
+/// RFC 9457. Programs read `outcome` and `code`.
+#[derive(Debug, Clone, Serialize, ToSchema)]
+#[schema(as = Problem)]
+pub struct Document {
+    /// The entry in the catalogue.
+    r#type: String,
+    #[serde(flatten)]
+    #[schema(inline)]
+    pub kind: ProblemType,
+    /// For people.
+    detail: String,
+    /// The field or header that is wrong.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    field: Option<String>,
+    /// Of a refused payment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub id: Option<PaymentId>,
+    /// Tells what becomes of a payment whose outcome is unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub url: Option<String>,
+}
+
+impl Code {
+    pub fn because(self, detail: impl Display) -> Problem {
+        Problem::new(self, detail)
+    }
+}
+
+impl Problem {
+    pub fn new(kind: impl Into<ProblemType>, detail: impl Display) -> Self {
+        let (kind, detail) = (kind.into(), shortened(detail));
+        let r#type = format!("/v1/problems/{}", kind.code);
+        Self(Box::new(Document { r#type, kind, detail, field: None, id: None, url: None }))
+    }
+
+    pub fn at(mut self, field: impl Display) -> Self {
+        self.0.field = Some(shortened(field));
+        self
+    }
+}
+
+/// Keeps the end too, which has line and column.
+fn shortened(text: impl Display) -> String {
+    let (text, half) = (text.to_string(), QUOTED_CHARACTERS_MAX / 2);
+    match (text.char_indices().nth(half), text.char_indices().nth_back(half)) {
+        (Some((end, _)), Some((start, _))) if end < start => {
+            format!("{}…{}", &text[..end], &text[start..])
+        }
+        _ => text,
+    }
+}
+
+impl IntoResponse for Problem {
+    fn into_response(self) -> Response {
+        let status = StatusCode::from_u16(self.0.kind.status).expect("the catalogue has statuses");
+        let mut response = (status, Json(&self)).into_response();
+        let mut set =
+            |name, value| response.headers_mut().insert(name, HeaderValue::from_static(value));
+        set(header::CONTENT_TYPE, MEDIA_TYPE);
+        match status.as_u16() {
+            401 => set(header::WWW_AUTHENTICATE, "Bearer"),
+            409 | 429 | 503 | 504 => set(header::RETRY_AFTER, RETRY_AFTER_SECONDS),
+            _ => None,
+        };
+        response
+    }
+}
+
+/// The SDK's reason names addresses and processes, so only the log gets it.
+pub fn unanswered(code: Code, reason: &dyn Display) -> Problem {
+    tracing::debug!("no answer of the cluster: {reason}");
+    code.because("repeat the request, with the same id or key")
+}
+
+impl From<AskError> for Problem {
+    fn from(error: AskError) -> Self {
+        match error {
+            AskError::Denied(reason) => Code::Forbidden.because(reason),
+            AskError::Refused(reason) => Code::ClusterRefused.because(reason),
+            AskError::Unreachable { .. } => unanswered(Code::NoAnswer, &error),
+            _ => unanswered(Code::Unavailable, &error),
+        }
+    }
+}
+
+impl From<LookupError> for Problem {
+    fn from(error: LookupError) -> Self {
+        match error {
+            LookupError::Ask(error) => error.into(),
+            _ => Code::UnknownPayment.because(error),
+        }
+    }
+}
+
+impl From<OperationError> for Problem {
+    fn from(error: OperationError) -> Self {
+        use tributary_client::ItemError::{Malformed, Refused};
+        match error {
+            OperationError::Refused { code, reason } => Self::new(code, reason),
+            OperationError::NoOutcome(error @ (Malformed { .. } | Refused(_))) => {
+                Code::ClusterRefused.because(error)
+            }
+            _ => unanswered(Code::NoAnswer, &error),
+        }
+    }
+}

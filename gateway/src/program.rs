@@ -1,0 +1,82 @@
+//! A gateway as a process.
+
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use tributary_client::{Client, ClientConfig, ConnectError};
+use tributary_service::args::exit;
+use tributary_service::observe::Observer;
+use tributary_service::settings::Settings as _;
+use tributary_service::shutdown::stop_signal;
+use tributary_service::{ServiceArgs, Supervisor, runtime, settings, telemetry};
+
+use crate::server::Gateway;
+use crate::settings::GatewaySettings;
+use crate::tls::Tls;
+
+/// How often a starting gateway says that no router answers.
+const CONNECT_REPORT_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Runs the gateway of a configuration file until a signal stops it.
+#[must_use]
+pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
+    match settings::load(arguments) {
+        Ok(settings) => main_with(&settings, arguments.check),
+        Err(error) => exit("gateway", Err(error)),
+    }
+}
+
+/// With `only_check`, it reads every file and ends.
+#[must_use]
+pub fn main_with(settings: &GatewaySettings, only_check: bool) -> ExitCode {
+    exit("gateway", run(settings, only_check).map_err(|error| format!("{error:#}")))
+}
+
+fn run(settings: &GatewaySettings, only_check: bool) -> Result<()> {
+    telemetry::install_logs()?;
+    settings.validate()?;
+    let config = ClientConfig::load(&settings.client)?;
+    settings.https.clone().map(Tls::load).transpose()?;
+    if only_check {
+        return Ok(());
+    }
+    runtime::builder().build()?.block_on(async {
+        let mut stop = std::pin::pin!(async {
+            match stop_signal().await {
+                Ok(signal) => tracing::info!(signal, "stopping"),
+                Err(error) => tracing::error!(%error, "stopping: signals cannot be received"),
+            }
+        });
+        let client = tokio::select! {
+            client = connect(config) => client?,
+            () = &mut stop => return Ok(()),
+        };
+        let (supervisor, mut failures) = Supervisor::new();
+        let metrics = settings.http.map(|_| telemetry::install_metrics()).transpose()?;
+        let gateway = Gateway::bind(client, settings).await?;
+        if let Some(address) = settings.http {
+            let observer = Observer::bind(address).await?;
+            supervisor.task("http", observer.serve(Arc::new(Vec::new), metrics));
+        }
+        tracing::info!("listening at {}", gateway.url());
+        tokio::select! {
+            () = gateway.serve(stop) => Ok(()),
+            failure = failures.first() => Err(failure.into()),
+        }
+    })
+}
+
+/// Machines start in any order, so this waits for a router.
+async fn connect(config: ClientConfig) -> Result<Client, ConnectError> {
+    let config = ClientConfig { deadline: CONNECT_REPORT_INTERVAL, ..config };
+    loop {
+        match Client::connect(config.clone()).await {
+            Err(ConnectError::Ask(error @ tributary_client::AskError::Unreachable { .. })) => {
+                tracing::warn!("waiting for a router of {:?}: {error}", config.routers);
+            }
+            connected => return connected,
+        }
+    }
+}

@@ -1,0 +1,198 @@
+//! `/v1/holds`: reserves a customer's money, and captures or releases it.
+
+use std::time::Duration;
+
+use axum::Json;
+use axum::response::Response;
+use serde::{Deserialize, Serialize};
+use tributary_client::{
+    AccountId, Amount, AssetCode, Instruction, LookupError, PaymentDraft, PaymentId,
+};
+use utoipa::{IntoParams, ToSchema};
+
+use super::payments::{Headers, reference};
+use super::refunds::{check_currency, optional_customer};
+use crate::accounts::Account;
+use crate::api_keys::Scope;
+use crate::caller::Caller;
+use crate::catalogue::Code;
+use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Segment, Text};
+use crate::payment::{Payment, shown_time};
+use crate::problem::Problem;
+use crate::submit::{Identity, Submission};
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(example = json!({"payer": "c1", "payee": "m1", "amount": "800", "currency": "GBP", "seconds": 3600}))]
+pub struct NewHold {
+    /// A customer's name or id.
+    #[schema(value_type = String)]
+    payer: Parsed<Account>,
+    /// A merchant's name or id.
+    #[schema(value_type = String)]
+    payee: Parsed<Account>,
+    #[schema(value_type = String, pattern = "^[0-9]+$")]
+    amount: Amount,
+    #[schema(value_type = String)]
+    currency: AssetCode,
+    /// After this time, what is left is released.
+    #[schema(value_type = u64, minimum = 1, maximum = 4294967295_u32)]
+    seconds: u32,
+    #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
+    reference: Option<Text>,
+    #[schema(value_type = Option<String>, format = "uuid")]
+    id: Option<PaymentId>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewCapture {
+    #[schema(value_type = String, pattern = "^[0-9]+$", example = "500")]
+    amount: Amount,
+    #[schema(value_type = String, example = "GBP")]
+    currency: AssetCode,
+    #[schema(value_type = Option<String>, format = "uuid")]
+    id: Option<PaymentId>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewVoid {
+    #[schema(value_type = Option<String>, format = "uuid")]
+    id: Option<PaymentId>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct OfCustomer {
+    /// The hold's payer. With it, only one chain has to answer.
+    #[param(value_type = Option<String>, nullable = false)]
+    customer: Option<Parsed<Account>>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct Hold {
+    #[schema(value_type = String, format = "uuid")]
+    id: PaymentId,
+    #[schema(value_type = String)]
+    payer: AccountId,
+    #[schema(value_type = String)]
+    payee: AccountId,
+    #[schema(value_type = String)]
+    amount: Amount,
+    /// What can still be captured. Zero once the hold has ended.
+    #[schema(value_type = String)]
+    remaining: Amount,
+    #[schema(value_type = String)]
+    currency: AssetCode,
+    #[schema(format = DateTime)]
+    until: String,
+}
+
+/// Reserve a customer's money for a merchant
+///
+/// Scope `pay`.
+#[utoipa::path(post, path = "/v1/holds", tag = "holds", params(Headers), request_body = NewHold, responses(
+    (status = 201, body = Payment, description = "Reserved, not paid: the status is `held`."),
+))]
+pub async fn create_hold(
+    caller: Caller,
+    _: Query<Nothing>,
+    KeyHeader(key): KeyHeader,
+    body: JsonBody,
+) -> Result<Response, Problem> {
+    caller.require(Scope::Pay)?;
+    let request: NewHold = body.object()?;
+    let identity = Identity::new(request.id, key)?;
+    if request.seconds == 0 {
+        return Err(Code::InvalidRequest.because("a hold lasts at least a second").at("seconds"));
+    }
+    let asset = caller.asset(request.currency).await?;
+    let payer = caller.customer(request.payer.0).await.map_err(|it| it.at("payer"))?;
+    let payee = caller.merchant(request.payee.0).await.map_err(|it| it.at("payee"))?;
+    let draft = PaymentDraft::between(payer, payee, request.amount, asset);
+    let draft = draft.with_reference(reference(request.reference.as_ref()));
+    let hold = Instruction::hold(&draft, Duration::from_secs(request.seconds.into()));
+    Ok(Submission::with_terms(hold, request.currency, identity).send(&caller).await?.submitted())
+}
+
+/// Read a hold
+#[utoipa::path(get, path = "/v1/holds/{id}", tag = "holds", params(("id" = String, Path, format = "uuid"), OfCustomer), responses(
+    (status = 200, body = Hold, description = "The hold, open or ended."),
+))]
+pub async fn get_hold(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(query): Query<OfCustomer>,
+) -> Result<Json<Hold>, Problem> {
+    let merchant = caller.only_merchant()?;
+    let customer = match (merchant, query.customer) {
+        (Some(_), Some(Parsed(Account::Name(_)))) => return Err(crate::caller::not_its_merchant()),
+        (_, customer) => optional_customer(&caller, customer).await?,
+    };
+    let found = match caller.client().find_hold(id, customer).await {
+        Ok(found) if merchant.is_none_or(|own| own == found.payment.credit) => found,
+        Err(error @ LookupError::Ask(_)) => return Err(error.into()),
+        Err(error) if merchant.is_none() => return Err(Code::NotFound.because(error)),
+        _ => return Err(Code::NotFound.because("the merchant has no such hold")),
+    };
+    let tributary_client::Payment { debit: payer, credit: payee, amount, asset, .. } =
+        found.payment;
+    let (currency, until) = (caller.currency(asset).await?, shown_time(found.until));
+    Ok(Json(Hold { id, payer, payee, amount, remaining: found.remaining, currency, until }))
+}
+
+/// Pay out of a hold
+///
+/// It can be captured in several parts, each with its own key. Scope `pay`.
+#[utoipa::path(post, path = "/v1/holds/{id}/captures", tag = "holds", params(("id" = String, Path, format = "uuid"), OfCustomer, Headers), request_body = NewCapture, responses(
+    (status = 201, body = Payment, description = "Paid, exactly once."),
+))]
+pub async fn capture_hold(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(query): Query<OfCustomer>,
+    KeyHeader(key): KeyHeader,
+    body: JsonBody,
+) -> Result<Response, Problem> {
+    caller.require(Scope::Pay)?;
+    let request: NewCapture = body.object()?;
+    let identity = Identity::new(request.id, key)?;
+    let hold = held_payment(&caller, id, query).await?;
+    check_currency(&caller, request.currency, hold.asset).await?;
+    let capture = Instruction::capture(&hold, request.amount);
+    Ok(Submission::with_terms(capture, request.currency, identity).send(&caller).await?.submitted())
+}
+
+/// Release the rest of a hold
+///
+/// Scope `pay`.
+#[utoipa::path(post, path = "/v1/holds/{id}/void", tag = "holds", params(("id" = String, Path, format = "uuid"), OfCustomer, Headers), request_body = NewVoid, responses(
+    (status = 201, body = Payment, description = "Released: the status is `voided`. The amount is the hold's."),
+))]
+pub async fn void_hold(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(query): Query<OfCustomer>,
+    KeyHeader(key): KeyHeader,
+    body: JsonBody,
+) -> Result<Response, Problem> {
+    caller.require(Scope::Pay)?;
+    let identity = Identity::new(body.object::<NewVoid>()?.id, key)?;
+    let hold = held_payment(&caller, id, query).await?;
+    let currency = caller.currency(hold.asset).await?;
+    Ok(Submission::with_terms(Instruction::void(&hold), currency, identity)
+        .send(&caller)
+        .await?
+        .submitted())
+}
+
+async fn held_payment(
+    caller: &Caller,
+    id: PaymentId,
+    query: OfCustomer,
+) -> Result<tributary_client::Payment, Problem> {
+    let customer = optional_customer(caller, query.customer).await?;
+    Ok(caller.client().find_hold(id, customer).await?.payment)
+}

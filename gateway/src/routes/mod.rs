@@ -1,0 +1,62 @@
+//! All addresses of the API.
+
+mod payments;
+
+mod batches;
+mod dry_runs;
+mod holds;
+mod refunds;
+mod splits;
+
+mod lists;
+mod status;
+
+mod customers;
+mod merchants;
+mod registry;
+
+mod description;
+
+use std::sync::Arc;
+
+use axum::Router;
+use utoipa::OpenApi as _;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use crate::api::Api;
+use crate::catalogue::Code;
+use crate::openapi::Head;
+
+pub fn described() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::with_openapi(Head::openapi())
+        .routes(routes!(payments::create_payment, lists::list_payments))
+        .routes(routes!(status::get_payment))
+        .routes(routes!(status::get_payment_proof))
+        .routes(routes!(status::get_idempotency_key))
+        .routes(routes!(dry_runs::dry_run))
+        .routes(routes!(refunds::create_refund))
+        .routes(routes!(splits::create_split))
+        .routes(routes!(holds::create_hold))
+        .routes(routes!(holds::get_hold))
+        .routes(routes!(holds::capture_hold))
+        .routes(routes!(holds::void_hold))
+        .routes(routes!(customers::create_customer))
+        .routes(routes!(customers::get_customer))
+        .routes(routes!(merchants::create_merchant, merchants::list_merchants))
+        .routes(routes!(merchants::get_merchant))
+        .routes(routes!(registry::list_assets))
+        .routes(routes!(registry::list_institutions))
+        .routes(routes!(description::list_problems))
+        .routes(routes!(description::get_problem))
+}
+
+pub fn router(api: Arc<Api>) -> Router {
+    Router::from(described())
+        .merge(description::pages())
+        .fallback(async || Code::NotFound.because("/v1/openapi.json lists all addresses"))
+        .method_not_allowed_fallback(async || {
+            Code::MethodNotAllowed.because("see the header `Allow`")
+        })
+        .with_state(api)
+}

@@ -1,0 +1,88 @@
+//! `POST /v1/refunds`: gives back a payment, or a part of it.
+
+use axum::response::Response;
+use serde::Deserialize;
+use tributary_client::{AccountId, Amount, AssetCode, AssetId, PaymentId};
+use utoipa::ToSchema;
+
+use super::payments::{Headers, reference};
+use crate::accounts::Account;
+use crate::api_keys::Scope;
+use crate::caller::Caller;
+use crate::catalogue::Code;
+use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
+use crate::payment::Payment;
+use crate::problem::Problem;
+use crate::submit::{Identity, Submission};
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewRefund {
+    /// The id of a committed payment, capture or leg of a split.
+    #[schema(value_type = String, format = "uuid")]
+    payment: PaymentId,
+    /// Its payer. With it, only one chain has to answer.
+    #[schema(value_type = Option<String>)]
+    customer: Option<Parsed<Account>>,
+    /// In minor units.
+    #[schema(value_type = String, pattern = "^[0-9]+$", example = "100")]
+    amount: Amount,
+    #[schema(value_type = String, example = "GBP")]
+    currency: AssetCode,
+    /// Refund only if the earlier refunds sum to this. Then a double click refunds once.
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    refunded_before: Option<Amount>,
+    /// By default the payment's.
+    #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
+    reference: Option<Text>,
+    #[schema(value_type = Option<String>, format = "uuid")]
+    id: Option<PaymentId>,
+}
+
+/// Refund a payment
+///
+/// Its refunds together never exceed it. Scope `refund`.
+#[utoipa::path(post, path = "/v1/refunds", tag = "payments", params(Headers), request_body = NewRefund, responses(
+    (status = 201, body = Payment, description = "Refunded, exactly once."),
+    (status = 202, body = Payment, description = "It waits for the merchant's money; `url` tells."),
+))]
+pub async fn create_refund(
+    caller: Caller,
+    _: Query<Nothing>,
+    KeyHeader(key): KeyHeader,
+    body: JsonBody,
+) -> Result<Response, Problem> {
+    caller.require(Scope::Refund)?;
+    let request: NewRefund = body.object()?;
+    let identity = Identity::new(request.id, key)?;
+    let customer = optional_customer(&caller, request.customer).await?;
+    let found = caller.client().refundable(request.payment, customer).await?;
+    check_currency(&caller, request.currency, found.payment.asset).await?;
+    let mut refund = found.refund(request.amount, request.refunded_before);
+    if request.reference.is_some() {
+        refund = refund.with_reference(reference(request.reference.as_ref()));
+    }
+    Ok(Submission::with_terms(refund, request.currency, identity).send(&caller).await?.submitted())
+}
+
+pub async fn optional_customer(
+    caller: &Caller,
+    customer: Option<Parsed<Account>>,
+) -> Result<Option<AccountId>, Problem> {
+    let Some(Parsed(customer)) = customer else { return Ok(None) };
+    caller.customer(customer).await.map(Some).map_err(|problem| problem.at("customer"))
+}
+
+/// The amount of a refund or capture must be in the currency of its payment or hold.
+pub async fn check_currency(
+    caller: &Caller,
+    given: AssetCode,
+    asset: AssetId,
+) -> Result<(), Problem> {
+    match caller.currency(asset).await? {
+        currency if currency == given => Ok(()),
+        other => {
+            Err(Code::InvalidRequest.because(format!("it was made in {other}")).at("currency"))
+        }
+    }
+}

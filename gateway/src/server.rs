@@ -1,0 +1,155 @@
+//! Accepts connections and serves HTTP/1.1 on them. A slow or vanished peer loses its connection.
+
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result};
+use axum::http::{HeaderValue, header};
+use hyper::server::conn::http1;
+use hyper::service::{Service as _, service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::sync::{Semaphore, watch};
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+use tributary_client::Client;
+use tributary_service::settings::Settings as _;
+
+use crate::api::Api;
+use crate::api_keys::ApiKeys;
+use crate::limits::{
+    CONNECTIONS_MAX, HEAD_BYTES_MAX, READ_TIME_MAX, STOP_WAIT_MAX, WRITE_TIME_MAX,
+};
+use crate::routes;
+use crate::settings::GatewaySettings;
+use crate::tls::Tls;
+
+/// Connections that wait to be accepted.
+const BACKLOG: u32 = 4_096;
+/// After an error such as "too many open files".
+const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
+
+/// A gateway whose port is open.
+pub struct Gateway {
+    listener: TcpListener,
+    address: SocketAddr,
+    tls: Option<Tls>,
+    routes: axum::Router,
+}
+
+impl Gateway {
+    /// # Errors
+    /// If the port cannot be opened, or the certificate cannot be used.
+    pub async fn bind(client: Client, settings: &GatewaySettings) -> Result<Self> {
+        settings.validate()?;
+        let tls = settings.https.clone().map(Tls::load).transpose()?;
+        let files = getrlimit(Resource::Nofile);
+        if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files })
+        {
+            tracing::warn!(%error, "the limit on open files stays at {:?}", files.current);
+        }
+        let listener = listen(settings.listen)
+            .with_context(|| format!("cannot listen at {}", settings.listen))?;
+        let api = Api::new(client, ApiKeys::new(&settings.api_keys));
+        Ok(Self { address: listener.local_addr()?, listener, tls, routes: routes::router(api) })
+    }
+
+    /// With the actual port if the settings asked for port 0.
+    #[must_use]
+    pub fn url(&self) -> String {
+        format!("{}://{}", if self.tls.is_some() { "https" } else { "http" }, self.address)
+    }
+
+    /// Serves until `stop` completes, and then finishes the requests under way.
+    pub async fn serve(mut self, stop: impl Future<Output = ()>) {
+        let (stopping, _) = watch::channel(());
+        let (places, mut stop) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), pin!(stop));
+        loop {
+            let next =
+                async { (Arc::clone(&places).acquire_owned().await, self.listener.accept().await) };
+            match tokio::select! { next = next => next, () = &mut stop => break } {
+                (place, Ok((stream, peer))) => {
+                    let tls = self.tls.as_mut().map(Tls::acceptor);
+                    let served = connection(stream, tls, self.routes.clone(), stopping.subscribe());
+                    tokio::spawn(async move {
+                        if let Err(error) = served.await {
+                            tracing::debug!(%peer, "connection ended: {error:#}");
+                        }
+                        drop(place);
+                    });
+                }
+                (_, Err(error)) => {
+                    tracing::warn!(%error, "cannot accept a connection");
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                }
+            }
+        }
+        drop(self.listener);
+        stopping.send_replace(());
+        if timeout(STOP_WAIT_MAX, stopping.closed()).await.is_err() {
+            tracing::warn!("{} connections end without a reply", stopping.receiver_count());
+        }
+    }
+}
+
+fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
+}
+
+async fn connection(
+    stream: TcpStream,
+    tls: Option<TlsAcceptor>,
+    routes: axum::Router,
+    mut stopping: watch::Receiver<()>,
+) -> Result<()> {
+    stream.set_nodelay(true)?;
+    socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(WRITE_TIME_MAX))?;
+    let Some(tls) = tls else { return Ok(requests(stream, routes, stopping).await?) };
+    let stream = tokio::select! {
+        stream = timeout(READ_TIME_MAX, tls.accept(stream)) => stream??,
+        _ = stopping.changed() => return Ok(()),
+    };
+    Ok(requests(stream, routes, stopping).await?)
+}
+
+async fn requests(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    routes: axum::Router,
+    mut stopping: watch::Receiver<()>,
+) -> hyper::Result<()> {
+    let routes = TowerToHyperService::new(routes);
+    let service = service_fn(|request| {
+        let (begin, response) = (Instant::now(), routes.call(request));
+        async move { response.await.map(|response| finish(response, begin)) }
+    });
+    let mut served = pin!(
+        http1::Builder::new()
+            .timer(TokioTimer::new())
+            .header_read_timeout(READ_TIME_MAX)
+            .max_buf_size(HEAD_BYTES_MAX)
+            .serve_connection(TokioIo::new(stream), service)
+    );
+    tokio::select! {
+        end = &mut served => return end,
+        _ = stopping.changed() => served.as_mut().graceful_shutdown(),
+    }
+    served.await
+}
+
+fn finish(mut response: axum::response::Response, begin: Instant) -> axum::response::Response {
+    let headers = response.headers_mut();
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    let status = response.status().as_str().to_owned();
+    metrics::histogram!("tributary_gateway_request_seconds", "status" => status)
+        .record(begin.elapsed());
+    response
+}

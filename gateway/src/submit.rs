@@ -1,0 +1,309 @@
+//! Submits payments, and turns each result of the SDK into a payment or a problem.
+//!
+//! | SDK | status | `outcome` |
+//! | --- | --- | --- |
+//! | `Ok` | 201 | |
+//! | `Pending` | 202 | |
+//! | `Refused` | 402 | `refused` |
+//! | `NotAccepted` | 400, 403, 422, 429 | `not_accepted` |
+//! | `Unknown` | 503, 504 | `unknown` |
+
+use axum::Json;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use futures_util::{StreamExt as _, stream};
+use tokio::time::Instant;
+use tributary_client::{
+    AssetCode, Client, Instruction, ItemError, ItemResult, Key, Outcome, OutcomeCode, PayError,
+    PaymentDraft, PaymentId, Purpose,
+};
+use tributary_types::Signature;
+
+use crate::api::Api;
+use crate::caller::Caller;
+use crate::catalogue::Code;
+use crate::input::Text;
+use crate::limits::READS_AT_ONCE_MAX;
+use crate::payment::{Payment, Status, url_of};
+use crate::problem::{Problem, unanswered};
+
+/// What makes a repeated request the same payment.
+pub struct Identity {
+    id: Option<PaymentId>,
+    key: Option<Text>,
+}
+
+pub struct Submission {
+    content: Content,
+    currency: AssetCode,
+    identity: Identity,
+}
+
+enum Content {
+    Plain(PaymentDraft),
+    WithTerms(Instruction),
+}
+
+impl Identity {
+    pub fn new(id: Option<PaymentId>, key: Option<Text>) -> Result<Self, Problem> {
+        if id.is_none() && key.is_none() {
+            return Err(Code::IdempotencyMissing.because(
+                "send an idempotency key, such as your order's number, or a UUIDv7 as `id`: \
+                 only then can you repeat the request without paying twice",
+            ));
+        }
+        Ok(Self { id, key })
+    }
+
+    fn key(&self) -> Option<Key> {
+        Key::new(&self.key.as_ref()?.0).ok()
+    }
+}
+
+impl Submission {
+    pub fn plain(draft: PaymentDraft, currency: AssetCode, identity: Identity) -> Self {
+        let draft = identity.id.map_or(draft, |id| draft.with_id(id));
+        let content = match identity.key() {
+            Some(key) => Content::WithTerms(Instruction::keyed(&draft, key)),
+            None => Content::Plain(draft),
+        };
+        Self { content, currency, identity }
+    }
+
+    pub fn with_terms(
+        mut instruction: Instruction,
+        currency: AssetCode,
+        identity: Identity,
+    ) -> Self {
+        if let Some(id) = identity.id {
+            instruction = instruction.with_id(id);
+        }
+        if let Some(key) = identity.key() {
+            instruction = instruction.with_key(key);
+        }
+        Self { content: Content::WithTerms(instruction), currency, identity }
+    }
+
+    /// The signature covers the id, so the caller must have chosen that.
+    pub fn signed(self, signature: Option<Signature>) -> Result<Self, Problem> {
+        let Some(signature) = signature else { return Ok(self) };
+        if self.identity.id.is_none() {
+            return Err(Code::InvalidRequest.because("a signed payment needs its id").at("id"));
+        }
+        let content = match self.content {
+            Content::Plain(draft) => Content::Plain(draft.with_signature(signature)),
+            Content::WithTerms(it) => Content::WithTerms(it.with_signature(signature)),
+        };
+        Ok(Self { content, ..self })
+    }
+
+    pub const fn payment(&self) -> &tributary_client::Payment {
+        match &self.content {
+            Content::Plain(draft) => draft.payment(),
+            Content::WithTerms(instruction) => instruction.payment(),
+        }
+    }
+
+    pub fn signing_hash(&self, client: &Client) -> tributary_client::Hash {
+        match &self.content {
+            Content::Plain(draft) => draft.record().signing_hash(client.cluster()),
+            Content::WithTerms(instruction) => instruction.signing_hash(client.cluster()),
+        }
+    }
+
+    pub async fn send(self, caller: &Caller) -> Result<Payment, Problem> {
+        let _running = Running::begin(&caller.api, &self)?;
+        let (client, deadline) = (caller.client(), caller.deadline());
+        let mut results = match &self.content {
+            Content::Plain(draft) => client.pay(std::slice::from_ref(draft)).await,
+            Content::WithTerms(it) => client.execute_all(std::slice::from_ref(it)).await,
+        };
+        self.conclude(&client, results.remove(0), deadline).await
+    }
+
+    /// The payments of one payer execute in order, if all have terms or none.
+    pub async fn send_all(all: Vec<Self>, caller: &Caller) -> Vec<Result<Payment, Problem>> {
+        let (client, deadline) = (&caller.client(), caller.deadline());
+        let (mut drafts, mut instructions) = (Vec::new(), Vec::new());
+        for submission in &all {
+            match &submission.content {
+                Content::Plain(draft) => drafts.push(*draft),
+                Content::WithTerms(instruction) => instructions.push(instruction.clone()),
+            }
+        }
+        let mut plain = client.pay(&drafts).await.into_iter();
+        let mut with_terms = client.execute_all(&instructions).await.into_iter();
+        let (mut answers, mut open) = (Vec::with_capacity(all.len()), Vec::new());
+        for (index, submission) in all.into_iter().enumerate() {
+            let result = match submission.content {
+                Content::Plain(_) => plain.next(),
+                Content::WithTerms(_) => with_terms.next(),
+            };
+            let result = result.expect("the SDK has a result for each item");
+            match submission.paid_now(&result) {
+                Some(payment) => answers.push(Ok(payment)),
+                None => open.push(async move {
+                    (index, submission.conclude(client, result, deadline).await)
+                }),
+            }
+        }
+        let late = stream::iter(open).buffer_unordered(READS_AT_ONCE_MAX).collect().await;
+        with_inserted(answers, late)
+    }
+
+    /// The usual result, which needs no further read.
+    fn paid_now(&self, result: &ItemResult) -> Option<Payment> {
+        let is_new = |it: &&Outcome| it.receipt.code.is_committed() && !it.receipt.replay;
+        result.as_ref().ok().filter(is_new).map(|outcome| self.shown(self.payment().id, outcome))
+    }
+
+    async fn conclude(
+        &self,
+        client: &Client,
+        result: ItemResult,
+        deadline: Instant,
+    ) -> Result<Payment, Problem> {
+        if let Some(payment) = self.paid_now(&result) {
+            return Ok(payment);
+        }
+        if let Err(ItemError::Unanswered { may_have_executed: false, last, .. }) = &result {
+            let code =
+                if last.contains("overloaded") { Code::Overloaded } else { Code::Unavailable };
+            return Err(self.with_url(unanswered(code, last)));
+        }
+        let concluded = match &self.content {
+            Content::Plain(draft) => {
+                let paid = Box::pin(client.conclude_payment(draft, result, deadline)).await;
+                paid.map(|paid| (paid.id, paid.outcome))
+            }
+            Content::WithTerms(it) => {
+                let done = Box::pin(client.conclude_instruction(it, result, deadline)).await;
+                done.map(|done| (done.id, done.outcome))
+            }
+        };
+        match concluded {
+            Ok((id, outcome)) | Err(PayError::Pending { id, outcome, .. }) => {
+                Ok(self.shown(id, &outcome))
+            }
+            Err(error) => Err(self.problem(error)),
+        }
+    }
+
+    fn problem(&self, error: PayError) -> Problem {
+        let (id, reason, outcome) = match error {
+            PayError::Refused { id, reason, outcome, .. } => (Some(id), reason, outcome),
+            PayError::NotAccepted { reason, outcome: Some(outcome), .. } => (None, reason, outcome),
+            PayError::NotAccepted { reason, .. } => return Code::ClusterRefused.because(reason),
+            _ => return self.with_url(unanswered(Code::NoAnswer, &error)),
+        };
+        let code = outcome.receipt.code;
+        // The gateway made this id. The key stays free, and can still pay by another gateway.
+        if self.identity.id.is_none()
+            && matches!(code, OutcomeCode::Expired | OutcomeCode::FromFuture)
+        {
+            tracing::error!("this machine's clock is wrong: a chain refused a new id: {reason}");
+            return self.with_url(Code::Unavailable.because("the gateway's clock is wrong"));
+        }
+        let mut problem = Problem::new(code, reason);
+        problem.0.id = id;
+        problem
+    }
+
+    fn shown(&self, id: PaymentId, outcome: &Outcome) -> Payment {
+        let link = match &self.content {
+            Content::Plain(_) => None,
+            Content::WithTerms(instruction) => instruction.terms().link(id),
+        };
+        let payment = tributary_client::Payment { id, ..*self.payment() };
+        let shown = Payment::new(&payment, self.currency, outcome.receipt.code, link);
+        Payment { replayed: Some(outcome.receipt.replay), ..shown }
+    }
+
+    /// With a key, the id of this submission tells nothing about an earlier one.
+    fn with_url(&self, mut problem: Problem) -> Problem {
+        let tributary_client::Payment { id, debit, credit, .. } = *self.payment();
+        problem.0.url = Some(match (&self.identity.key, &self.content) {
+            (Some(Text(key)), _) => {
+                let key: String = form_urlencoded::byte_serialize(key.as_bytes()).collect();
+                format!("/v1/idempotency-keys?key={key}&payer={debit}&payee={credit}")
+            }
+            (None, Content::WithTerms(it)) if let Purpose::Void(hold) = it.terms().purpose => {
+                format!("/v1/holds/{hold}?customer={debit}")
+            }
+            (None, _) => url_of(id, debit),
+        });
+        problem
+    }
+}
+
+/// Puts each of `late` at its index among the others.
+pub fn with_inserted<T>(others: Vec<T>, mut late: Vec<(usize, T)>) -> Vec<T> {
+    if late.is_empty() {
+        return others;
+    }
+    late.sort_unstable_by_key(|(index, _)| *index);
+    let (mut all, mut others) = (Vec::with_capacity(others.len() + late.len()), others.into_iter());
+    for (index, item) in late {
+        all.extend(others.by_ref().take(index - all.len()));
+        all.push(item);
+    }
+    all.extend(others);
+    all
+}
+
+/// Keeps a caller that repeats too early from piling up requests. Only the chain prevents a second
+/// payment.
+struct Running<'a>(&'a Api, blake3::Hash);
+
+impl<'a> Running<'a> {
+    fn begin(api: &'a Api, submission: &Submission) -> Result<Self, Problem> {
+        let (payment, mut hasher) = (submission.payment(), blake3::Hasher::new());
+        hasher
+            .update(&payment.debit.get().to_le_bytes())
+            .update(&payment.credit.get().to_le_bytes());
+        match &submission.identity.key {
+            Some(Text(key)) => hasher.update(b"k").update(key.as_bytes()),
+            None => hasher.update(b"i").update(&payment.id.to_be_bytes()),
+        };
+        let hash = hasher.finalize();
+        if !api.running.insert(hash) {
+            return Err(submission.with_url(Code::StillRunning.because("repeat it in a moment")));
+        }
+        Ok(Self(api, hash))
+    }
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        self.0.running.remove(&self.1);
+    }
+}
+
+impl Payment {
+    pub const fn http_status(&self) -> StatusCode {
+        match self.status {
+            Status::Pending => StatusCode::ACCEPTED,
+            _ => StatusCode::CREATED,
+        }
+    }
+
+    /// As the reply to its submission.
+    pub fn submitted(self) -> Response {
+        let location = self.url.clone().map(|url| [(header::LOCATION, url)]);
+        (self.http_status(), location, Json(self)).into_response()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn late_items_get_their_places() {
+        assert_eq!(
+            with_inserted(vec![1, 4, 5], vec![(3, 3), (0, 0), (6, 6), (2, 2)]),
+            [0, 1, 2, 3, 4, 5, 6]
+        );
+        assert_eq!(with_inserted(vec![0, 2], vec![(1, 1)]), [0, 1, 2]);
+    }
+}

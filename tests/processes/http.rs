@@ -1,0 +1,138 @@
+//! The HTTP API, as a shop in any language uses it.
+
+#![cfg(test)]
+
+mod access;
+mod faults;
+mod input;
+mod money;
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Stdio};
+
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, SMALL};
+
+/// A running gateway, and a key for it.
+struct Api {
+    gateway: Child,
+    url: String,
+    key: String,
+    agent: ureq::Agent,
+}
+
+#[derive(Debug)]
+struct Reply {
+    status: u16,
+    headers: ureq::http::HeaderMap,
+    text: String,
+    json: Value,
+}
+
+/// A small cluster with `shop`, `platform`, and `ann` who has 100.00.
+fn market() -> (Api, Cluster) {
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    (Api::start(&cluster, &[]), cluster)
+}
+
+/// From `ann` to `shop`.
+fn payment(amount: u64) -> Value {
+    json!({"payer": "ann", "payee": "shop", "amount": amount.to_string(), "currency": "GBP"})
+}
+
+fn with(mut value: Value, more: &Value) -> Value {
+    value.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    value
+}
+
+fn new_key(cluster: &Cluster, option: &str, value: &str) -> String {
+    cluster.run(&["api", "keys", "create", "test", option, value]).trim().to_owned()
+}
+
+impl Api {
+    fn start(cluster: &Cluster, options: &[&str]) -> Self {
+        let key = new_key(cluster, "--scopes", "pay,refund,read,admin");
+        let mut command = cluster.command(&["api", "serve", "--listen", "127.0.0.1:0"]);
+        let mut gateway = command.args(options).stderr(Stdio::piped()).spawn().unwrap();
+        let mut log = BufReader::new(gateway.stderr.take().unwrap()).lines().map_while(Result::ok);
+        let url = log.find_map(|line| Some(line.split_once("listening at ")?.1.to_owned()));
+        std::thread::spawn(|| log.for_each(|line| eprintln!("{line}")));
+        let agent = ureq::Agent::config_builder().http_status_as_error(false).proxy(None).build();
+        Self { gateway, url: url.expect("the gateway starts"), key, agent: agent.into() }
+    }
+
+    fn address(&self) -> &str {
+        self.url.split_once("://").unwrap().1
+    }
+
+    /// Headers of the same name replace the key and the media type.
+    fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Reply {
+        let bearer = format!("Bearer {}", self.key);
+        let usual = [("authorization", bearer.as_str()), ("content-type", "application/json")];
+        let usual = usual.iter().filter(|it| headers.iter().all(|given| given.0 != it.0));
+        let mut request =
+            ureq::http::Request::builder().method(method).uri(self.url.clone() + path);
+        for (name, value) in usual.chain(headers) {
+            request = request.header(*name, *value);
+        }
+        let (head, mut body) = self.agent.run(request.body(body).unwrap()).unwrap().into_parts();
+        let text = body.read_to_string().unwrap();
+        let json = serde_json::from_str(&text).unwrap_or_default();
+        Reply { status: head.status.as_u16(), headers: head.headers, text, json }
+    }
+
+    fn get(&self, path: &str) -> Reply {
+        self.send("GET", path, &[], "")
+    }
+
+    /// An empty `key` sends no idempotency key.
+    fn post(&self, path: &str, key: &str, body: &Value) -> Reply {
+        let header = [("idempotency-key", key)];
+        self.send("POST", path, if key.is_empty() { &[] } else { &header }, &body.to_string())
+    }
+
+    fn pay(&self, key: &str, body: &Value) -> Reply {
+        self.post("/v1/payments", key, body)
+    }
+
+    #[track_caller]
+    fn ann_has(&self, balance: u64) {
+        self.get("/v1/customers/ann").is(200, &json!({"balance": balance.to_string()}));
+    }
+}
+
+impl Drop for Api {
+    fn drop(&mut self) {
+        if let Err(error) = self.gateway.kill().and_then(|()| self.gateway.wait()) {
+            eprintln!("cannot stop the gateway: {error}");
+        }
+    }
+}
+
+impl Reply {
+    /// Checks the status, and that the body has these fields.
+    #[track_caller]
+    fn is(self, status: u16, fields: &Value) -> Self {
+        assert_eq!(self.status, status, "{}", self.text);
+        for (name, value) in fields.as_object().unwrap() {
+            assert_eq!(&self.json[name], value, "{name} in {}", self.text);
+        }
+        self
+    }
+
+    #[track_caller]
+    fn has_problem(self, status: u16, code: &str) -> Self {
+        assert_eq!(self.headers["content-type"], "application/problem+json", "{}", self.text);
+        self.is(
+            status,
+            &json!({"status": status, "code": code, "type": format!("/v1/problems/{code}")}),
+        )
+    }
+
+    #[track_caller]
+    fn field(&self, name: &str) -> String {
+        self.json[name].as_str().unwrap_or_else(|| panic!("{name} in {}", self.text)).to_owned()
+    }
+}

@@ -1,0 +1,91 @@
+//! Keys, their scopes, and HTTPS.
+
+use std::io::{Read as _, Write as _};
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use tributary_transport::authority::SERVER_NAME;
+
+use super::{Api, market, new_key, payment, with};
+use crate::cluster::{Cluster, SMALL, shown};
+
+#[test]
+fn each_scope_allows_its_requests_and_no_others() {
+    let (mut api, cluster) = market();
+    let paid = api.pay("0", &payment(900)).field("id");
+    let [ann, shop, platform] = ["customers/ann", "merchants/shop", "merchants/platform"]
+        .map(|it| api.get(&format!("/v1/{it}")).field("id"));
+    let pence = |more: Value| with(json!({"amount": "1", "currency": "GBP"}), &more);
+    let writes = [
+        ("pay", "payments", payment(1)),
+        ("pay", "holds", with(payment(1), &json!({"seconds": 9}))),
+        ("refund", "refunds", pence(json!({"payment": paid}))),
+        ("refund", "payments", pence(json!({"kind": "payout", "payer": shop, "payee": ann}))),
+        (
+            "refund",
+            "payments",
+            pence(json!({"kind": "transfer", "payer": shop, "payee": platform})),
+        ),
+        ("admin", "payments", pence(json!({"kind": "issue", "payee": "ann"}))),
+        ("admin", "payments", pence(json!({"kind": "redeem", "payer": "ann"}))),
+        ("admin", "customers", json!({"name": "bob", "currency": "GBP"})),
+    ];
+    cluster.run(&["merchants", "--settled"]);
+    let reads = ["customers/ann", "merchants", "merchants/shop", "payments?customer=ann"];
+    for scope in ["pay", "refund", "admin", "read"] {
+        api.key = new_key(&cluster, "--scopes", scope);
+        for (index, (needed, path, body)) in writes.iter().enumerate() {
+            let reply = api.post(&format!("/v1/{path}"), &format!("key {index}"), body);
+            reply.is(if *needed == scope { 201 } else { 403 }, &json!({}));
+        }
+        for path in reads {
+            api.get(&format!("/v1/{path}")).is(if scope == "read" { 200 } else { 403 }, &json!({}));
+        }
+    }
+
+    api.key = new_key(&cluster, "--merchant", "platform");
+    for path in ["merchants/platform", "payments?merchant=platform", "assets"] {
+        api.get(&format!("/v1/{path}")).is(200, &json!({}));
+    }
+    for path in reads.into_iter().chain(["merchants/nobody", "payments?merchant=shop"]) {
+        api.get(&format!("/v1/{path}")).has_problem(403, "forbidden");
+    }
+    for path in ["", "/proof"] {
+        api.get(&format!("/v1/payments/{paid}{path}")).has_problem(404, "not_found");
+    }
+    api.pay("9", &payment(1)).has_problem(403, "forbidden");
+
+    let listed = cluster.run(&["api", "keys"]);
+    assert!(listed.contains(&platform) && !listed.contains(&api.key[20..]), "{listed}");
+    cluster.run(&["api", "keys", "revoke", &api.key]);
+    let refused = api.get("/v1/merchants/platform").has_problem(401, "unauthenticated");
+    assert_eq!(refused.headers["www-authenticate"], "Bearer");
+    api.get("/v1/problems/unauthenticated").is(200, &json!({"status": 401}));
+}
+
+#[test]
+fn other_addresses_than_loopback_need_https() {
+    let cluster = Cluster::up(SMALL);
+    let refusal = cluster.refused(&["api", "serve", "--listen", "0.0.0.0:0"]);
+    assert!(refusal.contains("needs a certificate"), "{refusal}");
+
+    let [certificate, key, ca] = ["router-1/certificate.pem", "router-1/key.pem", "ca/ca.pem"]
+        .map(|it| std::path::Path::new(cluster.dir()).join(it));
+    let api = Api::start(&cluster, &["--certificate", shown(&certificate), "--key", shown(&key)]);
+    assert!(api.url.starts_with("https://"));
+    let mut roots = RootCertStore::empty();
+    roots.add(CertificateDer::from_pem_file(ca).unwrap()).unwrap();
+    let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let tls = ClientConnection::new(Arc::new(config), SERVER_NAME.try_into().unwrap()).unwrap();
+    let mut stream = StreamOwned::new(tls, std::net::TcpStream::connect(api.address()).unwrap());
+    write!(stream, "GET /v1/assets HTTP/1.0\r\nAuthorization: Bearer {}\r\n\r\n", api.key).unwrap();
+    let mut reply = String::new();
+    stream.read_to_string(&mut reply).unwrap();
+    assert!(
+        reply.contains(" 200 OK") && reply.contains(r#"{"currency":"GBP","decimals":2}"#),
+        "{reply}"
+    );
+}
