@@ -152,29 +152,30 @@ impl World {
         }
     }
 
-    /// A chain that tolerates two faults stands if one disk is lost, two other replicas need a
-    /// snapshot, and the remaining ones are too few to prove it. The operator then does what the
-    /// guide says. No smaller chain gets this help.
+    /// A chain stands if a disk is lost, the replicas that are up to date are too few to prove a
+    /// snapshot, and the others refuse one without a proof. They may do so only if their set tolerates
+    /// a second fault, or if the leader has joined after their state. The operator then does what
+    /// the guide says.
     pub(crate) fn allow_unproved_snapshots(&mut self) {
-        let replicas = self.nodes.iter().flat_map(|node| {
-            node.hosted.iter().map(|(chain, hosted)| (node.number, *chain, hosted.replica.status()))
+        let replicas = || self.nodes.iter().flat_map(|node| node.hosted.values());
+        let lost = replicas().filter(|it| it.replica.status().recovering_lost_disk);
+        let chains: Vec<_> = lost.map(|it| it.chain).collect();
+        let refusing = replicas().filter(|it| chains.contains(&it.chain)).filter(|it| {
+            let (status, known) = (it.replica.status(), it.replica.ledger().validators());
+            let mut needed = status.leader.into_iter().chain([it.validator]);
+            let may_refuse = known.numbers.len() >= 5
+                || self.context.rosters[&it.chain].now.numbers.len() >= 5
+                || needed.any(|number| !known.is_member(number));
+            may_refuse && status.is_catching_up && !status.recovering_lost_disk
         });
-        let (lost, intact): (Vec<_>, Vec<_>) = replicas.partition(|it| it.2.recovering_lost_disk);
-        for (node, chain, status) in intact {
-            let tolerates_two = self.context.rosters[&chain].now.numbers.len() >= 5;
-            if tolerates_two && status.is_catching_up && lost.iter().any(|it| it.1 == chain) {
-                self.with_node(node, |node, context| {
-                    if node.accepts_unproved_snapshots.insert(chain) {
-                        context.note(
-                            node.place(),
-                            chain.get(),
-                            "unproved snapshots allowed",
-                            [0, 0],
-                        );
-                        node.crash(context);
-                    }
-                });
-            }
+        let refusing: Vec<_> = refusing.map(|it| (it.chain, it.validator)).collect();
+        for (chain, validator) in refusing {
+            self.with_node(self.context.cluster.home(chain, validator), |node, context| {
+                if node.accepts_unproved_snapshots.insert(chain) {
+                    context.note(node.place(), chain.get(), "unproved snapshots allowed", [0, 0]);
+                    node.crash(context);
+                }
+            });
         }
     }
 
