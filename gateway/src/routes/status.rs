@@ -132,6 +132,9 @@ pub async fn get_payment_proof(
     _: Query<Nothing>,
 ) -> Result<Json<ProofFile>, Problem> {
     let (_, at) = find(&caller, id, None).await?;
+    if caller.only_merchant()?.is_some() && at.receipt.code.is_refused() {
+        return Err(Code::Forbidden.because("the proof of a refusal can show the payer's balance"));
+    }
     let proof = caller.client().prove_payment(id).await?;
     let proof = proof.filter(|proof| proof.header.chain == at.chain);
     let outcome = proof.ok_or_else(|| Code::NotFound.because("several payments have this id"))?;

@@ -46,7 +46,12 @@ fn each_scope_allows_its_requests_and_no_others() {
         }
     }
 
+    api.key = new_key(&cluster, "--scopes", "pay");
+    let too_much = with(payment(1_000_000), &json!({"payee": "platform"}));
+    let refused = api.pay("too much", &too_much).is(402, &json!({})).field("id");
     api.key = new_key(&cluster, "--merchant", "platform");
+    api.get(&format!("/v1/payments/{refused}")).is(200, &json!({"status": "refused"}));
+    api.get(&format!("/v1/payments/{refused}/proof")).has_problem(403, "forbidden");
     for path in ["merchants/platform", "payments?merchant=platform", "assets"] {
         api.get(&format!("/v1/{path}")).is(200, &json!({}));
     }
