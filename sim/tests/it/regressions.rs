@@ -1,6 +1,8 @@
 //! All bugs that a seed has found. A seed finds its bug only in the build of that time. Where the
 //! code has changed since, the bug has a unit test beside the code, which is named here.
 
+use std::num::NonZero;
+
 use tributary_sim::scenario::Overrides;
 
 use crate::seeds::survives_with;
@@ -88,4 +90,15 @@ fn the_same_refusal_twice_in_a_block_is_proved_at_both_places() {
 #[test]
 fn a_refusal_for_a_signature_is_none_of_who_has_the_right_one() {
     survives_with(21_038_829, &Overrides { wide: true, ..long() });
+}
+
+/// A bug of the checker. A malformed payment was refused by a chain that did not have its payer, and
+/// used a key there. Then the payer moved to that chain, after its own use of the key had expired.
+#[test]
+fn an_expired_key_does_not_replace_the_receivers_own_use_of_it() {
+    let (chains, replicas, growth) = (Some(3), Some(3), Some(true));
+    survives_with(
+        6_001_384,
+        &Overrides { chains, replicas, growth, calm: NonZero::new(24), ..Overrides::default() },
+    );
 }

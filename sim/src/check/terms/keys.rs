@@ -14,8 +14,9 @@ use crate::tally::Tally;
 
 #[derive(Debug, Default)]
 pub struct Keys {
-    /// By institution, payer, the account that determines the chain, and key.
-    uses: BTreeMap<(Option<InstitutionId>, AccountId, AccountId, u128), FirstUse>,
+    /// By institution, payer, the account that determines the chain, and key. There are several
+    /// if a move leaves open which one the chain has.
+    uses: BTreeMap<(Option<InstitutionId>, AccountId, AccountId, u128), Vec<FirstUse>>,
     /// Final outcomes of payments that were pending, by id and payer.
     late: BTreeMap<(PaymentId, AccountId), OutcomeCode>,
 }
@@ -43,16 +44,20 @@ impl Keys {
     }
 
     pub fn hand_over(&mut self, slots: SlotRange, time: TimeMs, to: &mut Self, tally: &mut Tally) {
-        for (scope, mut first) in self.uses.extract_if(.., |scope, _| slots.has_user(scope.2)) {
-            if time < first.until {
+        for (scope, mut uses) in self.uses.extract_if(.., |scope, _| slots.has_user(scope.2)) {
+            for first in &uses {
+                let late = (first.id, scope.1);
+                to.late.extend(self.late.get(&late).map(|code| (late, *code)));
+            }
+            if uses.iter().any(|first| time < first.until) {
                 tally.count("growth: key moved");
             } else {
-                // The giver may have forgotten it, whatever the receiver's time is.
-                first.until = TimeMs::default();
+                // The giver may have forgotten it, whatever the receiver's time is. Then the receiver
+                // keeps its own use: a payment that no chain accepts, sent there by mistake.
+                uses.extend(to.uses.remove(&scope).into_iter().flatten());
+                uses.iter_mut().for_each(|first| first.until = TimeMs::default());
             }
-            let late = (first.id, scope.1);
-            to.late.extend(self.late.get(&late).map(|code| (late, *code)));
-            to.uses.insert(scope, first);
+            to.uses.insert(scope, uses);
         }
     }
 
@@ -68,26 +73,27 @@ impl Keys {
         let content = terms.content(&PaymentRecord::from(&payment));
         let routing = routing_account(payment.debit, payment.credit);
         let scope = (institution, payment.debit, routing, key.hash);
-        let first = self.uses.get(&scope).copied();
-        let wrong = || format!("{id} gets {receipt:?}; the key's first use is {first:?}");
+        let uses = self.uses.get(&scope).map_or(&[][..], Vec::as_slice);
+        let wrong = || format!("{id} gets {receipt:?}; the key's first use is one of {uses:?}");
         if receipt.replay {
-            let first = first.filter(|first| first.content == content).ok_or_else(wrong)?;
-            if code != first.code && self.late.get(&(first.id, payment.debit)) != Some(&code) {
-                return Err(wrong());
-            }
+            let ended_so = |first: &FirstUse| {
+                code == first.code || self.late.get(&(first.id, payment.debit)) == Some(&code)
+            };
+            let first = uses.iter().find(|first| first.content == content && ended_so(first));
+            let first = first.ok_or_else(wrong)?;
             tally.count(if id == first.id { "key: repeated" } else { "key: repeated, new id" });
         } else if code == OutcomeCode::KeyReused {
-            first.filter(|first| first.content != content).ok_or_else(wrong)?;
+            uses.iter().find(|first| first.content != content).ok_or_else(wrong)?;
             tally.count("key: refused, other content");
-        } else if first.is_some_and(|first| time < first.until)
+        } else if uses.iter().any(|first| time < first.until)
             // The receiver of a slot answers `moved` while the keys are on their way.
             && !matches!(code, OutcomeCode::UnknownKey | OutcomeCode::Moved)
         {
             return Err(wrong());
         } else if is_kept(code) {
-            tally.count(if first.is_none() { "key: kept" } else { "key: kept again after expiry" });
+            tally.count(if uses.is_empty() { "key: kept" } else { "key: kept again after expiry" });
             let until = time.plus_ms(key.keep_ms);
-            self.uses.insert(scope, FirstUse { id, content, code, until });
+            self.uses.insert(scope, vec![FirstUse { id, content, code, until }]);
         } else if code == OutcomeCode::TooManyKeys {
             tally.count("key: refused, no room");
         }
