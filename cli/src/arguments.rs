@@ -23,9 +23,9 @@ use crate::commands::shape::ShapeCommand;
 use crate::commands::statement::StatementArguments;
 use crate::commands::users::AccountArguments;
 use crate::deploy::DeployCommand;
-use crate::import::plan::Opening;
 use crate::output::Format;
 use crate::run::Role;
+use tributary_import::plan::Opening;
 
 /// Tributary: payments over parallel chains, settled into one balance.
 ///

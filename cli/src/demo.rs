@@ -13,11 +13,11 @@ use tributary_gateway::api_keys::{ApiKeys, Rights, Scope};
 use crate::arguments::{ImportArguments, UpArguments};
 use crate::commands::{books, chains, merchants};
 use crate::connect::{connect, quoted};
-use crate::import::plan::Opening;
 use crate::output::{Format, print_line};
 use crate::sample::{SampleParameters, write_csv};
 use crate::signals::stop_signal;
 use crate::{api, cluster};
+use tributary_import::plan::Opening;
 
 /// Runs the demo. The cluster stays up until Ctrl-C, unless `once` is set or something fails.
 pub async fn run(once: bool) -> Result<()> {

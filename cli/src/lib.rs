@@ -1,4 +1,4 @@
-//! Layer 7: the `tributary` program. It runs every role of a cluster, and uses a cluster from
+//! Layer 8: the `tributary` program. It runs every role of a cluster, and uses a cluster from
 //! outside: import, pay, read, verify.
 //!
 //! Results go to stdout, logs to stderr. Exit code 0: done. 1: refused or failed. 2: wrong usage.
@@ -43,7 +43,6 @@ use output::{Format, print_line};
 #[doc(hidden)]
 pub mod fuzzing {
     pub use crate::commands::verify::Proof;
-    pub use crate::import::{journal, rows};
 }
 
 /// Runs the command in the process's arguments.
@@ -52,7 +51,7 @@ pub fn main() -> ExitCode {
     let Arguments { cluster, output, command } =
         Arguments::read(old_names::expand(std::env::args_os()))
             .unwrap_or_else(|error| error.exit());
-    if output == Format::Camt053 && !matches!(command, Command::User(UserCommand::Statement(_))) {
+    if output.is_for_statements() && !matches!(command, Command::User(UserCommand::Statement(_))) {
         misused(output::ONLY_STATEMENTS);
     }
     match command {

@@ -13,7 +13,7 @@ use clap::ValueEnum;
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use serde::Serialize;
 use thiserror::Error;
-use tributary_client::Money;
+pub(crate) use tributary_reports::{Cell, cells};
 
 #[derive(Debug, Error)]
 #[error("stdout is closed")]
@@ -26,12 +26,6 @@ macro_rules! print_line {
     };
 }
 pub(crate) use print_line;
-
-/// A row of [`Cell`]s.
-macro_rules! cells {
-    ($($value:expr),+ $(,)?) => { vec![$($crate::output::Cell::from($value)),+] };
-}
-pub(crate) use cells;
 
 pub fn write(text: &str) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
@@ -61,63 +55,17 @@ pub enum Format {
     /// ISO 20022 XML, for `statement` only.
     #[value(name = "camt.053", alias = "camt053", alias = "camt")]
     Camt053,
+    /// Apache Parquet, for `statement` only.
+    Parquet,
 }
 
-pub const ONLY_STATEMENTS: &str = "only `statement` is written as camt.053";
-
-pub enum Cell {
-    Text(String),
-    /// Decimals and currency in a table, minor units in CSV.
-    Money(Money),
-}
-
-impl From<String> for Cell {
-    fn from(text: String) -> Self {
-        Self::Text(text)
+impl Format {
+    pub const fn is_for_statements(self) -> bool {
+        matches!(self, Self::Camt053 | Self::Parquet)
     }
 }
 
-impl From<&str> for Cell {
-    fn from(text: &str) -> Self {
-        Self::Text(text.to_owned())
-    }
-}
-
-impl From<Money> for Cell {
-    fn from(money: Money) -> Self {
-        Self::Money(money)
-    }
-}
-
-impl<T: Into<Self>> From<Option<T>> for Cell {
-    fn from(value: Option<T>) -> Self {
-        value.map_or_else(|| "".into(), Into::into)
-    }
-}
-
-impl Cell {
-    pub fn in_table(&self) -> String {
-        match self {
-            Self::Text(text) => text.clone(),
-            Self::Money(money) => money.to_string(),
-        }
-    }
-
-    /// Text that a spreadsheet would run gets an apostrophe in front.
-    pub fn in_csv(&self) -> String {
-        match self {
-            Self::Text(text) => tributary_client::csv_cell(text).into_owned(),
-            Self::Money(money) => money.minor().to_string(),
-        }
-    }
-
-    fn is_number(&self) -> bool {
-        match self {
-            Self::Text(text) => text.parse::<i128>().is_ok(),
-            Self::Money(_) => true,
-        }
-    }
-}
+pub const ONLY_STATEMENTS: &str = "only `statement` is written as camt.053 or Parquet";
 
 /// A result as rows of named columns.
 pub struct Rows {
@@ -165,17 +113,8 @@ pub fn print(format: Format, rows: &Rows, json: &impl Serialize) -> anyhow::Resu
             write(&String::from_utf8(writer.into_inner()?)?)
         }
         Format::Table => write(&format!("{}\n", table(rows).trim_fmt())),
-        Format::Camt053 => bail!(ONLY_STATEMENTS),
+        Format::Camt053 | Format::Parquet => bail!(ONLY_STATEMENTS),
     }
-}
-
-/// Lines of a sum: a label, an amount and a remark each, with the amounts aligned.
-pub fn sum_lines(lines: &[(&str, Money, &str)]) -> String {
-    let width = lines.iter().map(|(_, money, _)| money.to_string().len()).max().unwrap_or(0);
-    let lines = lines.iter().map(|(label, money, remark)| {
-        format!(" {label:<18} {money:>width$}  {remark}").trim_end().to_owned() + "\n"
-    });
-    lines.collect()
 }
 
 fn table(rows: &Rows) -> Table {
@@ -193,19 +132,4 @@ fn table(rows: &Rows) -> Table {
         }
     }
     table
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_cell_of_csv_is_a_formula() {
-        for text in ["=1+1", " =A1", "@SUM(A1)", "-2+cmd|x", "+f(1)"] {
-            assert_eq!(Cell::from(text).in_csv(), format!("'{text}"));
-        }
-        for text in ["m1", "-5", "-shop", "+4479460000", "a=b", ""] {
-            assert_eq!(Cell::from(text).in_csv(), text);
-        }
-    }
 }

@@ -105,7 +105,7 @@ pub fn write_csv(parameters: &SampleParameters, out: &mut impl Write) -> std::io
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::rows::{RowKind, parse};
+    use tributary_import::rows::{RowKind, parse};
 
     fn sample(seed: u64) -> Vec<u8> {
         let mut out = Vec::new();

@@ -1,21 +1,18 @@
-//! Times as people read and type them: ISO 8601, in UTC unless they have an offset.
+//! Periods in arguments.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use time::format_description::well_known::Rfc3339;
-use time::macros::format_description;
-use time::{Date, OffsetDateTime};
 use tributary_client::TimeMs;
+use tributary_reports::times::{DAY_MS, parse_end, parse_start};
+pub use tributary_reports::times::{iso, parse_time};
 
 use crate::exit::WrongUsage;
 
-const DAY_MS: u64 = 24 * 3_600 * 1_000;
 const UNITS_MS: [(&str, u64); 5] =
     [("d", DAY_MS), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
-const NS_PER_MS: i128 = 1_000_000;
 
 #[derive(Debug, Clone, Copy, Args)]
 pub struct Period {
@@ -44,20 +41,6 @@ impl Period {
     }
 }
 
-/// `2026-03-01T09:30:00.000Z`. A time after the year 9999 stays a number.
-pub fn iso(time: TimeMs) -> String {
-    let format =
-        format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]Z");
-    let moment = OffsetDateTime::from_unix_timestamp_nanos(i128::from(time.get()) * NS_PER_MS);
-    moment.ok().and_then(|it| it.format(format).ok()).unwrap_or_else(|| format!("{time} ms"))
-}
-
-/// A time with its offset from UTC.
-pub fn parse_time(text: &str) -> Result<TimeMs, String> {
-    let wrong = |_| "write a time as 2026-03-01T09:30:00Z or 2026-03-01T10:30:00+01:00".to_owned();
-    OffsetDateTime::parse(text, &Rfc3339).map_err(wrong).and_then(since_1970)
-}
-
 /// A whole number above zero with a unit: `30d`, `12h`, `15m`, `90s`.
 pub fn parse_period(text: &str) -> Result<Duration, String> {
     let in_unit =
@@ -71,42 +54,4 @@ pub fn period_text(period_ms: u64) -> String {
     let unit = UNITS_MS.into_iter().find(|(_, ms)| period_ms.is_multiple_of(*ms));
     let (unit, ms) = unit.expect("every period is whole milliseconds");
     format!("{}{unit}", period_ms / ms)
-}
-
-fn parse_start(text: &str) -> Result<TimeMs, String> {
-    parse_day_or_time(text, 0)
-}
-
-fn parse_end(text: &str) -> Result<TimeMs, String> {
-    parse_day_or_time(text, DAY_MS)
-}
-
-fn parse_day_or_time(text: &str, after_midnight_ms: u64) -> Result<TimeMs, String> {
-    match Date::parse(text, format_description!("[year]-[month]-[day]")) {
-        Ok(day) => Ok(since_1970(day.midnight().assume_utc())?.plus_ms(after_midnight_ms)),
-        Err(_) => {
-            parse_time(text).map_err(|error| format!("it is no day like 2026-03-01; {error}"))
-        }
-    }
-}
-
-fn since_1970(moment: OffsetDateTime) -> Result<TimeMs, String> {
-    let milliseconds = u64::try_from(moment.unix_timestamp_nanos() / NS_PER_MS);
-    milliseconds.map(TimeMs::new).map_err(|_| "times begin in 1970".to_owned())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_period_of_days_ends_where_the_next_one_starts() {
-        assert_eq!(parse_end("2026-02-28"), parse_start("2026-03-01"));
-        assert_eq!(iso(parse_start("2026-03-01").unwrap()), "2026-03-01T00:00:00.000Z");
-        let offset = parse_end("2026-03-01T00:00:00.25+01:00").unwrap();
-        assert_eq!(iso(offset), "2026-02-28T23:00:00.250Z");
-        for wrong in ["01/03/2026", "2026-02-30", "2026-03-01T09:30:00", "1969-12-31", ""] {
-            assert!(parse_start(wrong).is_err(), "{wrong}");
-        }
-    }
 }

@@ -7,7 +7,7 @@ use std::io::{Read as _, Write as _};
 use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
-use tributary_cli::fuzzing::rows::{self, FileError, RowKind, Rows};
+use tributary_import::rows::{self, FileError, RowKind, Rows};
 
 use crate::folder::{assert_has_message, file};
 

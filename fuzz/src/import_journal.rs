@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use tributary_cli::fuzzing::journal::{Entry, Journal};
 use tributary_client::{Hash, OutcomeCode, PaymentId, TimeMs};
+use tributary_import::journal::{Entry, Journal};
 
 use crate::folder::{assert_has_message, file};
 

@@ -1,4 +1,4 @@
-//! Layer 6: the gateway. It serves the HTTP API as one front-end of an institution, by the SDK.
+//! Layer 7: the gateway. It serves the HTTP API as one front-end of an institution, by the SDK.
 //!
 //! The way of a request:
 //!

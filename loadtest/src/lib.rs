@@ -1,4 +1,4 @@
-//! Layer 6: the load generator. It sends payments to a running cluster through the client crate
+//! Layer 7: the load generator. It sends payments to a running cluster through the client crate
 //! and judges what it measured.
 //!
 //! 1. `arguments` describes the load, `limits` checks it.

@@ -1,4 +1,4 @@
-//! Layer 6: the relay. It carries proved messages between chains.
+//! Layer 7: the relay. It carries proved messages between chains.
 //!
 //! ```text
 //!  source chain ──Outgoing (long poll)──▶ ChannelRelay ──▶ destination ──Deliver──▶ leader

@@ -1,4 +1,4 @@
-//! Layer 6: the router. It takes payments and operations from the front-ends of one institution to
+//! Layer 7: the router. It takes payments and operations from the front-ends of one institution to
 //! the chains that execute them.
 //!
 //! Terms:

@@ -7,14 +7,14 @@ use clap::Args;
 use serde_json::{Value, json};
 use tributary_client::{Balance, Client, MerchantReport, MerchantTotals};
 
-use super::statement::{Line, totals_lines};
 use super::verify::{Proof, write};
 use super::{currency, word};
 use crate::connect::quoted;
 use crate::exit::tell;
-use crate::names::{Found, Labels, Name, find_merchant};
-use crate::output::{Extended, Format, Rows, cells, print, print_line, sum_lines};
+use crate::names::{Found, Name, find_merchant, labels};
+use crate::output::{Extended, Format, Rows, cells, print, print_line};
 use crate::times::{Period, iso};
+use tributary_reports::{Line, sum_lines, totals_lines};
 
 const COLUMNS: &[&str] = &[
     "chain",
@@ -114,9 +114,9 @@ async fn history(
         let name = quoted(&merchant.label);
         tell(&format!("Only the newest {count} movements are shown; `statement {name}` has all."));
     }
-    let (mut labels, mut lines) = (Labels::new(client, root), Vec::new());
+    let (mut labels, mut lines) = (labels(client, root), Vec::new());
     for movement in movements.into_iter().take(count) {
-        lines.push(Line::of(client, &mut labels, movement).await?);
+        lines.push(Line::of(&mut labels, movement).await?);
     }
     Ok(lines)
 }

@@ -9,7 +9,7 @@ use tributary_client::{Client, MerchantTotals};
 use tributary_loadtest::is_loadtest_name;
 
 use super::{currency, word};
-use crate::names::Labels;
+use crate::names::labels;
 use crate::output::{Extended, Format, Rows, cells, print};
 
 const COLUMNS: &[&str] = &[
@@ -54,7 +54,7 @@ pub async fn list(
         Format::Table => alphanumeric_sort::compare_str(a.name.as_str(), b.name.as_str()),
         _ => a.name.cmp(&b.name),
     });
-    let mut labels = Labels::new(client, root);
+    let mut labels = labels(client, root);
     let (mut rows, mut documents) = (Rows::new(COLUMNS).in_table(IN_TABLE), Vec::new());
     for merchant in &merchants {
         let MerchantTotals { received, refunded, paid_out, paid_in, .. } =

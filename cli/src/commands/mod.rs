@@ -15,36 +15,11 @@ pub mod users;
 pub mod verify;
 
 use anyhow::{Context, Result};
-use tributary_client::{
-    Amount, AmountText, AskError, AssetEntry, AssetId, Client, Link, Payment, PaymentId,
-    PaymentKind, Receipt,
-};
+use tributary_client::{Amount, AmountText, AskError, AssetEntry, AssetId, Client};
+pub use tributary_reports::word;
+use tributary_reports::{currency, payment_type};
 
 use crate::exit::WrongUsage;
-
-/// The code of an asset, or its number if the cluster does not tell the code.
-fn currency(client: &Client, asset: AssetId) -> String {
-    client.asset_by_id(asset).map_or_else(|| asset.to_string(), |entry| entry.code.to_string())
-}
-
-/// The word for a kind or a status.
-pub fn word(value: impl std::fmt::Debug) -> String {
-    format!("{value:?}").to_lowercase()
-}
-
-/// What a payment is to people, and the payment, hold or split that it belongs to. A refund that
-/// names no payment is a payout.
-fn payment_type(payment: &Payment, receipt: &Receipt) -> (String, Option<PaymentId>) {
-    match receipt.link() {
-        Some(Link::RefundOf(id)) => ("refund".to_owned(), Some(id)),
-        Some(Link::CaptureOf(id)) => ("capture".to_owned(), Some(id)),
-        Some(Link::LegOf(id)) => ("split".to_owned(), Some(id)),
-        _ if payment.kind == PaymentKind::Refund && !receipt.code.is_refused() => {
-            (word(PaymentKind::Payout), None)
-        }
-        _ => (word(payment.kind), None),
-    }
-}
 
 /// `None` if the read is refused, as programs of the first release do with what they do not know.
 fn if_known<T>(read: Result<T, AskError>) -> Result<Option<T>, AskError> {

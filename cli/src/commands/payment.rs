@@ -16,7 +16,7 @@ use super::{currency, if_known, payment_type, word};
 use crate::arguments::parse_timeout;
 use crate::connect::connect_within;
 use crate::exit::{OutcomeUnknown, is_denied, is_unanswered, tell};
-use crate::names::Labels;
+use crate::names::labels;
 use crate::output::{Extended, Format, Rows, cells, print};
 use crate::times::iso;
 
@@ -110,7 +110,7 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
 
 async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Format) -> Result<()> {
     let (at, payment) = (report.verdict.outcome(), report.payment);
-    let mut labels = Labels::new(client, root);
+    let mut labels = labels(client, root);
     let (payer, payee) = match payment {
         Some(it) => (Some(labels.of(it.debit).await?), Some(labels.of(it.credit).await?)),
         None => (None, None),

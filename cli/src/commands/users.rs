@@ -10,7 +10,7 @@ use tributary_client::{AccountId, Client, HistoryEntry};
 
 use super::{currency, if_known, payment_type, word};
 use crate::exit::tell;
-use crate::names::{Found, Labels, Name, find_customer};
+use crate::names::{Found, Name, find_customer, labels};
 use crate::output::{Extended, Format, Rows, cells, print, print_line};
 use crate::times::{Period, iso};
 
@@ -98,7 +98,7 @@ async fn history(
     entries: Vec<HistoryEntry>,
 ) -> (Rows, Vec<Extended<HistoryEntry>>) {
     let hurried = client.with_deadline(NAME_WAIT);
-    let mut labels = Some(Labels::new(&hurried, root));
+    let mut labels = Some(labels(&hurried, root));
     let own_or_id = |side: AccountId| match side == customer.id {
         true => customer.label.clone(),
         false => side.to_string(),

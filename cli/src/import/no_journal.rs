@@ -5,8 +5,8 @@ use std::io::{self, IsTerminal as _};
 
 use anyhow::{Result, ensure};
 use tributary_client::{AccountClass, AccountName, Client};
+use tributary_import::plan::Plan;
 
-use super::plan::Plan;
 use crate::exit::tell;
 use crate::names;
 

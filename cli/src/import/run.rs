@@ -11,17 +11,15 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde::Serialize;
-use tributary_client::{
-    AccountId, Client, Hash, OutcomeCode, PaymentDraft, PaymentKind, reference_of,
-};
-use tributary_types::{Domain, Encode as _};
+use tributary_client::{Client, OutcomeCode};
+use tributary_import::items::{self, check_known, digest};
+use tributary_import::journal::Journal;
+use tributary_import::plan::plan;
+use tributary_import::rows::{BadRow, Rows, read};
+use tributary_import::setup::{open, openings, replace_wrong_issuers, use_placed_id};
+use tributary_import::submit::submit;
 
-use super::journal::Journal;
 use super::no_journal;
-use super::plan::plan;
-use super::rows::{BadRow, Row, RowKind, Rows, read};
-use super::setup::{asset, open, openings, replace_wrong_issuers, use_placed_id};
-use super::submit::{Item, submit};
 use crate::arguments::ImportArguments;
 use crate::names::customers;
 use crate::output::{Format, print, print_line};
@@ -70,7 +68,7 @@ pub async fn run(
         client.assets().await.with_context(|| format!("cannot look up the asset {code}"))?;
     }
 
-    let mut items = rows.rows.iter().map(|row| item(&client, row)).collect::<Result<Vec<_>>>()?;
+    let mut items = items::of_rows(&client, &rows.rows)?;
     let mut funding = openings(&client, &plan, openings_wanted, &digest(&rows.rows))?;
     replace_wrong_issuers(&client, &mut journal, &funding)?;
     check_known(&journal, &rows.rows, &items, &funding)?;
@@ -180,52 +178,6 @@ fn write_bad(path: &Path, rows: &Rows) -> Result<()> {
         writer.write_record(extra.iter().chain(&bad.fields)).with_context(context)?;
     }
     writer.flush().with_context(context)
-}
-
-/// Fails if a reference was imported before with other content.
-fn check_known(journal: &Journal, rows: &[Row], items: &[Item], funding: &[Item]) -> Result<()> {
-    if let Some((Row { line, reference, .. }, _)) =
-        rows.iter().zip(items).find(|(_, item)| item.is_taken(journal))
-    {
-        bail!(
-            "line {line}, column reference: {reference:?} was imported before and stands for \
-             another payment; nothing was submitted"
-        );
-    }
-    if let Some(Item { reference, .. }) = funding.iter().find(|item| item.is_taken(journal)) {
-        bail!("{reference}: an earlier import gave another amount; nothing was submitted");
-    }
-    Ok(())
-}
-
-fn item(client: &Client, row: &Row) -> Result<Item> {
-    let asset = asset(client, row.currency)
-        .with_context(|| format!("line {}, column currency", row.line))?;
-    let customer: AccountId = client.place_user(row.customer(), asset);
-    let merchant = client.place_merchant(row.merchant(), asset);
-    let (kind, debit, credit) = match row.kind {
-        RowKind::Payment => (PaymentKind::Payment, customer, merchant),
-        RowKind::Refund => (PaymentKind::Refund, merchant, customer),
-    };
-    let draft = PaymentDraft::new(kind, debit, credit, row.amount, asset)
-        .with_reference(reference_of(&row.reference));
-    Ok(Item { reference: format!("row/{}", row.reference), content: content_of(&draft), draft })
-}
-
-/// A digest of a payment without its id.
-pub fn content_of(draft: &PaymentDraft) -> Hash {
-    let after_id = &draft.record().to_bytes()[16..];
-    Domain::Content.hash(after_id)
-}
-
-/// A digest that recognises the same file.
-fn digest(rows: &[Row]) -> String {
-    let mut bytes = Vec::new();
-    for row in rows {
-        bytes.extend_from_slice(row.reference.as_bytes());
-        bytes.push(0);
-    }
-    Domain::Content.hash(&bytes).to_string()[..16].to_owned()
 }
 
 fn progress_bar(rows: u64) -> ProgressBar {

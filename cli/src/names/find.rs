@@ -14,7 +14,7 @@ use tributary_client::{
     InstitutionId,
 };
 
-use super::{ISSUER, Labels, customers};
+use super::{ISSUER, labels, customers};
 use crate::connect::quoted;
 
 const SUGGESTIONS_MAX: usize = 3;
@@ -113,11 +113,6 @@ pub async fn institutions(client: &Client, text: &str) -> Result<Vec<Institution
     Ok(named.map(|entry| entry.id).collect())
 }
 
-/// A currency in any letter case.
-pub fn parse_currency(text: &str) -> Result<AssetCode, String> {
-    text.to_ascii_uppercase().parse().map_err(|error| format!("{error}"))
-}
-
 pub async fn asset(client: &Client, code: AssetCode) -> Result<&AssetEntry> {
     let found = client.find_asset(code).await;
     found.with_context(|| format!("cannot look up the asset {code}"))?.ok_or_else(|| {
@@ -134,7 +129,7 @@ async fn find_in_order(
     if let Some(id) = name.id() {
         let found = existing(client, id).await?;
         let (id, asset) = found.with_context(|| format!("there is no account {id}"))?;
-        return Ok(Found { id, asset, label: Labels::new(client, root).of(id).await? });
+        return Ok(Found { id, asset, label: labels(client, root).of(id).await? });
     }
     if let Ok(name) = name.0.parse::<AccountName>() {
         for class in classes {
@@ -173,7 +168,7 @@ async fn at_institution(
 }
 
 async fn among_all_merchants(client: &Client, root: &Path, wanted: &str) -> Result<Found> {
-    let mut labels = Labels::new(client, root);
+    let mut labels = labels(client, root);
     let (mut qualified, mut bare, mut others) = (Vec::new(), Vec::new(), Vec::new());
     for merchant in client.merchant_profiles().await? {
         let (id, name) = (merchant.account, merchant.name);

@@ -9,7 +9,7 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 26] = [
+const LAYERS: [(&str, u8); 28] = [
     ("tributary-types", 0),
     ("tributary-chain", 1),
     ("tributary-routing", 1),
@@ -24,6 +24,8 @@ const LAYERS: [(&str, u8); 26] = [
     ("tributary-service", 4),
     ("tributary-host", 5),
     ("tributary-client", 5),
+    ("tributary-import", 6),
+    ("tributary-reports", 6),
     ("tributary-router", SERVICES),
     ("tributary-gateway", SERVICES),
     ("tributary-shard-node", SERVICES),
@@ -31,14 +33,14 @@ const LAYERS: [(&str, u8); 26] = [
     ("tributary-hf-aggregator", SERVICES),
     ("tributary-loadtest", SERVICES),
     ("tributary-sim", SERVICES),
-    ("tributary", 7),
-    ("tributary-tests", 7),
-    ("xtask", 7),
-    ("tributary-bench", 8),
-    ("tributary-fuzz", 8),
+    ("tributary", 8),
+    ("tributary-tests", 8),
+    ("xtask", 8),
+    ("tributary-bench", 9),
+    ("tributary-fuzz", 9),
 ];
 
-const SERVICES: u8 = 6;
+const SERVICES: u8 = 7;
 
 /// The simulator has the layer of a service, but may use only the pure layers. Whatever it finds is
 /// then in code that every other host runs too.

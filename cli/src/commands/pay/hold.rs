@@ -12,7 +12,7 @@ use tributary_client::{AmountText, Client, HoldReport, Instruction, PaymentDraft
 use super::submit::{Earlier, Prepared, Request, Submission, SubmitOptions};
 use crate::commands::{self, currency};
 use crate::connect::connect;
-use crate::names::{Labels, Name, find_customer, find_merchant};
+use crate::names::{Name, find_customer, find_merchant, labels};
 use crate::output::{Format, Rows, cells, print};
 use crate::times::{iso, parse_period};
 
@@ -102,7 +102,7 @@ async fn list(client: &Client, root: &Path, customer: &Name, format: Format) -> 
     let account = find_customer(client, root, customer).await?.id;
     let mut rows = Rows::new(&["id", "merchant", "amount", "remaining", "currency", "until"])
         .in_table(&["merchant", "amount", "remaining", "until", "id"]);
-    let (mut labels, mut documents, mut after) = (Labels::new(client, root), Vec::new(), None);
+    let (mut labels, mut documents, mut after) = (labels(client, root), Vec::new(), None);
     while let Some(page) = client.holds(account, after).await?
         && let Some(last) = page.value.holds.last().filter(|last| Some(last.id) > after)
     {

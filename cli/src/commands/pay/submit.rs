@@ -17,7 +17,7 @@ use super::report::Report;
 use crate::arguments::parse_timeout;
 use crate::connect::connect_within;
 use crate::exit::is_unanswered;
-use crate::names::{Labels, Name, find_customer};
+use crate::names::{Name, find_customer, labels};
 use crate::output::Format;
 use crate::signals::stop_signal;
 use crate::times::parse_period;
@@ -208,7 +208,7 @@ impl Request {
 impl Prepared {
     /// For an instruction whose accounts come from an earlier payment or hold.
     pub async fn labelled(client: &Client, root: &Path, instruction: Instruction) -> Result<Self> {
-        let (mut labels, payment) = (Labels::new(client, root), instruction.payment());
+        let (mut labels, payment) = (labels(client, root), instruction.payment());
         let (payer, payee) = (labels.of(payment.debit).await?, labels.of(payment.credit).await?);
         Ok(Self { request: Request::WithTerms(instruction), payer, payees: vec![payee] })
     }

@@ -18,7 +18,7 @@ use super::{OLD_RULES, check_rules, moves, read, user_chains};
 use crate::commands::manage::apply;
 use crate::commands::{currency, if_known};
 use crate::exit::tell;
-use crate::names::{self, Labels, customers};
+use crate::names::{self, customers, labels};
 use crate::output::{Format, Rows, cells, print};
 use crate::times::{Period, iso};
 
@@ -210,7 +210,7 @@ async fn show(client: &Client, root: &Path, shape: &ShapeProof, format: Format) 
         tell("There are no rules: new accounts are spread over all slots.");
         return Ok(());
     }
-    let mut labels = Labels::new(client, root);
+    let mut labels = labels(client, root);
     let (mut rows, mut documents) = (Rows::new(COLUMNS), Vec::new());
     for entry @ PlacementEntry { number, rule, .. } in &shape.placement {
         let user = match rule.user {

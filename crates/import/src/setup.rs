@@ -3,15 +3,15 @@
 use std::collections::HashMap;
 
 use anyhow::{Context, Error, Result, anyhow, bail};
+use futures_util::future::LocalBoxFuture;
 use tributary_client::{
     AccountId, AccountName, AssetCode, AssetId, Client, FloatPolicy, NewUser, OperationError,
     OutcomeCode, Payment, PaymentDraft, PaymentKind, new_payment_id, reference_of,
 };
 
-use super::journal::Journal;
-use super::plan::{Opening, Plan, PlannedAccount};
-use super::run::content_of;
-use super::submit::Item;
+use crate::items::{Item, content_of};
+use crate::journal::Journal;
+use crate::plan::{Opening, Plan, PlannedAccount};
 
 pub fn asset(client: &Client, code: AssetCode) -> Result<AssetId> {
     let entry = client.asset(code);
@@ -26,7 +26,11 @@ const MERCHANTS_AT_ONCE: usize = 4_096;
 pub type PlacedIds = HashMap<AccountId, AccountId>;
 
 /// Opens every account of the plan. An account that exists stays as it is.
-pub async fn open(client: &Client, plan: &Plan) -> Result<PlacedIds> {
+pub fn open<'a>(client: &'a Client, plan: &'a Plan) -> LocalBoxFuture<'a, Result<PlacedIds>> {
+    Box::pin(open_all(client, plan))
+}
+
+async fn open_all(client: &Client, plan: &Plan) -> Result<PlacedIds> {
     for merchants in plan.merchants.chunks(MERCHANTS_AT_ONCE) {
         open_merchants(client, merchants).await?;
         client.wait_until_announced().await?;

@@ -1,33 +1,45 @@
 //! The names that tables show for accounts. Commands accept each of them.
 
-use std::collections::HashMap;
-use std::path::Path;
+use std::collections::{BTreeSet, HashMap};
 
-use anyhow::Result;
 use tributary_chain::placement::without_slot;
 use tributary_client::{
-    AccountClass, AccountId, AccountName, Client, InstitutionEntry, InstitutionId,
+    AccountClass, AccountId, AccountName, AskError, Client, InstitutionEntry, InstitutionId,
 };
 
-use super::{ISSUER, customers};
+/// Stands for the institution's issuer account, by which money enters and leaves.
+pub const ISSUER: &str = "issuer";
+
+/// A chain has only a hash of a customer's name, so the caller must know the names.
+type CustomerNames = Box<dyn Fn() -> BTreeSet<AccountName> + Send + Sync>;
 
 /// Reads what it needs once, when it is first needed.
-pub struct Labels<'a> {
-    client: &'a Client,
-    root: &'a Path,
+pub struct Labels {
+    client: Client,
+    customer_names: CustomerNames,
     /// By id without the slot, which a placement rule may have chosen.
     customers: Option<HashMap<u128, AccountName>>,
     merchants: HashMap<AccountId, String>,
     institutions: Option<Vec<InstitutionEntry>>,
 }
 
-impl<'a> Labels<'a> {
-    pub fn new(client: &'a Client, root: &'a Path) -> Self {
-        Self { client, root, customers: None, merchants: HashMap::new(), institutions: None }
+impl Labels {
+    pub fn new(client: Client, customer_names: CustomerNames) -> Self {
+        Self {
+            client,
+            customer_names,
+            customers: None,
+            merchants: HashMap::new(),
+            institutions: None,
+        }
+    }
+
+    pub(crate) const fn client(&self) -> &Client {
+        &self.client
     }
 
     /// The account's name, or its id if the name is not known.
-    pub async fn of(&mut self, account: AccountId) -> Result<String> {
+    pub async fn of(&mut self, account: AccountId) -> Result<String, AskError> {
         let name = match account.class() {
             AccountClass::User => self.customer(account).map(|name| name.to_string()),
             AccountClass::Issuer if account.institution() == self.client.institution() => {
@@ -76,7 +88,7 @@ impl<'a> Labels<'a> {
             let ids = self.client.candidates(AccountClass::User, &name);
             ids.into_iter().map(move |id| (without_slot(id), name))
         };
-        let read = || customers::read(self.root).into_iter().flat_map(accounts).collect();
+        let read = || (self.customer_names)().into_iter().flat_map(accounts).collect();
         self.customers.get_or_insert_with(read).get(&without_slot(account)).copied()
     }
 }

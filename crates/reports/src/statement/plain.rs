@@ -5,9 +5,9 @@ use std::io::{self, Write};
 use serde_json::json;
 use tributary_client::{Balance, TimeMs};
 
-use super::{Line, Summary, Writer, totals_lines};
-use crate::output::{Cell, sum_lines};
+use super::{Line, Summary, Writer};
 use crate::times::iso;
+use crate::{Cell, sum_lines, totals_lines};
 
 /// Its columns have fixed widths, because a row is written before the next one is known.
 pub struct Table<W>(pub W);
@@ -59,11 +59,7 @@ pub struct Csv<W: Write>(pub csv::Writer<W>);
 
 impl<W: Write> Csv<W> {
     fn row(&mut self, cells: impl Iterator<Item = String>, last: [String; 2]) -> io::Result<()> {
-        // The kind of the error tells whether the reader has closed stdout.
-        self.0.write_record(cells.chain(last)).map_err(|error| match error.kind() {
-            csv::ErrorKind::Io(cause) => io::Error::new(cause.kind(), error),
-            _ => error.into(),
-        })
+        Ok(self.0.write_record(cells.chain(last))?)
     }
 
     fn balance(
@@ -108,19 +104,7 @@ pub struct Json<W> {
 
 impl<W: Write> Writer for Json<W> {
     fn begin(&mut self, summary: &Summary) -> io::Result<()> {
-        let summary = json!({
-            "merchant": summary.name,
-            "account": summary.account,
-            "currency": summary.asset.code,
-            "from": iso(summary.period.start),
-            "to": iso(summary.period.end),
-            "chain": summary.chain,
-            "height": summary.height,
-            "opening_balance": summary.opening,
-            "closing_balance": summary.closing,
-            "totals": summary.totals,
-            "count": summary.count,
-        });
+        let summary = summary.json();
         write!(self.out, "{{\"summary\": {summary:#},\n\"movements\": [")
     }
 

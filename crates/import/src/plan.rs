@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use anyhow::Context;
 use tributary_client::{AccountName, Amount, AssetCode};
 
-use super::rows::{Row, RowKind};
+use crate::rows::{Row, RowKind};
 
 /// How much money an account gets before the rows of the file are submitted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,7 +71,7 @@ pub fn plan(rows: &[Row], customers: Opening, merchants: Opening) -> anyhow::Res
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::import::rows::parse;
+    use crate::rows::parse;
 
     #[test]
     fn auto_gives_what_the_file_lets_an_account_spend() {

@@ -13,8 +13,7 @@ use flate2::read::MultiGzDecoder;
 use thiserror::Error;
 use tributary_client::{AccountName, Amount, AssetCode};
 
-use super::quoting::Scanner;
-use crate::names::parse_currency;
+use crate::quoting::Scanner;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RowKind {
@@ -289,6 +288,11 @@ impl Checker {
         }
         Ok(())
     }
+}
+
+/// A currency in any letter case.
+pub fn parse_currency(text: &str) -> Result<AssetCode, String> {
+    text.to_ascii_uppercase().parse().map_err(|error| format!("{error}"))
 }
 
 #[cfg(test)]

@@ -1,13 +1,10 @@
 //! One movement of a merchant, as histories and statements show it.
 
-use anyhow::Result;
 use serde_json::{Value, json};
-use tributary_client::{Client, Money, Movement, PaymentId};
+use tributary_client::{AskError, Money, Movement, PaymentId};
 
-use crate::commands::{currency, payment_type, word};
-use crate::names::Labels;
-use crate::output::{Cell, cells};
 use crate::times::iso;
+use crate::{Cell, Labels, cells, currency, payment_type, word};
 
 pub struct Line {
     pub movement: Movement,
@@ -36,7 +33,7 @@ impl Line {
     pub const IN_TABLE: &[&str] =
         &["time", "type", "counterparty", "amount", "reference", "chain", "position", "id"];
 
-    pub async fn of(client: &Client, labels: &mut Labels<'_>, movement: Movement) -> Result<Self> {
+    pub async fn of(labels: &mut Labels, movement: Movement) -> Result<Self, AskError> {
         let asset = movement.entry.payment.asset;
         let (shown_type, belongs_to) =
             payment_type(&movement.entry.payment, &movement.entry.receipt);
@@ -44,8 +41,8 @@ impl Line {
             shown_type,
             belongs_to,
             counterparty: labels.of(movement.counterparty).await?,
-            amount: client.money(movement.change, asset),
-            currency: currency(client, asset),
+            amount: labels.client().money(movement.change, asset),
+            currency: currency(labels.client(), asset),
             movement,
         })
     }

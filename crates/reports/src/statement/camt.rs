@@ -5,11 +5,10 @@
 
 use std::io::{self, Write};
 
-use anyhow::{Result, ensure};
 use quick_xml::events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event};
 use tributary_client::{AccountId, Balance, PaymentId, TimeMs, new_payment_id, wall_clock};
 
-use super::{Line, Summary, Writer};
+use super::{Line, Summary, WriteError, Writer};
 use crate::times::iso;
 
 const NAMESPACE: &str = "urn:iso:std:iso:20022:tech:xsd:camt.053.001.08";
@@ -21,23 +20,18 @@ pub struct Camt<W: Write>(quick_xml::Writer<W>);
 
 impl<W: Write> Camt<W> {
     /// Fails if the schema cannot express the statement. Nothing is written then.
-    pub fn new(out: W, summary: &Summary) -> Result<Self> {
-        let (code, totals) = (summary.asset.code, summary.totals);
+    pub fn new(out: W, summary: &Summary) -> Result<Self, WriteError> {
+        let code = summary.asset.code;
         let is_currency = code.as_str().len() == 3
             && code.as_str().bytes().all(|byte| byte.is_ascii_uppercase())
             && summary.asset.scale <= DECIMALS_MAX;
-        ensure!(
-            is_currency,
-            "camt.053 needs a currency of three letters with at most {DECIMALS_MAX} decimals, \
-             which {code} is not: use --output csv"
-        );
-        // No movement is larger than its total.
-        let totals = [totals.received, totals.refunded, totals.paid_out, totals.paid_in];
-        let mut amounts = totals.into_iter().chain([summary.opening, summary.closing]);
-        ensure!(
-            amounts.all(|amount| amount.to_string().len() <= DIGITS_MAX),
-            "camt.053 has amounts of at most {DIGITS_MAX} digits: use --output csv"
-        );
+        if !is_currency {
+            return Err(WriteError::Unfit(format!(
+                "camt.053 needs a currency of three letters with at most {DECIMALS_MAX} decimals, \
+                 which {code} is not"
+            )));
+        }
+        summary.check_digits("camt.053", DIGITS_MAX)?;
         Ok(Self(quick_xml::Writer::new_with_indent(out, ' ', 1)))
     }
 

@@ -3,33 +3,18 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail};
+use futures_util::future::LocalBoxFuture;
 use indicatif::ProgressBar;
 use tributary_client::{
-    ChainId, Client, Hash, ItemError, OutcomeCode, PaymentDraft, PaymentId, Verdict, is_remembered,
+    ChainId, Client, ItemError, OutcomeCode, PaymentDraft, PaymentId, Verdict, is_remembered,
     new_payment_id,
 };
 
-use super::journal::Journal;
+use crate::items::Item;
+use crate::journal::Journal;
 
 /// Payments of one request.
 const CHUNK_PAYMENTS: usize = 8_192;
-
-/// A payment without an id, and the reference that stands for it.
-#[derive(Debug, Clone)]
-pub struct Item {
-    pub reference: String,
-    /// Digest of the payment without its id. It shows when a reference is used for another payment.
-    pub content: Hash,
-    /// Its id is replaced by that of the journal.
-    pub draft: PaymentDraft,
-}
-
-impl Item {
-    /// Whether the journal has its reference for another payment.
-    pub fn is_taken(&self, journal: &Journal) -> bool {
-        journal.entry(&self.reference).is_some_and(|entry| entry.content != self.content)
-    }
-}
 
 #[derive(Debug, Default)]
 pub struct Tally {
@@ -41,7 +26,19 @@ pub struct Tally {
 
 /// Submits `items` in order. Stops between two requests once `is_stopped` returns true. After an
 /// error or a crash, the next import continues from the journal.
-pub async fn submit(
+///
+/// The future is boxed so that it is compiled here, optimized, and not by the caller.
+pub fn submit<'a>(
+    client: &'a Client,
+    journal: &'a mut Journal,
+    items: &'a [Item],
+    progress: &'a ProgressBar,
+    is_stopped: &'a dyn Fn() -> bool,
+) -> LocalBoxFuture<'a, Result<Tally>> {
+    Box::pin(submit_all(client, journal, items, progress, is_stopped))
+}
+
+async fn submit_all(
     client: &Client,
     journal: &mut Journal,
     items: &[Item],

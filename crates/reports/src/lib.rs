@@ -1,0 +1,13 @@
+//! Layer 6: names, times and statements, as both the command line and the gateway show them.
+
+mod cell;
+mod labels;
+mod line;
+pub mod statement;
+pub mod times;
+mod words;
+
+pub use cell::Cell;
+pub use labels::{ISSUER, Labels};
+pub use line::Line;
+pub use words::{currency, payment_type, sum_lines, totals_lines, word};

@@ -1,0 +1,201 @@
+//! A merchant's opening balance, movements and closing balance for a period, as a file.
+//!
+//! The file comes in parts, so a statement can have any length. Its end is written only if the
+//! movements lead from the opening to the closing balance.
+
+mod camt;
+mod parquet;
+mod plain;
+
+use std::io::{self, Write};
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use futures_util::future::BoxFuture;
+use thiserror::Error;
+use tributary_client::{
+    AccountId, AccountStatement, AskError, AssetEntry, Balance, BlockHeight, ChainId,
+    MerchantTotals, Money, StatementError, TimeMs, wall_clock,
+};
+
+use crate::{Labels, Line};
+
+/// A part ends with the movement that brings it to this size.
+const PART_BYTES: usize = 64 << 10;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Format {
+    Table,
+    Json,
+    Csv,
+    Camt053,
+    Parquet,
+}
+
+#[derive(Debug, Error)]
+pub enum WriteError {
+    #[error(transparent)]
+    Read(#[from] StatementError),
+    /// The format cannot express this statement.
+    #[error("{0}: use CSV")]
+    Unfit(String),
+    #[error("cannot write the statement: {0}")]
+    Encode(#[from] io::Error),
+}
+
+pub struct StatementFile {
+    movements: AccountStatement,
+    summary: Summary,
+    labels: Labels,
+    /// `None` after the end.
+    writer: Option<Box<dyn Writer + Send>>,
+    written: Buffer,
+}
+
+/// All of a statement but its movements.
+struct Summary {
+    name: String,
+    account: AccountId,
+    asset: AssetEntry,
+    period: Range<TimeMs>,
+    /// The block of the HF chain from which the balances are computed.
+    chain: ChainId,
+    height: BlockHeight,
+    opening: Balance,
+    closing: Balance,
+    totals: MerchantTotals,
+    count: u64,
+}
+
+/// One format of a statement.
+trait Writer {
+    fn begin(&mut self, summary: &Summary) -> io::Result<()>;
+    /// `balance` is the one after the movement.
+    fn movement(&mut self, summary: &Summary, line: &Line, balance: Balance) -> io::Result<()>;
+    fn end(&mut self, summary: &Summary) -> io::Result<()>;
+}
+
+/// A writer owns one handle, and parts are taken from another.
+#[derive(Clone, Default)]
+struct Buffer(Arc<Mutex<Vec<u8>>>);
+
+// The futures are boxed so that they are compiled here, optimized, and not again by each caller.
+impl StatementFile {
+    /// Reads the balances. Without `from`, the period begins with the cluster. It ends now at the
+    /// latest, so the next statement can start where this one ends.
+    pub fn open(
+        mut labels: Labels,
+        merchant: AccountId,
+        (from, before): (Option<TimeMs>, Option<TimeMs>),
+        format: Format,
+    ) -> BoxFuture<'static, Result<Self, WriteError>> {
+        Box::pin(async move {
+            let client = labels.client().clone();
+            let end = before.map_or_else(wall_clock, |it| it.min(wall_clock()));
+            let movements =
+                client.statement(merchant, from.unwrap_or_default().min(end)..end).await?;
+            let view = &movements.merchant;
+            if client.asset_by_id(view.value.asset).is_none() {
+                client.assets().await?;
+            }
+            let asset = client.asset_by_id(view.value.asset).cloned();
+            let summary = Summary {
+                name: labels.of_merchant(merchant, view.value.name).await,
+                account: merchant,
+                asset: asset.ok_or(AskError::OtherAnswer { asked: "the assets" })?,
+                period: from.unwrap_or(client.genesis().created).min(end)..end,
+                chain: view.chain,
+                height: view.height,
+                opening: movements.opening,
+                closing: movements.closing,
+                totals: movements.totals,
+                count: movements.count,
+            };
+            let written = Buffer::default();
+            let mut writer = writer(format, written.clone(), &summary)?;
+            writer.begin(&summary)?;
+            Ok(Self { movements, summary, labels, writer: Some(writer), written })
+        })
+    }
+
+    /// The next bytes; `None` after the last. After an error the file stays without its end.
+    pub fn next_part(&mut self) -> BoxFuture<'_, Result<Option<Vec<u8>>, WriteError>> {
+        Box::pin(async move {
+            let Some(mut writer) = self.writer.take() else { return Ok(None) };
+            while self.written.bytes().len() < PART_BYTES {
+                let Some((movement, balance)) = self.movements.next().await? else {
+                    writer.end(&self.summary)?;
+                    return Ok(Some(std::mem::take(&mut *self.written.bytes())));
+                };
+                let line = Line::of(&mut self.labels, movement).await?;
+                writer.movement(&self.summary, &line, balance)?;
+            }
+            self.writer = Some(writer);
+            Ok(Some(std::mem::take(&mut *self.written.bytes())))
+        })
+    }
+}
+
+fn writer(format: Format, out: Buffer, of: &Summary) -> Result<Box<dyn Writer + Send>, WriteError> {
+    Ok(match format {
+        Format::Table => Box::new(plain::Table(out)),
+        Format::Csv => Box::new(plain::Csv(csv::Writer::from_writer(out))),
+        Format::Json => Box::new(plain::Json { out, has_movement: false }),
+        Format::Camt053 => Box::new(camt::Camt::new(out, of)?),
+        Format::Parquet => Box::new(parquet::Parquet::new(out, of)?),
+    })
+}
+
+impl Summary {
+    fn money(&self, minor: Balance) -> Money {
+        Money::new(minor, &self.asset)
+    }
+
+    /// No movement is larger than its total.
+    fn check_digits(&self, format: &str, digits_max: usize) -> Result<(), WriteError> {
+        let MerchantTotals { received, refunded, paid_out, paid_in, .. } = self.totals;
+        let amounts = [received, refunded, paid_out, paid_in, self.opening, self.closing];
+        if amounts.iter().all(|amount| amount.to_string().len() <= digits_max) {
+            return Ok(());
+        }
+        Err(WriteError::Unfit(format!("{format} has amounts of at most {digits_max} digits")))
+    }
+
+    fn json(&self) -> serde_json::Value {
+        serde_json::json!({
+            "merchant": self.name,
+            "account": self.account,
+            "currency": self.asset.code,
+            "from": crate::times::iso(self.period.start),
+            "to": crate::times::iso(self.period.end),
+            "chain": self.chain,
+            "height": self.height,
+            "opening_balance": self.opening,
+            "closing_balance": self.closing,
+            "totals": self.totals,
+            "count": self.count,
+        })
+    }
+}
+
+impl From<AskError> for WriteError {
+    fn from(error: AskError) -> Self {
+        Self::Read(error.into())
+    }
+}
+
+impl Buffer {
+    fn bytes(&self) -> MutexGuard<'_, Vec<u8>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Write for Buffer {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.bytes().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
