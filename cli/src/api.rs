@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use tributary_gateway::GatewaySettings;
 use tributary_gateway::api_keys::{ApiKey, ApiKeys, Rights, Scope};
-use tributary_gateway::settings::HttpsFiles;
+use tributary_gateway::settings::{HttpsFiles, IpNet, WebhookSettings};
 
 use crate::cluster::layout::Layout;
 use crate::connect::connect;
@@ -40,6 +40,9 @@ pub struct ServeArguments {
     /// Its private key, in PEM.
     #[arg(long, value_name = "FILE", requires = "certificate")]
     key: Option<PathBuf>,
+    /// Let webhooks reach this network, such as 127.0.0.0/8, beside public addresses.
+    #[arg(long, value_name = "NETWORK")]
+    allow_webhooks: Vec<IpNet>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -66,11 +69,11 @@ impl ServeArguments {
     pub fn settings(self, root: &Path) -> GatewaySettings {
         let https = self.certificate.zip(self.key);
         let https = https.map(|(certificate, key)| HttpsFiles { certificate, key });
-        GatewaySettings { https, ..local_settings(root, self.listen) }
+        GatewaySettings { https, ..local_settings(root, self.listen, self.allow_webhooks) }
     }
 }
 
-pub fn local_settings(root: &Path, listen: SocketAddr) -> GatewaySettings {
+pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> GatewaySettings {
     let layout = Layout::new(root);
     GatewaySettings {
         client: layout.client(),
@@ -78,6 +81,7 @@ pub fn local_settings(root: &Path, listen: SocketAddr) -> GatewaySettings {
         listen,
         http: None,
         https: None,
+        webhooks: Some(WebhookSettings { directory: layout.webhooks(), allow }),
     }
 }
 

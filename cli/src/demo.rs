@@ -50,12 +50,12 @@ pub async fn run(once: bool) -> Result<()> {
 
 /// Serves the HTTP API until the signal comes.
 async fn stay_up(client: Client, root: &Path, signal: impl Future<Output = ()>) -> Result<()> {
-    let settings = api::local_settings(root, (Ipv4Addr::LOCALHOST, 0).into());
+    let settings = api::local_settings(root, (Ipv4Addr::LOCALHOST, 0).into(), Vec::new());
     let (_, key) =
         ApiKeys::new(&settings.api_keys).create("demo", Rights::Scopes(Scope::ALL.into()))?;
     let gateway = Gateway::bind(client, &settings).await?;
     print_examples(root, &gateway.url(), &key)?;
-    gateway.serve(signal).await;
+    gateway.serve(Box::pin(signal)).await;
     // The terminal may be gone.
     _ = writeln!(std::io::stdout(), "\nStopping.");
     Ok(())

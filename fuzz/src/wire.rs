@@ -20,7 +20,7 @@ use tributary_types::{
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, Submitted};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::{
-    Answer, AnswerValue, HistoryEntry, PaymentFound, Query, ReplicaStatus,
+    Answer, AnswerValue, Events, EventsFrom, HistoryEntry, PaymentFound, Query, ReplicaStatus,
 };
 use tributary_wire::router::{Outcome, RouterError, RouterReply, RouterRequest};
 use tributary_wire::{Canonical, decode, encode};
@@ -245,6 +245,7 @@ fn queries() -> Vec<Query> {
         Query::History { account, before: None, limit: 5 },
         Query::MerchantProfile(merchant("shop")),
         Query::MerchantProfiles { from: 0 },
+        Query::Events { account: Some(account), from: EventsFrom::Now, limit: 5 },
         Query::Books,
         Query::Channels,
         Query::Settlement,
@@ -269,6 +270,7 @@ fn answers() -> Vec<Answer> {
         AnswerValue::Merchants(hf.merchants().collect()),
         AnswerValue::Payment(found()),
         AnswerValue::History(history()),
+        AnswerValue::Events(Events { entries: history(), next: Position::NONE, more_from: None }),
         AnswerValue::Books(Box::new(one.books())),
         AnswerValue::Channels(one.channel_status()),
         AnswerValue::Settlement(one.settlement_status()),

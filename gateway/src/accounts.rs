@@ -100,12 +100,15 @@ impl Caller {
     }
 
     pub async fn currency(&self, asset: AssetId) -> Result<AssetCode, Problem> {
-        if self.api.client.asset_by_id(asset).is_none() {
-            Box::pin(self.client().assets()).await?;
-        }
-        let unknown = AskError::OtherAnswer { asked: "the assets" };
-        Ok(self.api.client.asset_by_id(asset).ok_or(unknown)?.code)
+        Ok(currency(&self.client(), asset).await?)
     }
+}
+
+pub async fn currency(client: &Client, asset: AssetId) -> Result<AssetCode, AskError> {
+    if client.asset_by_id(asset).is_none() {
+        Box::pin(client.assets()).await?;
+    }
+    Ok(client.asset_by_id(asset).ok_or(AskError::OtherAnswer { asked: "the assets" })?.code)
 }
 
 async fn resolve(

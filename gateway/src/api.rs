@@ -3,11 +3,13 @@
 use std::sync::Arc;
 
 use dashmap::{DashMap, DashSet};
-use tokio::sync::Semaphore;
+use tokio::sync::watch;
 use tributary_client::{AccountClass, AccountId, AccountName, Client};
 
 use crate::api_keys::ApiKeys;
-use crate::limits::BYTES_UNDER_WAY_MAX;
+use crate::event::Newest;
+use crate::room::Room;
+use crate::webhooks::Webhooks;
 
 pub struct Api {
     pub client: Client,
@@ -16,18 +18,23 @@ pub struct Api {
     pub ids: DashMap<(AccountClass, AccountName), AccountId>,
     /// Hashes of the ids and idempotency keys of single requests under way.
     pub running: DashSet<blake3::Hash>,
-    pub bytes_under_way: Arc<Semaphore>,
+    pub room: Room,
+    pub newest: Newest,
+    pub webhooks: Option<Arc<Webhooks>>,
+    pub is_stopping: watch::Sender<bool>,
 }
 
 impl Api {
-    pub fn new(client: Client, keys: ApiKeys) -> Arc<Self> {
-        let bytes_under_way = Arc::new(Semaphore::new(BYTES_UNDER_WAY_MAX));
-        Arc::new(Self {
-            client,
-            keys,
-            ids: DashMap::new(),
-            running: DashSet::new(),
-            bytes_under_way,
-        })
+    pub fn new(client: Client, keys: ApiKeys, webhooks: Option<Arc<Webhooks>>) -> Arc<Self> {
+        let (ids, running, newest, is_stopping) = Default::default();
+        let room = Room::of_gateway();
+        Arc::new(Self { client, keys, ids, running, room, newest, webhooks, is_stopping })
+    }
+
+    /// Completes when the gateway begins to stop.
+    pub fn stopped(&self) -> impl Future<Output = ()> + use<> {
+        let mut is_stopping = self.is_stopping.subscribe();
+        // It fails if the gateway is gone, which means the same.
+        async move { drop(is_stopping.wait_for(|it| *it).await) }
     }
 }

@@ -17,6 +17,8 @@ use dashmap::DashMap;
 use serde::{Deserialize, Serialize};
 use tributary_client::{AccountId, TimeMs, wall_clock};
 
+use crate::room::Room;
+
 /// Lets scanners of secrets recognise a key.
 const PREFIX: &str = "trb_";
 const ID_BYTES: usize = 6;
@@ -60,8 +62,21 @@ pub struct ApiKey {
 #[derive(Debug)]
 pub struct ApiKeys {
     directory: PathBuf,
-    /// The keys that were used, each with its file.
-    known: DashMap<blake3::Hash, (Arc<ApiKey>, PathBuf)>,
+    known: DashMap<blake3::Hash, Arc<UsedKey>>,
+}
+
+/// A key that a request has shown.
+#[derive(Debug)]
+pub(crate) struct UsedKey {
+    pub key: ApiKey,
+    pub room: Room,
+    path: PathBuf,
+}
+
+impl UsedKey {
+    pub fn is_valid(&self) -> bool {
+        self.path.exists()
+    }
 }
 
 impl ApiKeys {
@@ -130,20 +145,19 @@ impl ApiKeys {
     }
 
     /// `None` if `text` is no key, or a revoked one.
-    pub(crate) fn find(&self, text: &str) -> Result<Option<Arc<ApiKey>>> {
+    pub(crate) fn find(&self, text: &str) -> Result<Option<Arc<UsedKey>>> {
         let hash = blake3::hash(text.as_bytes());
         if let Some(known) = self.known.get(&hash)
-            && known.1.exists()
+            && known.is_valid()
         {
-            return Ok(Some(Arc::clone(&known.0)));
+            return Ok(Some(Arc::clone(&known)));
         }
         self.known.remove(&hash);
         let Some(path) = id_in(text).map(|id| self.path(id)) else { return Ok(None) };
         let found =
             read(&path)?.filter(|key| key.hash.parse().is_ok_and(|it: blake3::Hash| it == hash));
-        Ok(found
-            .map(Arc::new)
-            .inspect(|key| drop(self.known.insert(hash, (Arc::clone(key), path)))))
+        let used = found.map(|key| Arc::new(UsedKey { key, room: Room::of_key(), path }));
+        Ok(used.map(|used| Arc::clone(&self.known.entry(hash).or_insert(used))))
     }
 
     fn path(&self, id: &str) -> PathBuf {
@@ -208,12 +222,12 @@ mod tests {
         let secret = text.rsplit('_').next().unwrap();
         assert!(!fs::read_to_string(operator.path(&key.id)).unwrap().contains(secret));
         for wrong in ["", &text[..text.len() - 1], &key.hash, "trb_../../x_y"] {
-            assert_eq!(gateway.find(wrong).unwrap(), None, "{wrong}");
+            assert!(gateway.find(wrong).unwrap().is_none(), "{wrong}");
         }
-        assert_eq!(gateway.find(&text).unwrap().as_deref(), Some(&key));
+        assert_eq!(gateway.find(&text).unwrap().unwrap().key, key);
         assert_eq!(operator.list().unwrap(), std::slice::from_ref(&key));
         assert_eq!(operator.revoke(&text).unwrap(), key.id);
-        assert_eq!(gateway.find(&text).unwrap(), None);
+        assert!(gateway.find(&text).unwrap().is_none());
         assert!(operator.revoke(&key.id).unwrap_err().to_string().contains("has no key"));
     }
 }

@@ -6,34 +6,35 @@ use std::time::Duration;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use tributary_client::{AccountId, Client};
 
 use crate::api::Api;
-use crate::api_keys::{ApiKey, Rights, Scope};
+use crate::api_keys::{Rights, Scope, UsedKey};
 use crate::catalogue::Code;
 use crate::limits::{BODY_BYTES_MAX, REQUEST_BYTES_MIN, WAIT_DEFAULT, WAIT_MAX, WAIT_MIN};
 use crate::problem::Problem;
+use crate::room::{self, Place};
 
 /// The first argument of every route that needs a key. So no body is read without one.
 pub struct Caller {
     pub api: Arc<Api>,
-    key: Arc<ApiKey>,
+    used: Arc<UsedKey>,
     wait: Duration,
     /// The request's share of the gateway's memory.
-    pub room: OwnedSemaphorePermit,
+    pub room: Place,
 }
 
 impl FromRequestParts<Arc<Api>> for Caller {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, api: &Arc<Api>) -> Result<Self, Problem> {
-        let key = api_key(&parts.headers, api)?;
+        let used = api_key(&parts.headers, api)?;
         let bytes = u32::try_from(body_bytes(&parts.headers)?).unwrap_or(u32::MAX);
-        let room = Arc::clone(&api.bytes_under_way).try_acquire_many_owned(bytes);
-        let room = room.map_err(|_| Code::Overloaded.because("too many requests are under way"))?;
-        Ok(Self { api: Arc::clone(api), key, wait: wait(&parts.headers), room })
+        let room = room::take(&used.room.bytes, &api.room.bytes, bytes);
+        let room =
+            room.ok_or_else(|| Code::Overloaded.because("too many requests are under way"))?;
+        Ok(Self { api: Arc::clone(api), used, wait: wait(&parts.headers), room })
     }
 }
 
@@ -48,8 +49,19 @@ impl Caller {
         Instant::now() + self.wait
     }
 
+    /// For a stream or a statement.
+    pub fn long_reply(&self) -> Result<Place, Problem> {
+        let place = room::take(&self.used.room.long_replies, &self.api.room.long_replies, 1);
+        place.ok_or_else(|| Code::Overloaded.because("too many streams and statements are open"))
+    }
+
+    /// `false` once it is revoked.
+    pub fn has_valid_key(&self) -> bool {
+        self.used.is_valid()
+    }
+
     pub fn require(&self, scope: Scope) -> Result<(), Problem> {
-        match &self.key.rights {
+        match &self.used.key.rights {
             Rights::Scopes(scopes) if scopes.contains(&scope) => Ok(()),
             Rights::Scopes(_) => {
                 Err(Code::Forbidden.because(format!("this needs a key with the scope {scope}")))
@@ -60,7 +72,7 @@ impl Caller {
 
     /// For a merchant's key, the only account that it may read. Other keys need the scope `read`.
     pub fn only_merchant(&self) -> Result<Option<AccountId>, Problem> {
-        match self.key.rights {
+        match self.used.key.rights {
             Rights::Merchant(merchant) => Ok(Some(merchant)),
             Rights::Scopes(_) => self.require(Scope::Read).map(|()| None),
         }
@@ -71,7 +83,7 @@ pub fn not_its_merchant() -> Problem {
     Code::Forbidden.because("a merchant's key reads that merchant and its payments, and no more")
 }
 
-fn api_key(headers: &HeaderMap, api: &Api) -> Result<Arc<ApiKey>, Problem> {
+fn api_key(headers: &HeaderMap, api: &Api) -> Result<Arc<UsedKey>, Problem> {
     let value = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let bearer =
         value.and_then(|it| it.split_once(' ')).filter(|it| it.0.eq_ignore_ascii_case("bearer"));

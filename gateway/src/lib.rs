@@ -9,7 +9,7 @@
 //! 5. `submit` sends them, and makes of the SDK's result a `payment` or a `problem`.
 //!
 //! The gateway decides nothing about money and remembers no payment. Any number of gateways may
-//! run, and a request may be repeated at another one.
+//! run, and a request may be repeated at another one. Only `webhooks` keeps state, in files.
 
 pub mod api_keys;
 pub mod limits;
@@ -22,16 +22,19 @@ mod tls;
 mod api;
 mod caller;
 mod input;
+mod room;
 
 mod accounts;
 mod routes;
 mod submit;
 
 mod catalogue;
+mod event;
 mod payment;
 mod problem;
 
 mod openapi;
+mod webhooks;
 
 pub use openapi::openapi;
 pub use server::Gateway;

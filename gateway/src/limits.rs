@@ -33,3 +33,28 @@ pub const PAGE_ENTRIES_MAX: usize = 1_000;
 pub const READS_AT_ONCE_MAX: usize = 128;
 /// Names whose ids are remembered. One more makes the gateway forget all.
 pub const NAMES_MAX: usize = 3_000_000;
+
+/// Streams of events, and statements, that are being sent.
+pub const LONG_REPLIES_MAX: usize = 2_048;
+/// One API key gets at most this part of [`BYTES_UNDER_WAY_MAX`] and [`LONG_REPLIES_MAX`].
+pub const KEY_SHARE_DIVISOR: usize = 2;
+/// How often streams and webhooks look for new events.
+pub const EVENT_INTERVAL: Duration = Duration::from_millis(100);
+/// Events that a stream or webhook keeps in memory.
+pub const STREAM_PAGE_EVENTS: usize = 256;
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
+/// Told to the clients of streams.
+pub const RECONNECT_DELAY: Duration = Duration::from_secs(1);
+
+pub const WEBHOOKS_MAX: usize = 256;
+pub const URL_BYTES_MAX: usize = 2_048;
+/// Of one attempt.
+pub const WEBHOOK_TIME_MAX: Duration = Duration::from_secs(15);
+pub const WEBHOOK_REPLY_BYTES_MAX: u64 = 64 << 10;
+/// After the first failed attempt, and after many.
+pub const WEBHOOK_PAUSE_MIN: Duration = Duration::from_secs(1);
+pub const WEBHOOK_PAUSE_MAX: Duration = Duration::from_secs(3_600);
+/// How often a gateway looks for new webhooks and for replays.
+pub const WEBHOOK_LOOK_INTERVAL: Duration = Duration::from_millis(500);
+/// Of each of a webhook's two logs.
+pub const WEBHOOK_LOG_BYTES_MAX: u64 = 1 << 20;

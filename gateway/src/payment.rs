@@ -1,15 +1,11 @@
 //! A payment as the API shows it.
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use serde::{Deserialize, Serialize};
 use tributary_client::{
     AccountId, Amount, AssetCode, Link, OutcomeCode, PaymentId, PaymentKind, Receipt, TimeMs,
 };
+use tributary_reports::times::iso;
 use utoipa::ToSchema;
-
-/// The last millisecond of the year 9999.
-const TIME_MS_MAX: u64 = 253_402_300_799_999;
 
 /// Only `committed` means that the money has moved. Only `pending` can still change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -116,19 +112,11 @@ impl Payment {
         receipt: &Receipt,
         time: TimeMs,
     ) -> Self {
-        Self {
-            time: Some(shown_time(time)),
-            ..Self::new(payment, currency, receipt.code, receipt.link())
-        }
+        Self { time: Some(iso(time)), ..Self::new(payment, currency, receipt.code, receipt.link()) }
     }
 }
 
 /// With the payer, because another institution can use the same id.
 pub fn url_of(id: PaymentId, payer: AccountId) -> String {
     format!("/v1/payments/{id}?payer={payer}")
-}
-
-pub fn shown_time(time: TimeMs) -> String {
-    let time = UNIX_EPOCH + Duration::from_millis(time.get().min(TIME_MS_MAX));
-    humantime::format_rfc3339_millis(time).to_string()
 }

@@ -62,7 +62,7 @@ fn run(settings: &GatewaySettings, only_check: bool) -> Result<()> {
         }
         tracing::info!("listening at {}", gateway.url());
         tokio::select! {
-            () = gateway.serve(stop) => Ok(()),
+            () = gateway.serve(Box::pin(stop)) => Ok(()),
             failure = failures.first() => Err(failure.into()),
         }
     })

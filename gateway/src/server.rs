@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use axum::http::{HeaderValue, header};
+use futures_util::future::LocalBoxFuture;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -15,6 +16,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{Semaphore, watch};
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tributary_client::Client;
@@ -28,6 +30,7 @@ use crate::limits::{
 use crate::routes;
 use crate::settings::GatewaySettings;
 use crate::tls::Tls;
+use crate::webhooks::{self, Webhooks};
 
 /// Connections that wait to be accepted.
 const BACKLOG: u32 = 4_096;
@@ -39,7 +42,7 @@ pub struct Gateway {
     listener: TcpListener,
     address: SocketAddr,
     tls: Option<Tls>,
-    routes: axum::Router,
+    api: Arc<Api>,
 }
 
 impl Gateway {
@@ -55,8 +58,9 @@ impl Gateway {
         }
         let listener = listen(settings.listen)
             .with_context(|| format!("cannot listen at {}", settings.listen))?;
-        let api = Api::new(client, ApiKeys::new(&settings.api_keys));
-        Ok(Self { address: listener.local_addr()?, listener, tls, routes: routes::router(api) })
+        let webhooks = settings.webhooks.as_ref().map(Webhooks::open).transpose()?;
+        let api = Api::new(client, ApiKeys::new(&settings.api_keys), webhooks);
+        Ok(Self { address: listener.local_addr()?, listener, tls, api })
     }
 
     /// With the actual port if the settings asked for port 0.
@@ -66,16 +70,24 @@ impl Gateway {
     }
 
     /// Serves until `stop` completes, and then finishes the requests under way.
-    pub async fn serve(mut self, stop: impl Future<Output = ()>) {
-        let (stopping, _) = watch::channel(());
-        let (places, mut stop) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), pin!(stop));
+    ///
+    /// Both futures are boxed so that the server is compiled here, and not again by each caller.
+    pub fn serve(self, stop: LocalBoxFuture<'_, ()>) -> LocalBoxFuture<'_, ()> {
+        Box::pin(self.serve_until(stop))
+    }
+
+    async fn serve_until(mut self, mut stop: LocalBoxFuture<'_, ()>) {
+        let ((stopping, _), routes) = (watch::channel(()), routes::router(Arc::clone(&self.api)));
+        let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+        let deliver = |all| tokio::spawn(webhooks::run(Arc::clone(&self.api), all));
+        let deliveries = self.api.webhooks.clone().map(deliver);
         loop {
             let next =
                 async { (Arc::clone(&places).acquire_owned().await, self.listener.accept().await) };
             match tokio::select! { next = next => next, () = &mut stop => break } {
                 (place, Ok((stream, peer))) => {
                     let tls = self.tls.as_mut().map(Tls::acceptor);
-                    let served = connection(stream, tls, self.routes.clone(), stopping.subscribe());
+                    let served = connection(stream, tls, routes.clone(), stopping.subscribe());
                     tokio::spawn(async move {
                         if let Err(error) = served.await {
                             tracing::debug!(%peer, "connection ended: {error:#}");
@@ -90,6 +102,8 @@ impl Gateway {
             }
         }
         drop(self.listener);
+        deliveries.inspect(JoinHandle::abort);
+        self.api.is_stopping.send_replace(true);
         stopping.send_replace(());
         if timeout(STOP_WAIT_MAX, stopping.closed()).await.is_err() {
             tracing::warn!("{} connections end without a reply", stopping.receiver_count());

@@ -9,11 +9,16 @@
 //! [https]                      # optional if `listen` is a loopback address
 //! certificate = "fullchain.pem"
 //! key = "privkey.pem"
+//!
+//! [webhooks]                   # optional
+//! directory = "/var/lib/tributary/webhooks"
+//! allow = ["10.1.0.0/16"]      # optional: networks beside the public ones
 //! ```
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+pub use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use tributary_service::settings::{Settings, SettingsError, resolve};
 
@@ -27,6 +32,17 @@ pub struct GatewaySettings {
     pub http: Option<SocketAddr>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub https: Option<HttpsFiles>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub webhooks: Option<WebhookSettings>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct WebhookSettings {
+    pub directory: PathBuf,
+    /// Webhooks may reach these networks, also by plain HTTP.
+    #[serde(default)]
+    pub allow: Vec<IpNet>,
 }
 
 /// PEM files, from any authority that the callers trust.
@@ -41,6 +57,9 @@ impl Settings for GatewaySettings {
     fn resolve_paths(&mut self, base: &Path) {
         resolve(base, &mut self.client);
         resolve(base, &mut self.api_keys);
+        if let Some(webhooks) = &mut self.webhooks {
+            resolve(base, &mut webhooks.directory);
+        }
         if let Some(https) = &mut self.https {
             resolve(base, &mut https.certificate);
             resolve(base, &mut https.key);

@@ -104,6 +104,14 @@ impl Submission {
         }
     }
 
+    /// Only a split has more than one.
+    pub fn legs(&self) -> Vec<tributary_client::Payment> {
+        match &self.content {
+            Content::Plain(draft) => vec![*draft.payment()],
+            Content::WithTerms(instruction) => instruction.legs().collect(),
+        }
+    }
+
     pub fn signing_hash(&self, client: &Client) -> tributary_client::Hash {
         match &self.content {
             Content::Plain(draft) => draft.record().signing_hash(client.cluster()),
@@ -201,8 +209,9 @@ impl Submission {
         if self.identity.id.is_none()
             && matches!(code, OutcomeCode::Expired | OutcomeCode::FromFuture)
         {
-            tracing::error!("this machine's clock is wrong: a chain refused a new id: {reason}");
-            return self.with_url(Code::Unavailable.because("the gateway's clock is wrong"));
+            tracing::error!("this machine's clock and a chain's time differ: {reason}");
+            let detail = "the gateway's clock and the chain's time differ";
+            return self.with_url(Code::Unavailable.because(detail));
         }
         let mut problem = Problem::new(code, reason);
         problem.0.id = id;

@@ -38,6 +38,7 @@ fixed_paths! {
     client = "client.toml",
     customer_names = "customer-names.txt",
     api_keys = "api-keys",
+    webhooks = "webhooks",
     ca = "ca",
     ca_certificate = "ca/ca.pem",
     ca_key = "ca/ca.key.pem",

@@ -14,7 +14,7 @@ use tributary_client::{
     InstitutionId,
 };
 
-use super::{ISSUER, labels, customers};
+use super::{ISSUER, customers, labels};
 use crate::connect::quoted;
 
 const SUGGESTIONS_MAX: usize = 3;

@@ -64,6 +64,7 @@
 //! | [`Client::wait_until_final`] | waits until pending payments are final |
 //! | [`Client::account`], [`Client::account_history`] | a user account and its payments, newest first |
 //! | [`Client::payment_page`] | the payments of a user or merchant, page by page, with a cursor |
+//! | [`Client::events`], [`Client::event_cursor`] | what became of payments, oldest first: nothing lost, nothing twice |
 //! | [`Client::merchant`], [`Client::merchants`] | one merchant on all chains; your merchants |
 //! | [`Client::merchant_profile`], [`Client::merchant_profiles`] | merchants of all institutions |
 //! | [`Client::wait_until_settled`] | waits until what is committed now has reached the HF chain |
@@ -133,8 +134,8 @@
 //!
 //! # Reconciliation
 //!
-//! There are no callbacks. To reconcile, read a merchant's [`Client::statement`], or the
-//! [`Client::account_history`] of a user back to the last payment that you know.
+//! To reconcile, read a merchant's [`Client::statement`], or the [`Client::events`] after the cursor
+//! that you stored last.
 //!
 //! A proof can be verified without a cluster; it needs only the genesis file.
 //!
@@ -186,6 +187,7 @@ pub mod accounts;
 pub mod books;
 pub mod chains;
 pub mod clock;
+pub mod events;
 pub mod holds;
 pub mod money;
 pub mod names;
@@ -219,6 +221,7 @@ pub use error::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, OperationError,
     ResolveError, SettledError,
 };
+pub use events::{EventCursor, EventFilter, EventPage};
 pub use execute::Done;
 pub use holds::HoldReport;
 pub use id::{new_payment_id, new_payment_ids, wall_clock};

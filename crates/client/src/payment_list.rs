@@ -18,7 +18,7 @@ use crate::error::AskError;
 /// After so many entries that were not wanted, a page ends early.
 const SKIPPED_MAX: usize = 50_000;
 /// More chains than a cluster can have.
-const CURSOR_CHAINS_MAX: usize = 1_024;
+pub(crate) const CURSOR_CHAINS_MAX: usize = 1_024;
 
 /// One page of [`Client::payment_page`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,9 +34,9 @@ pub struct PaymentPage {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PaymentCursor(Vec<(ChainId, Start)>);
 
-/// A text is no [`PaymentCursor`].
+/// A text is no [`PaymentCursor`] or [`EventCursor`](crate::EventCursor).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("this is no cursor of a list of payments")]
+#[error("this is no cursor of this list")]
 pub struct InvalidCursor;
 
 /// Chains read only from their newest entry, or before a known one.

@@ -7,8 +7,8 @@ use std::fmt;
 
 use tributary_ledger::proof::OutcomeSubject;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, Detail, InstitutionId, Receipt};
-use tributary_wire::query::{AnswerValue, PaymentFound, Query};
+use tributary_types::{AccountClass, AccountId, Amount, Detail, InstitutionId, Receipt};
+use tributary_wire::query::{AnswerValue, HistoryEntry, PaymentFound, Query};
 use tributary_wire::router::RouterRequest;
 
 /// For whom a query is answered.
@@ -65,6 +65,7 @@ impl Reader {
             | Query::Proxy(account)
             | Query::Merchant(account)
             | Query::History { account, .. }
+            | Query::Events { account: Some(account), .. }
             | Query::Holds { account, .. }
             | Query::ProveAccount(account) => {
                 if self.covers(*account) {
@@ -76,7 +77,7 @@ impl Reader {
             Query::Key(scope) if self.covers_institution(Some(scope.institution)) => Ok(()),
             Query::Key(scope) => Err(format!("the keys of institution {}", scope.institution)),
             // The list is filtered before it is cut into pages.
-            Query::Merchants { .. } => Ok(()),
+            Query::Merchants { .. } | Query::Events { account: None, .. } => Ok(()),
             // `narrow` decides.
             Query::Payment(_)
             | Query::Outcome(_)
@@ -131,6 +132,14 @@ impl Reader {
                 }
                 _ => self.covers_institution(submitter),
             },
+            AnswerValue::Events(events) => {
+                for HistoryEntry { payment, receipt, .. } in &mut events.entries {
+                    if self.would_learn_balance(payment, receipt) {
+                        receipt.detail = Amount::ZERO;
+                    }
+                }
+                true
+            }
             AnswerValue::Hold(Some(hold)) => either(hold.payer, hold.merchant),
             AnswerValue::Refunded(Some(payment)) => either(payment.payer, payment.merchant),
             AnswerValue::Payment(None)
@@ -186,7 +195,7 @@ impl fmt::Display for Reader {
 #[cfg(test)]
 mod tests {
     use tributary_ledger::{Hold, KeyScope, RefundedPayment};
-    use tributary_types::{Amount, AssetId, PaymentId, Slot, TimeMs};
+    use tributary_types::{AssetId, PaymentId, Slot, TimeMs};
 
     use super::*;
 

@@ -99,6 +99,22 @@ pub enum Query {
     AllChannels,
     /// The chain's validators, and their change under way.
     Validators,
+    /// The outcomes of payments, oldest first.
+    Events {
+        /// `None` stands for all accounts of the caller.
+        account: Option<AccountId>,
+        from: EventsFrom,
+        /// At most [`PAGE_ENTRIES_MAX`]. With 0, the answer tells only the position.
+        limit: u32,
+    },
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum EventsFrom {
+    Position(Position),
+    /// Block time.
+    Time(TimeMs),
+    Now,
 }
 
 impl Query {
@@ -111,6 +127,7 @@ impl Query {
             Self::Payment(_)
                 | Self::Outcome(_)
                 | Self::History { .. }
+                | Self::Events { .. }
                 | Self::Proxy(_)
                 | Self::Settlement
                 | Self::Books
@@ -162,6 +179,17 @@ pub enum AnswerValue {
     Shape(Option<Box<ShapeView>>),
     ShapeProof(Option<Box<ShapeProof>>),
     Validators(Box<ValidatorsView>),
+    Events(Events),
+}
+
+/// One page of events.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Events {
+    pub entries: Vec<HistoryEntry>,
+    /// The first position that was not looked at.
+    pub next: Position,
+    /// The block time there. `None` if the page reaches the newest block.
+    pub more_from: Option<TimeMs>,
 }
 
 /// What a payer needs to know of a merchant.

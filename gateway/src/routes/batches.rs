@@ -8,7 +8,6 @@ use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout_at;
 use utoipa::ToSchema;
 
@@ -19,6 +18,7 @@ use crate::input::{JsonBody, KeyHeader};
 use crate::limits::{BATCH_PAYMENTS_MAX, READS_AT_ONCE_MAX};
 use crate::payment::Payment;
 use crate::problem::{Document, Problem, unanswered};
+use crate::room::Place;
 use crate::submit::{Submission, with_inserted};
 
 #[derive(Serialize, ToSchema)]
@@ -94,7 +94,7 @@ async fn prepare(
 /// Counts as under way until the caller has read it.
 struct Reply {
     json: Vec<u8>,
-    _room: OwnedSemaphorePermit,
+    _room: Place,
 }
 
 impl AsRef<[u8]> for Reply {

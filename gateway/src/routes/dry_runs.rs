@@ -1,15 +1,21 @@
-//! `POST /v1/dry-runs`: checks a payment's request, and moves nothing.
+//! `/v1/dry-runs`: checks the request for a payment, hold or split, and moves nothing.
 
 use axum::Json;
 use serde::Serialize;
-use tributary_client::{AccountClass, AccountId, Hash, PaymentId, new_payment_id};
+use tributary_client::{
+    AccountClass, AccountId, AccountStatus, AskError, AssetId, Balance, Client, Hash, OutcomeCode,
+    Payment, PaymentId, new_payment_id,
+};
 use utoipa::ToSchema;
 
+use super::holds::NewHold;
 use super::payments::{Headers, NewPayment};
+use super::splits::NewSplit;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::input::{JsonBody, KeyHeader, Nothing, Query};
 use crate::problem::Problem;
+use crate::submit::Submission;
 
 #[derive(Serialize, ToSchema)]
 pub struct DryRun {
@@ -26,12 +32,16 @@ pub struct DryRun {
     /// Whether a customer has the amount now. Absent for other payers, and without the scope `read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     is_covered: Option<bool>,
+    /// The `code` of a refusal that the accounts give reason for now. Absent if they give none, and
+    /// without the scope `read`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refusal: Option<&'static str>,
 }
 
 /// Check a payment without making it
 ///
-/// It checks the form, the key's scope, the names and the currency. It promises nothing: only the
-/// payment itself is decided by the ledger.
+/// It checks the request, and both accounts as far as you may read them. It promises nothing: only
+/// the payment itself is decided by the ledger.
 #[utoipa::path(post, path = "/v1/dry-runs", tag = "payments", params(Headers), request_body = NewPayment, responses(
     (status = 200, body = DryRun, description = "The request would be submitted."),
 ))]
@@ -43,20 +53,106 @@ pub async fn dry_run(
 ) -> Result<Json<DryRun>, Problem> {
     let mut request = body.object::<NewPayment>()?.with_key(key)?;
     request.id.get_or_insert_with(new_payment_id);
-    let (submission, client) = (request.prepare(&caller).await?, caller.client());
-    let payment = submission.payment();
-    let mut is_covered = None;
-    if payment.debit.class() == AccountClass::User && caller.require(Scope::Read).is_ok() {
-        let available = client.holds(payment.debit, None).await?.map(|it| it.value.available);
-        is_covered =
-            Some(available.is_some_and(|it| !it.minus(payment.amount.into()).is_negative()));
+    check(&caller, &request.prepare(&caller).await?).await
+}
+
+/// Check a hold without making it
+#[utoipa::path(post, path = "/v1/dry-runs/holds", tag = "holds", params(Headers), request_body = NewHold, responses(
+    (status = 200, body = DryRun, description = "The request would be submitted."),
+))]
+pub async fn dry_run_hold(
+    caller: Caller,
+    _: Query<Nothing>,
+    key: KeyHeader,
+    body: JsonBody,
+) -> Result<Json<DryRun>, Problem> {
+    let mut request = body.object::<NewHold>()?;
+    request.id.get_or_insert_with(new_payment_id);
+    check(&caller, &request.prepare(&caller, key).await?).await
+}
+
+/// Check a split without making it
+#[utoipa::path(post, path = "/v1/dry-runs/splits", tag = "payments", params(Headers), request_body = NewSplit, responses(
+    (status = 200, body = DryRun, description = "The request would be submitted. `payee` is the first leg's."),
+))]
+pub async fn dry_run_split(
+    caller: Caller,
+    _: Query<Nothing>,
+    key: KeyHeader,
+    body: JsonBody,
+) -> Result<Json<DryRun>, Problem> {
+    let mut request = body.object::<NewSplit>()?;
+    request.id.get_or_insert_with(new_payment_id);
+    check(&caller, &request.prepare(&caller, key).await?).await
+}
+
+async fn check(caller: &Caller, submission: &Submission) -> Result<Json<DryRun>, Problem> {
+    let (client, legs) = (caller.client(), submission.legs());
+    let Payment { id, debit: payer, credit: payee, .. } = *submission.payment();
+    let (mut is_covered, mut refusal) = (None, None);
+    if caller.require(Scope::Read).is_ok() {
+        if payer.class() == AccountClass::User {
+            let available = client.holds(payer, None).await?.map(|it| it.value.available);
+            let sum = legs.iter().fold(Balance::ZERO, |sum, leg| sum.plus(leg.amount.into()));
+            is_covered = Some(available.is_some_and(|it| !it.minus(sum).is_negative()));
+        }
+        refusal = Box::pin(refusal_of_accounts(&client, &legs)).await?;
+        refusal = refusal.or((is_covered == Some(false)).then_some(OutcomeCode::InsufficientFunds));
     }
-    let (id, payer, payee) = (payment.id, payment.debit, payment.credit);
-    Ok(Json(DryRun {
-        id,
-        payer,
-        payee,
-        signing_hash: submission.signing_hash(&client),
-        is_covered,
-    }))
+    let (signing_hash, refusal) =
+        (submission.signing_hash(&client), refusal.map(OutcomeCode::as_str));
+    Ok(Json(DryRun { id, payer, payee, signing_hash, is_covered, refusal }))
+}
+
+async fn refusal_of_accounts(
+    client: &Client,
+    legs: &[Payment],
+) -> Result<Option<OutcomeCode>, AskError> {
+    use OutcomeCode as Code;
+    const OF_PAYER: [Code; 3] =
+        [Code::UnknownDebitAccount, Code::DebitAccountFrozen, Code::DebitAccountClosed];
+    const OF_PAYEE: [Code; 3] =
+        [Code::UnknownCreditAccount, Code::CreditAccountFrozen, Code::CreditAccountClosed];
+    if legs.iter().any(|leg| leg.amount.is_zero()) {
+        return Ok(Some(Code::AmountZero));
+    }
+    if legs.iter().any(|leg| leg.debit == leg.credit) {
+        return Ok(Some(Code::SameAccount));
+    }
+    let payees = legs.iter().map(|leg| (leg.credit, OF_PAYEE));
+    let accounts: Vec<_> = [(legs[0].debit, OF_PAYER)].into_iter().chain(payees).collect();
+    for (account, codes) in accounts {
+        if let Some(code) = refusal_of(client, account, legs[0].asset, codes).await? {
+            return Ok(Some(code));
+        }
+    }
+    Ok(None)
+}
+
+async fn refusal_of(
+    client: &Client,
+    account: AccountId,
+    asset: AssetId,
+    [unknown, frozen, closed]: [OutcomeCode; 3],
+) -> Result<Option<OutcomeCode>, AskError> {
+    let found = match account.class() {
+        AccountClass::Hf => client.merchant_profile(account).await?.map(|it| (it.asset, it.status)),
+        AccountClass::User if client.access().covers(account) => {
+            client.account(account).await?.map(|it| (it.value.asset, it.value.status))
+        }
+        _ => return Ok(None),
+    };
+    Ok(match found {
+        None => Some(unknown),
+        Some((own, _)) if own != asset => Some(OutcomeCode::AssetMismatch),
+        Some((_, AccountStatus::Frozen)) => Some(frozen),
+        // A closed merchant can still pay out what it has.
+        Some(_)
+            if account.class() == AccountClass::Hf && closed == OutcomeCode::DebitAccountClosed =>
+        {
+            None
+        }
+        Some((_, AccountStatus::Closed)) => Some(closed),
+        Some(_) => None,
+    })
 }

@@ -8,6 +8,8 @@ use serde::{Deserialize, Serialize};
 use tributary_client::{
     AccountId, Amount, AssetCode, Instruction, LookupError, PaymentDraft, PaymentId,
 };
+use tributary_reports::times::iso;
+use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
 
 use super::payments::{Headers, reference};
@@ -17,7 +19,7 @@ use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Segment, Text};
-use crate::payment::{Payment, shown_time};
+use crate::payment::Payment;
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
 
@@ -41,7 +43,10 @@ pub struct NewHold {
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
     #[schema(value_type = Option<String>, format = "uuid")]
-    id: Option<PaymentId>,
+    pub id: Option<PaymentId>,
+    /// For an account with an owner: Ed25519 over the dry run's `signing_hash`, in hexadecimal.
+    #[schema(value_type = Option<String>)]
+    owner_signature: Option<Signature>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -99,22 +104,29 @@ pub struct Hold {
 pub async fn create_hold(
     caller: Caller,
     _: Query<Nothing>,
-    KeyHeader(key): KeyHeader,
+    key: KeyHeader,
     body: JsonBody,
 ) -> Result<Response, Problem> {
-    caller.require(Scope::Pay)?;
-    let request: NewHold = body.object()?;
-    let identity = Identity::new(request.id, key)?;
-    if request.seconds == 0 {
-        return Err(Code::InvalidRequest.because("a hold lasts at least a second").at("seconds"));
+    Ok(body.object::<NewHold>()?.prepare(&caller, key).await?.send(&caller).await?.submitted())
+}
+
+impl NewHold {
+    pub async fn prepare(self, caller: &Caller, key: KeyHeader) -> Result<Submission, Problem> {
+        caller.require(Scope::Pay)?;
+        let identity = Identity::new(self.id, key.0)?;
+        if self.seconds == 0 {
+            return Err(Code::InvalidRequest
+                .because("a hold lasts at least a second")
+                .at("seconds"));
+        }
+        let asset = caller.asset(self.currency).await?;
+        let payer = caller.customer(self.payer.0).await.map_err(|it| it.at("payer"))?;
+        let payee = caller.merchant(self.payee.0).await.map_err(|it| it.at("payee"))?;
+        let draft = PaymentDraft::between(payer, payee, self.amount, asset);
+        let draft = draft.with_reference(reference(self.reference.as_ref()));
+        let hold = Instruction::hold(&draft, Duration::from_secs(self.seconds.into()));
+        Submission::with_terms(hold, self.currency, identity).signed(self.owner_signature)
     }
-    let asset = caller.asset(request.currency).await?;
-    let payer = caller.customer(request.payer.0).await.map_err(|it| it.at("payer"))?;
-    let payee = caller.merchant(request.payee.0).await.map_err(|it| it.at("payee"))?;
-    let draft = PaymentDraft::between(payer, payee, request.amount, asset);
-    let draft = draft.with_reference(reference(request.reference.as_ref()));
-    let hold = Instruction::hold(&draft, Duration::from_secs(request.seconds.into()));
-    Ok(Submission::with_terms(hold, request.currency, identity).send(&caller).await?.submitted())
 }
 
 /// Read a hold
@@ -139,7 +151,7 @@ pub async fn get_hold(
     };
     let tributary_client::Payment { debit: payer, credit: payee, amount, asset, .. } =
         found.payment;
-    let (currency, until) = (caller.currency(asset).await?, shown_time(found.until));
+    let (currency, until) = (caller.currency(asset).await?, iso(found.until));
     Ok(Json(Hold { id, payer, payee, amount, remaining: found.remaining, currency, until }))
 }
 

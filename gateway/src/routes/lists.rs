@@ -6,9 +6,8 @@ use axum::Json;
 use axum::http::{Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use serde::{Deserialize, Serialize};
-use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 use tributary_client::{HistoryEntry, PaymentCursor, TimeMs, csv_cell, reference_of};
+use tributary_reports::times::parse_time;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::accounts::Account;
@@ -173,12 +172,9 @@ fn as_csv(payments: &[Payment]) -> Vec<u8> {
 }
 
 impl FromStr for Time {
-    type Err = &'static str;
+    type Err = String;
 
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let time = OffsetDateTime::parse(text, &Rfc3339)
-            .map_err(|_| "write a time as 2026-03-01T09:30:00Z; in a query, a plus sign is %2B")?;
-        let ms = u64::try_from(time.unix_timestamp_nanos() / 1_000_000).unwrap_or(0);
-        Ok(Self(TimeMs::new(ms)))
+    fn from_str(text: &str) -> Result<Self, String> {
+        parse_time(text).map(Self).map_err(|rule| format!("{rule}; in a query, + is %2B"))
     }
 }

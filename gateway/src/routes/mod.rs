@@ -9,7 +9,11 @@ mod refunds;
 mod splits;
 
 mod lists;
+mod statements;
 mod status;
+
+mod events;
+mod webhooks;
 
 mod customers;
 mod merchants;
@@ -35,9 +39,11 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(status::get_payment_proof))
         .routes(routes!(status::get_idempotency_key))
         .routes(routes!(dry_runs::dry_run))
+        .routes(routes!(dry_runs::dry_run_split))
         .routes(routes!(refunds::create_refund))
         .routes(routes!(splits::create_split))
         .routes(routes!(holds::create_hold))
+        .routes(routes!(dry_runs::dry_run_hold))
         .routes(routes!(holds::get_hold))
         .routes(routes!(holds::capture_hold))
         .routes(routes!(holds::void_hold))
@@ -45,6 +51,12 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(customers::get_customer))
         .routes(routes!(merchants::create_merchant, merchants::list_merchants))
         .routes(routes!(merchants::get_merchant))
+        .routes(routes!(statements::get_statement))
+        .routes(routes!(events::list_events))
+        .routes(routes!(webhooks::create_webhook, webhooks::list_webhooks))
+        .routes(routes!(webhooks::get_webhook, webhooks::delete_webhook))
+        .routes(routes!(webhooks::list_deliveries))
+        .routes(routes!(webhooks::replay_webhook))
         .routes(routes!(registry::list_assets))
         .routes(routes!(registry::list_institutions))
         .routes(routes!(description::list_problems))

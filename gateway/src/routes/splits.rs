@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use tributary_client::{
     Amount, AssetCode, Instruction, Leg, PaymentDraft, PaymentId, SPLIT_LEGS_MAX,
 };
+use tributary_types::Signature;
 use utoipa::ToSchema;
 
 use super::payments::{Headers, reference};
@@ -33,7 +34,10 @@ pub struct NewSplit {
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
     #[schema(value_type = Option<String>, format = "uuid")]
-    id: Option<PaymentId>,
+    pub id: Option<PaymentId>,
+    /// For an account with an owner: Ed25519 over the dry run's `signing_hash`, in hexadecimal.
+    #[schema(value_type = Option<String>)]
+    owner_signature: Option<Signature>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -64,38 +68,41 @@ pub struct Split {
 pub async fn create_split(
     caller: Caller,
     _: Query<Nothing>,
-    KeyHeader(key): KeyHeader,
+    key: KeyHeader,
     body: JsonBody,
 ) -> Result<(StatusCode, Json<Split>), Problem> {
-    caller.require(Scope::Pay)?;
-    let request: NewSplit = body.object()?;
-    let identity = Identity::new(request.id, key)?;
-    if !(2..=SPLIT_LEGS_MAX).contains(&request.legs.len()) {
-        let rule = format!("a split has 2 to {SPLIT_LEGS_MAX} legs");
-        return Err(Code::InvalidRequest.because(rule).at("legs"));
-    }
-    let asset = caller.asset(request.currency).await?;
-    let payer = caller.customer(request.payer.0).await.map_err(|it| it.at("payer"))?;
-    let mut legs = Vec::new();
-    for (index, NewLeg { payee, amount }) in request.legs.into_iter().enumerate() {
-        let merchant = caller.merchant(payee.0).await;
-        legs.push(Leg {
-            merchant: merchant.map_err(|it| it.at(format!("legs[{index}].payee")))?,
-            amount,
-        });
-    }
-    let first = legs.remove(0);
-    let draft = PaymentDraft::between(payer, first.merchant, first.amount, asset);
-    let split =
-        Instruction::split(&draft.with_reference(reference(request.reference.as_ref())), legs);
-    let paid =
-        Submission::with_terms(split.clone(), request.currency, identity).send(&caller).await?;
-    let split = split.with_id(paid.id);
-    let legs = split.legs().map(|leg| Payment {
-        id: leg.id,
+    let split = body.object::<NewSplit>()?.prepare(&caller, key).await?;
+    let (legs, paid) = (split.legs(), split.send(&caller).await?);
+    // A repetition has the id of the first request.
+    let legs = (0..).zip(legs).map(|(number, leg)| Payment {
+        id: paid.id.leg(number),
         payee: leg.credit,
         amount: leg.amount,
         ..paid.clone()
     });
     Ok((paid.http_status(), Json(Split { id: paid.id, legs: legs.collect() })))
+}
+
+impl NewSplit {
+    pub async fn prepare(self, caller: &Caller, key: KeyHeader) -> Result<Submission, Problem> {
+        caller.require(Scope::Pay)?;
+        let identity = Identity::new(self.id, key.0)?;
+        if !(2..=SPLIT_LEGS_MAX).contains(&self.legs.len()) {
+            let rule = format!("a split has 2 to {SPLIT_LEGS_MAX} legs");
+            return Err(Code::InvalidRequest.because(rule).at("legs"));
+        }
+        let asset = caller.asset(self.currency).await?;
+        let payer = caller.customer(self.payer.0).await.map_err(|it| it.at("payer"))?;
+        let mut legs = Vec::new();
+        for (index, NewLeg { payee, amount }) in self.legs.into_iter().enumerate() {
+            let merchant = caller.merchant(payee.0).await;
+            let merchant = merchant.map_err(|it| it.at(format!("legs[{index}].payee")))?;
+            legs.push(Leg { merchant, amount });
+        }
+        let first = legs.remove(0);
+        let draft = PaymentDraft::between(payer, first.merchant, first.amount, asset);
+        let draft = draft.with_reference(reference(self.reference.as_ref()));
+        let split = Instruction::split(&draft, legs);
+        Submission::with_terms(split, self.currency, identity).signed(self.owner_signature)
+    }
 }

@@ -6,13 +6,14 @@ use tributary_client::{
     AccountId, AskError, Client, Key, LocatedOutcome, LookupError, OutcomeCode, OutcomeProof,
     PaymentId, Verdict,
 };
+use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::{Nothing, Query, Segment, Text};
-use crate::payment::{Payment, Status, shown_time, url_of};
+use crate::payment::{Payment, Status, url_of};
 use crate::problem::Problem;
 
 #[derive(Deserialize, IntoParams)]
@@ -103,7 +104,7 @@ async fn find(
         }
         (_, Verdict::NeverExecuted) => Err(Code::NeverExecuted.because("to pay, use a new id")),
         (_, Verdict::NotSeen { until, .. }) => {
-            Err(Code::NotSeen.because(format!("it can execute until {}", shown_time(until))))
+            Err(Code::NotSeen.because(format!("it can execute until {}", iso(until))))
         }
         _ => Err(Code::NotFound.because("the id was used for something else")),
     }
@@ -162,7 +163,7 @@ pub async fn get_idempotency_key(
         id: kept.id,
         status,
         code: kept.code.as_str(),
-        kept_until: shown_time(kept.until),
+        kept_until: iso(kept.until),
         url,
     }))
 }

@@ -31,6 +31,8 @@ pub enum ReadError {
     Uncertified { chain: ChainId, height: BlockHeight },
     #[error("{position:?} is no entry in the history of {account}")]
     NotAnEntry { position: Position, account: AccountId },
+    #[error("the chain has not reached {0}: is this a cursor of another cluster?")]
+    NotYet(Position),
     #[error("the caller has left")]
     Abandoned,
 }

@@ -14,6 +14,7 @@ pub mod blocks;
 pub mod cache;
 pub mod checkpoints;
 pub mod descent;
+pub mod events;
 pub mod gaps;
 pub mod history;
 pub mod id_times;

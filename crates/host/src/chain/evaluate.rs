@@ -118,6 +118,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProveOutcome(_)
         | Query::Payment(_)
         | Query::History { .. }
+        | Query::Events { .. }
         | Query::ProveAccount(_)
         | Query::ProvePayment(_)
         | Query::ProveShape

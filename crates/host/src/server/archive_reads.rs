@@ -118,7 +118,7 @@ async fn is_fetched(
 
 fn refused(chain: &ChainHandle, error: &ReadError) -> NodeError {
     match error {
-        ReadError::NotAnEntry { .. } | ReadError::Uncertified { .. } => {
+        ReadError::NotAnEntry { .. } | ReadError::NotYet(_) | ReadError::Uncertified { .. } => {
             NodeError::Refused(error.to_string())
         }
         ReadError::Storage(_) | ReadError::Missing { .. } | ReadError::Abandoned => {

@@ -11,6 +11,7 @@ use tributary_wire::{denial, outdated};
 
 use super::archive_reads::ArchiveReads;
 use super::{first_release, payment, prove};
+use crate::archive::events;
 use crate::archive::history::{self, ReadError};
 use crate::archive::search::IdWindow;
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
@@ -105,6 +106,13 @@ impl Queries {
             }
             Query::History { account, before, limit } => {
                 self.history(chain, account, before, limit).await?
+            }
+            Query::Events { account, from, limit } => {
+                let (as_of, _) = state(chain, StateRead::State(Query::Rules)).await?;
+                let (of, blocks) = (account.map_or(reader, events::only), chain.reader.clone());
+                let limit = limit.min(PAGE_ENTRIES_MAX) as usize;
+                let read = move |_: &_| events::page(&blocks, of, from, as_of.height, limit);
+                (as_of, AnswerValue::Events(self.archive.run(chain, read).await?))
             }
             Query::ProveAccount(account) => prove::account(self, chain, account).await?,
             Query::ProvePayment(id) | Query::ProveOutcome(id) => {

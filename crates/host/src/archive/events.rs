@@ -1,0 +1,169 @@
+//! Events: the outcomes of payments in the order of the blocks, for one account or one reader.
+//!
+//! Each payment has one final event in the whole cluster, and before it at most one that is pending.
+//! So these outcomes are no events: repetitions, refusals that leave the id free, and the arrival of
+//! a transfer, which the payer's chain reports.
+
+use tributary_chain::Message;
+use tributary_decisions::rights::Reader;
+use tributary_ledger::is_remembered;
+use tributary_ledger::outcome::Subject;
+use tributary_types::{AccountId, BlockHeight, PaymentKind, PaymentRecord, Position};
+use tributary_wire::query::{Events, EventsFrom, HistoryEntry};
+
+use crate::archive::block::Block;
+use crate::archive::blocks::BlockReader;
+use crate::archive::history::{self, ReadError};
+
+/// A page ends after the block that reaches one of these, even if it has no event.
+const BLOCKS_PER_PAGE_MAX: u64 = 2_048;
+const OUTCOMES_PER_PAGE_MAX: usize = 500_000;
+
+/// Up to `limit` events of the accounts that `of` covers, in blocks up to `last`.
+pub fn page(
+    reader: &BlockReader,
+    of: Reader,
+    from: EventsFrom,
+    last: BlockHeight,
+    limit: usize,
+) -> Result<Events, ReadError> {
+    let start_of = |height| Position::new(height, 0).expect("no chain has 2^40 blocks");
+    let first = match from {
+        EventsFrom::Position(position) => position.max(start_of(BlockHeight::new(1))),
+        EventsFrom::Time(time) => {
+            start_of(reader.first_height_from(time, last)?.unwrap_or(last.next()))
+        }
+        EventsFrom::Now => start_of(last.next()),
+    };
+    if first > start_of(last.next()) {
+        return Err(ReadError::NotYet(first));
+    }
+    let mut page = Events { entries: Vec::new(), next: first, more_from: None };
+    let mut outcomes = 0;
+    while limit > 0 && page.next.height() <= last {
+        let block = history::block(reader, page.next.height())?;
+        let time = block.header.time;
+        let blocks = page.next.height().get() - first.height().get();
+        if blocks >= BLOCKS_PER_PAGE_MAX || outcomes >= OUTCOMES_PER_PAGE_MAX {
+            return Ok(Events { more_from: Some(time), ..page });
+        }
+        for entry in events(&block, of, page.next.index()) {
+            if page.entries.len() == limit {
+                return Ok(Events { next: entry.position, more_from: Some(time), ..page });
+            }
+            page.entries.push(entry);
+        }
+        outcomes += block.outcome_count();
+        page.next = start_of(block.header.height.next());
+    }
+    Ok(page)
+}
+
+fn events(block: &Block, of: Reader, first: u32) -> impl Iterator<Item = HistoryEntry> {
+    let arrivals = arrivals(block);
+    let outcomes = (first..).map_while(|index| Some((index, block.outcome(index)?)));
+    outcomes.filter_map(move |(index, (subject, receipt))| {
+        let Subject::Payment(record) = subject else { return None };
+        let is_other =
+            matches!(of, Reader::Merchant(it) if !record.account_numbers().contains(&it.get()));
+        if is_other || receipt.replay || !is_remembered(receipt.code) {
+            return None;
+        }
+        let (payment, is_late) = (record.parse().ok()?, block.is_late(index));
+        // A payee hears of a refusal only if it has heard that the payment was pending.
+        let concerns_payee = is_late || !receipt.code.is_refused();
+        let is_arrival = is_late
+            && payment.kind == PaymentKind::Transfer
+            && arrivals.binary_search(&key(record)).is_ok();
+        let is_event = of.covers(payment.debit) || concerns_payee && of.covers(payment.credit);
+        let (position, time) = (block.position(index as usize)?, block.header.time);
+        (is_event && !is_arrival).then_some(HistoryEntry {
+            position,
+            time,
+            payment,
+            receipt: *receipt,
+        })
+    })
+}
+
+/// The transfers that other chains sent, ascending.
+fn arrivals(block: &Block) -> Vec<([u8; 16], [u128; 2])> {
+    let messages = block.body.deliveries.iter().flat_map(|delivery| &delivery.messages);
+    let mut keys: Vec<_> = messages
+        .filter_map(|message| match message {
+            Message::Transfer(transfer) => Some(key(&transfer.payment)),
+            _ => None,
+        })
+        .collect();
+    keys.sort_unstable();
+    keys
+}
+
+/// Payers on different chains can use the same id.
+const fn key(record: &PaymentRecord) -> ([u8; 16], [u128; 2]) {
+    (*record.id_bytes(), record.account_numbers())
+}
+
+/// The reader that covers this one account, of whatever class.
+#[must_use]
+pub const fn only(account: AccountId) -> Reader {
+    Reader::Merchant(account)
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_types::{AccountClass, InstitutionId, OutcomeCode, PaymentId, TimeMs};
+
+    use super::*;
+    use crate::archive::block::samples::{account, committed, pending, replica_with, stored_block};
+
+    const LAST: BlockHeight = BlockHeight::new(3);
+
+    fn reader() -> BlockReader {
+        let id = |number| PaymentId::new(TimeMs::new(1), [number; 10]);
+        let first = vec![committed(id(1)), (id(2), OutcomeCode::Expired), pending(id(3))];
+        let third = vec![(id(4), OutcomeCode::InsufficientFunds), committed(id(5))];
+        replica_with(&[
+            stored_block(1, 10, first, vec![]),
+            stored_block(2, 20, vec![], vec![]),
+            stored_block(3, 30, third, vec![(id(3), OutcomeCode::InsufficientFunds)]),
+        ])
+    }
+
+    fn all(of: Reader, mut from: EventsFrom, limit: usize) -> String {
+        let (reader, mut positions) = (reader(), Vec::new());
+        loop {
+            let page = page(&reader, of, from, LAST, limit).unwrap();
+            positions.extend(page.entries.iter().map(|entry| entry.position.to_string()));
+            from = EventsFrom::Position(page.next);
+            if page.more_from.is_none() {
+                assert_eq!(page.next.to_string(), "4/0");
+                return positions.join(" ");
+            }
+        }
+    }
+
+    #[test]
+    fn pages_of_any_size_have_each_event_of_a_reader_once() {
+        let begin = EventsFrom::Position(Position::NONE);
+        let own = Reader::Institution(InstitutionId::new(1));
+        for limit in 1..7 {
+            assert_eq!(all(own, begin, limit), "1/0 1/2 3/0 3/1 3/2");
+            let shop = only(account(AccountClass::Hf, "shop"));
+            assert_eq!(all(shop, begin, limit), "1/0 1/2 3/1 3/2");
+        }
+        assert_eq!(all(own, EventsFrom::Time(TimeMs::new(11)), 9), "3/0 3/1 3/2");
+        assert_eq!(all(own, EventsFrom::Now, 9), "");
+        let other = only(account(AccountClass::Hf, "other"));
+        for stranger in [other, Reader::Institution(InstitutionId::MAX), Reader::Public] {
+            assert_eq!(all(stranger, begin, 9), "");
+        }
+    }
+
+    #[test]
+    fn a_position_that_the_chain_has_not_reached_is_refused() {
+        let from = EventsFrom::Position(Position::new(LAST.next(), 1).unwrap());
+        let refused = page(&reader(), Reader::Unrestricted, from, LAST, 9);
+        assert!(matches!(refused, Err(ReadError::NotYet(_))), "{refused:?}");
+    }
+}

@@ -1,0 +1,110 @@
+//! `GET /v1/merchants/M/statement`: the files of `tributary statement`.
+
+use std::collections::BTreeSet;
+
+use axum::body::Body;
+use axum::http::header;
+use axum::response::{IntoResponse as _, Response};
+use futures_util::stream;
+use serde::Deserialize;
+use tributary_client::{StatementError, TimeMs};
+use tributary_reports::Labels;
+use tributary_reports::statement::{self, StatementFile, WriteError};
+use tributary_reports::times::{parse_end, parse_start};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::accounts::{Account, in_path, no_such_account};
+use crate::caller::Caller;
+use crate::catalogue::Code;
+use crate::input::{Query, Segment};
+use crate::problem::{Problem, unanswered};
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct StatementQuery {
+    /// The first day (`2026-03-01`, in UTC), or a time.
+    #[param(nullable = false)]
+    from: Option<String>,
+    /// The last day, which is included, or a time, which is not.
+    #[param(nullable = false)]
+    to: Option<String>,
+    #[param(inline, nullable = false)]
+    format: Option<Format>,
+}
+
+#[derive(Clone, Copy, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+enum Format {
+    Json,
+    Csv,
+    #[serde(rename = "camt.053")]
+    Camt053,
+    Parquet,
+}
+
+/// Download a merchant's statement
+///
+/// Opening balance, movements and closing balance, after all that is committed has been settled. If
+/// the cluster fails meanwhile, the connection breaks off. Scope `read`, or the merchant's key.
+#[utoipa::path(get, path = "/v1/merchants/{merchant}/statement", tag = "accounts", params(
+    ("merchant" = String, Path, description = "A name or an id.", example = "m1"), StatementQuery,
+), responses(
+    (status = 200, description = "The file.", content(
+        (Object = "application/json"), (String = "text/csv"), (String = "application/xml"), (String = "application/vnd.apache.parquet"),
+    )),
+))]
+pub async fn get_statement(
+    caller: Caller,
+    Segment(merchant): Segment<Account>,
+    Query(query): Query<StatementQuery>,
+) -> Result<Response, Problem> {
+    let merchant = caller.readable_merchant(merchant).await.map_err(in_path)?;
+    let (from, to) = (time(query.from, "from", parse_start)?, time(query.to, "to", parse_end)?);
+    if from.zip(to).is_some_and(|(from, to)| from >= to) {
+        return Err(Code::InvalidRequest.because("the period is empty").at("to"));
+    }
+    let (format, media_type, ending) = match query.format.unwrap_or(Format::Json) {
+        Format::Json => (statement::Format::Json, "application/json", "json"),
+        Format::Csv => (statement::Format::Csv, "text/csv; charset=utf-8", "csv"),
+        Format::Camt053 => (statement::Format::Camt053, "application/xml", "xml"),
+        Format::Parquet => {
+            (statement::Format::Parquet, "application/vnd.apache.parquet", "parquet")
+        }
+    };
+    let place = caller.long_reply()?;
+    let labels = Labels::new(caller.client(), Box::new(BTreeSet::new));
+    let file = StatementFile::open(labels, merchant, (from, to), format).await.map_err(problem)?;
+    let parts = stream::try_unfold((file, place), async |(mut file, place)| {
+        let part = file.next_part().await;
+        let part = part.inspect_err(|error| tracing::warn!("a statement breaks off: {error}"))?;
+        Ok::<_, WriteError>(part.map(|part| (part, (file, place))))
+    });
+    let headers = [
+        (header::CONTENT_TYPE, media_type.to_owned()),
+        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"statement.{ending}\"")),
+    ];
+    Ok((headers, Body::from_stream(parts)).into_response())
+}
+
+fn time(
+    text: Option<String>,
+    field: &str,
+    parse: fn(&str) -> Result<TimeMs, String>,
+) -> Result<Option<TimeMs>, Problem> {
+    let time = text.as_deref().map(parse).transpose();
+    time.map_err(|rule| Code::InvalidRequest.because(rule).at(field))
+}
+
+fn problem(error: WriteError) -> Problem {
+    match error {
+        WriteError::Read(StatementError::Ask(error)) => error.into(),
+        WriteError::Read(StatementError::UnknownMerchant(_)) => no_such_account(),
+        WriteError::Read(StatementError::Unsettled(_)) => unanswered(Code::NoAnswer, &error),
+        WriteError::Unfit(_) => Code::InvalidRequest.because(error).at("format"),
+        _ => {
+            tracing::error!("no statement: {error}");
+            Code::Unavailable.because("the statement cannot be made")
+        }
+    }
+}

@@ -1,0 +1,294 @@
+//! `/v1/webhooks`: addresses that the gateway posts events to.
+
+use std::io;
+
+use axum::Json;
+use axum::http::StatusCode;
+use serde::{Deserialize, Serialize};
+use tributary_client::{AccountId, ChainId, EventCursor, EventFilter, wall_clock};
+use tributary_reports::times::iso;
+use utoipa::{IntoParams, ToSchema};
+
+use super::events::{self, Start};
+use super::lists::page_limit;
+use crate::accounts::Account;
+use crate::api_keys::Scope;
+use crate::caller::Caller;
+use crate::catalogue::Code;
+use crate::input::{JsonBody, Nothing, Parsed, Query, Segment};
+use crate::limits::{URL_BYTES_MAX, WEBHOOKS_MAX};
+use crate::problem::Problem;
+use crate::webhooks::store::{self, Delivery, Files, Progress, if_found};
+use crate::webhooks::{Webhooks, sender};
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewWebhook {
+    /// HTTPS and a public address, unless the operator allows its network.
+    #[schema(max_length = 2048, example = "https://shop.example/tributary")]
+    url: String,
+    /// A name or an id. Without it and `merchant`: all events of your institution.
+    #[schema(value_type = Option<String>)]
+    customer: Option<Parsed<Account>>,
+    #[schema(value_type = Option<String>)]
+    merchant: Option<Parsed<Account>>,
+    #[schema(value_type = Option<u32>)]
+    chain: Option<ChainId>,
+    /// A cursor. Without it and `from`, deliveries begin now.
+    #[schema(value_type = Option<String>)]
+    after: Option<Parsed<EventCursor>>,
+    /// A day, a time, or `now`.
+    #[schema(value_type = Option<String>)]
+    from: Option<Parsed<Start>>,
+}
+
+/// Give one of the two.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewReplay {
+    /// A cursor: of an event, a delivery or the webhook.
+    #[schema(value_type = Option<String>)]
+    after: Option<Parsed<EventCursor>>,
+    /// A day, a time, or `now`.
+    #[schema(value_type = Option<String>, example = "2026-03-01")]
+    from: Option<Parsed<Start>>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct Webhook {
+    id: String,
+    url: String,
+    /// The key of the signatures. It is shown only once, when the webhook is created.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    secret: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    account: Option<AccountId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<u32>)]
+    chain: Option<ChainId>,
+    status: WebhookStatus,
+    /// Failed attempts for the next event.
+    failures: u32,
+    /// All events before it are delivered.
+    cursor: String,
+    #[schema(format = DateTime)]
+    created: String,
+}
+
+/// `failing`: the next event is repeated. `disabled`: the receiver answered 410; a replay goes on.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+enum WebhookStatus {
+    Active,
+    Failing,
+    Disabled,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct WebhookList {
+    data: Vec<Webhook>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct DeliveryList {
+    data: Vec<Delivery>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct Limit {
+    /// The default is 100.
+    #[param(minimum = 1, maximum = 1000, nullable = false)]
+    limit: Option<usize>,
+}
+
+/// Create a webhook
+///
+/// Each event is posted, signed by Standard Webhooks 1.0, until the reply is 2xx. Only then comes the
+/// next. Scopes `admin` and `read`.
+#[utoipa::path(post, path = "/v1/webhooks", tag = "events", request_body = NewWebhook, responses(
+    (status = 201, body = Webhook, description = "With its secret."),
+))]
+pub async fn create_webhook(
+    caller: Caller,
+    _: Query<Nothing>,
+    body: JsonBody,
+) -> Result<(StatusCode, Json<Webhook>), Problem> {
+    caller.require(Scope::Admin)?;
+    let NewWebhook { url, customer, merchant, chain, after, from } = body.object()?;
+    if url.len() > URL_BYTES_MAX {
+        let rule = format!("it has at most {URL_BYTES_MAX} bytes");
+        return Err(Code::InvalidRequest.because(rule).at("url"));
+    }
+    let filter = events::filter(&caller, customer, merchant, chain).await?;
+    let progress = start(&caller, filter, after, from).await?;
+    let webhook =
+        store::Webhook { url, secret: sender::new_secret(), filter, created: wall_clock() };
+    let create = move |it: &Webhooks| {
+        if let Err(rule) = it.sender.check(&webhook.url) {
+            return Ok(Err(Code::InvalidRequest.because(rule).at("url")));
+        }
+        if it.store.all()?.len() >= WEBHOOKS_MAX {
+            let rule = format!("a gateway has at most {WEBHOOKS_MAX} webhooks: delete one");
+            return Ok(Err(Code::InvalidRequest.because(rule)));
+        }
+        let files = it.store.create(&webhook, &progress)?;
+        Ok(Ok(Webhook { secret: Some(webhook.secret), ..shown(&files)? }))
+    };
+    Ok((StatusCode::CREATED, Json(with_webhooks(&caller, create).await??)))
+}
+
+/// List the webhooks
+///
+/// Oldest first. Scope `admin`.
+#[utoipa::path(get, path = "/v1/webhooks", tag = "events", responses(
+    (status = 200, body = WebhookList, description = "All of them."),
+))]
+pub async fn list_webhooks(
+    caller: Caller,
+    _: Query<Nothing>,
+) -> Result<Json<WebhookList>, Problem> {
+    let read = |it: &Webhooks| {
+        it.store.all()?.iter().filter_map(|files| if_found(shown(files)).transpose()).collect()
+    };
+    let mut data: Vec<Webhook> = with_webhooks(&caller, read).await?;
+    data.sort_by(|one, other| one.created.cmp(&other.created));
+    Ok(Json(WebhookList { data }))
+}
+
+/// Read a webhook
+///
+/// Scope `admin`.
+#[utoipa::path(get, path = "/v1/webhooks/{id}", tag = "events", params(("id" = String, Path)), responses(
+    (status = 200, body = Webhook, description = "The webhook."),
+))]
+pub async fn get_webhook(
+    caller: Caller,
+    Segment(id): Segment<String>,
+    _: Query<Nothing>,
+) -> Result<Json<Webhook>, Problem> {
+    with_files(&caller, id, |_, files| shown(files)).await.map(Json)
+}
+
+/// Delete a webhook
+///
+/// A delivery under way still ends. Scope `admin`.
+#[utoipa::path(delete, path = "/v1/webhooks/{id}", tag = "events", params(("id" = String, Path)), responses(
+    (status = 204, description = "It is deleted, with its log."),
+))]
+pub async fn delete_webhook(
+    caller: Caller,
+    Segment(id): Segment<String>,
+    _: Query<Nothing>,
+) -> Result<StatusCode, Problem> {
+    with_files(&caller, id, |it, files| it.store.delete(files)).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// List a webhook's latest attempts
+///
+/// Newest first. Scope `admin`.
+#[utoipa::path(get, path = "/v1/webhooks/{id}/deliveries", tag = "events", params(("id" = String, Path), Limit), responses(
+    (status = 200, body = DeliveryList, description = "The attempts."),
+))]
+pub async fn list_deliveries(
+    caller: Caller,
+    Segment(id): Segment<String>,
+    Query(Limit { limit }): Query<Limit>,
+) -> Result<Json<DeliveryList>, Problem> {
+    let limit = page_limit(limit)?;
+    let read = move |_: &Webhooks, files: &Files| files.webhook().and(files.deliveries(limit));
+    Ok(Json(DeliveryList { data: with_files(&caller, id, read).await? }))
+}
+
+/// Send events again, or skip some
+///
+/// Deliveries go on from the given place, at once, also for a disabled webhook. Scopes `admin` and
+/// `read`.
+#[utoipa::path(post, path = "/v1/webhooks/{id}/replays", tag = "events", params(("id" = String, Path)), request_body = NewReplay, responses(
+    (status = 201, body = Webhook, description = "With its new cursor."),
+))]
+pub async fn replay_webhook(
+    caller: Caller,
+    Segment(id): Segment<String>,
+    _: Query<Nothing>,
+    body: JsonBody,
+) -> Result<(StatusCode, Json<Webhook>), Problem> {
+    let filter = with_files(&caller, id.clone(), |_, files| files.webhook()).await?.filter;
+    caller.require(Scope::Read)?;
+    let NewReplay { after, from } = body.object()?;
+    if after.is_none() && from.is_none() {
+        return Err(Code::InvalidRequest.because("give `after` or `from`"));
+    }
+    let progress = start(&caller, filter, after, from).await?;
+    let order = move |_: &Webhooks, files: &Files| {
+        files.order_replay(&progress)?;
+        Ok(Webhook::new(files, files.webhook()?, progress))
+    };
+    Ok((StatusCode::CREATED, Json(with_files(&caller, id, order).await?)))
+}
+
+/// Reads once from there, so that a cursor of another cluster is refused now.
+async fn start(
+    caller: &Caller,
+    filter: EventFilter,
+    after: Option<Parsed<EventCursor>>,
+    from: Option<Parsed<Start>>,
+) -> Result<Progress, Problem> {
+    let cursor = events::start(caller, filter, after, from).await?;
+    crate::event::page(&caller.client(), filter, &cursor, 1).await?;
+    Ok(Progress { cursor: cursor.to_string(), ..Progress::default() })
+}
+
+async fn with_files<T: Send + 'static>(
+    caller: &Caller,
+    id: String,
+    work: impl FnOnce(&Webhooks, &Files) -> io::Result<T> + Send + 'static,
+) -> Result<T, Problem> {
+    let found = with_webhooks(caller, move |it| match it.store.files(&id) {
+        Some(files) => if_found(work(it, &files)),
+        None => Ok(None),
+    });
+    found.await?.ok_or_else(|| Code::NotFound.because("there is no such webhook"))
+}
+
+async fn with_webhooks<T: Send + 'static>(
+    caller: &Caller,
+    work: impl FnOnce(&Webhooks) -> io::Result<T> + Send + 'static,
+) -> Result<T, Problem> {
+    caller.require(Scope::Admin)?;
+    let Some(webhooks) = &caller.api.webhooks else {
+        return Err(Code::NotFound.because("this gateway's settings have no `[webhooks]`"));
+    };
+    webhooks.with(work).await.map_err(|error| {
+        tracing::error!("cannot use the files of webhooks: {error}");
+        Code::Unavailable.because("the gateway cannot use its files")
+    })
+}
+
+fn shown(files: &Files) -> io::Result<Webhook> {
+    Ok(Webhook::new(files, files.webhook()?, files.progress()?))
+}
+
+impl Webhook {
+    fn new(files: &Files, webhook: store::Webhook, progress: Progress) -> Self {
+        let status = match progress {
+            Progress { is_disabled: true, .. } => WebhookStatus::Disabled,
+            Progress { failures: 1.., .. } => WebhookStatus::Failing,
+            _ => WebhookStatus::Active,
+        };
+        Self {
+            id: files.id.clone(),
+            url: webhook.url,
+            secret: None,
+            account: webhook.filter.account,
+            chain: webhook.filter.chain,
+            status,
+            failures: progress.failures,
+            cursor: progress.cursor,
+            created: iso(webhook.created),
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! Sends the events of one webhook. The next is sent only after the last was taken.
+
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::time::sleep;
+use tributary_client::{EventCursor, wall_clock};
+use tributary_reports::times::iso;
+
+use super::Webhooks;
+use super::store::{Delivery, Lock, Progress, Webhook};
+use crate::api::Api;
+use crate::event::{self, Event};
+use crate::limits::{
+    STREAM_PAGE_EVENTS, WAIT_DEFAULT, WEBHOOK_LOOK_INTERVAL, WEBHOOK_PAUSE_MAX, WEBHOOK_PAUSE_MIN,
+};
+
+/// A cursor that has passed only other events is saved this often.
+const SAVE_INTERVAL: Duration = Duration::from_secs(60);
+/// After files or the cluster have failed.
+const ERROR_PAUSE: Duration = Duration::from_secs(2);
+const GONE: u16 = 410;
+
+struct Deliverer {
+    api: Arc<Api>,
+    webhooks: Arc<Webhooks>,
+    lock: Arc<Lock>,
+    webhook: Arc<Webhook>,
+    progress: Progress,
+}
+
+/// Ends when the webhook is deleted.
+pub async fn run(api: Arc<Api>, webhooks: Arc<Webhooks>, lock: Lock) {
+    let lock = Arc::new(lock);
+    loop {
+        let delivered = async {
+            let own = Arc::clone(&lock);
+            let read = webhooks.with(move |_| Ok((own.files.webhook()?, own.take_progress()?)));
+            let (webhook, progress) = read.await?;
+            let (api, webhooks, lock) = (api.clone(), webhooks.clone(), lock.clone());
+            Deliverer { api, webhooks, lock, webhook: webhook.into(), progress }.until_order().await
+        };
+        match delivered.await {
+            Ok(()) => {}
+            Err(_) if !lock.files.exists() => return,
+            Err(error) => {
+                tracing::error!("webhook {} stands: {error}", lock.files.id);
+                sleep(ERROR_PAUSE).await;
+            }
+        }
+    }
+}
+
+impl Deliverer {
+    async fn until_order(mut self) -> io::Result<()> {
+        let mut after: EventCursor = self.progress.cursor.parse().map_err(io::Error::other)?;
+        let (client, filter) = (self.api.client.with_deadline(WAIT_DEFAULT), self.webhook.filter);
+        let (mut has_more, mut saved) = (true, Instant::now());
+        while !self.lock.files.has_order() {
+            if self.progress.is_disabled {
+                sleep(WEBHOOK_LOOK_INTERVAL).await;
+            } else if has_more || self.api.newest.may_be_after(&client, &after, filter.chain).await
+            {
+                let page = event::page(&client, filter, &after, STREAM_PAGE_EVENTS).await;
+                let page = page.map_err(io::Error::other)?;
+                for event in &page.events {
+                    if !self.deliver(event).await? {
+                        return Ok(());
+                    }
+                }
+                (after, has_more) = (page.next, page.has_more);
+                self.progress.cursor = after.to_string();
+                if saved.elapsed() >= SAVE_INTERVAL {
+                    let (lock, progress) = (Arc::clone(&self.lock), self.progress.clone());
+                    self.webhooks.with(move |_| lock.save(&progress)).await?;
+                    saved = Instant::now();
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// `false` if an order came first, or the receiver wants no more.
+    async fn deliver(&mut self, event: &Event) -> io::Result<bool> {
+        while !self.progress.is_disabled && !self.lock.files.has_order() {
+            let (lock, webhook) = (Arc::clone(&self.lock), Arc::clone(&self.webhook));
+            let (event, progress) = (event.clone(), self.progress.clone());
+            let attempt = move |it: &Webhooks| attempt(it, &lock, &webhook, &event, progress);
+            self.progress = self.webhooks.with(attempt).await?;
+            if self.progress.failures == 0 {
+                return Ok(true);
+            }
+            let end = Instant::now() + pause(self.progress.failures);
+            while Instant::now() < end && !self.lock.files.has_order() {
+                sleep(WEBHOOK_LOOK_INTERVAL.min(end - Instant::now())).await;
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// One function, because a stopping gateway lets it end: what was delivered is then also recorded.
+fn attempt(
+    webhooks: &Webhooks,
+    lock: &Lock,
+    webhook: &Webhook,
+    event: &Event,
+    before: Progress,
+) -> io::Result<Progress> {
+    let (time, begin, body) = (iso(wall_clock()), Instant::now(), serde_json::to_string(event)?);
+    let reply = webhooks.sender.post(&webhook.url, &webhook.secret, &event.id, &body);
+    let attempt = before.failures.saturating_add(1);
+    let delivery = Delivery {
+        time,
+        event: event.id.clone(),
+        attempt,
+        status: reply.ok(),
+        error: reply.err().map(str::to_owned),
+        milliseconds: u32::try_from(begin.elapsed().as_millis()).unwrap_or(u32::MAX),
+        before: before.cursor.clone(),
+        cursor: event.cursor.clone(),
+    };
+    let (progress, result) = match reply {
+        Ok(200..300) => (Progress { cursor: event.cursor.clone(), ..Progress::default() }, "taken"),
+        _ => (Progress { failures: attempt, is_disabled: reply == Ok(GONE), ..before }, "failed"),
+    };
+    metrics::counter!("tributary_gateway_webhook_attempts_total", "result" => result).increment(1);
+    // With a full disk the event is sent again at each try, which is better than losing it.
+    lock.save(&progress)?;
+    lock.log(&delivery)?;
+    Ok(progress)
+}
+
+/// It doubles. Chance takes off up to a quarter, so that webhooks do not come back together.
+fn pause(failures: u32) -> Duration {
+    let doubled = WEBHOOK_PAUSE_MIN.saturating_mul(2_u32.saturating_pow(failures - 1));
+    doubled.min(WEBHOOK_PAUSE_MAX).mul_f64(rand::random_range(0.75..=1.0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pauses_double_up_to_an_hour() {
+        for (failures, seconds) in [(1, 1), (4, 8), (13, 3_600), (u32::MAX, 3_600)] {
+            let longest = Duration::from_secs(seconds);
+            assert!((longest * 3 / 4..=longest).contains(&pause(failures)), "{failures}");
+        }
+    }
+}
