@@ -7,13 +7,6 @@ use tributary_host::program::{NodeArgs, main_of};
 use tributary_service::ServiceArgs;
 use tributary_service::topology::NodeRole;
 
-/// Shared with the program `relay`.
-#[path = "../../relay/src/program.rs"]
-mod relay;
-/// Shared with the program `router`.
-#[path = "../../router/src/program.rs"]
-mod router;
-
 #[derive(Debug, Subcommand)]
 pub enum Role {
     /// Host replicas of user chains.
@@ -33,8 +26,8 @@ pub fn run(role: &Role) -> ExitCode {
     match role {
         Role::ShardNode(arguments) => main_of(NodeRole::ShardNode, arguments),
         Role::HfAggregator(arguments) => main_of(NodeRole::HfAggregator, arguments),
-        Role::Router(arguments) => router::main_of(arguments),
+        Role::Router(arguments) => tributary_router::program::main_of(arguments),
         Role::Gateway(arguments) => tributary_gateway::program::main_of(arguments),
-        Role::Relay(arguments) => relay::main_of(arguments),
+        Role::Relay(arguments) => tributary_relay::program::main_of(arguments),
     }
 }

@@ -36,6 +36,7 @@ pub mod chain_client;
 
 pub mod config;
 pub mod health;
+pub mod program;
 
 pub use config::RelayConfig;
 pub use relay::{LoadedConfig, Relay, StartError};

@@ -3,9 +3,8 @@
 use std::process::ExitCode;
 
 use clap::Parser;
+use tributary_relay::program;
 use tributary_service::ServiceArgs;
-
-mod program;
 
 /// Carries proved messages between the chains of a cluster.
 #[derive(Debug, Parser)]

@@ -3,13 +3,15 @@
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use tributary_relay::{LoadedConfig, Relay, RelayConfig, health};
 use tributary_service::args::exit;
 use tributary_service::observe::Observer;
 use tributary_service::shutdown::stop_signal;
 use tributary_service::{ServiceArgs, Supervisor, runtime, settings, telemetry};
 
+use crate::{LoadedConfig, Relay, RelayConfig, health};
+
 /// Runs a relay until a signal stops it.
+#[must_use]
 pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
     exit("relay", run(arguments).map_err(|error| error.to_string()))
 }

@@ -66,6 +66,7 @@ pub mod routes;
 
 pub mod metric;
 pub mod process;
+pub mod program;
 pub mod settings;
 
 pub use process::{LoadedConfig, Router, StartError};

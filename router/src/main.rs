@@ -3,9 +3,8 @@
 use std::process::ExitCode;
 
 use clap::Parser;
+use tributary_router::program;
 use tributary_service::ServiceArgs;
-
-mod program;
 
 /// A single payment makes a dozen small allocations for some milliseconds, and thousands of
 /// payments are under way at once. The system's allocator took a fifth of the router's time.

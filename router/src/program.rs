@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use tributary_ledger::genesis::Genesis;
-use tributary_router::{LoadedConfig, Router, RouterSettings};
 use tributary_service::args::exit;
 use tributary_service::observe::Observer;
 use tributary_service::shutdown::stop_signal;
@@ -15,7 +14,10 @@ use tributary_service::topology_file::TopologyFile;
 use tributary_service::{ServiceArgs, Supervisor, Topology, keys, runtime, settings, telemetry};
 use tributary_transport::{Credentials, UnixSockets};
 
+use crate::{LoadedConfig, Router, RouterSettings};
+
 /// Runs a router until a signal stops it.
+#[must_use]
 pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
     exit("router", run(arguments).map_err(|error| format!("{error:#}")))
 }

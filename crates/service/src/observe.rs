@@ -5,6 +5,7 @@
 //! read-only. Bind it to an address that only operators can reach.
 
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -89,7 +90,18 @@ impl Observer {
     ///
     /// # Errors
     /// [`ObserveError`] if the server fails.
-    pub async fn serve(
+    // Boxed so that the server is compiled here, and not again for each role.
+    pub fn serve(
+        self,
+        readiness: Arc<dyn Readiness>,
+        metrics: Option<MetricsHandle>,
+    ) -> impl Future<Output = Result<(), ObserveError>> + Send {
+        let served: Pin<Box<dyn Future<Output = _> + Send>> =
+            Box::pin(self.run(readiness, metrics));
+        served
+    }
+
+    async fn run(
         self,
         readiness: Arc<dyn Readiness>,
         metrics: Option<MetricsHandle>,
