@@ -2,7 +2,7 @@
 //!
 //! `librocksdb-sys` compiles 342 sources one by one, and spends three quarters of the time on the
 //! same headers. Here up to [`SOURCES_PER_UNIT`] sources are included into one file and compiled
-//! together. The sources and the flags are those of the crate.
+//! together. The sources and the flags are those of the crate, apart from [`optimization`].
 //!
 //! The library is kept between runs and shared by checkouts. `.cargo/config.toml` includes
 //! `.cargo/rocksdb.toml` if it exists, which makes cargo link the library. Without that file, cargo
@@ -23,7 +23,7 @@ use crate::command;
 /// The flags below are from the `build.rs` of this version.
 const CRATE_VERSION: &str = "0.19.0+11.8.1";
 /// Increase it when the flags change. Then the library is built again.
-const RECIPE: u32 = 1;
+const RECIPE: u32 = 2;
 /// With more sources in a file, the last compiler would run alone for too long.
 const SOURCES_PER_UNIT: usize = 16;
 /// Most memory that one compiler needs.
@@ -38,8 +38,7 @@ const GENERATED_BY_CRATE: &str = "util/build_version.cc";
 /// RocksDB chooses its code for CRC-32C when it is compiled, and this is the slow one. It takes
 /// less than 0.1% of the time of `crates/storage/examples/archive.rs` (`perf record`): tables have
 /// XXH3 checksums. Only manifests, certificates in the write-ahead log and blobs have CRC-32C.
-const FLAGS: [&str; 22] = [
-    "-O3",
+const FLAGS: [&str; 21] = [
     "-fPIC",
     "-ffunction-sections",
     "-fdata-sections",
@@ -181,9 +180,9 @@ fn compile(sources: &Path, lz4: &Path, scratch: &Path) -> Result<()> {
     }
     let next = AtomicUsize::new(0);
     let work = || -> Result<()> {
-        while let Some(unit) = units.get(next.fetch_add(1, Ordering::Relaxed)) {
+        while let Some((unit, level)) = units.get(next.fetch_add(1, Ordering::Relaxed)) {
             let mut compiler = command::program("c++");
-            compiler.args(FLAGS).args(&includes).arg("-c").arg(unit);
+            compiler.arg(level).args(FLAGS).args(&includes).arg("-c").arg(unit);
             command::run(compiler.arg("-o").arg(unit.with_extension("o")))?;
         }
         Ok(())
@@ -197,11 +196,21 @@ fn compile(sources: &Path, lz4: &Path, scratch: &Path) -> Result<()> {
     })?;
     let mut archive: Command = command::program("ar");
     archive.arg("crs").arg(scratch.join("librocksdb.a"));
-    command::run(archive.args(units.iter().map(|unit| unit.with_extension("o"))))
+    command::run(archive.args(units.iter().map(|(unit, _)| unit.with_extension("o"))))
 }
 
-/// Writes one file for each group of sources. The largest is first, because it takes longest.
-fn write_units(list: &str, sources: &Path, scratch: &Path) -> Result<Vec<PathBuf>> {
+/// Nodes store few, large values. So RocksDB's time goes to the folders that work on each byte, and
+/// the others are compiled with the level that takes a third less time.
+fn optimization(source: &str) -> &'static str {
+    match top_folder(source) {
+        "cache" | "memory" | "memtable" | "table" | "util" => "-O2",
+        _ => "-O1",
+    }
+}
+
+/// Writes one file for each group of sources, and returns each with its optimization. The largest is
+/// first, because it takes longest.
+fn write_units(list: &str, sources: &Path, scratch: &Path) -> Result<Vec<(PathBuf, &'static str)>> {
     let mut units = Vec::new();
     for (number, group) in groups(list).iter().enumerate() {
         let path = scratch.join(format!("{number}.cc"));
@@ -212,14 +221,14 @@ fn write_units(list: &str, sources: &Path, scratch: &Path) -> Result<Vec<PathBuf
             bytes += fs::metadata(&source).with_context(|| source.display().to_string())?.len();
             writeln!(file, "#include \"{}\"", source.display())?;
         }
-        units.push((bytes, path));
+        units.push((bytes, (path, optimization(group[0]))));
     }
     let own = scratch.join("build_version.cc");
     fs::copy(sources.join("build_version.cc"), &own)
         .context("copying the crate's build_version.cc")?;
-    units.push((0, own));
+    units.push((0, (own, "-O1")));
     units.sort_by_key(|(bytes, _)| std::cmp::Reverse(*bytes));
-    Ok(units.into_iter().map(|(_, path)| path).collect())
+    Ok(units.into_iter().map(|(_, unit)| unit).collect())
 }
 
 /// Groups the sources to compile together. Each group is from one top folder, where private names
