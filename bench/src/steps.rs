@@ -11,7 +11,7 @@ use anyhow::{Result, bail};
 use super::cluster::{CANONICAL, Shape, wait_until};
 use super::goals::GOALS;
 use super::load::{Load, LoadResult, Signed, Workbench};
-use super::{capacity, failover, growth, machine, micro, moves};
+use super::{capacity, failover, growth, http, machine, micro, moves};
 use xtask::command;
 
 /// Measures one or more rows.
@@ -25,7 +25,7 @@ pub struct Step {
     pub run: fn(&mut Workbench) -> Result<()>,
 }
 
-const STEPS: [Step; 25] = [
+const STEPS: [Step; 26] = [
     step(&["1", "3"], full_batches),
     step(&["2"], one_merchant),
     step(&["4"], single_payments),
@@ -46,6 +46,10 @@ const STEPS: [Step; 25] = [
     Step { is_quick: false, skipped: few_cores, ..step(&["18"], more_chains) },
     long(&["move.p50", "move.p99", "move.max", "move.rate"], moves::measure),
     Step { skipped: capacity::without_limits, ..long(&["add"], capacity::add_chain) },
+    Step {
+        skipped: http::without_wrk,
+        ..long(&["http.batch", "http.single", "http.idle"], http::measure)
+    },
     long(&["chains.1"], |bench| capacity::chains(bench, "chains.1", 1)),
     long(&["chains.2"], |bench| capacity::chains(bench, "chains.2", 2)),
     long(&["chains.4"], |bench| capacity::chains(bench, "chains.4", 4)),
@@ -247,7 +251,7 @@ fn run_load_turn(bench: &mut Workbench, title: &str, arguments: &[&str]) -> Resu
 }
 
 /// The median; NaN if there are no values.
-fn median(mut values: Vec<f64>) -> f64 {
+pub fn median(mut values: Vec<f64>) -> f64 {
     values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied().unwrap_or(f64::NAN)
 }

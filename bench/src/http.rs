@@ -1,0 +1,141 @@
+//! The HTTP API beside the SDK: `wrk` and `loadtest` take turns with the same work on one cluster.
+//!
+//! Both send payments with ids, which the router signs. `wrk` names accounts, as a shop does.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Stdio};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use xtask::command;
+
+use super::cluster::CANONICAL;
+use super::load::{Load, Prepared, Signed, Workbench};
+use super::steps::median;
+
+const TURNS: usize = 3;
+const TURN_SECONDS: u64 = 4;
+const ACCOUNTS: usize = 100_000;
+/// The gateway looks up each name once. These loads come first, and are not counted.
+const WARM_UP_SECONDS: u64 = 4;
+const WARM_UPS_MAX: usize = 10;
+
+/// Payments in a request, and requests under way.
+type Work = (usize, usize);
+const BATCHES: Work = (8_192, 4);
+const SINGLES: Work = (1, 1_000);
+const IDLE: Work = (1, 1);
+
+struct Gateway {
+    process: Child,
+    url: String,
+    key: String,
+}
+
+#[derive(Clone, Copy)]
+struct Turn {
+    rate: f64,
+    p50_ms: f64,
+}
+
+pub fn without_wrk(_: &Workbench) -> Option<String> {
+    let is_there = command::program("wrk").arg("--version").output().is_ok();
+    (!is_there).then(|| "wrk is not installed".to_owned())
+}
+
+pub fn measure(bench: &mut Workbench) -> Result<()> {
+    let mut prepared = bench.new_cluster(CANONICAL)?;
+    let warm_up = load(bench, BATCHES, "http: first load");
+    bench.run_load(&mut prepared, &warm_up)?;
+    let gateway = Gateway::start(&prepared)?;
+    let (mut named, warm_up) = (0.0, Load { seconds: WARM_UP_SECONDS, ..warm_up });
+    for _ in 0..WARM_UPS_MAX {
+        if named < ACCOUNTS as f64 {
+            named = gateway.load(&prepared, &warm_up, BATCHES)?.rate * WARM_UP_SECONDS as f64;
+        }
+    }
+    for (key, work) in [("http.batch", BATCHES), ("http.single", SINGLES), ("http.idle", IDLE)] {
+        let (mut values, mut notes) = (Vec::new(), Vec::new());
+        for turn in 1..=TURNS {
+            let load = load(bench, work, &format!("{key}: the SDK, turn {turn}"));
+            let sdk = bench.run_load(&mut prepared, &load)?;
+            let sdk = Turn { rate: sdk.rate(), p50_ms: sdk.number("/latency_ms/p50") };
+            let http = gateway.load(&prepared, &load, work)?;
+            let (value, note) = compared(work, http, sdk);
+            values.push(value);
+            notes.push(note);
+        }
+        bench.figures.set(key, median(values), notes.join("; "));
+    }
+    Ok(())
+}
+
+fn compared(work: Work, http: Turn, sdk: Turn) -> (f64, String) {
+    if work == IDLE {
+        (http.p50_ms - sdk.p50_ms, format!("{:.2} beside {:.2} ms", http.p50_ms, sdk.p50_ms))
+    } else {
+        (100.0 * http.rate / sdk.rate, format!("{:.0} of {:.0}/s", http.rate, sdk.rate))
+    }
+}
+
+fn load(bench: &Workbench, (size, at_once): Work, title: &str) -> Load {
+    let [size, in_flight, connections] = [size, at_once, at_once.min(2)].map(|it| it.to_string());
+    let arguments =
+        ["--max", "--batch", &size, "--in-flight", &in_flight, "--connections", &connections];
+    let load = bench.load(title, &arguments);
+    Load { signed: Signed::Router, accounts: ACCOUNTS, seconds: TURN_SECONDS, ..load }
+}
+
+impl Gateway {
+    fn start(prepared: &Prepared) -> Result<Self> {
+        let create = ["api", "keys", "create", "bench", "--scopes", "pay"];
+        let key = command::read(prepared.cluster.tributary().args(create))?.trim().to_owned();
+        let mut serve = prepared.cluster.tributary();
+        serve.args(["api", "serve", "--listen", "127.0.0.1:0"]).stderr(Stdio::piped());
+        let mut gateway = Self { process: serve.spawn()?, url: String::new(), key };
+        let log = gateway.process.stderr.take().context("the gateway has no log")?;
+        let mut log = BufReader::new(log).lines().map_while(Result::ok);
+        let url = log.find_map(|line| Some(line.split_once("listening at ")?.1.to_owned()));
+        gateway.url = url.context("the gateway does not start")?;
+        std::thread::spawn(|| log.for_each(|line| eprintln!("{line}")));
+        Ok(gateway)
+    }
+
+    /// Fails unless the books show at least the payments that `wrk` got replies for.
+    fn load(&self, prepared: &Prepared, load: &Load, (size, at_once): Work) -> Result<Turn> {
+        let script = prepared.cluster.directory().join("http.lua");
+        fs::write(&script, include_str!("http.lua"))?;
+        let before = money_of_users(prepared)?;
+        let mut wrk = command::program("wrk");
+        wrk.args(["--threads", "1", "--timeout", "20s", "--connections", &at_once.to_string()]);
+        wrk.args(["--duration", &load.seconds.to_string(), "--script"]).arg(script);
+        wrk.args([&self.url, "--", &self.key]);
+        let output = command::read(
+            wrk.args([load.accounts, load.merchants, size].map(|it| it.to_string())),
+        )?;
+        let result: Value = serde_json::from_str(output.trim().lines().last().unwrap_or_default())?;
+        let number = |name| result[name].as_f64().unwrap_or(f64::NAN);
+        ensure!(number("errors") == 0.0, "requests failed:\n{output}");
+        let (answered, paid) =
+            (number("requests") * size as f64, before - money_of_users(prepared)?);
+        ensure!(paid >= answered, "{answered} payments were answered, but {paid} were paid");
+        Ok(Turn { rate: answered / number("seconds"), p50_ms: number("p50_ms") })
+    }
+}
+
+/// It also checks the books.
+fn money_of_users(prepared: &Prepared) -> Result<f64> {
+    let books = command::read(prepared.cluster.tributary().args(["books", "--output", "json"]))?;
+    let books: Value = serde_json::from_str(&books)?;
+    let assets = books["assets"].as_array().context("the books have no assets")?;
+    assets.iter().map(|it| Ok(it["users"].as_str().unwrap_or_default().parse::<f64>()?)).sum()
+}
+
+impl Drop for Gateway {
+    fn drop(&mut self) {
+        if let Err(error) = self.process.kill().and_then(|()| self.process.wait()) {
+            eprintln!("cannot stop the gateway: {error}");
+        }
+    }
+}
