@@ -199,7 +199,7 @@ impl HostedReplica {
     }
 }
 
-/// A certificate as readers pass it on, who have only the genesis.
+/// A certificate for readers that have only the genesis.
 #[must_use]
 pub fn with_successions(certificate: &Certificate, ledger: &Ledger) -> Certificate {
     Certificate { successions: ledger.validators().successions.clone(), ..certificate.clone() }

@@ -1,5 +1,5 @@
 //! Layer 4: what routers, relays and the SDK decide: where to send an item, when to repeat it, and
-//! whether it may have executed. Also who may read what.
+//! whether it may have executed. Also the rights to read.
 //!
 //! The crate is pure, so the simulator runs the same decisions as the programs. The caller sends,
 //! waits and tells the time. `handle_*` takes what came in, and `poll_*` gives what to do next.

@@ -1,4 +1,4 @@
-//! Who may read what, and who may write.
+//! The rights to read and to write.
 //!
 //! A query that names an account is decided by the id alone, so a denial does not tell whether the
 //! account exists. A query that names a payment is decided by the two accounts in its answer.

@@ -1,4 +1,4 @@
-//! Who validates a chain, and how an operator changes that while it runs.
+//! A chain's validators, and how an operator changes them while it runs.
 //!
 //! ```text
 //! order ──▶ waiting ──Decide──▶ decided ──Switch──▶ next set in force ──▶ every peer informed

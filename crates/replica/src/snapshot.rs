@@ -347,7 +347,7 @@ impl Replica {
         }
     }
 
-    /// Only the restored state can show who signed a header of a later set. Its successions, which
+    /// Only the restored state can show the signers of a header of a later set. Its successions, which
     /// the ledger has verified, must continue those that this replica knows: otherwise validators
     /// that have left could sign a state.
     fn check_later_validators(
