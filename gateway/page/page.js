@@ -67,7 +67,7 @@ function form(method, path, operation) {
 }
 
 document.getElementById("about").textContent = api.info.description;
-const sections = new Map(["payments", "holds", "accounts", "registry"].map((tag) => [tag, []]));
+const sections = new Map(["payments", "holds", "accounts", "events", "registry"].map((tag) => [tag, []]));
 for (const [path, methods] of Object.entries(api.paths)) {
   for (const [name, operation] of Object.entries(methods)) {
     const method = name.toUpperCase();

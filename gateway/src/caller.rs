@@ -1,4 +1,4 @@
-//! Who sent a request, what that caller may do, and how long it waits.
+//! A request's caller: its key, what it may do, and how long it waits.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -37,6 +37,8 @@ pub fn wait_until(what: &str, limit: Duration, mut condition: impl FnMut() -> bo
 pub struct Cluster {
     /// Where the cluster lies; inside `_scratch`.
     path: PathBuf,
+    /// For the programs that are started from now on.
+    pub environment: Vec<(&'static str, String)>,
     _scratch: tempfile::TempDir,
 }
 
@@ -44,21 +46,25 @@ impl Cluster {
     /// Creates and starts a cluster; on return it is ready.
     pub fn up(options: &[&str]) -> Self {
         let scratch = scratch();
-        let cluster = Self { path: scratch.path().join("cluster"), _scratch: scratch };
+        let cluster = Self {
+            path: scratch.path().join("cluster"),
+            environment: Vec::new(),
+            _scratch: scratch,
+        };
         cluster.start(options);
         cluster
     }
 
     /// The cluster that lies in `scratch`, which is not started yet.
     pub fn in_directory(scratch: tempfile::TempDir) -> Self {
-        Self { path: scratch.path().join("cluster"), _scratch: scratch }
+        Self { path: scratch.path().join("cluster"), environment: Vec::new(), _scratch: scratch }
     }
 
     /// `cluster up` on this directory.
     pub fn start(&self, options: &[&str]) {
         let mut arguments = vec!["cluster", "up", "--dir", self.dir()];
         arguments.extend_from_slice(options);
-        let output = Command::new(program()).args(&arguments).output().expect("tributary runs");
+        let output = self.run_raw(&arguments);
         assert!(output.status.success(), "cluster up: {}", text(&output.stderr));
     }
 
@@ -82,6 +88,7 @@ impl Cluster {
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(program());
         command.env("TRIBUTARY_CLUSTER", &self.path).args(arguments).stdin(Stdio::null());
+        command.envs(self.environment.iter().cloned());
         command
     }
 

@@ -3,9 +3,12 @@
 #![cfg(test)]
 
 mod access;
+mod events;
 mod faults;
 mod input;
 mod money;
+mod statements;
+mod webhooks;
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
@@ -78,7 +81,7 @@ impl Api {
             request = request.header(*name, *value);
         }
         let (head, mut body) = self.agent.run(request.body(body).unwrap()).unwrap().into_parts();
-        let text = body.read_to_string().unwrap();
+        let text = String::from_utf8_lossy(&body.read_to_vec().unwrap()).into_owned();
         let json = serde_json::from_str(&text).unwrap_or_default();
         Reply { status: head.status.as_u16(), headers: head.headers, text, json }
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use tokio::time::timeout_at;
@@ -76,10 +76,14 @@ async fn prepare(
     payments: Vec<NewPayment>,
     caller: &Caller,
 ) -> Result<(Vec<Submission>, Problems), Problem> {
-    let each: Vec<_> = payments.into_iter().map(|it| Box::pin(it.prepare(caller))).collect();
-    let all = stream::iter(each).buffered(READS_AT_ONCE_MAX).collect::<Vec<_>>();
-    let ready = timeout_at(caller.deadline(), all).await;
-    let ready = ready.map_err(|late| unanswered(Code::NoAnswer, &late))?;
+    // Mostly the gateway knows all names, and then nothing needs to wait.
+    let mut ready = Vec::with_capacity(payments.len());
+    ready.extend(payments.iter().map_while(|it| it.prepare(caller).now_or_never()));
+    let each: Vec<_> =
+        payments[ready.len()..].iter().map(|it| Box::pin(it.prepare(caller))).collect();
+    let rest = stream::iter(each).buffered(READS_AT_ONCE_MAX).collect::<Vec<_>>();
+    let rest = timeout_at(caller.deadline(), rest).await;
+    ready.extend(rest.map_err(|late| unanswered(Code::NoAnswer, &late))?);
     let (mut submissions, mut problems) = (Vec::with_capacity(ready.len()), Vec::new());
     for (index, result) in ready.into_iter().enumerate() {
         match result {

@@ -117,7 +117,7 @@ impl NewPayment {
         }
     }
 
-    pub async fn prepare(self, caller: &Caller) -> Result<Submission, Problem> {
+    pub async fn prepare(&self, caller: &Caller) -> Result<Submission, Problem> {
         let identity = Identity::new(self.id, self.idempotency_key.clone())?;
         caller.require(self.scope())?;
         let asset = caller.asset(self.currency).await?;

@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::json;
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use super::{Api, Reply, market, payment};
-use crate::cluster::wait_until;
+use crate::cluster::{Cluster, shown, wait_until};
 
 const WAIT: Duration = Duration::from_secs(60);
 
@@ -58,4 +61,55 @@ fn a_payout_that_waits_for_money_is_pending_until_its_address_says_otherwise() {
     wait_until("the payout", WAIT, || api.get(&url).json["status"] == "committed");
     api.pay("2", &payout).is(201, &json!({"id": pending.field("id"), "replayed": true}));
     api.ann_has(9_700);
+}
+
+/// Makes a program's wall clock this many hours fast. `None` without libfaketime.
+fn hours_later(hours: u32) -> Option<[(&'static str, String); 4]> {
+    let folders = std::fs::read_dir("/usr/lib").ok()?.flatten();
+    let mut libraries = folders.map(|folder| folder.path().join("faketime/libfaketime.so.1"));
+    Some([
+        ("LD_PRELOAD", shown(&libraries.find(|path| path.is_file())?).to_owned()),
+        ("FAKETIME", format!("+{hours}h")),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
+        ("NO_FAKE_STAT", "1".to_owned()),
+    ])
+}
+
+#[test]
+fn a_key_answers_the_first_outcome_after_23_hours_and_a_failover_but_not_after_25() {
+    if hours_later(0).is_none() {
+        assert!(std::env::var_os("CI").is_none(), "libfaketime is missing");
+        return eprintln!("skipped: libfaketime is not installed");
+    }
+    let mut cluster = Cluster::up(&["--chains", "1", "--replicas", "3", "--relays", "1"]);
+    cluster.open_market();
+    let api = Api::start(&cluster, &[]);
+    let paid = api.pay("paid", &payment(100)).is(201, &json!({})).field("id");
+    let refused = api.pay("refused", &payment(10_000)).is(402, &json!({})).field("id");
+    let mut restart = |hours| {
+        cluster.stop();
+        cluster.environment = hours_later(hours).unwrap().into();
+        cluster.start(&[]);
+        (Api::start(&cluster, &[]), cluster.pid(&cluster.leader(1).unwrap()).unwrap())
+    };
+
+    let (api, leader) = restart(23);
+    cluster_time_has_passed(&api, 23);
+    let top_up = json!({"kind": "issue", "payee": "ann", "amount": "1000", "currency": "GBP"});
+    api.pay("top-up", &top_up).is(201, &json!({}));
+    kill(Pid::from_raw(leader), Signal::SIGKILL).unwrap();
+    within(&api, 60, "paid", &payment(100)).is(201, &json!({"id": paid, "replayed": true}));
+    within(&api, 60, "refused", &payment(10_000)).is(402, &json!({"id": refused}));
+    api.ann_has(10_899);
+
+    let (api, _) = restart(25);
+    within(&api, 60, "paid", &payment(100)).is(201, &json!({"replayed": false}));
+}
+
+/// Pays 1, and checks the time of its block.
+fn cluster_time_has_passed(api: &Api, hours: i64) {
+    let id = within(api, 60, "clock", &payment(1)).is(201, &json!({})).field("id");
+    let time = api.get(&format!("/v1/payments/{id}")).field("time");
+    let ahead = OffsetDateTime::parse(&time, &Rfc3339).unwrap() - OffsetDateTime::now_utc();
+    assert_eq!((ahead + time::Duration::minutes(30)).whole_hours(), hours);
 }

@@ -58,7 +58,7 @@ fn a_wrong_request_is_told_its_field_and_line_and_pays_nothing() {
 
 #[test]
 fn bodies_that_never_come_take_bounded_room_and_free_it() {
-    let (api, _cluster) = market();
+    let (api, cluster) = market();
     let announce = |bytes: usize| {
         let mut stream = TcpStream::connect(api.address()).unwrap();
         let head = format!(
@@ -71,10 +71,12 @@ fn bodies_that_never_come_take_bounded_room_and_free_it() {
         (line.split(' ').nth(1).unwrap().to_owned(), stream)
     };
     assert_eq!(announce((8 << 20) + 1).0, "413");
-    let slow: Vec<_> = (0..32).map(|_| announce(8 << 20)).collect();
+    let slow: Vec<_> = (0..16).map(|_| announce(8 << 20)).collect();
     assert!(slow.iter().all(|(status, _)| status == "100"));
     let full = api.get("/v1/assets").has_problem(429, "overloaded");
     assert_eq!(full.headers["retry-after"], "1");
+    let other = format!("Bearer {}", super::new_key(&cluster, "--scopes", "read"));
+    api.send("GET", "/v1/assets", &[("authorization", &other)], "").is(200, &json!({}));
     drop(slow);
     let limit = std::time::Duration::from_secs(20);
     crate::cluster::wait_until("room", limit, || api.get("/v1/assets").status == 200);

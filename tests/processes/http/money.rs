@@ -90,7 +90,7 @@ fn holds_splits_and_refunds_keep_their_limits() {
 
 #[test]
 fn a_customer_with_a_merchants_name_gets_none_of_its_money_and_an_owner_must_sign() {
-    let (api, _cluster) = market();
+    let (api, cluster) = market();
     let owner = SigningKey::from_seed([9; 32]);
     let twin = json!({"name": "shop", "currency": "GBP", "owner": owner.public()});
     let id = api.post("/v1/customers", "", &twin).is(201, &json!({})).field("id");
@@ -108,7 +108,23 @@ fn a_customer_with_a_merchants_name_gets_none_of_its_money_and_an_owner_must_sig
     let signature = owner.sign(&dry.field("signing_hash").parse::<Hash>().unwrap());
     let signed = json!({"id": dry.field("id"), "owner_signature": signature});
     api.pay("4", &with(request.clone(), &signed)).is(201, &json!({"payee": bakery}));
-    api.post("/v1/dry-runs", "5", &request).is(200, &json!({"is_covered": false}));
+    let uncovered = json!({"is_covered": false, "refusal": "insufficient_funds"});
+    api.post("/v1/dry-runs", "5", &request).is(200, &uncovered);
+
+    api.pay("6", &with(payment(30), &json!({"kind": "transfer"}))).is(201, &json!({}));
+    let legs = json!([{"payee": "bakery", "amount": "4"}, {"payee": "platform", "amount": "1"}]);
+    let split = json!({"payer": "shop", "currency": "GBP", "legs": legs});
+    let hold = with(request.clone(), &json!({"amount": "25", "seconds": 60}));
+    for (path, request) in [("splits", split), ("holds", hold)] {
+        let dry = api.post(&format!("/v1/dry-runs/{path}"), path, &request);
+        let dry = dry.is(200, &json!({"is_covered": true, "refusal": null}));
+        let signature = owner.sign(&dry.field("signing_hash").parse::<Hash>().unwrap());
+        let signed = json!({"id": dry.field("id"), "owner_signature": signature});
+        api.post(&format!("/v1/{path}"), path, &with(request, &signed)).is(201, &json!({}));
+    }
+    cluster.run(&["merchants", "freeze", "bakery"]);
+    let frozen = with(payment(1), &json!({"payee": "bakery"}));
+    api.post("/v1/dry-runs", "7", &frozen).is(200, &json!({"refusal": "credit_account_frozen"}));
 
     let first = api.get("/v1/merchants?limit=2");
     let last = api.get(&first.field("next")).is(200, &json!({"next": null}));
