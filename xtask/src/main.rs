@@ -24,6 +24,7 @@ mod readme;
 mod repository;
 mod rocksdb;
 mod sabotage;
+mod sdks;
 mod setup;
 mod source;
 mod test;
@@ -55,6 +56,8 @@ enum Task {
     Package(package::Options),
     /// Run everything that CI runs
     Test,
+    /// Check the Python and TypeScript SDKs and the examples, with a real cluster
+    Sdks(sdks::Options),
     /// Check the rules of the repository that the compiler does not check
     Tidy,
     /// Format the sources and apply clippy's fixes
@@ -89,6 +92,7 @@ fn main() -> ExitCode {
         Task::Demo { once } => demo::run(once),
         Task::Package(options) => package::run(&options),
         Task::Test => return test::run(),
+        Task::Sdks(options) => sdks::run_task(&options),
         Task::Tidy => tidy::run(),
         Task::Fix => fix::run(),
         Task::Lines => lines::run(),

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 
 use crate::command::{self, Stream};
-use crate::{chaos, deny, instructions, package, readme, setup, tidy};
+use crate::{chaos, deny, instructions, package, readme, sdks, setup, tidy};
 
 #[must_use]
 pub fn run() -> ExitCode {
@@ -36,7 +36,7 @@ pub fn run() -> ExitCode {
 
 type Gate = (&'static str, fn(&mut Tally) -> Result<()>);
 
-const GATES: [Gate; 13] = [
+const GATES: [Gate; 14] = [
     ("setup", |_| install()),
     ("format", |_| command::run(&mut command::cargo(["fmt", "--all", "--check"]))),
     ("tidy", |_| tidy::run()),
@@ -50,6 +50,7 @@ const GATES: [Gate; 13] = [
         let programs = ["--bins", "--example", "released"];
         command::run(workspace("build").args(programs))
     }),
+    ("SDKs", |_| sdks::gate()),
     ("package", |_| package::check()),
     ("tests", run_tests),
     ("instructions", |_| instructions::run(&instructions::Options::default())),

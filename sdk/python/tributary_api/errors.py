@@ -1,0 +1,42 @@
+"""Every outcome other than success. None of the four is a subclass of another."""
+
+from .models import Payment, Problem
+
+
+class TributaryError(Exception):
+    """It does not mean "not paid": only `RefusedError` does."""
+
+    def __init__(self, message: str, problem: Problem | None = None) -> None:
+        super().__init__(message)
+        self.problem = problem
+        self.code = problem["code"] if problem else None
+
+
+class PendingError(TributaryError):
+    """The payment is on its way, and can still be refused. Repeat it later with the same key."""
+
+    def __init__(self, payment: Payment) -> None:
+        super().__init__(f"payment {payment['id']} is pending")
+        self.payment = payment
+
+
+class RefusedError(TributaryError):
+    """The money has not moved and will not. To try again, use a new key."""
+
+
+class NotAcceptedError(TributaryError):
+    """This call moved nothing. An earlier call with the same key may have."""
+
+
+class UnknownError(TributaryError):
+    """The money may have moved, or may still move. Repeat with the same key, within 24 hours."""
+
+
+def error_of(problem: Problem, may_have_executed: bool = False) -> TributaryError:
+    message = f"{problem['code']}: {problem['detail']}"
+    if problem["outcome"] == "refused":
+        return RefusedError(message, problem)
+    # A rejected repetition says nothing about an earlier attempt, unless the key has other content.
+    if problem["outcome"] == "not_accepted" and (not may_have_executed or problem["status"] == 422):
+        return NotAcceptedError(message, problem)
+    return UnknownError(f"outcome unknown: {message}", problem)

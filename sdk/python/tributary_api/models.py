@@ -1,0 +1,348 @@
+"""Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit."""
+
+from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
+
+AMOUNTS = frozenset(["amount", "available", "balance", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "remaining"])
+
+Asset = TypedDict("Asset", {
+    "currency": 'str',
+    "decimals": 'int',
+})
+
+AssetList = TypedDict("AssetList", {
+    "data": 'list[Asset]',
+})
+
+BatchResult = TypedDict("BatchResult", {
+    "payment": NotRequired['Payment | None'],
+    "problem": NotRequired['Problem | None'],
+    "status": 'int',
+})
+
+BatchResults = TypedDict("BatchResults", {
+    "results": 'list[BatchResult]',
+})
+
+Customer = TypedDict("Customer", {
+    "available": 'int',
+    "balance": 'int',
+    "currency": 'str',
+    "held": 'int',
+    "id": 'str',
+    "status": 'str',
+})
+
+Delivery = TypedDict("Delivery", {
+    "attempt": 'int',
+    "before": 'str',
+    "cursor": 'str',
+    "error": NotRequired['str | None'],
+    "event": 'str',
+    "milliseconds": 'int',
+    "status": NotRequired['int | None'],
+    "time": 'str',
+})
+
+DeliveryList = TypedDict("DeliveryList", {
+    "data": 'list[Delivery]',
+})
+
+DryRun = TypedDict("DryRun", {
+    "id": 'str',
+    "is_covered": NotRequired['bool | None'],
+    "payee": 'str',
+    "payer": 'str',
+    "refusal": NotRequired['str | None'],
+    "signing_hash": 'str',
+})
+
+Event = TypedDict("Event", {
+    "chain": 'int',
+    "cursor": 'str',
+    "data": 'Payment',
+    "id": 'str',
+    "timestamp": 'str',
+    "type": 'str',
+})
+
+EventList = TypedDict("EventList", {
+    "cursor": 'str',
+    "data": 'list[Event]',
+    "has_more": 'bool',
+    "next": 'str',
+})
+
+Hold = TypedDict("Hold", {
+    "amount": 'int',
+    "currency": 'str',
+    "id": 'str',
+    "payee": 'str',
+    "payer": 'str',
+    "remaining": 'int',
+    "until": 'str',
+})
+
+Institution = TypedDict("Institution", {
+    "id": 'int',
+    "name": 'str',
+})
+
+InstitutionList = TypedDict("InstitutionList", {
+    "data": 'list[Institution]',
+})
+
+KeyUse = TypedDict("KeyUse", {
+    "code": 'str',
+    "id": 'str',
+    "kept_until": 'str',
+    "status": 'Status',
+    "url": NotRequired['str | None'],
+})
+
+Kind: TypeAlias = 'Literal["payment", "payout", "transfer", "issue", "redeem"]'
+
+Merchant = TypedDict("Merchant", {
+    "balance": 'int',
+    "currency": 'str',
+    "id": 'str',
+    "name": 'str',
+    "on_its_way": NotRequired['int | None'],
+    "paid_in": 'int',
+    "paid_out": 'int',
+    "received": 'int',
+    "refunded": 'int',
+    "status": 'str',
+})
+
+MerchantList = TypedDict("MerchantList", {
+    "data": 'list[Merchant]',
+    "next": NotRequired['str | None'],
+})
+
+NewCapture = TypedDict("NewCapture", {
+    "amount": 'int',
+    "currency": 'str',
+    "id": NotRequired['str | None'],
+})
+
+NewCustomer = TypedDict("NewCustomer", {
+    "currency": 'str',
+    "name": 'str',
+    "owner": NotRequired['str | None'],
+    "purpose": NotRequired['str | None'],
+})
+
+NewHold = TypedDict("NewHold", {
+    "amount": 'int',
+    "currency": 'str',
+    "id": NotRequired['str | None'],
+    "owner_signature": NotRequired['str | None'],
+    "payee": 'str',
+    "payer": 'str',
+    "reference": NotRequired['str | None'],
+    "seconds": 'int',
+})
+
+NewLeg = TypedDict("NewLeg", {
+    "amount": 'int',
+    "payee": 'str',
+})
+
+NewMerchant = TypedDict("NewMerchant", {
+    "currency": 'str',
+    "name": 'str',
+})
+
+NewPayment = TypedDict("NewPayment", {
+    "amount": 'int',
+    "currency": 'str',
+    "id": NotRequired['str | None'],
+    "idempotency_key": NotRequired['str | None'],
+    "kind": NotRequired['Kind'],
+    "owner_signature": NotRequired['str | None'],
+    "payee": NotRequired['str | None'],
+    "payer": NotRequired['str | None'],
+    "reference": NotRequired['str | None'],
+})
+
+NewPayments: TypeAlias = 'NewPayment | list[NewPayment]'
+
+NewRefund = TypedDict("NewRefund", {
+    "amount": 'int',
+    "currency": 'str',
+    "customer": NotRequired['str | None'],
+    "id": NotRequired['str | None'],
+    "payment": 'str',
+    "reference": NotRequired['str | None'],
+    "refunded_before": NotRequired['int | None'],
+})
+
+NewReplay = TypedDict("NewReplay", {
+    "after": NotRequired['str | None'],
+    "from": NotRequired['str | None'],
+})
+
+NewSplit = TypedDict("NewSplit", {
+    "currency": 'str',
+    "id": NotRequired['str | None'],
+    "legs": 'list[NewLeg]',
+    "owner_signature": NotRequired['str | None'],
+    "payer": 'str',
+    "reference": NotRequired['str | None'],
+})
+
+NewVoid = TypedDict("NewVoid", {
+    "id": NotRequired['str | None'],
+})
+
+NewWebhook = TypedDict("NewWebhook", {
+    "after": NotRequired['str | None'],
+    "chain": NotRequired['int | None'],
+    "customer": NotRequired['str | None'],
+    "from": NotRequired['str | None'],
+    "merchant": NotRequired['str | None'],
+    "url": 'str',
+})
+
+Opened = TypedDict("Opened", {
+    "currency": 'str',
+    "id": 'str',
+    "name": 'str',
+})
+
+Outcome: TypeAlias = 'Literal["refused", "not_accepted", "unknown"]'
+
+Payment = TypedDict("Payment", {
+    "amount": 'int',
+    "capture_of": NotRequired['str | None'],
+    "code": 'str',
+    "currency": 'str',
+    "id": 'str',
+    "kind": 'str',
+    "leg_of": NotRequired['str | None'],
+    "payee": 'str',
+    "payer": 'str',
+    "reference": 'str',
+    "refund_of": NotRequired['str | None'],
+    "replayed": NotRequired['bool | None'],
+    "status": 'Status',
+    "time": NotRequired['str | None'],
+    "url": NotRequired['str | None'],
+})
+
+PaymentList = TypedDict("PaymentList", {
+    "data": 'list[Payment]',
+    "next": NotRequired['str | None'],
+})
+
+Problem = TypedDict("Problem", {
+    "code": 'str',
+    "outcome": 'Outcome',
+    "status": 'int',
+    "title": 'str',
+    "detail": 'str',
+    "field": NotRequired['str | None'],
+    "id": NotRequired['str | None'],
+    "type": 'str',
+    "url": NotRequired['str | None'],
+})
+
+ProblemList = TypedDict("ProblemList", {
+    "data": 'list[ProblemType]',
+})
+
+ProblemType = TypedDict("ProblemType", {
+    "code": 'str',
+    "outcome": 'Outcome',
+    "status": 'int',
+    "title": 'str',
+})
+
+ProofFile = TypedDict("ProofFile", {
+    "outcome": 'dict[str, Any]',
+})
+
+Split = TypedDict("Split", {
+    "id": 'str',
+    "legs": 'list[Payment]',
+})
+
+Status: TypeAlias = 'Literal["committed", "pending", "refused", "held", "voided"]'
+
+Webhook = TypedDict("Webhook", {
+    "account": NotRequired['str | None'],
+    "chain": NotRequired['int | None'],
+    "created": 'str',
+    "cursor": 'str',
+    "failures": 'int',
+    "id": 'str',
+    "secret": NotRequired['str | None'],
+    "status": 'WebhookStatus',
+    "url": 'str',
+})
+
+WebhookList = TypedDict("WebhookList", {
+    "data": 'list[Webhook]',
+})
+
+WebhookStatus: TypeAlias = 'Literal["active", "failing", "disabled"]'
+
+ListEventsQuery = TypedDict("ListEventsQuery", {
+    "customer": NotRequired['str'],
+    "merchant": NotRequired['str'],
+    "chain": NotRequired['int'],
+    "after": NotRequired['str'],
+    "from": NotRequired['str'],
+    "limit": NotRequired['int'],
+})
+
+GetHoldQuery = TypedDict("GetHoldQuery", {
+    "customer": NotRequired['str'],
+})
+
+CaptureHoldQuery = TypedDict("CaptureHoldQuery", {
+    "customer": NotRequired['str'],
+})
+
+VoidHoldQuery = TypedDict("VoidHoldQuery", {
+    "customer": NotRequired['str'],
+})
+
+GetIdempotencyKeyQuery = TypedDict("GetIdempotencyKeyQuery", {
+    "key": 'str',
+    "payer": 'str',
+    "payee": 'str',
+})
+
+ListMerchantsQuery = TypedDict("ListMerchantsQuery", {
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['int'],
+})
+
+GetStatementQuery = TypedDict("GetStatementQuery", {
+    "from": NotRequired['str'],
+    "to": NotRequired['str'],
+    "format": NotRequired['Literal["json", "csv", "camt.053", "parquet"]'],
+})
+
+ListPaymentsQuery = TypedDict("ListPaymentsQuery", {
+    "customer": NotRequired['str'],
+    "merchant": NotRequired['str'],
+    "from": NotRequired['str'],
+    "before": NotRequired['str'],
+    "status": NotRequired['Literal["committed", "pending", "refused", "held", "voided"]'],
+    "reference": NotRequired['str'],
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['str'],
+    "format": NotRequired['Literal["json", "csv"]'],
+})
+
+GetPaymentQuery = TypedDict("GetPaymentQuery", {
+    "payer": NotRequired['str'],
+})
+
+ListDeliveriesQuery = TypedDict("ListDeliveriesQuery", {
+    "limit": NotRequired['int'],
+})
+
+Route: TypeAlias = 'Literal["GET /v1/assets", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/dry-runs", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "GET /v1/events", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "GET /v1/merchants/{merchant}/statement", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/proof", "GET /v1/problems", "GET /v1/problems/{code}", "POST /v1/refunds", "POST /v1/splits", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays"]'

@@ -1,0 +1,198 @@
+// The installed TypeScript SDK, with a real gateway. `cargo xtask sdks` runs it.
+
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import { createServer, type IncomingHttpHeaders, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+
+import * as sdk from "tributary-api";
+
+const { API = "", API_KEY = "" } = process.env;
+const api = new sdk.Client(API, API_KEY);
+
+interface Seen {
+  headers: IncomingHttpHeaders;
+  body: string;
+  toGateway: () => Promise<Response>;
+}
+type Step = (reply: ServerResponse, request: Seen) => unknown;
+
+function problem(status: number) {
+  const outcome = status === 409 || status >= 500 ? "unknown" : "not_accepted";
+  return { type: "test", title: "test", status, code: "test", detail: "test", outcome } as const;
+}
+
+const fail = (status: number): Step => (reply) =>
+  reply.writeHead(status, { "content-type": "application/problem+json" }).end(JSON.stringify(problem(status)));
+
+const forward: Step = async (reply, request) => {
+  const real = await request.toGateway();
+  reply.writeHead(real.status).end(await real.text());
+};
+
+const loseReply: Step = async (reply, request) => {
+  await (await request.toGateway()).text();
+  reply.destroy();
+};
+
+const breakSecondEvent: Step = async (reply, request) => {
+  let sent = "";
+  for await (const part of (await request.toGateway()).body as unknown as AsyncIterable<Uint8Array>) {
+    sent += Buffer.from(part).toString();
+    if (sent.split("data:").length > 2) break;
+  }
+  reply.write(sent.slice(0, sent.indexOf("data:", sent.indexOf("data:") + 1) + 20), () => reply.destroy());
+};
+
+/** A server that takes one step for each request. It repeats the last step. */
+async function serve(...steps: Step[]) {
+  const seen: Seen[] = [];
+  const server = createServer((request, reply) => {
+    void text(request).then((body) => {
+      const { method, url, headers } = request;
+      const options = { method, headers: { ...headers } as Record<string, string>, body: body || undefined };
+      delete options.headers.connection;
+      const it = { headers, body, toGateway: () => fetch(API + url, options) };
+      reply.setHeader("connection", "close");
+      return steps[Math.min(seen.push(it), steps.length) - 1]!(reply, it);
+    });
+  });
+  await once(server.listen(0, "127.0.0.1").unref(), "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { url, seen, client: new sdk.Client(url, API_KEY) };
+}
+
+/** A customer with 10,000 and a merchant of the same name. */
+async function market(name: string) {
+  const currency = "GBP";
+  const topUp = (amount: bigint) => api.pay(`${name} ${amount}`, { kind: "issue", payee: name, amount, currency });
+  await api.createCustomer({ name, currency });
+  await api.createMerchant({ name, currency });
+  await topUp(10_000n);
+  const order = (amount: bigint) => ({ payer: name, payee: name, amount, currency });
+  const batch = (...amounts: bigint[]) => amounts.map((it) => [`${it}`, order(it)] as const);
+  const has = async (available: bigint) => assert.equal((await api.getCustomer(name)).available, available);
+  return { name, currency, topUp, order, batch, has };
+}
+
+async function take<T>(items: AsyncIterable<T>, count = Infinity): Promise<T[]> {
+  const taken = [];
+  for await (const item of items) if (taken.push(item) === count) break;
+  return taken;
+}
+
+test("outcomes are distinct", async () => {
+  const { order, topUp, has } = await market("ts/outcomes");
+  const paid = await api.pay("é €", order(250n));
+  assert.equal((await api.getPayment(paid.id)).amount, 250n);
+  assert.deepEqual(await api.payAll([["é €", order(250n)]]), [{ ...paid, replayed: true }]);
+  await assert.rejects(api.pay("é €", order(251n)), sdk.NotAcceptedError);
+  await assert.rejects(api.pay("b", order(1_000_000n)), { name: "RefusedError", code: "insufficient_funds" });
+  await assert.rejects(api.pay("", order(1n)), TypeError);
+  await assert.rejects(api.pay("c", order(2.5 as unknown as bigint)), TypeError);
+  const pending = await serve((reply) => reply.writeHead(202).end('{"id": "1", "status": "pending"}'));
+  await assert.rejects(pending.client.pay("d", order(1n)), sdk.PendingError);
+  await topUp(2n ** 53n + 1n);
+  await has(2n ** 53n + 9_751n);
+});
+
+test("repetitions pay once", async () => {
+  const { order, has } = await market("ts/repetitions");
+  const { client, seen } = await serve(fail(429), loseReply, fail(409), fail(504), forward);
+  assert.equal((await client.pay("a", order(250n))).replayed, true);
+  assert.equal(seen.map((it) => it.headers["idempotency-key"]).join(""), "aaaaa");
+  await has(9_750n);
+});
+
+test("doubt ends as unknown", async () => {
+  const { order, batch } = await market("ts/doubt");
+  for (const steps of [[fail(503)], [() => "no reply"], [loseReply, fail(401)]]) {
+    const client = async () => new sdk.Client((await serve(...steps)).url, API_KEY, { deadlineMs: 500 });
+    await assert.rejects((await client()).pay("a", order(1n)), sdk.UnknownError);
+    assert.ok((await (await client()).payAll(batch(1n)))[0] instanceof sdk.UnknownError);
+  }
+});
+
+test("no redirect is followed", async () => {
+  const { client, seen } = await serve((reply) => reply.writeHead(302, { location: "/elsewhere" }).end());
+  await assert.rejects(client.getCustomer("a"), sdk.UnknownError);
+  assert.equal(seen.length, 1);
+});
+
+test("a batch repeats only undecided payments", async () => {
+  const { batch, has } = await market("ts/batch");
+  const hide: Step = async (reply, request) => {
+    const { results } = (await (await request.toGateway()).json()) as sdk.BatchResults;
+    results[0] = results[3] = { status: 504, problem: problem(504) };
+    reply.writeHead(207).end(JSON.stringify({ results }));
+  };
+  const { client, seen } = await serve(hide, forward);
+  const results = await client.payAll(batch(1n, 1_000_000n, 3n, 4n));
+  assert.deepEqual(results.map((it) => (it instanceof Error ? it.outcome : it.amount)), [1n, "refused", 3n, 4n]);
+  assert.deepEqual((JSON.parse(seen[1]!.body) as sdk.NewPayment[]).map((it) => it.idempotency_key), ["1", "4"]);
+  await has(9_992n);
+});
+
+test("holds, splits and refunds", async () => {
+  const { name, currency, order, has } = await market("ts/holds");
+  const other = await api.createMerchant({ name: "ts-other", currency });
+  const hold = { ...order(800n), seconds: 60 };
+  const split = { payer: name, currency, legs: [{ payee: name, amount: 90n }, { payee: other.id, amount: 10n }] };
+  assert.equal((await api.dryRun("a", order(1_000_000n))).is_covered, false);
+  assert.ok((await api.dryRunHold("a", hold)).is_covered && (await api.dryRunSplit("d", split)).is_covered);
+  const held = await api.hold("a", hold);
+  const paid = await api.capture("b", held.id, { amount: 500n, currency });
+  assert.equal((await api.getHold(held.id)).remaining, 300n);
+  assert.equal((await api.void("c", held.id)).status, "voided");
+  assert.deepEqual((await api.split("d", split)).legs.map((it) => it.amount), [90n, 10n]);
+  await has(9_400n);
+  assert.equal((await api.refund("e", { payment: paid.id, amount: 100n, currency })).refund_of, paid.id);
+});
+
+test("lists and statements", async () => {
+  const { name, batch } = await market("ts/lists");
+  await api.payAll(batch(1n, 2n, 3n));
+  assert.deepEqual((await take(api.payments({ merchant: name, limit: 2 }))).map((it) => it.amount), [3n, 2n, 1n]);
+  assert.match(Buffer.from(await api.statement(name, { format: "csv" })).toString(), /closing_balance.*,6,/);
+  assert.equal((await api.getMerchant(name)).balance, 6n);
+  assert.ok((await take(api.merchants({ limit: 2 }))).some((it) => it.name === name));
+});
+
+test("a stream goes on after a broken event", { timeout: 60_000 }, async () => {
+  const { name: merchant, batch } = await market("ts/stream");
+  const { cursor: after } = await api.eventPage({ merchant, from: "now" });
+  await api.payAll(batch(1n, 2n, 3n));
+  const { client, seen } = await serve(breakSecondEvent, fail(503), breakSecondEvent);
+  const events = await take(client.streamEvents({ merchant, after }), 2);
+  assert.equal(seen[2]?.headers["last-event-id"], events[0]?.cursor);
+  events.push(...(await take(api.streamEvents({ merchant, after: events[1]?.cursor }), 1)));
+  assert.deepEqual(events.map((it) => it.data.amount), [1n, 2n, 3n]);
+  assert.deepEqual((await api.eventPage({ merchant, after })).data, events);
+  await assert.rejects(take(api.streamEvents({ merchant: "nobody" })), sdk.NotAcceptedError);
+  await assert.rejects(take(api.streamEvents({ merchant }, AbortSignal.timeout(200))), { name: "TimeoutError" });
+});
+
+test("webhooks are verified", async () => {
+  const { name, order } = await market("ts/webhooks");
+  const arrivals = new EventEmitter();
+  const { url } = await serve((reply, request) => reply.writeHead(204).end(() => arrivals.emit("request", request)));
+  const after = async (work: () => Promise<unknown>) => {
+    const timer = setTimeout(() => arrivals.emit("error", new Error("no delivery")), 30_000);
+    const [[request]] = await Promise.all([once(arrivals, "request") as Promise<[Seen]>, work()]);
+    clearTimeout(timer);
+    return request;
+  };
+  const { id, secret, cursor } = await api.createWebhook({ url, merchant: name });
+  const { headers, body } = await after(() => api.pay("a", order(250n)));
+  assert.equal(sdk.verifyWebhook(secret!, headers, Buffer.from(body)).data.amount, 250n);
+  assert.throws(() => sdk.verifyWebhook(secret!, headers, `${body} `), sdk.SignatureError);
+  assert.throws(() => sdk.verifyWebhook(secret!, new Headers(), body), sdk.SignatureError);
+  assert.throws(() => sdk.verifyWebhook(secret!, headers, body, { toleranceSeconds: 0 }), /too far/);
+  assert.equal((await after(() => api.replayWebhook(id, { after: cursor }))).body, body);
+  assert.equal((await take(api.deliveries(id)))[0]?.status, 204);
+  assert.deepEqual((await take(api.webhooks())).map((it) => it.id), [id]);
+  await api.deleteWebhook(id);
+  await assert.rejects(api.getWebhook(id), sdk.NotAcceptedError);
+});

@@ -1,0 +1,54 @@
+import { TributaryError } from "./errors.js";
+import type * as m from "./models.js";
+/**
+ * A call repeats its request for up to `deadlineMs`. A method that moves money resolves only if it
+ * is done. Otherwise it throws `PendingError`, `RefusedError`, `NotAcceptedError` or `UnknownError`.
+ */
+export declare class Client {
+    #private;
+    constructor(url: string, apiKey: string, { deadlineMs }?: {
+        deadlineMs?: number | undefined;
+    });
+    pay(key: string, payment: m.NewPayment): Promise<m.Payment>;
+    /**
+     * Up to 8,192 pairs of key and payment. Each result is what `pay` would return or throw. Only
+     * undecided payments are repeated, so these can execute after later ones.
+     */
+    payAll(payments: Iterable<readonly [string, m.NewPayment]>): Promise<(m.Payment | TributaryError)[]>;
+    refund(key: string, refund: m.NewRefund): Promise<m.Payment>;
+    split(key: string, split: m.NewSplit): Promise<m.Split>;
+    /** The money is reserved, not paid. */
+    hold(key: string, hold: m.NewHold): Promise<m.Payment>;
+    capture(key: string, holdId: string, capture: m.NewCapture): Promise<m.Payment>;
+    void(key: string, holdId: string): Promise<m.Payment>;
+    /** Moves nothing, and leaves the key unused. */
+    dryRun(key: string, payment: m.NewPayment): Promise<m.DryRun>;
+    dryRunHold(key: string, hold: m.NewHold): Promise<m.DryRun>;
+    dryRunSplit(key: string, split: m.NewSplit): Promise<m.DryRun>;
+    createCustomer(customer: m.NewCustomer): Promise<m.Opened>;
+    createMerchant(merchant: m.NewMerchant): Promise<m.Opened>;
+    getCustomer(customer: string): Promise<m.Customer>;
+    getMerchant(merchant: string): Promise<m.Merchant>;
+    /** It also returns a pending or refused payment: read `status`. */
+    getPayment(paymentId: string, query?: m.GetPaymentQuery): Promise<m.Payment>;
+    getHold(holdId: string): Promise<m.Hold>;
+    /** Newest first, through all pages. `limit` is the size of a page. */
+    payments(query: Omit<m.ListPaymentsQuery, "format">): AsyncGenerator<m.Payment, void>;
+    merchants(query?: m.ListMerchantsQuery): AsyncGenerator<m.Merchant, void>;
+    /** The whole file. */
+    statement(merchant: string, query?: m.GetStatementQuery): Promise<Uint8Array>;
+    /** Oldest first. Give its `cursor` as `after` for the next page. */
+    eventPage(query?: m.ListEventsQuery): Promise<m.EventList>;
+    /**
+     * Endless. Without `after` or `from`, it begins when the iteration does. It reconnects after the
+     * last event. It throws if that fails until the deadline, or if the signal aborts.
+     */
+    streamEvents(query?: m.ListEventsQuery, signal?: AbortSignal): AsyncGenerator<m.Event, void>;
+    /** It is not repeated, because that could create two. Only this reply has the `secret`. */
+    createWebhook(webhook: m.NewWebhook): Promise<m.Webhook>;
+    webhooks(): AsyncGenerator<m.Webhook, void>;
+    getWebhook(webhookId: string): Promise<m.Webhook>;
+    deliveries(webhookId: string, query?: m.ListDeliveriesQuery): AsyncGenerator<m.Delivery, void>;
+    replayWebhook(webhookId: string, replay: m.NewReplay): Promise<m.Webhook>;
+    deleteWebhook(webhookId: string): Promise<void>;
+}

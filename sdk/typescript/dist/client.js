@@ -1,0 +1,204 @@
+// One method for each request.
+import { setTimeout as sleep } from "node:timers/promises";
+import { errorOf, NotAcceptedError, PendingError, TributaryError, UnknownError } from "./errors.js";
+import { Call, checkedKey, decode, isUndecided, target, UndecidedError } from "./transport.js";
+const RECONNECT_MS = 1_000;
+/**
+ * A call repeats its request for up to `deadlineMs`. A method that moves money resolves only if it
+ * is done. Otherwise it throws `PendingError`, `RefusedError`, `NotAcceptedError` or `UnknownError`.
+ */
+export class Client {
+    #call;
+    constructor(url, apiKey, { deadlineMs = 60_000 } = {}) {
+        if (!/^https?:\/\//.test(url))
+            throw new TypeError("the URL must begin with https:// or http://");
+        this.#call = (signal) => new Call(url.replace(/\/$/, ""), apiKey, deadlineMs, signal);
+    }
+    async pay(key, payment) {
+        return this.#move(target("POST /v1/payments"), key, payment);
+    }
+    /**
+     * Up to 8,192 pairs of key and payment. Each result is what `pay` would return or throw. Only
+     * undecided payments are repeated, so these can execute after later ones.
+     */
+    async payAll(payments) {
+        const keyed = Array.from(payments, ([key, it]) => ({ ...it, idempotency_key: checkedKey(key) }));
+        const [left, doubtful, call] = [new Map(keyed.entries()), new Set(), this.#call()];
+        const results = [];
+        const attempt = async () => {
+            const reply = await call.json({ ...target("POST /v1/payments"), body: [...left.values()] });
+            for (const [place, index] of [...left.keys()].entries()) {
+                const { status, payment, problem } = reply.results[place];
+                if (isUndecided(status)) {
+                    results[index] = errorOf(problem, true);
+                    if (status !== 429)
+                        doubtful.add(index);
+                    continue;
+                }
+                left.delete(index);
+                if (payment)
+                    results[index] = status === 201 ? payment : new PendingError(payment);
+                else
+                    results[index] = errorOf(problem, call.mayHaveExecuted || doubtful.has(index));
+            }
+            if (left.size)
+                throw new UndecidedError(`${left.size} payments are undecided`, undefined, 1_000);
+        };
+        try {
+            if (left.size)
+                await call.repeat(attempt);
+        }
+        catch (error) {
+            if (!(error instanceof TributaryError))
+                throw error;
+            if (error instanceof NotAcceptedError && !results.length)
+                throw error;
+            for (const index of left.keys())
+                results[index] ??= new UnknownError(error.message, error.problem);
+        }
+        return results;
+    }
+    async refund(key, refund) {
+        return this.#move(target("POST /v1/refunds"), key, refund);
+    }
+    async split(key, split) {
+        return this.#keyed(target("POST /v1/splits"), key, split);
+    }
+    /** The money is reserved, not paid. */
+    async hold(key, hold) {
+        return this.#move(target("POST /v1/holds"), key, hold);
+    }
+    async capture(key, holdId, capture) {
+        return this.#move(target("POST /v1/holds/{id}/captures", holdId), key, capture);
+    }
+    async void(key, holdId) {
+        return this.#move(target("POST /v1/holds/{id}/void", holdId), key, {});
+    }
+    /** Moves nothing, and leaves the key unused. */
+    async dryRun(key, payment) {
+        return this.#keyed(target("POST /v1/dry-runs"), key, payment);
+    }
+    async dryRunHold(key, hold) {
+        return this.#keyed(target("POST /v1/dry-runs/holds"), key, hold);
+    }
+    async dryRunSplit(key, split) {
+        return this.#keyed(target("POST /v1/dry-runs/splits"), key, split);
+    }
+    async createCustomer(customer) {
+        return this.#send({ ...target("POST /v1/customers"), body: customer });
+    }
+    async createMerchant(merchant) {
+        return this.#send({ ...target("POST /v1/merchants"), body: merchant });
+    }
+    async getCustomer(customer) {
+        return this.#send(target("GET /v1/customers/{customer}", customer));
+    }
+    async getMerchant(merchant) {
+        return this.#send(target("GET /v1/merchants/{merchant}", merchant));
+    }
+    /** It also returns a pending or refused payment: read `status`. */
+    async getPayment(paymentId, query) {
+        return this.#send(target("GET /v1/payments/{id}", paymentId, query));
+    }
+    async getHold(holdId) {
+        return this.#send(target("GET /v1/holds/{id}", holdId));
+    }
+    /** Newest first, through all pages. `limit` is the size of a page. */
+    payments(query) {
+        return this.#list(target("GET /v1/payments", "", query));
+    }
+    merchants(query) {
+        return this.#list(target("GET /v1/merchants", "", query));
+    }
+    /** The whole file. */
+    async statement(merchant, query) {
+        const call = this.#call();
+        return call.repeat(() => call.bytes(target("GET /v1/merchants/{merchant}/statement", merchant, query)));
+    }
+    /** Oldest first. Give its `cursor` as `after` for the next page. */
+    async eventPage(query) {
+        return this.#send(target("GET /v1/events", "", query));
+    }
+    /**
+     * Endless. Without `after` or `from`, it begins when the iteration does. It reconnects after the
+     * last event. It throws if that fails until the deadline, or if the signal aborts.
+     */
+    async *streamEvents(query, signal) {
+        const headers = { accept: "text/event-stream" };
+        for (;;) {
+            try {
+                for await (const frame of frames(this.#call(signal), { ...target("GET /v1/events", "", query), headers })) {
+                    const [id, data] = [/^id: ?(.*)$/m.exec(frame)?.[1], /(?:^|\n)data: ?([^\n]*)/.exec(frame)?.[1]];
+                    if (data)
+                        yield decode(data);
+                    if (id)
+                        headers["last-event-id"] = id;
+                }
+            }
+            catch (error) {
+                if (!(error instanceof UndecidedError))
+                    throw error;
+            }
+            await sleep(RECONNECT_MS, undefined, { signal });
+        }
+    }
+    /** It is not repeated, because that could create two. Only this reply has the `secret`. */
+    async createWebhook(webhook) {
+        return this.#send({ ...target("POST /v1/webhooks"), body: webhook }, false);
+    }
+    webhooks() {
+        return this.#list(target("GET /v1/webhooks"));
+    }
+    async getWebhook(webhookId) {
+        return this.#send(target("GET /v1/webhooks/{id}", webhookId));
+    }
+    deliveries(webhookId, query) {
+        return this.#list(target("GET /v1/webhooks/{id}/deliveries", webhookId, query));
+    }
+    async replayWebhook(webhookId, replay) {
+        return this.#send({ ...target("POST /v1/webhooks/{id}/replays", webhookId), body: replay }, false);
+    }
+    async deleteWebhook(webhookId) {
+        const call = this.#call();
+        await call.repeat(() => call.bytes(target("DELETE /v1/webhooks/{id}", webhookId)), false);
+    }
+    #send(request, isRepeatable = true) {
+        const call = this.#call();
+        return call.repeat(() => call.json(request), isRepeatable);
+    }
+    #keyed(request, key, body) {
+        // The caller may change its object while the request is repeated.
+        return this.#send({ ...request, body: structuredClone(body), headers: { "idempotency-key": checkedKey(key) } });
+    }
+    async #move(request, key, body) {
+        const payment = await this.#keyed(request, key, body);
+        if (payment.status === "pending")
+            throw new PendingError(payment);
+        return payment;
+    }
+    async *#list(request) {
+        for (let path = request.path; path;) {
+            const page = await this.#send({ ...request, path });
+            yield* page.data;
+            path = page.next;
+        }
+    }
+}
+/** The complete frames of one connection. */
+async function* frames(call, request) {
+    const [parts, first] = await call.repeat(async () => {
+        const parts = call.parts(request);
+        return [parts, await parts.next()];
+    });
+    const decoder = new TextDecoder();
+    try {
+        for (let part = first, rest = ""; !part.done; part = await parts.next()) {
+            const complete = (rest + decoder.decode(part.value, { stream: true })).split("\n\n");
+            rest = complete.pop() ?? "";
+            yield* complete;
+        }
+    }
+    finally {
+        await parts.return();
+    }
+}

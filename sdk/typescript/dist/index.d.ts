@@ -1,0 +1,4 @@
+export * from "./client.js";
+export { NotAcceptedError, PendingError, RefusedError, TributaryError, UnknownError } from "./errors.js";
+export type * from "./models.js";
+export * from "./webhooks.js";

@@ -1,0 +1,9 @@
+import type { Event } from "./models.js";
+/** The delivery is not from the gateway, was changed, or is too old. */
+export declare class SignatureError extends Error {
+    name: string;
+}
+/** `body` is the bytes as they arrived. An event can arrive twice: remember its `id`. */
+export declare function verifyWebhook(secret: string, headers: Headers | Record<string, string | string[] | undefined>, body: Uint8Array | string, { toleranceSeconds }?: {
+    toleranceSeconds?: number | undefined;
+}): Event;

@@ -1,0 +1,346 @@
+// Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit.
+
+export const AMOUNTS = new Set(["amount", "available", "balance", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "remaining"]);
+
+export interface Asset {
+  currency: string;
+  decimals: number;
+}
+
+export interface AssetList {
+  data: Array<Asset>;
+}
+
+export interface BatchResult {
+  payment?: Payment | null;
+  problem?: Problem | null;
+  status: number;
+}
+
+export interface BatchResults {
+  results: Array<BatchResult>;
+}
+
+export interface Customer {
+  available: bigint;
+  balance: bigint;
+  currency: string;
+  held: bigint;
+  id: string;
+  status: string;
+}
+
+export interface Delivery {
+  attempt: number;
+  before: string;
+  cursor: string;
+  error?: string | null;
+  event: string;
+  milliseconds: number;
+  status?: number | null;
+  time: string;
+}
+
+export interface DeliveryList {
+  data: Array<Delivery>;
+}
+
+export interface DryRun {
+  id: string;
+  is_covered?: boolean | null;
+  payee: string;
+  payer: string;
+  refusal?: string | null;
+  signing_hash: string;
+}
+
+export interface Event {
+  chain: number;
+  cursor: string;
+  data: Payment;
+  id: string;
+  timestamp: string;
+  type: string;
+}
+
+export interface EventList {
+  cursor: string;
+  data: Array<Event>;
+  has_more: boolean;
+  next: string;
+}
+
+export interface Hold {
+  amount: bigint;
+  currency: string;
+  id: string;
+  payee: string;
+  payer: string;
+  remaining: bigint;
+  until: string;
+}
+
+export interface Institution {
+  id: number;
+  name: string;
+}
+
+export interface InstitutionList {
+  data: Array<Institution>;
+}
+
+export interface KeyUse {
+  code: string;
+  id: string;
+  kept_until: string;
+  status: Status;
+  url?: string | null;
+}
+
+export type Kind = "payment" | "payout" | "transfer" | "issue" | "redeem";
+
+export interface Merchant {
+  balance: bigint;
+  currency: string;
+  id: string;
+  name: string;
+  on_its_way?: bigint | null;
+  paid_in: bigint;
+  paid_out: bigint;
+  received: bigint;
+  refunded: bigint;
+  status: string;
+}
+
+export interface MerchantList {
+  data: Array<Merchant>;
+  next?: string | null;
+}
+
+export interface NewCapture {
+  amount: bigint;
+  currency: string;
+  id?: string | null;
+}
+
+export interface NewCustomer {
+  currency: string;
+  name: string;
+  owner?: string | null;
+  purpose?: string | null;
+}
+
+export interface NewHold {
+  amount: bigint;
+  currency: string;
+  id?: string | null;
+  owner_signature?: string | null;
+  payee: string;
+  payer: string;
+  reference?: string | null;
+  seconds: number;
+}
+
+export interface NewLeg {
+  amount: bigint;
+  payee: string;
+}
+
+export interface NewMerchant {
+  currency: string;
+  name: string;
+}
+
+export interface NewPayment {
+  amount: bigint;
+  currency: string;
+  id?: string | null;
+  idempotency_key?: string | null;
+  kind?: Kind;
+  owner_signature?: string | null;
+  payee?: string | null;
+  payer?: string | null;
+  reference?: string | null;
+}
+
+export type NewPayments = NewPayment | Array<NewPayment>;
+
+export interface NewRefund {
+  amount: bigint;
+  currency: string;
+  customer?: string | null;
+  id?: string | null;
+  payment: string;
+  reference?: string | null;
+  refunded_before?: bigint | null;
+}
+
+export interface NewReplay {
+  after?: string | null;
+  from?: string | null;
+}
+
+export interface NewSplit {
+  currency: string;
+  id?: string | null;
+  legs: Array<NewLeg>;
+  owner_signature?: string | null;
+  payer: string;
+  reference?: string | null;
+}
+
+export interface NewVoid {
+  id?: string | null;
+}
+
+export interface NewWebhook {
+  after?: string | null;
+  chain?: number | null;
+  customer?: string | null;
+  from?: string | null;
+  merchant?: string | null;
+  url: string;
+}
+
+export interface Opened {
+  currency: string;
+  id: string;
+  name: string;
+}
+
+export type Outcome = "refused" | "not_accepted" | "unknown";
+
+export interface Payment {
+  amount: bigint;
+  capture_of?: string | null;
+  code: string;
+  currency: string;
+  id: string;
+  kind: string;
+  leg_of?: string | null;
+  payee: string;
+  payer: string;
+  reference: string;
+  refund_of?: string | null;
+  replayed?: boolean | null;
+  status: Status;
+  time?: string | null;
+  url?: string | null;
+}
+
+export interface PaymentList {
+  data: Array<Payment>;
+  next?: string | null;
+}
+
+export interface Problem {
+  code: string;
+  outcome: Outcome;
+  status: number;
+  title: string;
+  detail: string;
+  field?: string | null;
+  id?: string | null;
+  type: string;
+  url?: string | null;
+}
+
+export interface ProblemList {
+  data: Array<ProblemType>;
+}
+
+export interface ProblemType {
+  code: string;
+  outcome: Outcome;
+  status: number;
+  title: string;
+}
+
+export interface ProofFile {
+  outcome: Record<string, unknown>;
+}
+
+export interface Split {
+  id: string;
+  legs: Array<Payment>;
+}
+
+export type Status = "committed" | "pending" | "refused" | "held" | "voided";
+
+export interface Webhook {
+  account?: string | null;
+  chain?: number | null;
+  created: string;
+  cursor: string;
+  failures: number;
+  id: string;
+  secret?: string | null;
+  status: WebhookStatus;
+  url: string;
+}
+
+export interface WebhookList {
+  data: Array<Webhook>;
+}
+
+export type WebhookStatus = "active" | "failing" | "disabled";
+
+export interface ListEventsQuery {
+  customer?: string;
+  merchant?: string;
+  chain?: number;
+  after?: string;
+  from?: string;
+  limit?: number;
+}
+
+export interface GetHoldQuery {
+  customer?: string;
+}
+
+export interface CaptureHoldQuery {
+  customer?: string;
+}
+
+export interface VoidHoldQuery {
+  customer?: string;
+}
+
+export interface GetIdempotencyKeyQuery {
+  key: string;
+  payer: string;
+  payee: string;
+}
+
+export interface ListMerchantsQuery {
+  limit?: number;
+  cursor?: number;
+}
+
+export interface GetStatementQuery {
+  from?: string;
+  to?: string;
+  format?: "json" | "csv" | "camt.053" | "parquet";
+}
+
+export interface ListPaymentsQuery {
+  customer?: string;
+  merchant?: string;
+  from?: string;
+  before?: string;
+  status?: "committed" | "pending" | "refused" | "held" | "voided";
+  reference?: string;
+  limit?: number;
+  cursor?: string;
+  format?: "json" | "csv";
+}
+
+export interface GetPaymentQuery {
+  payer?: string;
+}
+
+export interface ListDeliveriesQuery {
+  limit?: number;
+}
+
+export type Route = "GET /v1/assets" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/dry-runs" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "GET /v1/events" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "GET /v1/merchants/{merchant}/statement" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/proof" | "GET /v1/problems" | "GET /v1/problems/{code}" | "POST /v1/refunds" | "POST /v1/splits" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays";

@@ -1,0 +1,252 @@
+//! `cargo xtask sdks`: checks the Python and TypeScript SDKs and the examples in `sdk/`.
+//!
+//! All work is done on a temporary copy. The tests use the installed packages and a real cluster.
+//! Only `--write` changes the checkout.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::time::{Duration, Instant};
+use std::{env, thread};
+
+use anyhow::{Context, Result, ensure};
+
+use crate::command::{self, program, run};
+use crate::setup;
+
+const PROGRAMS: [(&str, &str); 6] = [
+    ("python3", "python3-venv"),
+    ("node", "nodejs"),
+    ("npm", "npm"),
+    ("php", "php-cli"),
+    ("javac", "default-jdk-headless"),
+    ("curl", "curl"),
+];
+const PYTHON_TOOLS: [&str; 5] = [
+    "flit_core==3.12.0",
+    "mypy==2.5.0",
+    "pyarrow==27.0.0",
+    "ruff==0.17.8",
+    "standardwebhooks==1.4.2",
+];
+const NODE_TOOLS: [&str; 5] = [
+    "@eslint/js@9.39.5",
+    "@types/node@18.19.130",
+    "eslint@9.39.5",
+    "typescript@5.9.3",
+    "typescript-eslint@8.74.0",
+];
+const NPM_INSTALL: [&str; 5] =
+    ["install", "--no-audit", "--no-fund", "--ignore-scripts", "--loglevel=error"];
+const GENERATED: [&str; 3] =
+    ["python/tributary_api/models.py", "typescript/src/models.ts", "typescript/dist"];
+const GATEWAY_WAIT: Duration = Duration::from_secs(60);
+
+#[derive(clap::Args)]
+pub struct Options {
+    /// Write the generated files, instead of comparing them
+    #[arg(long)]
+    write: bool,
+    /// Test with this `tributary`, instead of building it
+    #[arg(long)]
+    program: Option<PathBuf>,
+}
+
+pub fn run_task(options: &Options) -> Result<()> {
+    install_programs()?;
+    let tributary = if let Some(path) = &options.program {
+        std::path::absolute(path)?
+    } else {
+        setup::prepare_build()?;
+        run(&mut command::cargo(["build", "--release", "--locked", "--workspace", "--bins"]))?;
+        built_program()?
+    };
+    check(&tributary, options.write)
+}
+
+/// For `cargo xtask test`, which has built the programs.
+pub fn gate() -> Result<()> {
+    match install_programs() {
+        Err(error) if !setup::can_install() => {
+            println!("the SDKs and their examples are not checked: {error:#}");
+            Ok(())
+        }
+        installed => installed.and_then(|()| check(&built_program()?, false)),
+    }
+}
+
+fn built_program() -> Result<PathBuf> {
+    Ok(command::target_dir()?.join("release/tributary"))
+}
+
+fn install_programs() -> Result<()> {
+    setup::install_tools(&PROGRAMS)?;
+    // Debian's python3 has no `ensurepip` without this package, which brings no program to look for.
+    if !command::succeeds(program("python3").args(["-c", "import ensurepip"])) {
+        setup::install_tools(&[("ensurepip", "python3-venv")])?;
+    }
+    Ok(())
+}
+
+/// Returns their folder. Its name has the versions, so checkouts with other versions keep theirs.
+fn install_linters() -> Result<PathBuf> {
+    let pins = PYTHON_TOOLS.iter().chain(&NODE_TOOLS);
+    let versions: Vec<_> = pins.filter_map(|pin| pin.rsplit(['=', '@']).next()).collect();
+    let tools = command::tools_dir()?.join(format!("sdks-{}", versions.join("-")));
+    fs::create_dir_all(&tools)?;
+    let lock = File::create(tools.join("lock"))?;
+    lock.lock()?;
+    let (complete, python) = (tools.join("complete"), tools.join("venv/bin/python"));
+    if !complete.exists() || !python.exists() {
+        println!("installing the tools of the SDKs once, into {}", tools.display());
+        run(program("python3").args(["-m", "venv", "--clear"]).arg(tools.join("venv")))?;
+        let pip = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check"];
+        run(program(python).args(pip).args(PYTHON_TOOLS))?;
+        run(program("npm").args(NPM_INSTALL).arg("--prefix").arg(&tools).args(NODE_TOOLS))?;
+        File::create(complete)?;
+    }
+    Ok(tools)
+}
+
+fn check(tributary: &Path, write: bool) -> Result<()> {
+    let scratch = Scratch::new(install_linters()?)?;
+    scratch.generate(write)?;
+    scratch.install()?;
+    scratch.lint()?;
+    let mut cluster = Cluster { tributary, folder: scratch.folder.join("cluster"), gateway: None };
+    let (url, key) = cluster.start()?;
+    let test = |command: &mut Command| {
+        command.env("SHARED_DATA", command::root().join("../shared/data"));
+        run(command.env("API", &url).env("API_KEY", &key).env("no_proxy", "127.0.0.1"))
+    };
+    test(scratch.command("node").arg("tests/out/sdk.test.mjs"))?;
+    test(scratch.python("unittest").args(["discover", "--verbose", "--start-directory", "tests"]))
+}
+
+/// A temporary folder with a copy of `sdk/`. It is removed when dropped.
+struct Scratch {
+    folder: PathBuf,
+    tools: PathBuf,
+}
+
+impl Scratch {
+    fn new(tools: PathBuf) -> Result<Self> {
+        let folder = env::temp_dir().join(format!("tributary-sdks-{}", std::process::id()));
+        fs::create_dir(&folder).with_context(|| format!("creating {}", folder.display()))?;
+        let scratch = Self { folder, tools };
+        run(program("cp").args(["-R", "sdk"]).arg(&scratch.folder))?;
+        let modules = |folder: &Path| folder.join("node_modules");
+        std::os::unix::fs::symlink(modules(&scratch.tools), modules(&scratch.folder))?;
+        Ok(scratch)
+    }
+
+    fn generate(&self, write: bool) -> Result<()> {
+        let (root, copy) = (command::root(), self.folder.join("sdk"));
+        run(self.python("generate").arg(root.join("gateway/openapi.json")))?;
+        run(self.command("rm").args(["-rf", "typescript/dist"]))?;
+        run(self.node_tool("tsc").args(["--project", "typescript"]))?;
+        for path in GENERATED {
+            let (committed, new) = (root.join("sdk").join(path), copy.join(path));
+            if write {
+                run(program("rm").arg("-rf").arg(&committed))?;
+                run(program("cp").arg("-R").args([&new, &committed]))?;
+            }
+            run(program("diff").arg("-ru").args([&committed, &new])).with_context(|| {
+                format!("sdk/{path} is outdated: run `cargo xtask sdks --write`")
+            })?;
+        }
+        Ok(())
+    }
+
+    fn install(&self) -> Result<()> {
+        let pip = ["install", "--quiet", "--no-index", "--no-build-isolation", "./python"];
+        run(self.python("pip").args(pip).arg("--target").arg(self.folder.join("site")))?;
+        let archive =
+            command::read(self.command("npm").args(["pack", "--silent", "./typescript"]))?;
+        run(self.command("npm").args(NPM_INSTALL).args(["--offline", "--prefix=.", archive.trim()]))
+    }
+
+    fn lint(&self) -> Result<()> {
+        run(self.python("ruff").arg("check"))?;
+        run(self.python("ruff").args(["format", "--diff"]))?;
+        let sources = ["python/tributary_api", "generate.py", "examples", "tests"];
+        run(self.python("mypy").arg("--strict").args(sources))?;
+        run(self.node_tool("tsc").args(["--project", "tests"]))?;
+        run(self.node_tool("eslint").arg("--max-warnings=0"))
+    }
+
+    fn command(&self, name: impl AsRef<Path>) -> Command {
+        let mut command = program(name.as_ref());
+        command.current_dir(self.folder.join("sdk")).env("PYTHONPATH", self.folder.join("site"));
+        command.env("PIP_ROOT_USER_ACTION", "ignore").env("npm_config_update_notifier", "false");
+        command
+    }
+
+    fn python(&self, module: &str) -> Command {
+        let mut command = self.command(self.tools.join("venv/bin/python"));
+        command.args(["-m", module]);
+        command
+    }
+
+    fn node_tool(&self, name: &str) -> Command {
+        self.command(self.tools.join("node_modules/.bin").join(name))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        if let Err(error) = fs::remove_dir_all(&self.folder) {
+            eprintln!("cannot remove {}: {error}", self.folder.display());
+        }
+    }
+}
+
+/// A small cluster and its gateway. Both are stopped when it is dropped.
+struct Cluster<'a> {
+    tributary: &'a Path,
+    folder: PathBuf,
+    gateway: Option<Child>,
+}
+
+impl Cluster<'_> {
+    /// Returns the gateway's address and a key with all scopes.
+    fn start(&mut self) -> Result<(String, String)> {
+        let mut up = self.command("cluster up --chains 2 --replicas 1 --relays 1 --dir");
+        command::read(up.arg(&self.folder))?;
+        let mut create = self.command("api keys create tests --scopes pay,refund,read,admin");
+        let key = command::read(&mut create)?.trim().to_owned();
+        let log = self.folder.join("gateway.log");
+        let mut serve = self.command("api serve --listen 127.0.0.1:0 --allow-webhooks 127.0.0.0/8");
+        let gateway = self.gateway.insert(serve.stderr(File::create(&log)?).spawn()?);
+        let deadline = Instant::now() + GATEWAY_WAIT;
+        loop {
+            let text = fs::read_to_string(&log)?;
+            let rest = text.split_once("listening at ").map_or("", |(_, rest)| rest);
+            if let Some((url, _)) = rest.split_once('\n') {
+                return Ok((url.to_owned(), key));
+            }
+            let is_starting = gateway.try_wait()?.is_none() && Instant::now() < deadline;
+            ensure!(is_starting, "the gateway does not start:\n{text}");
+            thread::park_timeout(Duration::from_millis(50));
+        }
+    }
+
+    fn command(&self, words: &str) -> Command {
+        let mut command = program(self.tributary);
+        command.env("TRIBUTARY_CLUSTER", &self.folder).args(words.split(' '));
+        command
+    }
+}
+
+impl Drop for Cluster<'_> {
+    fn drop(&mut self) {
+        if let Some(gateway) = &mut self.gateway
+            && let Err(error) = gateway.kill().and_then(|()| gateway.wait())
+        {
+            eprintln!("cannot stop the gateway: {error}");
+        }
+        if let Err(error) = command::read(&mut self.command("cluster down")) {
+            eprintln!("cannot stop the cluster: {error:#}");
+        }
+    }
+}
