@@ -31,7 +31,12 @@ pub fn page(
     let first = match from {
         EventsFrom::Position(position) => position.max(start_of(BlockHeight::new(1))),
         EventsFrom::Time(time) => {
-            start_of(reader.first_height_from(time, last)?.unwrap_or(last.next()))
+            let height = reader.first_height_from(time, last)?.unwrap_or(last.next());
+            // The search passes over blocks that this replica lacks, and they can be of that time.
+            if let Some(before @ 1..) = height.get().checked_sub(1) {
+                history::block(reader, BlockHeight::new(before))?;
+            }
+            start_of(height)
         }
         EventsFrom::Now => start_of(last.next()),
     };
@@ -157,6 +162,15 @@ mod tests {
         let other = only(account(AccountClass::Hf, "other"));
         for stranger in [other, Reader::Institution(InstitutionId::MAX), Reader::Public] {
             assert_eq!(all(stranger, begin, 9), "");
+        }
+    }
+
+    #[test]
+    fn no_missing_block_is_passed_over() {
+        let blocks = [1, 3].map(|height| stored_block(height, 10 * height, vec![], vec![]));
+        for from in [EventsFrom::Time(TimeMs::new(15)), EventsFrom::Position(Position::NONE)] {
+            let found = page(&replica_with(&blocks), Reader::Unrestricted, from, LAST, 9);
+            assert!(matches!(found, Err(ReadError::Missing { .. })), "{found:?}");
         }
     }
 
