@@ -9,7 +9,7 @@ use tributary_reports::word;
 use utoipa::ToSchema;
 
 use crate::accounts::currency;
-use crate::limits::EVENT_INTERVAL;
+use crate::limits::{EVENT_INTERVAL, WAIT_MIN};
 use crate::payment::Payment;
 
 #[derive(Debug, Clone, Serialize, ToSchema)]
@@ -73,13 +73,11 @@ impl Newest {
         chain: Option<ChainId>,
     ) -> bool {
         sleep(EVENT_INTERVAL).await;
-        // A chain that does not answer must not hold up the readers of another.
-        let Ok(mut known) = tokio::time::timeout(EVENT_INTERVAL, self.0.lock()).await else {
-            return true;
-        };
+        let mut known = self.0.lock().await;
         if known.as_ref().is_none_or(|(read, _)| read.elapsed() >= EVENT_INTERVAL) {
-            let hurried = client.with_deadline(EVENT_INTERVAL);
-            // Each reader meets the error itself.
+            // A chain that does not answer must not hold up the readers of another for long. Its own
+            // readers meet the error themselves.
+            let hurried = client.with_deadline(WAIT_MIN);
             let newest = Box::pin(hurried.event_cursor(None, None)).await.ok();
             *known = Some((Instant::now(), newest));
         }

@@ -72,8 +72,7 @@ impl Deliverer {
                 (after, has_more) = (page.next, page.has_more);
                 self.progress.cursor = after.to_string();
                 if saved.elapsed() >= SAVE_INTERVAL {
-                    let (lock, progress) = (Arc::clone(&self.lock), self.progress.clone());
-                    self.webhooks.with(move |_| lock.save(&progress)).await?;
+                    self.save_after(self.save().await).await?;
                     saved = Instant::now();
                 }
             }
@@ -87,7 +86,9 @@ impl Deliverer {
             let (lock, webhook) = (Arc::clone(&self.lock), Arc::clone(&self.webhook));
             let (event, progress) = (event.clone(), self.progress.clone());
             let attempt = move |it: &Webhooks| attempt(it, &lock, &webhook, &event, progress);
-            self.progress = self.webhooks.with(attempt).await?;
+            let recorded;
+            (self.progress, recorded) = self.webhooks.with(attempt).await?;
+            self.save_after(recorded).await?;
             if self.progress.failures == 0 {
                 return Ok(true);
             }
@@ -98,6 +99,23 @@ impl Deliverer {
         }
         Ok(false)
     }
+
+    /// Waits while the disk fails. To start again from the file would repeat the last event.
+    async fn save_after(&self, mut recorded: io::Result<()>) -> io::Result<()> {
+        while let Err(error) = &recorded
+            && self.lock.files.exists()
+        {
+            tracing::error!("webhook {} stands: cannot record: {error}", self.lock.files.id);
+            sleep(ERROR_PAUSE).await;
+            recorded = self.save().await;
+        }
+        recorded
+    }
+
+    async fn save(&self) -> io::Result<()> {
+        let (lock, progress) = (Arc::clone(&self.lock), self.progress.clone());
+        self.webhooks.with(move |_| lock.save(&progress)).await
+    }
 }
 
 /// One function, because a stopping gateway lets it end: what was delivered is then also recorded.
@@ -107,7 +125,7 @@ fn attempt(
     webhook: &Webhook,
     event: &Event,
     before: Progress,
-) -> io::Result<Progress> {
+) -> io::Result<(Progress, io::Result<()>)> {
     let (time, begin, body) = (iso(wall_clock()), Instant::now(), serde_json::to_string(event)?);
     let reply = webhooks.sender.post(&webhook.url, &webhook.secret, &event.id, &body);
     let attempt = before.failures.saturating_add(1);
@@ -126,10 +144,8 @@ fn attempt(
         _ => (Progress { failures: attempt, is_disabled: reply == Ok(GONE), ..before }, "failed"),
     };
     metrics::counter!("tributary_gateway_webhook_attempts_total", "result" => result).increment(1);
-    // With a full disk the event is sent again at each try, which is better than losing it.
-    lock.save(&progress)?;
-    lock.log(&delivery)?;
-    Ok(progress)
+    let recorded = lock.save(&progress).and_then(|()| lock.log(&delivery));
+    Ok((progress, recorded))
 }
 
 /// It doubles. Chance takes off up to a quarter, so that webhooks do not come back together.

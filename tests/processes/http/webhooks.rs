@@ -119,6 +119,17 @@ fn a_webhook_repeats_stops_and_replays_and_reaches_only_allowed_addresses() {
     assert_eq!(amounts(&receiver.taken(5)), [1, 2, 2, 3, 4]);
     assert_eq!(receiver.seen.lock().unwrap().paths, ["POST /hook HTTP/1.1"; 8]);
 
+    // While its progress cannot be written, a webhook waits and repeats nothing.
+    wait_until("the record", WAIT, || attempts(&api)[0]["status"] == 200);
+    let progress = cluster.path().join("webhooks").join(created.field("id")).join("progress.json");
+    std::fs::remove_file(&progress).and_then(|()| std::fs::create_dir(&progress)).unwrap();
+    api.pay("5", &payment(5)).is(201, &json!({}));
+    receiver.taken(6);
+    api.pay("6", &payment(6)).is(201, &json!({}));
+    api.get(&path).has_problem(503, "unavailable");
+    std::fs::remove_dir(progress).unwrap();
+    assert_eq!(amounts(&receiver.taken(7))[5..], [5, 6]);
+
     assert_eq!(api.get("/v1/webhooks").json["data"][0]["id"], created.json["id"]);
     api.send("DELETE", &path, &[], "").is(204, &json!({}));
     api.get(&path).has_problem(404, "not_found");
