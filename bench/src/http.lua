@@ -1,27 +1,37 @@
 -- For wrk: payments of 1 between the load test's accounts, each with a new UUIDv7.
 -- Arguments: API key, accounts, merchants, payments in a request.
+--
+-- wrk shares the cores with the cluster, so most of each payment's text is made in advance. An id has
+-- the time, a number of this run, the number of the request, and that of the payer.
 
-local headers, accounts, merchants, size
-local ids, payer, parts = 0, 0, {}
+local head, size, run
+local ends, first, requests = {}, 1, 0
 
 function init(arguments)
-  headers = { ["Authorization"] = "Bearer " .. arguments[1], ["Content-Type"] = "application/json" }
-  accounts, merchants, size = tonumber(arguments[2]), tonumber(arguments[3]), tonumber(arguments[4])
+  local accounts, merchants = tonumber(arguments[2]), tonumber(arguments[3])
+  head = "POST /v1/payments HTTP/1.1\r\nHost: " .. wrk.host .. "\r\nAuthorization: Bearer "
+    .. arguments[1] .. "\r\nContent-Type: application/json\r\nContent-Length: "
   math.randomseed(os.time())
+  size, run = tonumber(arguments[4]), math.random(4095)
+  for index = 1, accounts do
+    -- A prime step visits every account, in no order that a cache could use.
+    local payer = index * 48271 % accounts
+    ends[index] = string.format(
+      '%06x","payer":"loadtest-u%d","payee":"loadtest-m%d","amount":"1","currency":"GBP"}',
+      payer, payer, math.random(merchants) - 1)
+  end
 end
 
 function request()
   local ms = os.time() * 1000
-  local format = string.format(
-    '{"id":"%08x-%04x-7000-8%03x-%%012x","payer":"loadtest-u%%d","payee":"loadtest-m%%d","amount":"1","currency":"GBP"}',
-    math.floor(ms / 65536), ms % 65536, math.random(4095))
-  for index = 1, size do
-    -- A prime step visits every account, in no order that a cache could use.
-    ids, payer = ids + 1, (payer + 48271) % accounts
-    parts[index] = string.format(format, ids, payer, math.random(merchants) - 1)
+  requests = requests + 1
+  first = first + 2 * size - 1 <= #ends and first + size or 1
+  local start = string.format('{"id":"%08x-%04x-7%03x-8000-%06x', math.floor(ms / 65536), ms % 65536, run, requests)
+  local body = start .. table.concat(ends, "," .. start, first, first + size - 1)
+  if size > 1 then
+    return head .. #body + 2 .. "\r\n\r\n[" .. body .. "]"
   end
-  local body = size == 1 and parts[1] or "[" .. table.concat(parts, ",") .. "]"
-  return wrk.format("POST", "/v1/payments", headers, body)
+  return head .. #body .. "\r\n\r\n" .. body
 end
 
 function done(summary, latency)

@@ -1,13 +1,15 @@
 //! What all requests share.
 
-use std::sync::Arc;
+use std::collections::HashSet;
+use std::sync::{Arc, Mutex};
 
-use dashmap::{DashMap, DashSet};
+use dashmap::DashMap;
 use tokio::sync::watch;
-use tributary_client::{AccountClass, AccountId, AccountName, Client};
+use tributary_client::{AccountClass, AccountId, AccountName, Client, Instruction, PaymentDraft};
 
 use crate::api_keys::ApiKeys;
 use crate::event::Newest;
+use crate::join::Joiner;
 use crate::room::Room;
 use crate::webhooks::Webhooks;
 
@@ -17,7 +19,9 @@ pub struct Api {
     /// The id of a name never changes.
     pub ids: DashMap<(AccountClass, AccountName), AccountId>,
     /// Hashes of the ids and idempotency keys of single requests under way.
-    pub running: DashSet<blake3::Hash>,
+    pub running: Mutex<HashSet<blake3::Hash>>,
+    pub plain: Joiner<PaymentDraft>,
+    pub keyed: Joiner<Instruction>,
     pub room: Room,
     pub newest: Newest,
     pub webhooks: Option<Arc<Webhooks>>,
@@ -26,9 +30,20 @@ pub struct Api {
 
 impl Api {
     pub fn new(client: Client, keys: ApiKeys, webhooks: Option<Arc<Webhooks>>) -> Arc<Self> {
-        let (ids, running, newest, is_stopping) = Default::default();
+        let (ids, running, plain, keyed, newest, is_stopping) = Default::default();
         let room = Room::of_gateway();
-        Arc::new(Self { client, keys, ids, running, room, newest, webhooks, is_stopping })
+        Arc::new(Self {
+            client,
+            keys,
+            ids,
+            running,
+            plain,
+            keyed,
+            room,
+            newest,
+            webhooks,
+            is_stopping,
+        })
     }
 
     /// Completes when the gateway begins to stop.

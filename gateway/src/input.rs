@@ -4,6 +4,7 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::str::FromStr;
 
+use axum::body::HttpBody as _;
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::header;
 use axum::http::request::Parts;
@@ -45,7 +46,10 @@ impl<S: Sync> FromRequest<S> for JsonBody {
         if !media_type.trim().eq_ignore_ascii_case("application/json") {
             return Err(Code::NotJson.because("send the header `Content-Type: application/json`"));
         }
-        let (mut chunks, mut bytes) = (request.into_body().into_data_stream(), Vec::new());
+        // The caller has taken room for this many bytes.
+        let declared = request.body().size_hint().lower().try_into().unwrap_or(0);
+        let mut bytes = Vec::with_capacity(BODY_BYTES_MAX.min(declared));
+        let mut chunks = request.into_body().into_data_stream();
         let read = async {
             while let Some(chunk) = chunks.next().await {
                 let chunk =
@@ -79,7 +83,12 @@ impl JsonBody {
 
     /// Tracking the field takes time, so only a second pass over a wrong body does it.
     pub fn parse<T: DeserializeOwned>(&self) -> Result<T, Problem> {
-        serde_json::from_slice(&self.0).map_err(|error| {
+        let parsed = match str::from_utf8(&self.0) {
+            // This checks no string by itself.
+            Ok(text) => serde_json::from_str(text),
+            Err(_) => serde_json::from_slice(&self.0),
+        };
+        parsed.map_err(|error| {
             let mut again = serde_json::Deserializer::from_slice(&self.0);
             let tracked = serde_path_to_error::deserialize::<_, T>(&mut again).err();
             invalid(&error, tracked.as_ref().map(serde_path_to_error::Error::path))

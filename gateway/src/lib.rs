@@ -6,7 +6,8 @@
 //! 2. `caller` finds the request's API key in [`api_keys`].
 //! 3. `input` reads body, query and path within the [`limits`].
 //! 4. A function of `routes` finds the accounts (`accounts`) and makes payments.
-//! 5. `submit` sends them, and makes of the SDK's result a `payment` or a `problem`.
+//! 5. `submit` sends them, under load together (`join`), and makes of the SDK's
+//!    result a `payment` or a `problem`.
 //!
 //! The gateway decides nothing about money and remembers no payment. Any number of gateways may
 //! run, and a request may be repeated at another one. Only `webhooks` keeps state, in files.
@@ -25,6 +26,7 @@ mod input;
 mod room;
 
 mod accounts;
+mod join;
 mod routes;
 mod submit;
 

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
@@ -36,6 +36,9 @@ use crate::webhooks::{self, Webhooks};
 const BACKLOG: u32 = 4_096;
 /// After an error such as "too many open files".
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
+
+/// By status.
+static TIMES: [OnceLock<metrics::Histogram>; 1_000] = [const { OnceLock::new() }; 1_000];
 
 /// A gateway whose port is open.
 pub struct Gateway {
@@ -162,8 +165,8 @@ fn finish(mut response: axum::response::Response, begin: Instant) -> axum::respo
     let headers = response.headers_mut();
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    let status = response.status().as_str().to_owned();
-    metrics::histogram!("tributary_gateway_request_seconds", "status" => status)
-        .record(begin.elapsed());
+    let status = response.status();
+    let register = || metrics::histogram!("tributary_gateway_request_seconds", "status" => status.as_str().to_owned());
+    TIMES[usize::from(status.as_u16())].get_or_init(register).record(begin.elapsed());
     response
 }

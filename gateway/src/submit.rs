@@ -8,6 +8,8 @@
 //! | `NotAccepted` | 400, 403, 422, 429 | `not_accepted` |
 //! | `Unknown` | 503, 504 | `unknown` |
 
+use std::sync::PoisonError;
+
 use axum::Json;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -15,15 +17,16 @@ use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
 use tributary_client::{
     AssetCode, Client, Instruction, ItemError, ItemResult, Key, Outcome, OutcomeCode, PayError,
-    PaymentDraft, PaymentId, Purpose,
+    PaymentDraft, PaymentId, Purpose, Reference,
 };
 use tributary_types::Signature;
+use uuid::Uuid;
 
 use crate::api::Api;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::Text;
-use crate::limits::READS_AT_ONCE_MAX;
+use crate::limits::{JOIN_ABOVE, READS_AT_ONCE_MAX};
 use crate::payment::{Payment, Status, url_of};
 use crate::problem::{Problem, unanswered};
 
@@ -41,7 +44,7 @@ pub struct Submission {
 
 enum Content {
     Plain(PaymentDraft),
-    WithTerms(Instruction),
+    WithTerms(Box<Instruction>),
 }
 
 impl Identity {
@@ -61,10 +64,10 @@ impl Identity {
 }
 
 impl Submission {
+    /// The draft has the id of `identity`, if that has one.
     pub fn plain(draft: PaymentDraft, currency: AssetCode, identity: Identity) -> Self {
-        let draft = identity.id.map_or(draft, |id| draft.with_id(id));
         let content = match identity.key() {
-            Some(key) => Content::WithTerms(Instruction::keyed(&draft, key)),
+            Some(key) => Content::WithTerms(Instruction::keyed(&draft, key).into()),
             None => Content::Plain(draft),
         };
         Self { content, currency, identity }
@@ -81,7 +84,7 @@ impl Submission {
         if let Some(key) = identity.key() {
             instruction = instruction.with_key(key);
         }
-        Self { content: Content::WithTerms(instruction), currency, identity }
+        Self { content: Content::WithTerms(instruction.into()), currency, identity }
     }
 
     /// The signature covers the id, so the caller must have chosen that.
@@ -92,12 +95,12 @@ impl Submission {
         }
         let content = match self.content {
             Content::Plain(draft) => Content::Plain(draft.with_signature(signature)),
-            Content::WithTerms(it) => Content::WithTerms(it.with_signature(signature)),
+            Content::WithTerms(it) => Content::WithTerms(it.with_signature(signature).into()),
         };
         Ok(Self { content, ..self })
     }
 
-    pub const fn payment(&self) -> &tributary_client::Payment {
+    pub fn payment(&self) -> &tributary_client::Payment {
         match &self.content {
             Content::Plain(draft) => draft.payment(),
             Content::WithTerms(instruction) => instruction.payment(),
@@ -120,49 +123,83 @@ impl Submission {
     }
 
     pub async fn send(self, caller: &Caller) -> Result<Payment, Problem> {
-        let _running = Running::begin(&caller.api, &self)?;
+        let (api, running) = (&caller.api, Running::begin(&caller.api, &self)?);
         let (client, deadline) = (caller.client(), caller.deadline());
-        let mut results = match &self.content {
-            Content::Plain(draft) => client.pay(std::slice::from_ref(draft)).await,
-            Content::WithTerms(it) => client.execute_all(std::slice::from_ref(it)).await,
+        let chain = (running.count > JOIN_ABOVE).then(|| client.chain_for(self.payment()));
+        let result = match (&self.content, chain) {
+            (Content::Plain(draft), Some(chain)) => api.plain.submit(&client, chain, *draft).await,
+            (Content::WithTerms(it), Some(chain)) if it.terms().purpose == Purpose::Plain => {
+                api.keyed.submit(&client, chain, (**it).clone()).await
+            }
+            (Content::Plain(draft), _) => {
+                Box::pin(client.pay(std::slice::from_ref(draft))).await.remove(0)
+            }
+            (Content::WithTerms(it), _) => {
+                Box::pin(client.execute_all(std::slice::from_ref(it))).await.remove(0)
+            }
         };
-        self.conclude(&client, results.remove(0), deadline).await
+        self.conclude(&client, result, deadline).await
     }
 
-    /// The payments of one payer execute in order, if all have terms or none.
-    pub async fn send_all(all: Vec<Self>, caller: &Caller) -> Vec<Result<Payment, Problem>> {
+    /// The payments of one payer execute in order, if all have terms or none. Returns the results of
+    /// those that were not simply paid now, each with its index, ascending.
+    pub async fn send_all(all: &[Self], caller: &Caller) -> Vec<(usize, Result<Payment, Problem>)> {
         let (client, deadline) = (&caller.client(), caller.deadline());
-        let (mut drafts, mut instructions) = (Vec::new(), Vec::new());
-        for submission in &all {
+        let (mut drafts, mut instructions) = (Vec::with_capacity(all.len()), Vec::new());
+        for submission in all {
             match &submission.content {
                 Content::Plain(draft) => drafts.push(*draft),
-                Content::WithTerms(instruction) => instructions.push(instruction.clone()),
+                Content::WithTerms(instruction) => instructions.push((**instruction).clone()),
             }
         }
         let mut plain = client.pay(&drafts).await.into_iter();
         let mut with_terms = client.execute_all(&instructions).await.into_iter();
-        let (mut answers, mut open) = (Vec::with_capacity(all.len()), Vec::new());
-        for (index, submission) in all.into_iter().enumerate() {
+        let mut open = Vec::new();
+        for (index, submission) in all.iter().enumerate() {
             let result = match submission.content {
                 Content::Plain(_) => plain.next(),
                 Content::WithTerms(_) => with_terms.next(),
             };
             let result = result.expect("the SDK has a result for each item");
-            match submission.paid_now(&result) {
-                Some(payment) => answers.push(Ok(payment)),
-                None => open.push(async move {
-                    (index, submission.conclude(client, result, deadline).await)
-                }),
+            if paid_now(&result).is_none() {
+                open.push(
+                    async move { (index, submission.conclude(client, result, deadline).await) },
+                );
             }
         }
-        let late = stream::iter(open).buffer_unordered(READS_AT_ONCE_MAX).collect().await;
-        with_inserted(answers, late)
+        let mut others: Vec<_> =
+            stream::iter(open).buffer_unordered(READS_AT_ONCE_MAX).collect().await;
+        others.sort_unstable_by_key(|(index, _)| *index);
+        others
     }
 
-    /// The usual result, which needs no further read.
-    fn paid_now(&self, result: &ItemResult) -> Option<Payment> {
-        let is_new = |it: &&Outcome| it.receipt.code.is_committed() && !it.receipt.replay;
-        result.as_ref().ok().filter(is_new).map(|outcome| self.shown(self.payment().id, outcome))
+    /// Appends the [`Payment`] of a new, committed payment that belongs to no other. Serde would take
+    /// longer for that than three replicas take to execute it.
+    pub fn write_paid(&self, out: &mut Vec<u8>) {
+        let tributary_client::Payment { id, kind, debit, credit, amount, reference, .. } =
+            self.payment();
+        let mut write = |before: &str, text: &[u8]| {
+            out.extend_from_slice(before.as_bytes());
+            out.extend_from_slice(text);
+        };
+        write(
+            r#"{"id":""#,
+            Uuid::from_u128(id.get()).hyphenated().encode_lower(&mut [0; 36]).as_bytes(),
+        );
+        write(r#"","status":"committed","code":"committed","payer":""#, &debit.to_ascii());
+        write(r#"","payee":""#, &credit.to_ascii());
+        write(r#"","amount":""#, itoa::Buffer::new().format(amount.get()).as_bytes());
+        write(r#"","currency":""#, self.currency.as_str().as_bytes());
+        write(r#"","replayed":false,"kind":"#, b"");
+        serde_json::to_writer(&mut *out, kind).expect("memory can be written");
+        out.extend_from_slice(br#","reference":"#);
+        if *reference == Reference::default() {
+            out.extend_from_slice(br#""""#);
+        } else {
+            serde_json::to_writer(&mut *out, &reference.to_string())
+                .expect("memory can be written");
+        }
+        out.push(b'}');
     }
 
     async fn conclude(
@@ -171,8 +208,8 @@ impl Submission {
         result: ItemResult,
         deadline: Instant,
     ) -> Result<Payment, Problem> {
-        if let Some(payment) = self.paid_now(&result) {
-            return Ok(payment);
+        if let Some(outcome) = paid_now(&result) {
+            return Ok(self.shown(self.payment().id, outcome));
         }
         if let Err(ItemError::Unanswered { may_have_executed: false, last, .. }) = &result {
             let code =
@@ -245,24 +282,19 @@ impl Submission {
     }
 }
 
-/// Puts each of `late` at its index among the others.
-pub fn with_inserted<T>(others: Vec<T>, mut late: Vec<(usize, T)>) -> Vec<T> {
-    if late.is_empty() {
-        return others;
-    }
-    late.sort_unstable_by_key(|(index, _)| *index);
-    let (mut all, mut others) = (Vec::with_capacity(others.len() + late.len()), others.into_iter());
-    for (index, item) in late {
-        all.extend(others.by_ref().take(index - all.len()));
-        all.push(item);
-    }
-    all.extend(others);
-    all
+/// The usual result, which needs no further read.
+fn paid_now(result: &ItemResult) -> Option<&Outcome> {
+    result.as_ref().ok().filter(|it| it.receipt.code.is_committed() && !it.receipt.replay)
 }
 
 /// Keeps a caller that repeats too early from piling up requests. Only the chain prevents a second
 /// payment.
-struct Running<'a>(&'a Api, blake3::Hash);
+struct Running<'a> {
+    api: &'a Api,
+    hash: blake3::Hash,
+    /// Of all that ran when this one began.
+    count: usize,
+}
 
 impl<'a> Running<'a> {
     fn begin(api: &'a Api, submission: &Submission) -> Result<Self, Problem> {
@@ -275,16 +307,17 @@ impl<'a> Running<'a> {
             None => hasher.update(b"i").update(&payment.id.to_be_bytes()),
         };
         let hash = hasher.finalize();
-        if !api.running.insert(hash) {
+        let mut running = api.running.lock().unwrap_or_else(PoisonError::into_inner);
+        if !running.insert(hash) {
             return Err(submission.with_url(Code::StillRunning.because("repeat it in a moment")));
         }
-        Ok(Self(api, hash))
+        Ok(Self { api, hash, count: running.len() })
     }
 }
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        self.0.running.remove(&self.1);
+        self.api.running.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.hash);
     }
 }
 
@@ -305,14 +338,32 @@ impl Payment {
 
 #[cfg(test)]
 mod tests {
+    use tributary_client::{
+        AccountClass, AccountId, Amount, AssetId, InstitutionId, Slot, reference_of,
+    };
+
     use super::*;
 
     #[test]
-    fn late_items_get_their_places() {
-        assert_eq!(
-            with_inserted(vec![1, 4, 5], vec![(3, 3), (0, 0), (6, 6), (2, 2)]),
-            [0, 1, 2, 3, 4, 5, 6]
-        );
-        assert_eq!(with_inserted(vec![0, 2], vec![(1, 1)]), [0, 1, 2]);
+    fn a_paid_payment_is_written_as_serde_would_write_it() {
+        let account = |class, name: &str| {
+            AccountId::named(
+                class,
+                InstitutionId::new(1),
+                &name.parse().unwrap(),
+                Slot::new(7).unwrap(),
+            )
+        };
+        let (ann, shop) = (account(AccountClass::User, "ann"), account(AccountClass::Hf, "shop"));
+        let draft = PaymentDraft::between(ann, shop, Amount::new(u128::MAX), AssetId::new(1));
+        let currency = "X-GOLD".parse().unwrap();
+        for reference in [Reference::default(), reference_of("\"a\\"), reference_of("é")] {
+            let (draft, mut written) = (draft.with_reference(reference), Vec::new());
+            let identity = Identity::new(Some(draft.id()), None).unwrap();
+            Submission::plain(draft, currency, identity).write_paid(&mut written);
+            let shown = Payment::new(draft.payment(), currency, OutcomeCode::Committed, None);
+            let expected = serde_json::json!(Payment { replayed: Some(false), ..shown });
+            assert_eq!(serde_json::from_slice::<serde_json::Value>(&written).unwrap(), expected);
+        }
     }
 }

@@ -56,6 +56,12 @@ impl Client {
         route_account(account, &self.known_shape().routes)
     }
 
+    /// The chain that executes a payment, as far as the client knows.
+    #[must_use]
+    pub fn chain_for(&self, payment: &crate::Payment) -> ChainId {
+        self.chain_of(tributary_routing::routing_account(payment.debit, payment.credit))
+    }
+
     /// The user account of this name at the client's institution.
     ///
     /// # Errors

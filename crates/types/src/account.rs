@@ -10,10 +10,12 @@
 //! exist once per chain. Their slot field has the chain number and is not a routing slot. An HF
 //! account and its proxies on all user chains have the same id.
 
+mod text;
+
 use std::fmt;
 use std::str::FromStr;
 
-use bech32::{Bech32m, Hrp};
+use bech32::Bech32m;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use thiserror::Error;
 
@@ -257,11 +259,17 @@ impl AccountId {
     }
 }
 
+impl AccountId {
+    /// Its text, without an allocation.
+    #[must_use]
+    pub fn to_ascii(self) -> [u8; text::BYTES] {
+        text::of(self.0)
+    }
+}
+
 impl fmt::Display for AccountId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = bech32::encode::<Bech32m>(Hrp::parse_unchecked(PREFIX), &self.0.to_be_bytes())
-            .map_err(|_| fmt::Error)?;
-        f.pad(&text)
+        f.pad(str::from_utf8(&self.to_ascii()).map_err(|_| fmt::Error)?)
     }
 }
 

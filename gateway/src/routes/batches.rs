@@ -19,9 +19,14 @@ use crate::limits::{BATCH_PAYMENTS_MAX, READS_AT_ONCE_MAX};
 use crate::payment::Payment;
 use crate::problem::{Document, Problem, unanswered};
 use crate::room::Place;
-use crate::submit::{Submission, with_inserted};
+use crate::submit::Submission;
 
-#[derive(Serialize, ToSchema)]
+/// A larger batch gets all its memory at once, which saves copies.
+const SMALL_BATCH: usize = 1_024;
+const RESULT_BYTES_USUAL: usize = 320;
+
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "it only describes the reply")]
 pub struct BatchResults {
     /// In the order of the request.
     results: Vec<BatchResult>,
@@ -55,44 +60,80 @@ pub async fn create(caller: Caller, key: KeyHeader, body: JsonBody) -> Result<Re
         return Err(Code::InvalidRequest.because(rule).at(format!("[{index}].idempotency_key")));
     }
     let (submissions, problems) = prepare(payments, &caller).await?;
-    let results = with_inserted(Submission::send_all(submissions, &caller).await, problems);
-    let results = results.into_iter().map(|result| match result {
-        Ok(it) => {
-            BatchResult { status: it.http_status().as_u16(), payment: Some(it), problem: None }
-        }
-        Err(it) => BatchResult { status: it.0.kind.status, payment: None, problem: Some(it) },
-    });
-    let json = serde_json::to_vec(&BatchResults { results: results.collect() });
-    let reply = Reply { json: json.expect("no map has other keys than text"), _room: caller.room };
+    let others = Submission::send_all(&submissions, &caller).await;
+    let reply = Reply { json: results(&submissions, others, problems), _room: caller.room };
     let headers = [(header::CONTENT_TYPE, "application/json")];
     Ok((StatusCode::MULTI_STATUS, headers, Bytes::from_owner(reply)).into_response())
 }
 
-type Problems = Vec<(usize, Result<Payment, Problem>)>;
+/// Each with its index, ascending.
+type Indexed<T> = Vec<(usize, T)>;
+
+/// [`BatchResults`] as JSON. `others` count only the submissions, and `problems` all payments.
+fn results(
+    submissions: &[Submission],
+    others: Indexed<Result<Payment, Problem>>,
+    problems: Indexed<Problem>,
+) -> Vec<u8> {
+    let count = submissions.len() + problems.len();
+    let mut json = Vec::with_capacity(count * RESULT_BYTES_USUAL);
+    let (mut others, mut problems) =
+        (others.into_iter().peekable(), problems.into_iter().peekable());
+    let mut submitted = 0;
+    json.extend_from_slice(br#"{"results":["#);
+    for index in 0..count {
+        if index > 0 {
+            json.push(b',');
+        }
+        if let Some((_, problem)) = problems.next_if(|it| it.0 == index) {
+            write_result(Err(problem), &mut json);
+            continue;
+        }
+        if let Some((_, result)) = others.next_if(|it| it.0 == submitted) {
+            write_result(result, &mut json);
+        } else {
+            json.extend_from_slice(br#"{"status":201,"payment":"#);
+            submissions[submitted].write_paid(&mut json);
+            json.push(b'}');
+        }
+        submitted += 1;
+    }
+    json.extend_from_slice(b"]}");
+    json
+}
+
+fn write_result(result: Result<Payment, Problem>, json: &mut Vec<u8>) {
+    let result = match result {
+        Ok(it) => {
+            BatchResult { status: it.http_status().as_u16(), payment: Some(it), problem: None }
+        }
+        Err(it) => BatchResult { status: it.0.kind.status, payment: None, problem: Some(it) },
+    };
+    serde_json::to_writer(json, &result).expect("no map has other keys than text");
+}
 
 /// Finds all accounts. If the cluster does not tell one, nothing is submitted: a payer's later
 /// payments would overtake that one.
 async fn prepare(
     payments: Vec<NewPayment>,
     caller: &Caller,
-) -> Result<(Vec<Submission>, Problems), Problem> {
+) -> Result<(Vec<Submission>, Indexed<Problem>), Problem> {
+    let (mut submissions, mut problems) = (Vec::with_capacity(payments.len()), Vec::new());
+    let mut add = |result| match result {
+        Ok(submission) => submissions.push(submission),
+        Err(problem) => problems.push((submissions.len() + problems.len(), problem)),
+    };
     // Mostly the gateway knows all names, and then nothing needs to wait.
-    let mut ready = Vec::with_capacity(payments.len());
-    ready.extend(payments.iter().map_while(|it| it.prepare(caller).now_or_never()));
-    let each: Vec<_> =
-        payments[ready.len()..].iter().map(|it| Box::pin(it.prepare(caller))).collect();
-    let rest = stream::iter(each).buffered(READS_AT_ONCE_MAX).collect::<Vec<_>>();
+    let known = payments.iter().map_while(|it| it.prepare(caller).now_or_never().map(&mut add));
+    let rest: Vec<_> =
+        payments[known.count()..].iter().map(|it| Box::pin(it.prepare(caller))).collect();
+    let rest = stream::iter(rest).buffered(READS_AT_ONCE_MAX).collect::<Vec<_>>();
     let rest = timeout_at(caller.deadline(), rest).await;
-    ready.extend(rest.map_err(|late| unanswered(Code::NoAnswer, &late))?);
-    let (mut submissions, mut problems) = (Vec::with_capacity(ready.len()), Vec::new());
-    for (index, result) in ready.into_iter().enumerate() {
-        match result {
-            Ok(submission) => submissions.push(submission),
-            Err(problem) if problem.0.kind.status >= 500 => return Err(problem),
-            Err(problem) => problems.push((index, Err(problem))),
-        }
+    rest.map_err(|late| unanswered(Code::NoAnswer, &late))?.into_iter().for_each(add);
+    match problems.iter().position(|(_, problem)| problem.0.kind.status >= 500) {
+        Some(index) => Err(problems.swap_remove(index).1),
+        None => Ok((submissions, problems)),
     }
-    Ok((submissions, problems))
 }
 
 /// Counts as under way until the caller has read it.
@@ -126,6 +167,9 @@ impl<'de> Visitor<'de> for Batch {
                 return Err(A::Error::custom(format!(
                     "a batch has at most {BATCH_PAYMENTS_MAX} payments"
                 )));
+            }
+            if self.0.len() == SMALL_BATCH {
+                self.0.reserve(BATCH_PAYMENTS_MAX - SMALL_BATCH);
             }
             self.0.push(payment);
         }

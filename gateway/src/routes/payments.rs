@@ -4,7 +4,7 @@ use axum::response::Response;
 use serde::Deserialize;
 use tributary_client::{
     AccountClass, AccountId, Amount, AssetCode, AssetId, PaymentDraft, PaymentId, PaymentKind,
-    Reference, reference_of,
+    Reference, new_payment_id, reference_of,
 };
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
@@ -61,7 +61,7 @@ pub struct NewPayment {
     pub idempotency_key: Option<Text>,
     /// For an account with an owner: Ed25519 over the dry run's `signing_hash`, in hexadecimal.
     #[schema(value_type = Option<String>)]
-    owner_signature: Option<Signature>,
+    owner_signature: Option<Box<Signature>>,
 }
 
 #[derive(ToSchema)]
@@ -131,9 +131,20 @@ impl NewPayment {
             Kind::Issue => PaymentKind::Issue,
             Kind::Redeem => PaymentKind::Redeem,
         };
-        let draft = PaymentDraft::new(kind, payer, payee, self.amount, asset);
-        let draft = draft.with_reference(reference(self.reference.as_ref()));
-        Submission::plain(draft, self.currency, identity).signed(self.owner_signature)
+        let draft = PaymentDraft::from(tributary_client::Payment {
+            id: self.id.unwrap_or_else(new_payment_id),
+            kind,
+            debit: payer,
+            credit: payee,
+            amount: self.amount,
+            asset,
+            reference: reference(self.reference.as_ref()),
+        });
+        let submission = Submission::plain(draft, self.currency, identity);
+        match &self.owner_signature {
+            Some(signature) => submission.signed(Some(**signature)),
+            None => Ok(submission),
+        }
     }
 
     fn scope(&self) -> Scope {

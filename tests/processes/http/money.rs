@@ -1,5 +1,6 @@
 //! Each way in which money moves, and the lists that show it.
 
+use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tributary_client::{Hash, PaymentId, SigningKey, TimeMs, new_payment_id};
 
@@ -213,4 +214,32 @@ fn pages_have_each_payment_once_while_new_ones_come_and_the_payer_moves() {
     let foreign =
         api.get("/v1/payments?merchant=shop&limit=1").field("next").replace("shop", "platform");
     assert!(!api.get(&foreign).text.contains("amount"));
+}
+
+#[test]
+fn payments_that_are_joined_under_load_each_get_their_own_outcome() {
+    let (api, cluster) = market();
+    api.pay("first", &payment(1)).is(201, &json!({}));
+    // While the node stands, the requests pile up at the gateway.
+    cluster.signal("shard-1", Signal::SIGSTOP);
+    let pay = |number: u64| {
+        let (key, id) = match number % 2 {
+            0 => (number.to_string(), None),
+            _ => (String::new(), Some(new_payment_id())),
+        };
+        let amount = if number.is_multiple_of(5) { 0 } else { number };
+        let reply = api.pay(&key, &with(payment(amount), &json!({"id": id})));
+        match amount {
+            0 => reply.has_problem(402, "amount_zero"),
+            _ => reply.is(201, &json!({"amount": amount.to_string(), "replayed": false})),
+        }
+    };
+    std::thread::scope(|scope| {
+        (0..100).for_each(|number| drop(scope.spawn(move || pay(number))));
+        let hurried = [("idempotency-key", "hurried"), ("prefer", "wait=1")];
+        api.send("POST", "/v1/payments", &hurried, &payment(0).to_string())
+            .has_problem(504, "no_answer");
+        cluster.signal("shard-1", Signal::SIGCONT);
+    });
+    api.ann_has(9_999 - 4_000);
 }

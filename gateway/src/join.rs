@@ -1,0 +1,76 @@
+//! Under load, single payments of different requests go to the router together.
+//!
+//! That takes a third of the CPU. They get their results together too, so only payments of one chain
+//! are joined: a chain that stands holds up no other.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tributary_client::{ChainId, Client, Instruction, ItemError, ItemResult, PaymentDraft};
+
+use crate::limits::JOIN_TIME;
+
+/// The payments that wait for others.
+pub struct Joiner<T>(Arc<Mutex<Groups<T>>>);
+
+/// By chain, and by how long their callers wait.
+type Groups<T> = HashMap<(ChainId, Duration), Group<T>>;
+type Group<T> = (Vec<T>, Vec<oneshot::Sender<ItemResult>>);
+
+pub trait Item: Sized + Send + Sync + 'static {
+    fn submit(client: &Client, all: &[Self]) -> impl Future<Output = Vec<ItemResult>> + Send;
+}
+
+impl Item for PaymentDraft {
+    async fn submit(client: &Client, all: &[Self]) -> Vec<ItemResult> {
+        client.pay(all).await
+    }
+}
+
+impl Item for Instruction {
+    async fn submit(client: &Client, all: &[Self]) -> Vec<ItemResult> {
+        client.execute_all(all).await
+    }
+}
+
+impl<T> Default for Joiner<T> {
+    fn default() -> Self {
+        Self(Arc::default())
+    }
+}
+
+impl<T: Item> Joiner<T> {
+    /// A task of its own submits the group, because any of the requests can be dropped.
+    pub fn submit(
+        &self,
+        client: &Client,
+        chain: ChainId,
+        item: T,
+    ) -> impl Future<Output = ItemResult> + use<T> {
+        let (key, (sender, result)) = ((chain, client.deadline()), oneshot::channel());
+        let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (items, senders) = groups.entry(key).or_insert_with(|| {
+            let (groups, client) = (Arc::clone(&self.0), client.clone());
+            tokio::spawn(async move {
+                tokio::time::sleep(JOIN_TIME).await;
+                let group = groups.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
+                let (items, senders) = group.unwrap_or_default();
+                for (sender, result) in senders.into_iter().zip(T::submit(&client, &items).await) {
+                    // The caller may have left.
+                    _ = sender.send(result);
+                }
+            });
+            Group::default()
+        });
+        items.push(item);
+        senders.push(sender);
+        async {
+            result.await.unwrap_or_else(|_| {
+                let last = "the gateway stops".to_owned();
+                Err(ItemError::Unanswered { attempts: 1, last, may_have_executed: true })
+            })
+        }
+    }
+}
