@@ -18,7 +18,7 @@ pub struct Goal {
     pub yardstick: Option<&'static str>,
 }
 
-const ROW_COUNT: usize = 35;
+const ROW_COUNT: usize = 36;
 
 /// All goals, in the order of the table.
 pub const GOALS: [Goal; ROW_COUNT] = [
@@ -98,7 +98,14 @@ pub const GOALS: [Goal; ROW_COUNT] = [
     more("move.rate", "half rate while slots move", "%", |_| Some(90.0), |_| None),
     more("add", "4 chains beside 3, each at a CPU limit", "×", |_| Some(1.0), |_| Some(4.0 / 3.0)),
     more("http.batch", "batches by HTTP, of the SDK", "%", |_| Some(50.0), |_| None),
-    more("http.single", "single payments by HTTP, of the SDK", "%", |_| Some(50.0), |_| None),
+    more(
+        "http.single",
+        "single payments by HTTP, of the SDK; 1,000 connections",
+        "%",
+        |_| Some(50.0),
+        |_| None,
+    ),
+    more("http.shared", "the same, of the SDK on 2 connections", "%", |_| None, |_| Some(50.0)),
     less("http.idle", "what HTTP adds on an idle cluster, p50", "ms", |_| Some(0.3), |_| None),
     more("chains.1", "payments, 1 chain", "/s", |_| None, |_| None),
     more("chains.2", "payments, 2 chains", "/s", |_| None, |_| None),

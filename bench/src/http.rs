@@ -21,7 +21,10 @@ const ACCOUNTS: usize = 100_000;
 const WARM_UP_SECONDS: u64 = 4;
 const WARM_UPS_MAX: usize = 10;
 
-/// Payments in a request, and requests under way.
+/// Unlike HTTP/1.1, the SDK can send many requests at once on one connection, as in row 4.
+const FEW_CONNECTIONS: usize = 2;
+
+/// Payments in a request, and connections, each with one request under way.
 type Work = (usize, usize);
 const BATCHES: Work = (8_192, 4);
 const SINGLES: Work = (1, 1_000);
@@ -46,7 +49,7 @@ pub fn without_wrk(_: &Workbench) -> Option<String> {
 
 pub fn measure(bench: &mut Workbench) -> Result<()> {
     let mut prepared = bench.new_cluster(CANONICAL)?;
-    let warm_up = load(bench, BATCHES, "http: first load");
+    let warm_up = load(bench, BATCHES, FEW_CONNECTIONS, "http: first load");
     bench.run_load(&mut prepared, &warm_up)?;
     let gateway = Gateway::start(&prepared)?;
     let (mut named, warm_up) = (0.0, Load { seconds: WARM_UP_SECONDS, ..warm_up });
@@ -56,19 +59,31 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
         }
     }
     for (key, work) in [("http.batch", BATCHES), ("http.single", SINGLES), ("http.idle", IDLE)] {
-        let (mut values, mut notes) = (Vec::new(), Vec::new());
+        let (mut own, mut shared) = (Vec::new(), Vec::new());
         for turn in 1..=TURNS {
-            let load = load(bench, work, &format!("{key}: the SDK, turn {turn}"));
-            let sdk = bench.run_load(&mut prepared, &load)?;
-            let sdk = Turn { rate: sdk.rate(), p50_ms: sdk.number("/latency_ms/p50") };
-            let http = gateway.load(&prepared, &load, work)?;
-            let (value, note) = compared(work, http, sdk);
-            values.push(value);
-            notes.push(note);
+            let title = format!("{key}: the SDK, turn {turn}");
+            let same = load(bench, work, work.1, &title);
+            let sdk = sdk_turn(bench, &mut prepared, &same)?;
+            let http = gateway.load(&prepared, &same, work)?;
+            own.push(compared(work, http, sdk));
+            if work == SINGLES {
+                let few = load(bench, work, FEW_CONNECTIONS, &format!("{title}, few connections"));
+                shared.push(compared(work, http, sdk_turn(bench, &mut prepared, &few)?));
+            }
         }
-        bench.figures.set(key, median(values), notes.join("; "));
+        for (key, turns) in [(key, own), ("http.shared", shared)] {
+            let (values, notes): (Vec<_>, Vec<_>) = turns.into_iter().unzip();
+            if !values.is_empty() {
+                bench.figures.set(key, median(values), notes.join("; "));
+            }
+        }
     }
     Ok(())
+}
+
+fn sdk_turn(bench: &mut Workbench, prepared: &mut Prepared, load: &Load) -> Result<Turn> {
+    let measured = bench.run_load(prepared, load)?;
+    Ok(Turn { rate: measured.rate(), p50_ms: measured.number("/latency_ms/p50") })
 }
 
 fn compared(work: Work, http: Turn, sdk: Turn) -> (f64, String) {
@@ -79,8 +94,8 @@ fn compared(work: Work, http: Turn, sdk: Turn) -> (f64, String) {
     }
 }
 
-fn load(bench: &Workbench, (size, at_once): Work, title: &str) -> Load {
-    let [size, in_flight, connections] = [size, at_once, at_once.min(2)].map(|it| it.to_string());
+fn load(bench: &Workbench, (size, at_once): Work, connections: usize, title: &str) -> Load {
+    let [size, in_flight, connections] = [size, at_once, connections].map(|it| it.to_string());
     let arguments =
         ["--max", "--batch", &size, "--in-flight", &in_flight, "--connections", &connections];
     let load = bench.load(title, &arguments);

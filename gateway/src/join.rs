@@ -1,7 +1,7 @@
 //! Under load, single payments of different requests go to the router together.
 //!
-//! That takes a third of the CPU. They get their results together too, so only payments of one chain
-//! are joined: a chain that stands holds up no other.
+//! A batch costs the cluster a millisecond of CPU, whatever it contains. They get their results together
+//! too, so only payments of one chain are joined: a chain that stands holds up no other.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tributary_client::{ChainId, Client, Instruction, ItemError, ItemResult, PaymentDraft};
 
-use crate::limits::JOIN_TIME;
+use crate::limits::{JOIN_TIME_EACH, JOIN_TIME_MAX};
 
 /// The payments that wait for others.
 pub struct Joiner<T>(Arc<Mutex<Groups<T>>>);
@@ -48,13 +48,14 @@ impl<T: Item> Joiner<T> {
         client: &Client,
         chain: ChainId,
         item: T,
+        under_way: usize,
     ) -> impl Future<Output = ItemResult> + use<T> {
         let (key, (sender, result)) = ((chain, client.deadline()), oneshot::channel());
         let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (items, senders) = groups.entry(key).or_insert_with(|| {
             let (groups, client) = (Arc::clone(&self.0), client.clone());
             tokio::spawn(async move {
-                tokio::time::sleep(JOIN_TIME).await;
+                tokio::time::sleep(join_time(under_way)).await;
                 let group = groups.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
                 let (items, senders) = group.unwrap_or_default();
                 for (sender, result) in senders.into_iter().zip(T::submit(&client, &items).await) {
@@ -73,4 +74,8 @@ impl<T: Item> Joiner<T> {
             })
         }
     }
+}
+
+fn join_time(under_way: usize) -> Duration {
+    JOIN_TIME_EACH.saturating_mul(u32::try_from(under_way).unwrap_or(u32::MAX)).min(JOIN_TIME_MAX)
 }

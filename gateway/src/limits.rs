@@ -27,9 +27,10 @@ pub const WAIT_MAX: Duration = Duration::from_secs(60);
 /// A stopping gateway waits this long for requests under way.
 pub const STOP_WAIT_MAX: Duration = Duration::from_secs(15);
 
-/// With more single payments under way, each waits [`JOIN_TIME`] for others.
+/// With more single payments under way, a payment waits for others: a little for each of them.
 pub const JOIN_ABOVE: usize = 32;
-pub const JOIN_TIME: Duration = Duration::from_millis(1);
+pub const JOIN_TIME_EACH: Duration = Duration::from_micros(50);
+pub const JOIN_TIME_MAX: Duration = Duration::from_millis(20);
 
 pub const PAGE_ENTRIES_DEFAULT: usize = 100;
 pub const PAGE_ENTRIES_MAX: usize = 1_000;

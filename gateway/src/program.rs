@@ -10,7 +10,7 @@ use tributary_service::args::exit;
 use tributary_service::observe::Observer;
 use tributary_service::settings::Settings as _;
 use tributary_service::shutdown::stop_signal;
-use tributary_service::{ServiceArgs, Supervisor, runtime, settings, telemetry};
+use tributary_service::{ServiceArgs, Supervisor, settings, telemetry};
 
 use crate::server::Gateway;
 use crate::settings::GatewaySettings;
@@ -42,7 +42,8 @@ fn run(settings: &GatewaySettings, only_check: bool) -> Result<()> {
     if only_check {
         return Ok(());
     }
-    runtime::builder().build()?.block_on(async {
+    // A thread for each core: unlike a node, a gateway does all its work on these threads.
+    tokio::runtime::Runtime::new()?.block_on(async {
         let mut stop = std::pin::pin!(async {
             match stop_signal().await {
                 Ok(signal) => tracing::info!(signal, "stopping"),

@@ -127,9 +127,11 @@ impl Submission {
         let (client, deadline) = (caller.client(), caller.deadline());
         let chain = (running.count > JOIN_ABOVE).then(|| client.chain_for(self.payment()));
         let result = match (&self.content, chain) {
-            (Content::Plain(draft), Some(chain)) => api.plain.submit(&client, chain, *draft).await,
+            (Content::Plain(draft), Some(chain)) => {
+                api.plain.submit(&client, chain, *draft, running.count).await
+            }
             (Content::WithTerms(it), Some(chain)) if it.terms().purpose == Purpose::Plain => {
-                api.keyed.submit(&client, chain, (**it).clone()).await
+                api.keyed.submit(&client, chain, (**it).clone(), running.count).await
             }
             (Content::Plain(draft), _) => {
                 Box::pin(client.pay(std::slice::from_ref(draft))).await.remove(0)
