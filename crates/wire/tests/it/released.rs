@@ -67,6 +67,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("Action", "change_validators", "needs rules version 7; `ProvePayment` refuses it"),
     ("Query", "Validators", NEW_REQUEST),
     ("AnswerValue", "Validators", NEW_REPLY),
+    ("Query", "Events", NEW_REQUEST),
+    ("AnswerValue", "Events", NEW_REPLY),
     ("AnswerValue", "ShapeProof", NEW_REPLY),
     ("AnswerValue", "Withheld", "answers the new request `Outcome` only"),
     ("OutcomeCode", "held", OF_TERMS),
