@@ -1,7 +1,7 @@
 //! Under load, single payments of different requests go to the router together.
 //!
-//! A batch costs the cluster a millisecond of CPU, whatever it contains. They get their results together
-//! too, so only payments of one chain are joined: a chain that stands holds up no other.
+//! A batch costs the cluster a millisecond of CPU, whatever it contains. Joined payments get their
+//! results together, so only those of one chain are joined: a chain that stands holds up no other.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -175,8 +175,8 @@ impl Submission {
         others
     }
 
-    /// Appends the [`Payment`] of a new, committed payment that belongs to no other. Serde would take
-    /// longer for that than three replicas take to execute it.
+    /// Appends the [`Payment`] of a new, committed payment that belongs to no other. It is the
+    /// usual result in a batch, and this saves building and escaping it.
     pub fn write_paid(&self, out: &mut Vec<u8>) {
         let tributary_client::Payment { id, kind, debit, credit, amount, reference, .. } =
             self.payment();

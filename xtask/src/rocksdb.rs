@@ -199,8 +199,8 @@ fn compile(sources: &Path, lz4: &Path, scratch: &Path) -> Result<()> {
     command::run(archive.args(units.iter().map(|(unit, _)| unit.with_extension("o"))))
 }
 
-/// Nodes store few, large values. So RocksDB's time goes to the folders that work on each byte, and
-/// the others are compiled with the level that takes a third less time.
+/// Nodes store few, large values. So the folders that work on each byte are optimized more than
+/// the others, which shortens the first build.
 fn optimization(source: &str) -> &'static str {
     match top_folder(source) {
         "cache" | "memory" | "memtable" | "table" | "util" => "-O2",
