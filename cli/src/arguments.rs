@@ -25,6 +25,7 @@ use crate::commands::users::AccountArguments;
 use crate::deploy::DeployCommand;
 use crate::output::Format;
 use crate::run::Role;
+use crate::status::StatusArguments;
 use tributary_import::plan::Opening;
 
 /// Tributary: payments over parallel chains, settled into one balance.
@@ -94,6 +95,11 @@ pub enum UserCommand {
     /// Set up a cluster on several machines. --cluster is /etc/tributary by default.
     #[command(subcommand)]
     Deploy(DeployCommand),
+    /// Show every process and chain, and what is wrong. It takes two seconds at most.
+    ///
+    /// --cluster is /etc/tributary by default. Exit code 0: there are at most warnings. 1: a chain
+    /// does not commit, or a process is not ready or does not answer.
+    Status(StatusArguments),
     /// Issue a certificate for a merchant, auditor or front-end; or revoke one.
     #[command(alias = "certificate")]
     Certificates(CertificatesArguments),

@@ -31,7 +31,7 @@ pub fn report(error: &anyhow::Error) -> ExitCode {
     }
     tell(&format!("error: {error:#}"));
     if is_unanswered(error) && !error.is::<ConnectError>() {
-        tell("`tributary cluster status` shows which processes are not ready.");
+        tell("`tributary status` shows which processes are not ready.");
     }
     match error {
         _ if error.is::<WrongUsage>() => ExitCode::from(USAGE),

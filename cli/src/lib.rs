@@ -20,6 +20,7 @@ mod output;
 mod run;
 mod sample;
 mod signals;
+mod status;
 mod times;
 
 use std::io::{self, IsTerminal as _, Write as _};
@@ -48,6 +49,7 @@ pub mod fuzzing {
 /// Runs the command in the process's arguments.
 #[must_use]
 pub fn main() -> ExitCode {
+    tributary_service::status::set_version(env!("TRIBUTARY_VERSION"));
     let Arguments { cluster, output, command } =
         Arguments::read(old_names::expand(std::env::args_os()))
             .unwrap_or_else(|error| error.exit());
@@ -67,7 +69,9 @@ pub fn main() -> ExitCode {
 }
 
 fn run_user_command(cluster: Option<PathBuf>, format: Format, command: UserCommand) -> ExitCode {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info"));
+    // `status` reports by itself which processes are out of reach.
+    let level = if matches!(command, UserCommand::Status(_)) { "error" } else { "info" };
+    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(level));
     tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(io::stderr)
@@ -90,6 +94,7 @@ async fn execute(
     match command {
         UserCommand::Cluster(command) => cluster::run(command, cluster, format).await?,
         UserCommand::Deploy(it) => deploy::run(cluster, it, format).await?,
+        UserCommand::Status(it) => return status::run(&deploy::layout(cluster), &it, format).await,
         UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,
         UserCommand::Api(ApiCommand::Keys { command }) => {
             api::keys(&root(), command, format).await?

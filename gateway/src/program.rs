@@ -18,6 +18,10 @@ use crate::tls::Tls;
 
 /// How often a starting gateway says that no router answers.
 const CONNECT_REPORT_INTERVAL: Duration = Duration::from_secs(5);
+const METRICS: &[(&str, &str)] = &[
+    ("tributary_gateway_request_seconds", "From the arrival of a request to its reply."),
+    ("tributary_gateway_webhook_attempts_total", "Attempts to deliver a webhook."),
+];
 
 /// Runs the gateway of a configuration file until a signal stops it.
 #[must_use]
@@ -58,7 +62,8 @@ fn run(settings: &GatewaySettings, only_check: bool) -> Result<()> {
         let metrics = settings.http.map(|_| telemetry::install_metrics()).transpose()?;
         let gateway = Gateway::bind(client, settings).await?;
         if let Some(address) = settings.http {
-            let observer = Observer::bind(address).await?;
+            telemetry::describe_metrics(METRICS);
+            let observer = Observer::bind(address).await?.named("gateway", "gateway");
             supervisor.task("http", observer.serve(Arc::new(Vec::new), metrics));
         }
         tracing::info!("listening at {}", gateway.url());

@@ -20,6 +20,9 @@ const ATTEMPT_MS_MAX: u64 = 4_000;
 /// How long a request to the leader is retried, in ms: longer than an election takes.
 const LEADER_TIMEOUT_MS: u64 = 10_000;
 
+/// What errors say of a chain without an answer.
+pub const SILENT: &str = "does not answer";
+
 /// The replicas of one chain. All channels that start or end at the chain share it.
 #[derive(Debug)]
 pub struct ChainClient {
@@ -33,7 +36,7 @@ pub struct ChainClient {
 /// Why a request has no answer.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum AskError {
-    #[error("chain {chain} does not answer: {last}")]
+    #[error("chain {chain} {SILENT}: {last}")]
     Silent {
         chain: ChainId,
         /// The error of the last attempt.
@@ -139,7 +142,7 @@ impl ChainClient {
         match timeout_at(deadline, link.request(payload)).await {
             Ok(Ok(bytes)) => decode(&bytes).map_err(|error| error.to_string()),
             Ok(Err(error)) => Err(error.to_string()),
-            Err(_) => Err(format!("{} did not answer in time", link.address())),
+            Err(_) => Err(format!("{} did not answer in time", link.name())),
         }
     }
 

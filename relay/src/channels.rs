@@ -87,7 +87,7 @@ impl Channels {
             if named.iter().chain(self.chains.keys()).any(|id| !self.decided.contains(id)) {
                 match self.added_chains().await {
                     Ok(added) => added.into_iter().for_each(|chain| self.update(chain)),
-                    Err(reason) => log.warn("added chains", &reason),
+                    Err(reason) => log.problem("added chains", &reason),
                 }
                 self.publish();
             }

@@ -1,24 +1,26 @@
 //! The state of the channels: metrics, the age alarm and readiness.
-//!
-//! | metric | kind | meaning |
-//! | --- | --- | --- |
-//! | `tributary_relay_channel_age_seconds` | gauge | age of the oldest undelivered message |
-//! | `tributary_relay_age_alarms_total` | counter | checks that found a message too old |
-//! | `tributary_relay_deliveries_total` | counter | deliveries that the destination accepted |
-//! | `tributary_relay_messages_total` | counter | messages in them |
-//! | `tributary_relay_failures_total` | counter | failed attempts, for any reason |
-//! | `tributary_relay_unverified_total` | counter | deliveries signed by unknown validators |
-//!
-//! All have the labels `source` and `destination`.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use metrics::{Counter, Gauge, counter, gauge};
 use tributary_chain::Delivery;
 use tributary_decisions::relay::cursor::{Cursor, OldestUndelivered};
-use tributary_transport::RefusalLog;
+use tributary_service::wall_clock;
+use tributary_transport::{Outage, RefusalLog};
 use tributary_types::{ChainId, TimeMs};
+
+use crate::chain_client::SILENT;
+
+/// Every metric, with its meaning. All have the labels `source` and `destination`.
+pub const HELP: &[(&str, &str)] = &[
+    ("tributary_relay_channel_age_seconds", "Age of the oldest undelivered message."),
+    ("tributary_relay_age_alarms_total", "Checks that found a message too old or a chain silent."),
+    ("tributary_relay_deliveries_total", "Deliveries that the destination accepted."),
+    ("tributary_relay_messages_total", "Messages in accepted deliveries."),
+    ("tributary_relay_failures_total", "Failed attempts, for any reason."),
+    ("tributary_relay_unverified_total", "Deliveries signed by unknown validators."),
+];
 
 /// Interval between two checks of the ages, in ms.
 const AGE_CHECK_INTERVAL_MS: u64 = 500;
@@ -40,6 +42,8 @@ pub struct ChannelHealth {
     failures: Counter,
     unverified: Counter,
     log: RefusalLog,
+    alarm: Outage,
+    started: Instant,
 }
 
 struct State {
@@ -68,12 +72,18 @@ impl ChannelHealth {
             failures: counter!("tributary_relay_failures_total", &labels),
             unverified: counter!("tributary_relay_unverified_total", &labels),
             log: RefusalLog::default(),
+            alarm: Outage::default(),
+            started: Instant::now(),
         }
     }
 
+    /// Silence is logged by the links, and by the alarm if it lasts.
     pub fn failed(&self, reason: &str) {
         self.failures.increment(1);
-        self.log.warn(&self.name(), reason);
+        match reason.contains(SILENT) {
+            true => tracing::debug!("{}: {reason}", self.name()),
+            false => self.log.problem(&self.name(), reason),
+        }
     }
 
     pub fn source_answered(&self) {
@@ -116,17 +126,31 @@ impl ChannelHealth {
         is_silent.then(|| format!("chain {} does not answer", self.destination))
     }
 
-    fn check_age(&self, now: TimeMs, age_alarm_ms: u64) {
-        let age_ms = self.state().oldest.age_ms(now);
+    /// A relay learns of messages only while both chains answer. So silence raises the alarm too.
+    fn check_age(&self, (time, now): (TimeMs, Instant), age_alarm_ms: u64) {
+        let age_ms = self.state().oldest.age_ms(time);
         self.age.set(Duration::from_millis(age_ms).as_secs_f64());
-        if age_ms > age_alarm_ms {
-            self.alarms.increment(1);
-            self.log.warn(&self.name(), "a message waits longer than the age alarm allows");
+        let has_started = now.duration_since(self.started) > Duration::from_millis(SILENCE_MS_MAX);
+        let silence = self.missing(now).filter(|_| has_started);
+        let too_old = || format!("a message has waited for more than {age_alarm_ms} ms");
+        let Some(reason) = silence.or_else(|| (age_ms > age_alarm_ms).then(too_old)) else {
+            if let Some(seconds) = self.alarm.ends(now) {
+                tracing::info!("{} is on time again after {seconds} s", self.name());
+            }
+            return;
+        };
+        self.alarms.increment(1);
+        if let Some(seconds) = self.alarm.fails(&reason, now) {
+            let (name, next) = (self.name(), "`tributary status` shows whether both commit");
+            match seconds {
+                0 => tracing::warn!("{name} is late: {reason}. {next}"),
+                _ => tracing::warn!("{name} has been late for {seconds} s: {reason}. {next}"),
+            }
         }
     }
 
     fn name(&self) -> String {
-        format!("channel {} to {}", self.source, self.destination)
+        format!("the channel from chain {} to chain {}", self.source, self.destination)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -149,10 +173,29 @@ pub async fn watch(channels: WatchedChannels, age_alarm_ms: u64) {
     let mut interval = tokio::time::interval(Duration::from_millis(AGE_CHECK_INTERVAL_MS));
     loop {
         interval.tick().await;
-        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let now = TimeMs::new(u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX));
+        let now = (wall_clock(), Instant::now());
         for channel in channels.borrow().iter() {
             channel.check_age(now, age_alarm_ms);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_silent_destination_raises_the_alarm_without_a_message() {
+        let health = ChannelHealth::new(ChainId::new(1), ChainId::new(4));
+        let is_alarmed_after = |ms| {
+            let now = health.started + Duration::from_millis(ms);
+            health.state().source_answered = Some(now);
+            health.check_age((TimeMs::new(ms), now), 5_000);
+            health.alarm.ends(now).is_some()
+        };
+        assert!(!is_alarmed_after(1_000));
+        assert!(is_alarmed_after(SILENCE_MS_MAX + 1));
+        health.state().destination_answered = Some(health.started + Duration::from_secs(10));
+        assert!(!is_alarmed_after(SILENCE_MS_MAX + 1));
     }
 }

@@ -30,13 +30,18 @@ fn run(arguments: &ServiceArgs) -> Result<(), Box<dyn std::error::Error>> {
 
 async fn serve(loaded: &LoadedConfig) -> Result<(), Box<dyn std::error::Error>> {
     let metrics = telemetry::install_metrics()?;
-    let observer = Observer::bind(loaded.entry.http).await?;
+    telemetry::describe_metrics(health::HELP);
+    let observer = Observer::bind(loaded.entry.http).await?.named("relay", &loaded.config.name);
     let (supervisor, mut failures) = Supervisor::new();
     let relay = Relay::start(loaded, &supervisor)?;
     let channels = relay.channels().clone();
     let readiness = Arc::new(move || health::missing(&channels.borrow()));
     let revocations = relay.revocations().clone();
     let observer = observer.with_revocations(move || revocations.to_text());
+    let endpoint = relay.endpoint.clone();
+    let observer = observer.with_details(move |status| {
+        status.certificate_ends_ms = Some(endpoint.certificate_ends_ms());
+    });
     supervisor.task("http", observer.serve(readiness, Some(metrics)));
     tokio::select! {
         signal = stop_signal() => {

@@ -75,7 +75,7 @@ impl LoadedConfig {
 /// A running relay. Its tasks end with the runtime.
 pub struct Relay {
     channels: WatchedChannels,
-    endpoint: Endpoint,
+    pub(crate) endpoint: Endpoint,
 }
 
 impl Relay {

@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
+use tributary_transport::PeerLink;
 use tributary_wire::query::{Answer, AnswerValue};
 
 use crate::chain_client::ChainClient;
@@ -122,7 +123,11 @@ impl StatusPoller {
 
 fn set_leader(chain: &ChainClient, leader: Option<u16>) {
     if chain.leader() != leader {
-        tracing::info!(chain = %chain.id(), validator = ?leader, "leader changed");
+        let (id, replicas) = (chain.id(), chain.replicas());
+        match leader.and_then(|leader| replicas.borrow().get(&leader).map(PeerLink::name)) {
+            Some(name) => tracing::info!("{name} leads chain {id}"),
+            None => tracing::info!("chain {id} has no known leader"),
+        }
         metric::leader_changed(chain.id());
         chain.set_leader(leader);
     }

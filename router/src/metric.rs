@@ -1,22 +1,4 @@
 //! All metrics of a router.
-//!
-//! | metric | meaning |
-//! | --- | --- |
-//! | `tributary_router_requests_total{kind}` | admitted requests |
-//! | `tributary_router_request_seconds{kind}` | time from the arrival of a request to its reply |
-//! | `tributary_router_refusals_total{reason}` | requests and items that ended without an outcome |
-//! | `tributary_router_denied_total{what}` | denials: `read`, `write`, a `revoked` certificate |
-//! | `tributary_router_items_per_batch{chain}` | payments and operations in a batch |
-//! | `tributary_router_batch_seconds{chain}` | time from sending a batch to its outcomes, with all retries |
-//! | `tributary_router_retries_total{chain}` | retries |
-//! | `tributary_router_moved_total{chain}` | outcomes that say that the chain does not own the slot |
-//! | `tributary_router_rerouted_items_total` | items sent to another chain after a route table change |
-//! | `tributary_router_redirect_seconds` | time that a request spent following moving slots |
-//! | `tributary_router_routes_refreshes_total{result}` | requests to the HF chain for the route table |
-//! | `tributary_router_routes_version` | version of the proved route table |
-//! | `tributary_router_leader_changes_total{chain}` | times that the known leader changed or was lost |
-//! | `tributary_router_queue_items{chain,queue}` | items in a batch queue; `queue` is its number |
-//! | `tributary_router_requests_in_flight` | requests under way |
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,6 +6,34 @@ use std::time::Duration;
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use tributary_types::ChainId;
 use tributary_wire::router::RouterError;
+
+/// Every metric, with its meaning. `tributary_service` adds those of all processes.
+#[rustfmt::skip]
+pub const HELP: &[(&str, &str)] = &[
+    ("tributary_router_requests_total", "Admitted requests."),
+    ("tributary_router_request_seconds", "From the arrival of a request to its reply."),
+    ("tributary_router_refusals_total", "Requests and items that ended without an outcome."),
+    ("tributary_router_denied_total", "Reads and writes without the right; revoked certificates."),
+    ("tributary_router_items_per_batch", "Payments and operations in a batch."),
+    ("tributary_router_batch_seconds", "From sending a batch to its outcomes, with all retries."),
+    ("tributary_router_retries_total", "Attempts that failed and were repeated."),
+    ("tributary_router_moved_total", "Outcomes that say that the chain does not own the slot."),
+    ("tributary_router_rerouted_items_total", "Items sent on after their slots had moved."),
+    ("tributary_router_redirect_seconds", "Time that a request spent following moving slots."),
+    ("tributary_router_routes_refreshes_total", "Requests to the HF chain for the route table."),
+    ("tributary_router_routes_version", "Version of the proved route table."),
+    ("tributary_router_leader_changes_total", "Times that the known leader changed or was lost."),
+    ("tributary_router_queue_items", "Items in a batch queue."),
+    ("tributary_router_requests_in_flight", "Requests under way."),
+];
+
+/// Prometheus sees that a counter grows only if it has seen it before.
+pub fn start_counters() {
+    ["overloaded", "outcome_unknown"].into_iter().for_each(|reason| refusal(reason, 0));
+    for what in ["read", "write", "revoked"] {
+        counter!("tributary_router_denied_total", "what" => what).increment(0);
+    }
+}
 
 /// Value of the label `kind`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -75,7 +75,7 @@ pub struct Router {
     handler: Arc<FrontEndHandler>,
     address: SocketAddr,
     /// Opens the connections to nodes.
-    endpoint: Endpoint,
+    pub(crate) endpoint: Endpoint,
 }
 
 impl Router {

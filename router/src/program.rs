@@ -14,7 +14,7 @@ use tributary_service::topology_file::TopologyFile;
 use tributary_service::{ServiceArgs, Supervisor, Topology, keys, runtime, settings, telemetry};
 use tributary_transport::{Credentials, UnixSockets};
 
-use crate::{LoadedConfig, Router, RouterSettings};
+use crate::{LoadedConfig, Router, RouterSettings, metric};
 
 /// Runs a router until a signal stops it.
 #[must_use]
@@ -31,7 +31,7 @@ fn run(arguments: &ServiceArgs) -> anyhow::Result<()> {
     }
     settings::log_effective(&settings);
     let runtime = runtime::builder().build()?;
-    runtime.block_on(serve(config, http))
+    runtime.block_on(serve(&settings.name, config, http))
 }
 
 /// Reads every file that the configuration names.
@@ -84,14 +84,20 @@ fn read_genesis(path: &Path) -> anyhow::Result<Genesis> {
 }
 
 /// Serves until a signal stops the router or one of its tasks ends.
-async fn serve(config: LoadedConfig, http: SocketAddr) -> anyhow::Result<()> {
+async fn serve(name: &str, config: LoadedConfig, http: SocketAddr) -> anyhow::Result<()> {
     let metrics = telemetry::install_metrics()?;
+    telemetry::describe_metrics(metric::HELP);
+    metric::start_counters();
     let revocations = config.credentials.revocations().clone();
     let observer = Observer::bind(http).await?.with_revocations(move || revocations.to_text());
     let (supervisor, mut deaths) = Supervisor::new();
     let router = Router::start(config, &supervisor)?;
     let handler = Arc::clone(router.handler());
     let readiness = Arc::new(move || handler.missing());
+    let endpoint = router.endpoint.clone();
+    let observer = observer.named("router", name).with_details(move |status| {
+        status.certificate_ends_ms = Some(endpoint.certificate_ends_ms());
+    });
     supervisor.task("http", observer.serve(readiness, Some(metrics)));
     tracing::info!(address = %router.address(), "listening");
     tokio::select! {

@@ -197,7 +197,7 @@ pub async fn follow(routes: Arc<Routes>, hf_chain: Arc<ChainClient>) -> Infallib
                         "proved"
                     }
                     Err(error) => {
-                        refusals.warn(&format!("chain {}", hf_chain.id()), &error.to_string());
+                        refusals.warn("a route table", &error.to_string());
                         "refused"
                     }
                 }

@@ -23,6 +23,7 @@ mod import;
 mod institutions;
 mod kills;
 mod loadtest;
+mod operations;
 mod proofs;
 mod revocation;
 mod rights;

@@ -72,9 +72,9 @@ const RUSTDOC_FLAGS: &str = "-D warnings -A rustdoc::private_intra_doc_links";
 fn install() -> Result<()> {
     setup::install()?;
     chaos::install_tools()?;
-    match setup::install_tools(&[("xmllint", "libxml2-utils")]) {
+    match setup::install_tools(&[("xmllint", "libxml2-utils"), ("promtool", "prometheus")]) {
         Err(error) if !setup::can_install() => {
-            println!("statements are not checked against their schema: {error:#}");
+            println!("statements and alert rules are not checked by other programs: {error:#}");
             Ok(())
         }
         installed => installed,

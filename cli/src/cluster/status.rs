@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::Context;
 use serde::Serialize;
@@ -14,13 +15,13 @@ use crate::commands::chains::{self, ChainState};
 use crate::connect::connect;
 use crate::output::{Format, Rows, print as print_rows, print_line};
 
-const PROBE_WAIT_MS: u64 = 500;
+const PROBE_WAIT: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Clone, Serialize)]
 pub struct ProcessState {
     pub role: &'static str,
     pub name: String,
-    /// `None` if it is not running.
+    /// `None` if it is not running, or `cluster up` has not started it.
     pub pid: Option<u32>,
     /// For QUIC. `None` if it does not listen.
     pub address: Option<SocketAddr>,
@@ -32,13 +33,13 @@ pub struct ProcessState {
 }
 
 pub async fn process_states(layout: &Layout, topology: &Topology) -> Vec<ProcessState> {
-    let mut states = Vec::new();
+    let (mut states, has_pid_files) = (Vec::new(), layout.run().is_dir());
     for process in super::layout::processes(topology) {
         let pid =
             processes::running(&layout.pid_file(&process.name), &layout.config(&process.name));
         let reason = match pid {
-            Some(_) => probe(process.http).await,
-            None => Some("not running".to_owned()),
+            None if has_pid_files => Some("not running".to_owned()),
+            _ => probe(process.http).await,
         };
         states.push(ProcessState {
             role: process.role.name(),
@@ -64,9 +65,19 @@ pub async fn probe(http: SocketAddr) -> Option<String> {
 
 /// The status and body of a page at a process's HTTP address.
 pub async fn http_get(http: SocketAddr, page: &'static str) -> Result<(u16, String), String> {
+    http_get_within(http, page, PROBE_WAIT).await
+}
+
+pub async fn http_get_within(
+    http: SocketAddr,
+    page: &'static str,
+    limit: Duration,
+) -> Result<(u16, String), String> {
     let request = tokio::task::spawn_blocking(move || {
         let agent: ureq::Agent = ureq::Agent::config_builder()
-            .timeout_global(Some(std::time::Duration::from_millis(PROBE_WAIT_MS)))
+            .timeout_global(Some(limit))
+            .proxy(None)
+            .max_redirects(0)
             .http_status_as_error(false)
             .build()
             .into();
@@ -74,7 +85,11 @@ pub async fn http_get(http: SocketAddr, page: &'static str) -> Result<(u16, Stri
         let body = response.body_mut().read_to_string()?;
         Ok::<_, ureq::Error>((response.status().as_u16(), body))
     });
-    request.await.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    request.await.map_err(|error| error.to_string())?.map_err(|error| match error {
+        ureq::Error::Timeout(_) => "no answer in time".to_owned(),
+        ureq::Error::Io(error) => error.kind().to_string(),
+        other => other.to_string(),
+    })
 }
 
 /// Prints processes and chains, but no chains while no router answers.
@@ -83,7 +98,7 @@ pub async fn print(root: &Path, format: Format) -> anyhow::Result<()> {
     let layout = Layout::new(&root);
     let topology = Topology::load(&layout.topology())?;
     let states = process_states(&layout, &topology).await;
-    let has_router = states.iter().any(|state| state.role == "router" && state.pid.is_some());
+    let has_router = states.iter().any(|it| it.role == "router" && (it.pid.is_some() || it.ready));
     let chains = if has_router { chain_states(&root, &topology).await } else { Vec::new() };
     let mut rows = Rows::new(&["process", "role", "pid", "address", "http", "ready", "reason"]);
     for state in &states {

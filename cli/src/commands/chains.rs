@@ -1,15 +1,19 @@
 //! `chains`: every chain with its leader, height and channels.
 
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::Result;
 use serde::Serialize;
-use tributary_client::{ChainKind, ChannelStatus, Client};
+use tributary_client::{AskError, ChainId, ChainKind, ChannelStatus, Client};
 use tributary_service::Topology;
 
 use crate::cluster::layout::Layout;
-
+use crate::exit::tell;
 use crate::output::{Format, Rows, print};
+
+/// Longer than an election. A chain that is stuck does not hold up the others' rows.
+const CHANNELS_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Serialize)]
 pub struct ChainState {
@@ -23,7 +27,7 @@ pub struct ChainState {
     /// Replicas that answered.
     replicas_up: usize,
     replicas: usize,
-    /// Empty while the chain has no leader.
+    /// Empty while the chain has no leader, or does not answer.
     channels: Vec<ChannelStatus>,
 }
 
@@ -88,10 +92,19 @@ pub async fn run(client: &Client, root: &Path, format: Format) -> Result<()> {
     let topology = Topology::load(&Layout::new(root).topology())?;
 
     let mut states = states(client, &topology).await?;
-    for state in &mut states {
-        if state.leader.is_some() {
-            state.channels =
-                client.channels(tributary_client::ChainId::new(state.chain)).await?.value;
+    let ask = |state: &ChainState| {
+        let (client, chain) = (client.with_deadline(CHANNELS_WAIT), ChainId::new(state.chain));
+        state.leader.is_some().then(|| tokio::spawn(async move { client.channels(chain).await }))
+    };
+    let asked: Vec<_> = states.iter().map(ask).collect();
+    for (state, asked) in states.iter_mut().zip(asked) {
+        let Some(asked) = asked else { continue };
+        match asked.await? {
+            Err(AskError::Unreachable { .. }) => tell(&format!(
+                "warning: chain {} does not tell its channels: see `tributary status`",
+                state.chain
+            )),
+            answer => state.channels = answer?.value,
         }
     }
     print(format, &rows(&states), &states)

@@ -69,7 +69,7 @@ pub async fn run(root: &Path, arguments: &PaymentArguments, format: Format) -> R
             return Err(error.context(OutcomeUnknown(format!("no answer about {}", arguments.id))));
         }
         Ok(result) => return result,
-        Err(_) => anyhow!("not every chain answered in time: see `tributary cluster status`"),
+        Err(_) => anyhow!("not every chain answered in time: see `tributary status`"),
     };
     let id = arguments.id;
     Err(error.context(OutcomeUnknown(format!("the outcome of {id} is unknown; ask again later"))))

@@ -39,8 +39,13 @@ pub enum DeployCommand {
     Check(check::CheckArguments),
 }
 
+/// For an operator's commands, which know the directory of the package.
+pub fn layout(root: Option<PathBuf>) -> Layout {
+    Layout::new(&root.unwrap_or_else(|| DIRECTORY.into()))
+}
+
 pub async fn run(root: Option<PathBuf>, command: DeployCommand, format: Format) -> Result<()> {
-    let layout = Layout::new(&root.unwrap_or_else(|| DIRECTORY.into()));
+    let layout = layout(root);
     match command {
         DeployCommand::Init(it) => init::run(&layout, &it, format),
         DeployCommand::Create(it) => create::run(&layout, &it, format),

@@ -31,6 +31,7 @@ mod measure;
 mod network;
 mod readiness;
 mod server;
+mod status;
 mod stop;
 mod storage;
 mod topology_follower;

@@ -1,43 +1,54 @@
 //! The metrics of the process, by name. Handles are made once, so recording takes a few
 //! atomic operations.
-//!
-//! | metric | kind | labels | what |
-//! | --- | --- | --- | --- |
-//! | `tributary_outcomes_total` | counter | chain, code | outcomes of payments and operations, late ones included |
-//! | `tributary_blocks_total` | counter | chain | executed blocks |
-//! | `tributary_outcomes_per_block` | histogram | chain | outcomes of one block |
-//! | `tributary_block_interval_seconds` | histogram | chain | from one executed block to the next |
-//! | `tributary_commit_latency_seconds` | histogram | chain | from the arrival of a batch to its receipts |
-//! | `tributary_certify_latency_seconds` | histogram | chain | from execution to certificate |
-//! | `tributary_settlement_latency_seconds` | histogram | chain, peer | from sending a message to its proved receipt |
-//! | `tributary_channel_age_seconds` | gauge | chain, peer | age of the oldest message whose receipt is not proved |
-//! | `tributary_channel_unacknowledged` | gauge | chain, peer | messages whose receipt is not proved |
-//! | `tributary_height` | gauge | chain, kind | executed, certified |
-//! | `tributary_raft_term` | gauge | chain | Raft's term |
-//! | `tributary_raft_is_leader` | gauge | chain | 1 on the leader, otherwise 0 |
-//! | `tributary_raft_commit_index`, `…_applied_index` | gauge | chain | last log entry that is committed, executed |
-//! | `tributary_raft_first_index`, `…_last_index` | gauge | chain | first and last entry in the log |
-//! | `tributary_leader_changes_total` | counter | chain | changes of leader or term |
-//! | `tributary_queue_depth` | gauge | chain, queue | requests, peers, pending, in_flight, reads, log, archive |
-//! | `tributary_log_sync_seconds` | histogram | | one write and sync of the log |
-//! | `tributary_writes_per_log_sync` | histogram | | writes that shared a sync |
-//! | `tributary_log_bytes` | gauge | | size of the log on disk |
-//! | `tributary_log_kept_by_chains` | gauge | | chains whose entries keep old files in place |
-//! | `tributary_checkpoint_seconds` | histogram | chain | saving a checkpoint |
-//! | `tributary_checkpoint_bytes` | gauge | chain | size of what the last one wrote |
-//! | `tributary_archive_missing_blocks` | gauge | chain | blocks known to be missing in the archive |
-//! | `tributary_archive_fetched_blocks_total` | counter | chain | blocks fetched from other replicas |
-//! | `tributary_owner_signatures_total` | counter | at, how | owner signatures at `admission` or `execution` that were `verified` or `remembered` |
-//! | `tributary_overloaded_total` | counter | chain | requests answered `overloaded` here; chain `all` for those refused unread, by their size |
-//! | `tributary_refused_total` | counter | | requests and messages refused |
-//! | `tributary_denied_total` | counter | what | a `read`, a `request`, a `revoked` certificate |
-//! | `tributary_peer_messages_lost_total` | counter | chain, queue | messages lost to a full queue |
 
 use std::time::Duration;
 
 use metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use tributary_replica::store::Checkpoint;
 use tributary_types::ChainId;
+
+/// Every metric of a node, with its meaning. `tributary_service` adds those of all processes.
+#[rustfmt::skip]
+pub const HELP: &[(&str, &str)] = &[
+    ("tributary_outcomes_total", "Outcomes of payments and operations, late ones included."),
+    ("tributary_blocks_total", "Executed blocks."),
+    ("tributary_outcomes_per_block", "Outcomes of one block."),
+    ("tributary_block_interval_seconds", "From one executed block to the next."),
+    ("tributary_commit_latency_seconds", "From the arrival of a batch to its receipts."),
+    ("tributary_certify_latency_seconds", "From execution to certificate."),
+    ("tributary_settlement_latency_seconds", "From sending a message to its proved receipt."),
+    ("tributary_channel_age_seconds", "Age of the oldest message whose receipt is not proved."),
+    ("tributary_channel_unacknowledged", "Messages whose receipt is not proved."),
+    ("tributary_height", "The last block that is executed, or certified."),
+    ("tributary_raft_term", "Raft's term."),
+    ("tributary_raft_is_leader", "1 on the leader, otherwise 0."),
+    ("tributary_raft_commit_index", "The last log entry that is committed."),
+    ("tributary_raft_applied_index", "The last log entry that is executed."),
+    ("tributary_raft_first_index", "The first entry in the log."),
+    ("tributary_raft_last_index", "The last entry in the log."),
+    ("tributary_leader_changes_total", "Changes of leader or term."),
+    ("tributary_queue_depth", "Items in a queue."),
+    ("tributary_log_sync_seconds", "One write and sync of the log."),
+    ("tributary_writes_per_log_sync", "Writes that shared a sync."),
+    ("tributary_log_bytes", "Size of the log on disk."),
+    ("tributary_log_kept_by_chains", "Chains whose entries keep old log files in place."),
+    ("tributary_checkpoint_seconds", "Saving a checkpoint."),
+    ("tributary_checkpoint_bytes", "Size of what the last checkpoint wrote."),
+    ("tributary_archive_missing_blocks", "Blocks known to be missing in the archive."),
+    ("tributary_archive_fetched_blocks_total", "Blocks fetched from other replicas."),
+    ("tributary_owner_signatures_total", "Signatures of owners that were verified or remembered."),
+    ("tributary_overloaded_total", "Requests answered overloaded. Chain all: refused unread."),
+    ("tributary_refused_total", "Requests and messages that were refused."),
+    ("tributary_denied_total", "Reads and requests without the right; revoked certificates."),
+    ("tributary_peer_messages_lost_total", "Messages lost to a full queue or a lost connection."),
+];
+
+/// Prometheus sees that a counter grows only if it has seen it before.
+pub fn start_counters() {
+    for what in ["read", "request", "revoked"] {
+        counter!("tributary_denied_total", "what" => what).increment(0);
+    }
+}
 
 /// Metrics of the log.
 pub struct LogMetrics {

@@ -33,7 +33,6 @@ pub struct PeerNetwork {
 #[derive(Debug)]
 pub struct PeerArchive {
     chain: ChainId,
-    validator: u16,
     link: PeerLink,
 }
 
@@ -46,12 +45,8 @@ impl PeerNetwork {
     /// Lists the archives of the validators that the topology has at each call.
     pub fn archives(&self) -> impl Fn() -> Vec<PeerArchive> + Send + Sync + use<> {
         let (chain, links) = (self.chain, self.links.clone());
-        let archive = move |(validator, link): (&u16, &PeerLink)| PeerArchive {
-            chain,
-            validator: *validator,
-            link: link.clone(),
-        };
-        move || links.borrow().iter().flatten().map(archive).collect()
+        let archive = move |link: &PeerLink| PeerArchive { chain, link: link.clone() };
+        move || links.borrow().iter().flat_map(BTreeMap::values).map(archive).collect()
     }
 
     /// Whether the topology still has this replica.
@@ -62,6 +57,10 @@ impl PeerNetwork {
     /// Whether the topology has this replica and lacks that other validator.
     pub fn lacks(&self, validator: u16) -> bool {
         self.links.borrow().as_ref().is_some_and(|links| !links.contains_key(&validator))
+    }
+
+    pub fn name_of(&self, validator: u16) -> Option<String> {
+        Some(self.links.borrow().as_ref()?.get(&validator)?.name())
     }
 
     /// Queues a frame. Returns false if it is lost.
@@ -93,7 +92,7 @@ impl PeerNetwork {
 
 impl BlockSource for PeerArchive {
     fn name(&self) -> String {
-        format!("validator {} of chain {}", self.validator, self.chain)
+        format!("{} on chain {}", self.link.name(), self.chain)
     }
 
     async fn blocks(

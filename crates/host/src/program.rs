@@ -12,6 +12,7 @@ use tributary_service::{ServiceArgs, runtime, settings, telemetry};
 use crate::checked::Checked;
 use crate::config::NodeConfig;
 use crate::host::Host;
+use crate::measure;
 use crate::survey::create_data;
 
 /// The command line of such a program.
@@ -57,6 +58,8 @@ fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::E
     }
     settings::log_effective(&checked.config);
     let metrics = telemetry::install_metrics()?;
+    telemetry::describe_metrics(measure::HELP);
+    measure::start_counters();
     Host::start(checked, Some(metrics))?.run()?;
     Ok(())
 }

@@ -1,10 +1,13 @@
 //! Whether the node can serve. It is ready when each replica knows a leader and has executed
-//! nearly all that this leader has committed. Then another node may be stopped, and this one
-//! takes its place at once.
+//! nearly all that this leader has committed, and no chain stands still. Then another node may be
+//! stopped, and this one takes its place at once.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Instant;
 
 use tributary_service::observe::Readiness;
+use tributary_service::status::ReplicaReport;
 use tributary_types::ChainId;
 
 use crate::chain::{ChainHandle, Published};
@@ -26,6 +29,28 @@ impl NodeReadiness {
         let chains = chains.map(|chain| (chain.chain, Arc::clone(&chain.published))).collect();
         Self { chains, stop }
     }
+
+    pub fn replicas(&self) -> BTreeMap<ChainId, ReplicaReport> {
+        let report = |(chain, published): &(ChainId, Arc<Published>)| {
+            let (now, pulse) = (published.get(), published.pulse());
+            let status = now.map(|it| it.status).unwrap_or_default();
+            let report = ReplicaReport {
+                leader: status.leader,
+                term: status.term,
+                height: status.height.get(),
+                votes: !now.is_some_and(|it| it.has_left) && pulse.is_none_or(|it| it.health.votes),
+                problem: why_not_ready(*chain, published),
+            };
+            (*chain, report)
+        };
+        self.chains.iter().map(report).collect()
+    }
+
+    /// The smallest of all chains: one that is busy reads its peers' clocks late.
+    pub fn clock_offset_ms(&self) -> Option<i64> {
+        let offsets = self.chains.iter().filter_map(|(_, it)| it.pulse()?.health.clock_offset_ms);
+        offsets.min_by_key(|offset| offset.unsigned_abs())
+    }
 }
 
 impl Readiness for NodeReadiness {
@@ -41,6 +66,7 @@ impl Readiness for NodeReadiness {
 }
 
 fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
+    let standstill = published.pulse().and_then(|pulse| pulse.standstill(Instant::now()));
     let Some(published) = published.get() else {
         return Some(format!("chain {chain} is starting"));
     };
@@ -59,8 +85,10 @@ fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
     let Some(commit) = status.leader_commit else {
         return Some(format!("chain {chain} does not know yet what its leader has committed"));
     };
-    (status.is_catching_up || commit > applied.saturating_add(BACKLOG_BLOCKS_MAX))
-        .then(|| format!("chain {chain} has executed {applied} of {commit} entries"))
+    if status.is_catching_up || commit > applied.saturating_add(BACKLOG_BLOCKS_MAX) {
+        return Some(format!("chain {chain} has executed {applied} of {commit} entries"));
+    }
+    standstill.map(|standstill| format!("chain {chain} {standstill}"))
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@
 //! | `maintenance` | purging of log files | until the stores have ended |
 //! | `signatures-N` | the cache of verified signatures, together | until the process ends |
 //! | runtime workers | connections, admission, long polls, one backfill per chain | until the last reply is sent |
-//! | runtime's blocking threads | reads of the archive, writes of fetched blocks | until the last reply is sent |
+//! | runtime's blocking threads | reads of the archive, writes of fetched blocks, HTTP pages | until the last reply is sent |
 //!
 //! Order of start: check everything, take the ports, open the data, restore the replicas, start
 //! the threads. A start that fails leaves the data unchanged.
@@ -27,7 +27,7 @@ use tributary_chain::Header;
 use tributary_ledger::SignatureVerifier;
 use tributary_replica::store::BlockStore;
 use tributary_replica::{Replica, ReplicaConfig};
-use tributary_service::observe::Observer;
+use tributary_service::observe::{Observer, PAGE_THREADS};
 use tributary_service::telemetry::MetricsHandle;
 use tributary_service::topology_file::TopologyFile;
 use tributary_service::{Supervisor, data_dir};
@@ -53,6 +53,7 @@ use crate::server::duplicates::COMPARE_THREADS;
 use crate::server::refusals::Refusals;
 use crate::server::{Peers, Server};
 use crate::signatures::SignaturePool;
+use crate::status::StatusSources;
 use crate::stop::Stop;
 use crate::storage::{self, Storage};
 use crate::topology_follower::TopologyFollower;
@@ -106,6 +107,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
 
     let (supervisor, failures) = Supervisor::new();
     let (address, http) = (listener.local_addr()?, observer.address());
+    let observer = with_status(observer, &checked, &readiness, &endpoint, &follower);
     supervisor.task("http", observer.serve(Arc::new(readiness.clone()), metrics));
     supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
     supervisor.task("revocations", async { Err::<(), _>(revocation_file.run().await) });
@@ -157,6 +159,23 @@ fn listen(checked: &Checked, server: Server) -> Result<Listener, StartError> {
 async fn observer(checked: &Checked) -> Result<Observer, StartError> {
     let revocations = checked.credentials.revocations().clone();
     Ok(Observer::bind(checked.node.http).await?.with_revocations(move || revocations.to_text()))
+}
+
+fn with_status(
+    observer: Observer,
+    checked: &Checked,
+    readiness: &NodeReadiness,
+    endpoint: &Endpoint,
+    follower: &TopologyFollower,
+) -> Observer {
+    let sources = StatusSources {
+        readiness: readiness.clone(),
+        endpoint: endpoint.clone(),
+        peers: follower.peers(),
+        data_dir: checked.config.data_dir.clone(),
+    };
+    let observer = observer.named(&checked.node.role.to_string(), &checked.node.name);
+    observer.with_details(move |status| sources.complete(status))
 }
 
 fn open(checked: &Checked) -> Result<(Storage, RevocationFile), StartError> {
@@ -240,7 +259,7 @@ impl SharedParts<'_> {
 
 fn runtime(archive_read_threads: usize) -> Result<Runtime, StartError> {
     let mut builder = tributary_service::runtime::builder();
-    let blocking = archive_read_threads.saturating_add(COMPARE_THREADS);
+    let blocking = archive_read_threads.saturating_add(COMPARE_THREADS + PAGE_THREADS);
     builder.thread_name("runtime").max_blocking_threads(blocking);
     Ok(builder.build()?)
 }

@@ -209,7 +209,7 @@ impl Replica {
     }
 
     /// The median of the validators' clocks, and their reports. `None` without reports of a quorum.
-    fn present(&self) -> Option<(TimeMs, Vec<ClockReport>)> {
+    pub(crate) fn present(&self) -> Option<(TimeMs, Vec<ClockReport>)> {
         let mut clocks = self.clocks.reports(self.now?);
         clocks.retain(|report| self.ledger.validators().is_member(report.validator));
         let are_enough = clocks.len() >= self.ledger.validator_set().quorum();

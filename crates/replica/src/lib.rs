@@ -28,7 +28,7 @@
 //!
 //! poll_effect() -> Option<Effect>               until None; inputs may come between
 //! poll_effect_while(may_go_on) -> Option<Effect>
-//! ledger() -> &Ledger    status() -> ReplicaStatus
+//! ledger() -> &Ledger    status() -> ReplicaStatus    health() -> Health
 //! is_behind() -> bool    is_leader() -> bool    leader_hint() -> Option<u16>
 //! ```
 
@@ -39,6 +39,7 @@ mod clock;
 mod compaction;
 mod disk_recovery;
 mod drive;
+mod health;
 mod lead;
 mod leave;
 mod membership;
@@ -70,6 +71,7 @@ pub use config::{Limits, ReplicaConfig, Restored, StartError};
 pub use effect::{
     Effect, ExecutedBlock, Fatality, Now, PeerError, ReplicaStatus, Reply, RequestId,
 };
+pub use health::Health;
 pub use lead::{ITEM_BYTES_MAX, RETRY_AFTER_MS};
 pub use peer::{
     CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, DiskRecoveryRequest, HeaderVote,

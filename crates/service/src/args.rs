@@ -4,6 +4,10 @@ use std::fmt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use tracing::Level;
+
+use crate::telemetry::logs_are_json;
+
 /// Exit status after an error.
 pub const EXIT_FAILED: u8 = 1;
 
@@ -26,7 +30,12 @@ pub fn exit<E: fmt::Display>(service: &str, result: Result<(), E>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("{service}: {error}");
+            match logs_are_json() {
+                Ok(true) if tracing::enabled!(Level::ERROR) => {
+                    tracing::error!("{service}: {error}")
+                }
+                _ => eprintln!("{service}: {error}"),
+            }
             ExitCode::from(EXIT_FAILED)
         }
     }

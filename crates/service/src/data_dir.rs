@@ -127,6 +127,12 @@ pub fn check(data_dir: &Path) -> Result<(), DataDirError> {
     }
 }
 
+/// The directories that may have disks of their own, by name.
+#[must_use]
+pub fn disks(data_dir: &Path) -> [(&'static str, PathBuf); 2] {
+    [("data", data_dir.join(DATABASE)), ("log", data_dir.join(LOG))]
+}
+
 /// Whether data were created here.
 ///
 /// # Errors

@@ -2,7 +2,7 @@
 //!
 //! A process reads its command line ([`args`]), its configuration ([`settings`]) and the cluster's
 //! topology ([`topology`]). It installs logs and metrics ([`telemetry`]), creates its network
-//! threads ([`runtime`]) and answers health checks ([`observe`]). A supervisor starts all threads
+//! threads ([`runtime`]) and answers health checks ([`observe`], [`status`]). A supervisor starts all threads
 //! and tasks, and stops the process in order ([`shutdown`]).
 //!
 //! Secrets are in files that the configuration names ([`tls`], [`keys`]). Of a node's data
@@ -15,9 +15,12 @@ pub mod data_dir;
 pub mod keys;
 pub mod observe;
 mod old_metrics;
+mod readiness_log;
 pub mod runtime;
 pub mod settings;
 pub mod shutdown;
+pub mod status;
+mod status_metrics;
 pub mod telemetry;
 pub mod tls;
 pub mod topology;

@@ -1,9 +1,10 @@
-//! The HTTP endpoint of a process: `/healthz`, `/readyz`, `/metrics`, `/revocations`.
+//! The HTTP endpoint of a process: `/healthz`, `/readyz`, `/status`, `/metrics`, `/revocations`.
 //!
 //! `/healthz` answers 200 while the process runs. `/readyz` answers 200 if it is ready, otherwise
 //! 503; the body is `{"ready":…,"reasons":[…]}`. It is plain HTTP without authentication, and
 //! read-only. Bind it to an address that only operators can reach.
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -17,12 +18,23 @@ use axum::routing::get;
 use serde::Serialize;
 use thiserror::Error;
 use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
 
+use crate::readiness_log::ReadinessLog;
+use crate::status::{self, ProcessStatus, Usage};
 use crate::telemetry::MetricsHandle;
+use crate::{status_metrics, wall_clock};
 
 /// How often samples are merged into buckets, in ms. Without it they would pile up while no scraper
 /// reads the metrics.
 const METRICS_UPKEEP_INTERVAL_MS: u64 = 5_000;
+/// How often the process looks whether it is ready, for its log.
+const READINESS_INTERVAL: Duration = Duration::from_secs(1);
+/// Blocking threads that write pages. Payments share the network's threads, and do not wait for these.
+pub const PAGE_THREADS: usize = 1;
+
+/// Adds what only the role knows.
+type Details = Arc<dyn Fn(&mut ProcessStatus) + Send + Sync>;
 
 /// Reports why a process is not ready.
 pub trait Readiness: Send + Sync + 'static {
@@ -45,11 +57,19 @@ pub struct ObserveError {
 }
 
 /// An open port. [`Observer::serve`] answers its requests.
-#[derive(Debug)]
 pub struct Observer {
     listener: TcpListener,
     address: SocketAddr,
-    pages: Router<Shared>,
+    pages: Router<Arc<Shared>>,
+    /// What never changes.
+    constant: ProcessStatus,
+    details: Details,
+}
+
+impl std::fmt::Debug for Observer {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Observer({})", self.address)
+    }
 }
 
 impl Observer {
@@ -67,7 +87,29 @@ impl Observer {
         };
         let listener = TcpListener::bind(address).await.map_err(failed)?;
         let address = listener.local_addr().map_err(failed)?;
-        Ok(Self { listener, address, pages: Router::new() })
+        let (version, commit) = status::version();
+        let constant = ProcessStatus {
+            version: version.to_owned(),
+            commit: commit.map(str::to_owned),
+            started_ms: wall_clock().get(),
+            ..ProcessStatus::default()
+        };
+        Ok(Self { listener, address, pages: Router::new(), constant, details: Arc::new(|_| {}) })
+    }
+
+    #[must_use]
+    pub fn named(mut self, role: &str, name: &str) -> Self {
+        (self.constant.role, self.constant.name) = (role.to_owned(), name.to_owned());
+        self
+    }
+
+    /// `details` completes the status. It may read files.
+    #[must_use]
+    pub fn with_details(
+        self,
+        details: impl Fn(&mut ProcessStatus) + Send + Sync + 'static,
+    ) -> Self {
+        Self { details: Arc::new(details), ..self }
     }
 
     /// Also answers `/revocations`, with the keys of the certificates that the process refuses.
@@ -106,26 +148,48 @@ impl Observer {
         readiness: Arc<dyn Readiness>,
         metrics: Option<MetricsHandle>,
     ) -> Result<(), ObserveError> {
-        let address = self.address;
-        let upkeep = run_upkeep(metrics.clone());
-        let router = self
-            .pages
+        let Self { listener, address, pages, constant, details } = self;
+        let threads = Arc::new(Semaphore::new(PAGE_THREADS));
+        let shared = Arc::new(Shared { readiness, metrics, constant, details, threads });
+        let router = pages
             .route("/healthz", get(|| async { "ok\n" }))
             .route("/readyz", get(readyz))
-            .route("/metrics", get(render))
-            .with_state(Shared { readiness, metrics });
-        let server = axum::serve(self.listener, router);
+            .route("/status", get(status_page))
+            .route("/metrics", get(metrics_page))
+            .with_state(Arc::clone(&shared));
+        let server = axum::serve(listener, router);
         tokio::select! {
             served = server => served.map_err(|error| ObserveError { address, reason: error.to_string() }),
-            never = upkeep => match never {},
+            never = run_upkeep(shared.metrics.as_ref()) => match never {},
+            never = log_readiness(&shared) => match never {},
         }
     }
 }
 
-#[derive(Clone)]
 struct Shared {
     readiness: Arc<dyn Readiness>,
     metrics: Option<MetricsHandle>,
+    constant: ProcessStatus,
+    details: Details,
+    threads: Arc<Semaphore>,
+}
+
+impl Shared {
+    fn status(&self) -> ProcessStatus {
+        let (reasons, usage) = (self.readiness.missing(), Usage::measure());
+        let mut status = ProcessStatus { reasons, usage, ..self.constant.clone() };
+        (self.details)(&mut status);
+        ProcessStatus { clock_ms: wall_clock().get(), ..status }
+    }
+
+    /// Writes a page on a blocking thread.
+    async fn write(self: Arc<Self>, page: fn(&Self) -> Response) -> Response {
+        let permit = Arc::clone(&self.threads).acquire_owned().await;
+        let written = tokio::task::spawn_blocking(move || (page(&self), permit).0).await;
+        written.unwrap_or_else(|error| {
+            (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response()
+        })
+    }
 }
 
 #[derive(Serialize)]
@@ -134,25 +198,41 @@ struct ReadyBody {
     reasons: Vec<String>,
 }
 
-async fn readyz(State(shared): State<Shared>) -> Response {
+async fn readyz(State(shared): State<Arc<Shared>>) -> Response {
     let reasons = shared.readiness.missing();
     let ready = reasons.is_empty();
     let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, Json(ReadyBody { ready, reasons })).into_response()
 }
 
-async fn render(State(shared): State<Shared>) -> Response {
-    let text = shared.metrics.map(|metrics| metrics.render()).unwrap_or_default();
-    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
+async fn status_page(State(shared): State<Arc<Shared>>) -> Response {
+    shared.write(|shared| Json(shared.status()).into_response()).await
 }
 
-async fn run_upkeep(metrics: Option<MetricsHandle>) -> std::convert::Infallible {
+async fn metrics_page(State(shared): State<Arc<Shared>>) -> Response {
+    let page = |shared: &Shared| {
+        let mut text = shared.metrics.as_ref().map(MetricsHandle::render).unwrap_or_default();
+        status_metrics::add(&mut text, &shared.status());
+        ([(header::CONTENT_TYPE, "text/plain; version=0.0.4")], text).into_response()
+    };
+    shared.write(page).await
+}
+
+async fn run_upkeep(metrics: Option<&MetricsHandle>) -> Infallible {
     let mut interval = tokio::time::interval(Duration::from_millis(METRICS_UPKEEP_INTERVAL_MS));
     loop {
         interval.tick().await;
-        if let Some(metrics) = &metrics {
+        if let Some(metrics) = metrics {
             metrics.upkeep();
         }
+    }
+}
+
+async fn log_readiness(shared: &Shared) -> Infallible {
+    let mut log = ReadinessLog::default();
+    loop {
+        log.note(&shared.constant.name, &shared.readiness.missing());
+        tokio::time::sleep(READINESS_INTERVAL).await;
     }
 }
 
@@ -180,6 +260,8 @@ mod tests {
         let answer = ask(address, "/readyz").await;
         assert!(answer.starts_with("HTTP/1.1 503"), "{answer}");
         assert!(answer.ends_with(r#"{"ready":false,"reasons":["chain 1 has no leader"]}"#));
+        assert!(ask(address, "/status").await.contains(r#""reasons":["chain 1 has no leader"]"#));
+        assert!(ask(address, "/metrics").await.contains("\ntributary_ready 0\n"));
         server.abort();
     }
 

@@ -59,8 +59,11 @@ const RENAMED: [Renamed; 21] = [
 ];
 
 /// The series of an old metric.
+#[derive(Default)]
 struct Copies {
     kind: String,
+    /// The names to use instead.
+    present: Vec<&'static str>,
     lines: String,
 }
 
@@ -73,8 +76,8 @@ pub(crate) fn add_old_names(text: &mut String) {
             let (name, kind) = declared.split_once(' ').unwrap_or((declared, "untyped"));
             present = RENAMED.iter().find(|renamed| renamed.name == name);
             if let Some(renamed) = present {
-                let copy = || Copies { kind: kind.to_owned(), lines: String::new() };
-                copies.entry(renamed.old).or_insert_with(copy);
+                let copy = || Copies { kind: kind.to_owned(), ..Copies::default() };
+                copies.entry(renamed.old).or_insert_with(copy).present.push(renamed.name);
             }
         } else if let Some(renamed) = present
             && let Some(rest) = line.strip_prefix(renamed.name)
@@ -85,7 +88,8 @@ pub(crate) fn add_old_names(text: &mut String) {
             copy.lines.push('\n');
         }
     }
-    for (name, Copies { kind, lines }) in copies {
+    for (name, Copies { kind, present, lines }) in copies {
+        text.extend(["# HELP ", name, " Deprecated: use ", &present.join(", "), ".\n"]);
         text.extend(["# TYPE ", name, " ", &kind, "\n", &lines, "\n"]);
     }
 }
@@ -113,7 +117,9 @@ mod tests {
     fn old_names(text: &str) -> String {
         let mut both = text.to_owned();
         add_old_names(&mut both);
-        both.strip_prefix(text).unwrap().to_owned()
+        let (help, series) = both.strip_prefix(text).unwrap().split_once('\n').unwrap();
+        assert!(help.starts_with("# HELP ") && help.contains(" Deprecated: use tributary_"));
+        series.to_owned()
     }
 
     #[test]

@@ -120,15 +120,15 @@ pub fn load_from<T: Settings>(
     Ok(settings)
 }
 
-/// Logs every effective setting, one on each line.
+/// Logs the version and every effective setting, in one line.
 pub fn log_effective<T: Settings>(settings: &T) {
     match Value::try_from(settings) {
         Ok(value) => {
             let mut lines = Vec::new();
             flatten("", &value, &mut lines);
-            for (key, value) in lines {
-                tracing::info!(target: "settings", "{key} = {value}");
-            }
+            let all: Vec<_> = lines.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+            let (version, commit) = crate::status::version();
+            tracing::info!(target: "settings", version, commit, "settings: {}", all.join(", "));
         }
         Err(error) => tracing::warn!("cannot log the settings: {error}"),
     }

@@ -1,8 +1,10 @@
 //! Logs and metrics of a process.
 //!
-//! Logs go to standard error. `RUST_LOG` filters them; the default is `info`. Metrics stay in
-//! memory until [`MetricsHandle::render`] returns them in the Prometheus text format. Their names
-//! follow its conventions: the prefix `tributary_`, then what is measured, then the unit.
+//! Logs go to standard error. `RUST_LOG` filters them; the default is `info`. With
+//! `TRIBUTARY_LOG_FORMAT=json` each line is a JSON object.
+//!
+//! Metrics stay in memory until [`MetricsHandle::render`] returns them in the Prometheus text format.
+//! Their names follow its conventions: the prefix `tributary_`, then what is measured, then the unit.
 
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use thiserror::Error;
@@ -23,12 +25,15 @@ pub const COUNT_BUCKETS: [f64; 10] =
 
 /// Filter of log lines when `RUST_LOG` is not set.
 const LOG_FILTER_DEFAULT: &str = "info";
+const LOG_FORMAT_VARIABLE: &str = "TRIBUTARY_LOG_FORMAT";
 
 #[derive(Debug, Error)]
 pub enum TelemetryError {
     /// `RUST_LOG` is not a valid filter.
     #[error("RUST_LOG: {0}")]
     Filter(String),
+    #[error("{LOG_FORMAT_VARIABLE} is {0:?}, expected text or json")]
+    Format(String),
     /// The process already has a logger or a metrics recorder.
     #[error("telemetry: {0}")]
     Installed(String),
@@ -63,12 +68,30 @@ pub fn install_logs() -> Result<(), TelemetryError> {
         Ok(text) => text.parse().map_err(|error| TelemetryError::Filter(format!("{error}")))?,
         Err(_) => EnvFilter::new(LOG_FILTER_DEFAULT),
     };
-    tracing_subscriber::fmt()
+    let logger = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(std::io::stderr)
-        .with_ansi(false)
-        .try_init()
-        .map_err(|error| TelemetryError::Installed(error.to_string()))
+        .with_ansi(false);
+    let installed = match logs_are_json()? {
+        true => logger.json().flatten_event(true).try_init(),
+        false => logger.with_target(false).try_init(),
+    };
+    installed.map_err(|error| TelemetryError::Installed(error.to_string()))
+}
+
+pub(crate) fn logs_are_json() -> Result<bool, TelemetryError> {
+    match std::env::var_os(LOG_FORMAT_VARIABLE).unwrap_or_default().to_string_lossy().as_ref() {
+        "" | "text" => Ok(false),
+        "json" => Ok(true),
+        other => Err(TelemetryError::Format(other.to_owned())),
+    }
+}
+
+/// Gives metrics of any kind their HELP texts, by name. Call it after [`install_metrics`].
+pub fn describe_metrics(texts: &[(&'static str, &'static str)]) {
+    for (name, help) in texts {
+        metrics::describe_gauge!(*name, *help);
+    }
 }
 
 /// Installs the metrics recorder. Call it once, before anything is measured.
@@ -101,10 +124,12 @@ mod tests {
     #[test]
     fn histograms_are_rendered_with_their_buckets() {
         let handle = install_metrics().unwrap();
+        describe_metrics(&[("sample_latency_seconds", "A sample.")]);
         metrics::histogram!("sample_latency_seconds").record(0.004);
         let text = handle.render();
         assert!(text.contains("sample_latency_seconds_bucket{le=\"0.005\"} 1"), "{text}");
         assert!(text.contains("sample_latency_seconds_bucket{le=\"0.003\"} 0"), "{text}");
+        assert!(text.contains("# HELP sample_latency_seconds A sample.\n"), "{text}");
         assert!(matches!(install_metrics(), Err(TelemetryError::Installed(_))));
     }
 }

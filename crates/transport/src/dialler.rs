@@ -2,6 +2,7 @@
 //! wait between attempts grows while they fail.
 
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::atomic::AtomicU64;
@@ -22,6 +23,7 @@ use crate::limits::{
 };
 use crate::link::{Endpoint, Session};
 use crate::listener::identity_of;
+use crate::outage::Outage;
 use crate::outgoing::Outgoing;
 use crate::queue::frame_queue;
 use crate::revocation::{KeyId, exchange};
@@ -33,6 +35,7 @@ pub(crate) struct Dialler {
     pub(crate) endpoint: Endpoint,
     pub(crate) address: SocketAddr,
     pub(crate) expected: Expected,
+    pub(crate) outage: Outage,
     /// See [`PeerLink::ends`](crate::PeerLink::ends).
     pub(crate) ends_found: watch::Sender<u64>,
     /// See [`PeerLink::revoked`](crate::PeerLink::revoked).
@@ -76,7 +79,11 @@ impl Dialler {
             match attempt {
                 Ok((connection, peer)) => {
                     let begin = Instant::now();
-                    if self.serve(connection, &peer, probe.as_ref(), &sessions).await.is_none() {
+                    let served = tokio::select! {
+                        served = self.serve(connection, &peer, probe.as_ref(), &sessions) => served,
+                        never = self.report_return(&peer, begin) => match never {},
+                    };
+                    if served.is_none() {
                         return;
                     }
                     // Without a growing wait, a peer that closes at once would be dialled without
@@ -86,7 +93,7 @@ impl Dialler {
                 }
                 Err(NoConnection::NoListener) => self.report_peer_end(),
                 Err(NoConnection::Other(reason) | NoConnection::Revoked(reason)) => {
-                    self.endpoint.refusals.warn(&self.address.to_string(), &reason);
+                    self.report_outage(&reason);
                     delay = doubled(delay);
                 }
             }
@@ -255,7 +262,7 @@ impl Dialler {
         let probe = Probe::new(self.address).inspect_err(|error| {
             let reason =
                 format!("cannot probe its port, so its end shows by timeout only: {error}");
-            self.endpoint.refusals.warn(&self.address.to_string(), &reason);
+            self.endpoint.refusals.problem(&self.address.to_string(), &reason);
         });
         probe.ok()
     }
@@ -268,13 +275,35 @@ impl Dialler {
         if let Some(reason) =
             reason.filter(|reason| !matches!(reason, ConnectionError::LocallyClosed))
         {
-            self.endpoint.refusals.warn(&self.address.to_string(), &reason.to_string());
+            self.report_outage(&reason.to_string());
         }
     }
 
     fn report_peer_end(&self) {
         self.count_peer_end();
-        self.endpoint.refusals.warn(&self.address.to_string(), "no process listens on its port");
+        self.report_outage("no process listens on its port");
+    }
+
+    fn report_outage(&self, reason: &str) {
+        let Some(seconds) = self.outage.fails(reason, Instant::now().into_std()) else { return };
+        let role = format!("the {}", self.expected.role);
+        let (peer, address) = (self.expected.name.as_ref().unwrap_or(&role), self.address);
+        match seconds {
+            0 => tracing::warn!("{peer} at {address} is out of reach: {reason}"),
+            _ => tracing::warn!(
+                "{peer} at {address} has been out of reach for {seconds} s: {reason}. Check that \
+                 it runs, and that UDP passes"
+            ),
+        }
+    }
+
+    /// A peer that closes each connection at once is not back.
+    async fn report_return(&self, peer: &Identity, connected: Instant) -> Infallible {
+        tokio::time::sleep(RECONNECT_DELAY_MAX).await;
+        if let Some(seconds) = self.outage.ends(connected.into_std()) {
+            tracing::info!("{} is back after {seconds} s", peer.name);
+        }
+        std::future::pending().await
     }
 
     fn count_peer_end(&self) {

@@ -42,6 +42,7 @@ pub mod limits;
 mod link;
 mod listener;
 mod node_links;
+mod outage;
 mod outgoing;
 mod pem;
 mod queue;
@@ -70,6 +71,7 @@ pub use identity::{Expected, Identity, IdentityError, Role, RoleKind};
 pub use link::{Endpoint, PeerLink, RequestError, SendError};
 pub use listener::{Handler, Listener};
 pub use node_links::NodeLinks;
+pub use outage::Outage;
 pub use refusals::RefusalLog;
 pub use renewal::Renewal;
 pub use revocation::{

@@ -24,6 +24,7 @@ use crate::identity::Expected;
 use crate::limits::{
     ACKNOWLEDGE_WAIT, CONNECT_WAIT, FRAME_BYTES_MAX, LINK_REQUESTS_MAX, WRITE_BYTES_MAX,
 };
+use crate::outage::Outage;
 use crate::queue::{FrameSender, NotQueued};
 use crate::refusals::RefusalLog;
 use crate::revocation::Revocations;
@@ -110,10 +111,11 @@ impl Endpoint {
         let (ends_found, ends) = watch::channel(0);
         let (revoked_found, revoked) = watch::channel(None);
         let (wanted, addresses) = watch::channel(address);
-        let dialler =
-            Dialler { endpoint: self.clone(), address, expected, ends_found, revoked_found };
+        let name = expected.name.as_deref().map(Arc::from);
+        let (endpoint, outage) = (self.clone(), Outage::default());
+        let dialler = Dialler { endpoint, address, expected, outage, ends_found, revoked_found };
         tokio::spawn(dialler.run(sender, addresses));
-        PeerLink { address: wanted, session, ends, revoked, stats: Arc::clone(&self.stats) }
+        PeerLink { name, address: wanted, session, ends, revoked, stats: Arc::clone(&self.stats) }
     }
 
     /// Uses other credentials for handshakes from now on.
@@ -143,6 +145,12 @@ impl Endpoint {
         self.credentials.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
+    /// When the first of the certificates in use ends, as Unix time.
+    #[must_use]
+    pub fn certificate_ends_ms(&self) -> u64 {
+        u64::try_from(self.credentials().expires().unix_timestamp()).unwrap_or(0) * 1_000
+    }
+
     /// Counters of all links.
     #[must_use]
     pub fn stats(&self) -> &Arc<TransportStats> {
@@ -167,6 +175,7 @@ impl Endpoint {
 /// clone closes it.
 #[derive(Debug, Clone)]
 pub struct PeerLink {
+    name: Option<Arc<str>>,
     address: watch::Sender<SocketAddr>,
     session: watch::Receiver<Option<Arc<Session>>>,
     ends: watch::Receiver<u64>,
@@ -187,6 +196,12 @@ pub(crate) struct Session {
 }
 
 impl PeerLink {
+    /// The peer's name. If any name will do, its address.
+    #[must_use]
+    pub fn name(&self) -> String {
+        self.name.as_deref().map_or_else(|| self.address().to_string(), str::to_owned)
+    }
+
     /// The peer's address.
     #[must_use]
     pub fn address(&self) -> SocketAddr {

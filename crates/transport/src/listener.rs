@@ -261,7 +261,7 @@ impl<H: Handler> Service<H> {
                 continue;
             }
             let Ok(handshake) = Arc::clone(&self.handshakes).try_acquire_owned() else {
-                self.refusals.warn("listener", "too many handshakes");
+                self.refusals.warn("a connection", "too many handshakes");
                 count(&self.stats.handshakes_refused);
                 incoming.refuse();
                 continue;

@@ -39,11 +39,26 @@ impl RefusalLog {
     /// Logs that `peer` was refused for `reason`, unless the same was logged within the last
     /// minute.
     pub fn warn(&self, peer: &str, reason: &str) {
-        let Line::Refusal { unlogged } = self.note(peer, reason, Instant::now()) else { return };
+        if self.is_due(peer, reason) {
+            tracing::warn!("refused {peer}: {reason}");
+        }
+    }
+
+    /// The same for a fault that is no refusal.
+    pub fn problem(&self, subject: &str, reason: &str) {
+        if self.is_due(subject, reason) {
+            tracing::warn!("{subject}: {reason}");
+        }
+    }
+
+    fn is_due(&self, peer: &str, reason: &str) -> bool {
+        let Line::Refusal { unlogged } = self.note(peer, reason, Instant::now()) else {
+            return false;
+        };
         if unlogged > 0 {
             tracing::warn!(unlogged, "some refusals were not logged");
         }
-        tracing::warn!(peer, "connection refused: {reason}");
+        true
     }
 
     fn note(&self, peer: &str, reason: &str, now: Instant) -> Line {

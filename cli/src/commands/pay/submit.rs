@@ -124,7 +124,7 @@ impl<'a> Submission<'a> {
             prepared = timeout_at(deadline, preparing) => match prepared {
                 Ok(Err(error)) if is_unanswered(&error) => Err(format!("{error:#}")),
                 Ok(prepared) => Ok(prepared?),
-                Err(_) => Err("no answer in time: see `tributary cluster status`".to_owned()),
+                Err(_) => Err("no answer in time: see `tributary status`".to_owned()),
             },
             () = &mut stopped => Err("interrupted".to_owned()),
         };

@@ -40,7 +40,7 @@ const CHECKPOINT_WAIT_MS_MAX: u64 = 5_000;
 const CLOCK_AGE_MS_MAX: u64 = 2;
 /// Most inputs that are taken before effects are carried out again.
 const INPUTS_MAX: usize = 64;
-/// How often gauges are updated.
+/// How often gauges and pulse are updated.
 const MEASURE_INTERVAL_MS: u64 = 100;
 
 /// The queues that lead to a chain.
@@ -263,8 +263,7 @@ impl ChainDriver {
         self.replica.handle_tick(self.now());
         if now >= self.next_measure {
             self.next_measure = now + Duration::from_millis(MEASURE_INTERVAL_MS);
-            self.metrics.measure(&self.replica, &self.queues);
-            self.report_unplaced_validators();
+            self.inspect(now);
         }
     }
 
@@ -332,7 +331,7 @@ impl ChainDriver {
             PeerInput::Ended(peer) => return self.replica.handle_peer_ended(peer),
         };
         if let Err(error) = self.replica.handle_peer(from, message) {
-            let peer = format!("validator {from} of chain {}", self.chain);
+            let peer = format!("{} on chain {}", self.name_of(from), self.chain);
             self.outputs.refusals.note(&peer, &error.to_string());
         }
     }

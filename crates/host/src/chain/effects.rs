@@ -85,8 +85,7 @@ impl ChainDriver {
                 self.archive(ArchiveJob::Checkpoint(CheckpointJob { checkpoint, complete, done }))
             }
             Effect::LeaderChanged { leader, term } => {
-                tracing::info!(chain = %self.chain, ?leader, term, "leader changed");
-                self.metrics.leader_changed();
+                self.note_leader(leader, term);
                 Ok(())
             }
             Effect::DiskRecovered => {

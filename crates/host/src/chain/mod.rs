@@ -26,8 +26,9 @@ mod inline_run;
 mod input;
 mod proof;
 mod published;
+mod pulse;
+mod report;
 mod shared_chain;
-mod validators;
 
 pub use driver::{ChainDriver, Outputs, Queues};
 pub use handle::{ChainHandle, OVERLOADED_RETRY_MS};

@@ -2,17 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
+use std::time::Instant;
 
 use tributary_chain::merkle::{MerklePath, TreeCommitment};
 use tributary_chain::succession::Succession;
 use tributary_chain::{Certificate, ChannelLeaf, Header};
-use tributary_replica::ReplicaStatus;
+use tributary_replica::{Health, ReplicaStatus};
 use tributary_types::{ChainId, TimeMs};
+
+use super::pulse::Pulse;
 
 /// The latest status of a chain, replaced after every round of work.
 #[derive(Debug, Default)]
 pub struct Published {
     inner: Mutex<Option<PublishedStatus>>,
+    pulse: Mutex<Option<Pulse>>,
 }
 
 /// The status of a replica at one moment.
@@ -30,6 +34,16 @@ pub struct PublishedStatus {
 impl Published {
     pub fn set(&self, status: PublishedStatus) {
         *self.inner.lock().unwrap_or_else(PoisonError::into_inner) = Some(status);
+    }
+
+    pub fn take_pulse(&self, health: Health, commit: u64, now: Instant) {
+        let mut pulse = self.pulse.lock().unwrap_or_else(PoisonError::into_inner);
+        *pulse = Some(Pulse::after(*pulse, health, commit, now));
+    }
+
+    #[must_use]
+    pub fn pulse(&self) -> Option<Pulse> {
+        *self.pulse.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// `None` until the chain's thread has begun.

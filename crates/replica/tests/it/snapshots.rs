@@ -222,6 +222,9 @@ fn a_state_that_nothing_proves_is_taken_by_order_only() {
         refused += u32::from(is_behind);
         let status = cluster.replica(behind).status();
         assert_eq!(status.is_catching_up, is_behind, "seed {seed}: {status:?}");
+        // The follower answers heartbeats, so the leader stays. But it cannot commit.
+        assert!(cluster.is_leader(leader), "seed {seed}");
+        assert_eq!(cluster.replica(leader).health().lacks_quorum, is_behind, "seed {seed}");
         let leader_commit = cluster.replica(leader).status().commit;
         assert_eq!(status.leader_commit, Some(leader_commit), "seed {seed}");
         cluster.restart(3 - leader - behind);

@@ -1,0 +1,187 @@
+//! The answers of all processes, put together by process and by chain.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use serde::Serialize;
+use tributary_client::{ChainId, ChainOverview};
+use tributary_service::Topology;
+use tributary_service::status::{NodeStatus, ProcessStatus, ReplicaReport};
+
+use super::ask::{Answer, Answers};
+use crate::cluster::layout::Process;
+
+/// Most blocks that a ready replica may lack, if only a router tells of it.
+const LAG_BLOCKS_MAX: u64 = 64;
+
+#[derive(Debug)]
+pub struct ClusterView {
+    pub processes: Vec<ProcessView>,
+    pub chains: Vec<ChainView>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum State {
+    Ready,
+    NotReady,
+    NoAnswer,
+    /// A router reaches its machine, but no HTTP request of this one does.
+    Hidden,
+}
+
+#[derive(Debug, Serialize)]
+pub struct ProcessView {
+    pub name: String,
+    pub role: &'static str,
+    pub http: SocketAddr,
+    pub state: State,
+    pub reasons: Vec<String>,
+    /// How far its clock is ahead of the median of all processes.
+    pub clock_offset_ms: Option<i64>,
+    pub status: Option<ProcessStatus>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct ChainView {
+    pub chain: ChainId,
+    pub commits: bool,
+    pub leader: Option<String>,
+    pub term: u64,
+    pub height: Option<u64>,
+    pub replicas: Vec<ReplicaView>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct ReplicaView {
+    pub node: String,
+    pub validator: u16,
+    /// Blocks behind the highest replica.
+    pub lag: Option<u64>,
+    /// `None` if nothing is known of it.
+    pub report: Option<ReplicaReport>,
+}
+
+impl ClusterView {
+    pub fn of(topology: &Topology, answers: Answers) -> Self {
+        let mut processes: Vec<_> = answers.processes.into_iter().map(ProcessView::of).collect();
+        let mut offsets: Vec<_> = processes.iter().filter_map(|it| it.clock_offset_ms).collect();
+        offsets.sort_unstable();
+        for offset in processes.iter_mut().filter_map(|it| it.clock_offset_ms.as_mut()) {
+            *offset = offset.saturating_sub(offsets[offsets.len() / 2]);
+        }
+        let chain = |chain| {
+            let overview = answers.chains.iter().find(|it| it.chain == chain);
+            ChainView::of(chain, topology, &processes, overview)
+        };
+        let chains: Vec<_> = topology.chains().into_iter().map(chain).collect();
+        let replicas = chains.iter().flat_map(|chain| &chain.replicas);
+        let seen: BTreeSet<_> =
+            replicas.filter(|it| it.report.is_some()).map(|it| &it.node).collect();
+        let answering = processes.iter().filter(|it| it.state != State::NoAnswer);
+        let open: BTreeSet<_> = answering.map(|it| it.http.ip()).collect();
+        let reached = processes.iter().filter(|it| seen.contains(&it.name));
+        let closed = &reached.map(|it| it.http.ip()).collect::<BTreeSet<_>>() - &open;
+        for process in processes.iter_mut().filter(|it| closed.contains(&it.http.ip())) {
+            if seen.contains(&process.name) || topology.node(&process.name).is_none() {
+                process.state = State::Hidden;
+            }
+        }
+        Self { processes, chains }
+    }
+
+    pub fn process(&self, name: &str) -> Option<&ProcessView> {
+        self.processes.iter().find(|process| process.name == name)
+    }
+
+    /// The chains that a node leads.
+    pub fn led_by(&self, node: &str) -> Vec<String> {
+        let led = self.chains.iter().filter(|chain| chain.leader.as_deref() == Some(node));
+        led.map(|chain| chain.chain.to_string()).collect()
+    }
+}
+
+impl ProcessView {
+    fn of((process, answer): (Process, Answer)) -> Self {
+        let state = |reasons: &[String]| match reasons {
+            [] => State::Ready,
+            _ => State::NotReady,
+        };
+        let (state, reasons, clock_offset_ms, status) = match answer {
+            Answer::Status(status, ahead_ms) => {
+                (state(&status.reasons), status.reasons.clone(), Some(ahead_ms), Some(*status))
+            }
+            Answer::Readiness(reasons) => (state(&reasons), reasons, None, None),
+            Answer::Silence(reason) => (State::NoAnswer, vec![reason], None, None),
+        };
+        let Process { name, role, http, .. } = process;
+        Self { name, role: role.name(), http, state, reasons, clock_offset_ms, status }
+    }
+
+    pub fn node(&self) -> Option<&NodeStatus> {
+        self.status.as_ref()?.node.as_ref()
+    }
+}
+
+impl ChainView {
+    fn of(
+        chain: ChainId,
+        topology: &Topology,
+        processes: &[ProcessView],
+        overview: Option<&ChainOverview>,
+    ) -> Self {
+        let nodes = topology.nodes_of(chain);
+        let process = |name: &str| processes.iter().find(|process| process.name == name);
+        let own = |name: &str| process(name)?.node()?.replicas.get(&chain);
+        let highest = nodes.iter().filter_map(|(_, node)| Some(own(&node.name)?.height)).max();
+        let replica = |validator, name: &String| {
+            let direct = own(name).cloned().zip(highest);
+            let found = direct.or_else(|| by_router(overview?, validator, process(name)?));
+            let lag = found.as_ref().map(|(report, highest)| highest.saturating_sub(report.height));
+            ReplicaView { node: name.clone(), validator, lag, report: found.map(|it| it.0) }
+        };
+        let replicas: Vec<_> = nodes.iter().map(|(at, node)| replica(*at, &node.name)).collect();
+        let reports = || replicas.iter().filter_map(|replica| replica.report.as_ref());
+        let newest = reports().map(|report| (report.term, report.leader)).max();
+        let (term, leader) = newest.unwrap_or_default();
+        let leader = replicas.iter().find(|replica| Some(replica.validator) == leader);
+        let ready = replicas.iter().filter(|replica| replica.is_ready()).count();
+        let commits = leader.is_some_and(|it| it.is_ready() || it.report.is_none() && ready > 0);
+        let height = reports().map(|report| report.height).max();
+        Self { chain, commits, leader: leader.map(|it| it.node.clone()), term, height, replicas }
+    }
+
+    /// The replicas that count for the quorum. One that is not known counts.
+    pub fn voters(&self) -> impl Iterator<Item = &ReplicaView> {
+        self.replicas.iter().filter(|it| it.report.as_ref().is_none_or(|report| report.votes))
+    }
+
+    pub fn quorum(&self) -> usize {
+        self.voters().count() / 2 + 1
+    }
+}
+
+impl ReplicaView {
+    pub fn is_ready(&self) -> bool {
+        self.report.as_ref().is_some_and(|report| report.votes && report.problem.is_none())
+    }
+}
+
+/// A replica as a router sees it, and the highest block of its chain at that moment.
+fn by_router(
+    overview: &ChainOverview,
+    validator: u16,
+    process: &ProcessView,
+) -> Option<(ReplicaReport, u64)> {
+    let seen = overview.replicas.iter().find(|(number, _)| *number == validator)?.1.as_ref()?;
+    let (height, highest) = (seen.height.get(), overview.height.get());
+    let subject = format!("chain {} ", overview.chain);
+    let problem = match (process.state, seen.value.leader) {
+        (State::NoAnswer, None) => Some(format!("{subject}knows no leader")),
+        (State::NoAnswer, Some(_)) => (highest.saturating_sub(height) > LAG_BLOCKS_MAX)
+            .then(|| format!("{subject}has {height} of {highest} blocks")),
+        _ => process.reasons.iter().find(|reason| reason.starts_with(&subject)).cloned(),
+    };
+    let (leader, term) = (seen.value.leader, seen.value.term);
+    Some((ReplicaReport { leader, term, height, votes: true, problem }, highest))
+}

@@ -1,0 +1,64 @@
+//! Tells the backfill and the operator of a chain's state: its validators, leader and pulse.
+
+use std::time::Instant;
+
+use super::driver::ChainDriver;
+
+impl ChainDriver {
+    /// Call it a few times a second.
+    pub(super) fn inspect(&mut self, now: Instant) {
+        self.metrics.measure(&self.replica, &self.queues);
+        self.outputs.published.take_pulse(self.replica.health(), self.replica.status().commit, now);
+        self.report_unplaced_validators();
+    }
+
+    /// The name of a validator's node.
+    pub(super) fn name_of(&self, validator: u16) -> String {
+        if validator == self.validator {
+            return "this node".to_owned();
+        }
+        self.outputs.network.name_of(validator).unwrap_or_else(|| format!("validator {validator}"))
+    }
+
+    pub(super) fn note_leader(&self, leader: Option<u16>, term: u64) {
+        let chain = self.chain;
+        match leader {
+            Some(leader) => tracing::info!(term, "{} leads chain {chain}", self.name_of(leader)),
+            None => tracing::info!(term, "chain {chain} has no leader"),
+        }
+        self.metrics.leader_changed();
+    }
+
+    /// Call it whenever the replica's state has changed.
+    pub(super) fn note_validators(&mut self) {
+        let ledger = self.replica.ledger();
+        let (now, chain) = (ledger.validators(), self.chain);
+        if std::mem::replace(&mut self.validators_revision, now.revision) == now.revision {
+            return;
+        }
+        self.outputs.validator_sets.update(ledger.validator_sets());
+        let voting: Vec<_> = now.numbers.iter().map(|it| self.name_of(*it)).collect();
+        let joining = now.joining().map(|it| self.name_of(it));
+        let leaving = now.change.and_then(|change| change.remove).map(|it| self.name_of(it));
+        tracing::info!(
+            joining,
+            leaving,
+            "the validators of chain {chain} are {}",
+            voting.join(", ")
+        );
+        if now.has_left(self.validator) {
+            tracing::info!(%chain, "this replica has left: take it out of topology and configuration");
+        }
+    }
+
+    /// A replica that is behind may still count validators that have left, so this is no error.
+    fn report_unplaced_validators(&mut self) {
+        let members = self.replica.ledger().validators().numbers.iter().copied();
+        let is_unplaced = |it: &u16| *it != self.validator && self.outputs.network.lacks(*it);
+        let unplaced: Vec<_> = members.filter(is_unplaced).collect();
+        for validator in unplaced.iter().filter(|it| !self.unplaced.contains(it)) {
+            tracing::warn!("topology: no node hosts validator {validator} of chain {}", self.chain);
+        }
+        self.unplaced = unplaced;
+    }
+}

@@ -1,0 +1,34 @@
+//! A node's part of `/status`.
+
+use std::path::PathBuf;
+
+use tokio::sync::watch;
+use tributary_service::data_dir;
+use tributary_service::status::{Disk, NodeStatus, ProcessStatus};
+use tributary_transport::Endpoint;
+
+use crate::readiness::NodeReadiness;
+use crate::topology_follower::PeerNodes;
+
+pub struct StatusSources {
+    pub readiness: NodeReadiness,
+    pub endpoint: Endpoint,
+    pub peers: watch::Receiver<PeerNodes>,
+    pub data_dir: PathBuf,
+}
+
+impl StatusSources {
+    pub fn complete(&self, status: &mut ProcessStatus) {
+        let disks = data_dir::disks(&self.data_dir).into_iter();
+        let disks = disks.filter_map(|(name, path)| Some((name.to_owned(), Disk::measure(&path)?)));
+        let disks = disks.collect();
+        let peers = self.peers.borrow();
+        status.certificate_ends_ms = Some(self.endpoint.certificate_ends_ms());
+        status.node = Some(NodeStatus {
+            disks,
+            clock_offset_ms: self.readiness.clock_offset_ms(),
+            peers: peers.iter().map(|(name, link)| (name.clone(), link.is_connected())).collect(),
+            replicas: self.readiness.replicas(),
+        });
+    }
+}

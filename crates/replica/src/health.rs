@@ -1,0 +1,42 @@
+//! What an operator needs to know of a replica. The host asks a few times a second.
+
+use crate::engine::raft_id;
+use crate::replica::Replica;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Health {
+    /// Entries or requests wait for a commit.
+    pub has_uncommitted: bool,
+    /// This replica leads, and too few reachable validators have what is committed. They cannot
+    /// confirm a further entry, even if they answer heartbeats.
+    pub lacks_quorum: bool,
+    /// Whether this validator counts for the quorum.
+    pub votes: bool,
+    /// How far this clock is ahead of the median of a quorum's clocks.
+    pub clock_offset_ms: Option<i64>,
+}
+
+impl Replica {
+    #[must_use]
+    pub fn health(&self) -> Health {
+        let (validators, commit) = (self.ledger.validators(), self.engine.commit());
+        let heard = self.now.map(|now| self.clocks.reports(now)).unwrap_or_default();
+        let can_confirm = |number: &&u16| {
+            let progress = self.engine.raw.raft.prs().get(raft_id(**number));
+            let is_there =
+                !self.gone.contains(number) && heard.iter().any(|it| it.validator == **number);
+            **number == self.config.validator
+                || is_there && progress.is_some_and(|it| it.matched >= commit)
+        };
+        let confirming = validators.numbers.iter().filter(can_confirm).count();
+        let clocks = self.now.zip(self.present());
+        Health {
+            has_uncommitted: self.engine.log().last_index() > commit
+                || !self.pending.is_queue_empty(),
+            lacks_quorum: self.is_leader() && confirming < validators.set.quorum(),
+            votes: validators.numbers.contains(&self.config.validator),
+            clock_offset_ms: clocks
+                .and_then(|(now, (median, _))| now.wall.get().checked_signed_diff(median.get())),
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! What a process says about itself at `/status`. Fields keep their names and meanings, and a reader
+//! ignores those that it does not know.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::OnceLock;
+
+use serde::{Deserialize, Serialize};
+use tributary_types::ChainId;
+
+/// Linux reports CPU time in hundredths of a second.
+const TICKS_PER_SECOND: f64 = 100.0;
+
+static VERSION: OnceLock<&str> = OnceLock::new();
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ProcessStatus {
+    pub name: String,
+    pub role: String,
+    pub version: String,
+    pub commit: Option<String>,
+    /// Why it is not ready. Empty if it is.
+    pub reasons: Vec<String>,
+    /// Unix time, like the next two.
+    pub started_ms: u64,
+    pub clock_ms: u64,
+    /// The earliest end of its own certificate and those above it.
+    pub certificate_ends_ms: Option<u64>,
+    pub usage: Option<Usage>,
+    pub node: Option<NodeStatus>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Usage {
+    /// Resident.
+    pub memory_bytes: u64,
+    pub cpu_seconds: f64,
+    pub open_files: u64,
+    pub open_files_max: Option<u64>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NodeStatus {
+    /// By the directory: `data`, `log`.
+    pub disks: BTreeMap<String, Disk>,
+    /// How far its clock is ahead of the median of the validators' clocks.
+    pub clock_offset_ms: Option<i64>,
+    /// Whether it is connected to each node that shares a chain with it.
+    pub peers: BTreeMap<String, bool>,
+    pub replicas: BTreeMap<ChainId, ReplicaReport>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Disk {
+    pub free_bytes: u64,
+    pub size_bytes: u64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ReplicaReport {
+    /// The leader's validator number.
+    pub leader: Option<u16>,
+    pub term: u64,
+    pub height: u64,
+    /// Whether it counts for the chain's quorum. One that joins or has left does not.
+    pub votes: bool,
+    /// Why it is not ready.
+    pub problem: Option<String>,
+}
+
+/// Names the program's version, such as `0.1.0 (1413a52 2026-12-21)`. The first call counts.
+pub fn set_version(version: &'static str) {
+    VERSION.get_or_init(|| version);
+}
+
+/// The version, and the commit if the program knows it.
+#[must_use]
+pub fn version() -> (&'static str, Option<&'static str>) {
+    split_version(VERSION.get().unwrap_or(&env!("CARGO_PKG_VERSION")))
+}
+
+fn split_version(text: &str) -> (&str, Option<&str>) {
+    match text.split_once(" (") {
+        Some((version, rest)) => (version, rest.split([' ', ')']).next()),
+        None => (text, None),
+    }
+}
+
+impl Usage {
+    /// Of this process. `None` where `/proc` is not mounted.
+    #[must_use]
+    pub fn measure() -> Option<Self> {
+        let read = |file| std::fs::read_to_string(Path::new("/proc/self").join(file)).ok();
+        let (stat, status) = (read("stat")?, read("status")?);
+        // The program's name may contain blanks. It ends at the last bracket.
+        let mut ticks = stat.rsplit_once(')')?.1.split_whitespace().skip(11);
+        let mut seconds = || Some(ticks.next()?.parse::<f64>().ok()? / TICKS_PER_SECOND);
+        let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+        let kibibytes: u64 = resident.split_whitespace().next()?.parse().ok()?;
+        Some(Self {
+            memory_bytes: kibibytes.saturating_mul(1_024),
+            cpu_seconds: seconds()? + seconds()?,
+            open_files: std::fs::read_dir("/proc/self/fd").ok()?.count() as u64,
+            open_files_max: rustix::process::getrlimit(rustix::process::Resource::Nofile).current,
+        })
+    }
+}
+
+impl Disk {
+    /// The file system of a directory. Space that only root may use does not count as free.
+    #[must_use]
+    pub fn measure(directory: &Path) -> Option<Self> {
+        let found = rustix::fs::statvfs(directory).ok()?;
+        let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
+        Some(Self { free_bytes: bytes(found.f_bavail), size_bytes: bytes(found.f_blocks) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_may_name_its_commit() {
+        assert_eq!(split_version("0.1.0 (1413a52 2026-12-21)"), ("0.1.0", Some("1413a52")));
+        assert_eq!(split_version("0.1.0"), ("0.1.0", None));
+    }
+
+    #[test]
+    fn memory_files_and_disk_are_measured() {
+        let touched = std::hint::black_box(vec![1_u8; 32 << 20]);
+        let usage = Usage::measure().unwrap();
+        assert!(usage.memory_bytes > touched.len() as u64, "{usage:?}");
+        assert!(usage.open_files >= 3 && usage.open_files_max > Some(usage.open_files));
+        let folder = tempfile::tempdir().unwrap();
+        let disk = Disk::measure(folder.path()).unwrap();
+        assert!(0 < disk.free_bytes && disk.free_bytes <= disk.size_bytes, "{disk:?}");
+        assert_eq!(Disk::measure(&folder.path().join("missing")), None);
+    }
+}

@@ -1,0 +1,106 @@
+//! The metrics that every process has. They are measured when they are read, so a thread that hangs
+//! cannot leave an old value behind.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use crate::status::{NodeStatus, ProcessStatus};
+
+/// Text in the Prometheus format.
+struct Page<'a>(&'a mut String);
+
+pub(crate) fn add(text: &mut String, status: &ProcessStatus) {
+    let mut page = Page(text);
+    let commit = status.commit.as_deref().unwrap_or_default();
+    let labels = [("process", &*status.name), ("role", &status.role), ("version", &status.version)];
+    let labels = labels.map(|(key, value)| label(key, value)).join(",");
+    let help = "Always 1. The labels name the process and its program.";
+    page.many("tributary_build_info", help, [(format!("{labels},{}", label("commit", commit)), 1)]);
+    page.one("tributary_ready", "1 if /readyz answers 200.", u8::from(status.reasons.is_empty()));
+    let help = "When the process started, as Unix time.";
+    page.one("process_start_time_seconds", help, seconds(status.started_ms));
+    if let Some(ends_ms) = status.certificate_ends_ms {
+        let help = "When the first certificate of the process or its CA ends, as Unix time.";
+        page.one("tributary_certificate_end_timestamp_seconds", help, seconds(ends_ms));
+    }
+    if let Some(usage) = status.usage {
+        page.one("process_resident_memory_bytes", "Resident memory.", usage.memory_bytes);
+        page.one("process_cpu_seconds_total", "User and system CPU time.", usage.cpu_seconds);
+        page.one("process_open_fds", "Open files and sockets.", usage.open_files);
+        let limit = usage.open_files_max.map(|limit| (String::new(), limit));
+        page.many("process_max_fds", "The limit of open files and sockets.", limit);
+    }
+    if let Some(node) = &status.node {
+        page.node(node);
+    }
+}
+
+impl Page<'_> {
+    fn node(&mut self, node: &NodeStatus) {
+        let disks = || node.disks.iter().map(|(name, disk)| (label("directory", name), disk));
+        let free = disks().map(|(label, disk)| (label, disk.free_bytes));
+        self.many("tributary_disk_free_bytes", "Free space on the directory's disk.", free);
+        let size = disks().map(|(label, disk)| (label, disk.size_bytes));
+        self.many("tributary_disk_size_bytes", "Size of the directory's disk.", size);
+        if let Some(offset_ms) = node.clock_offset_ms {
+            let help = "How far this clock is ahead of the median of the validators' clocks.";
+            let offset = seconds(offset_ms.unsigned_abs());
+            let offset = if offset_ms < 0 { -offset } else { offset };
+            self.one("tributary_clock_offset_seconds", help, offset);
+        }
+        let peers = node.peers.iter().map(|(name, is_up)| (label("peer", name), u8::from(*is_up)));
+        self.many("tributary_peer_connected", "1 if this node is connected to that one.", peers);
+        let voters = node.replicas.iter().filter(|(_, replica)| replica.votes);
+        let commits = voters.map(|(chain, replica)| {
+            (label("chain", &chain.to_string()), u8::from(replica.problem.is_none()))
+        });
+        let help = "1 if this replica is up to date, and its chain commits as far as it knows.";
+        self.many("tributary_chain_commits", help, commits);
+    }
+
+    fn one(&mut self, name: &str, help: &str, value: impl Display) {
+        self.many(name, help, [(String::new(), value)]);
+    }
+
+    fn many<T: Display>(
+        &mut self,
+        name: &str,
+        help: &str,
+        series: impl IntoIterator<Item = (String, T)>,
+    ) {
+        let line = |(labels, value): (String, T)| match labels.is_empty() {
+            true => format!("{name} {value}\n"),
+            false => format!("{name}{{{labels}}} {value}\n"),
+        };
+        let lines: String = series.into_iter().map(line).collect();
+        let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
+        if !lines.is_empty() {
+            *self.0 += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{lines}\n");
+        }
+    }
+}
+
+fn label(key: &str, value: &str) -> String {
+    let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+    format!("{key}=\"{value}\"")
+}
+
+fn seconds(ms: u64) -> f64 {
+    Duration::from_millis(ms).as_secs_f64()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_stays_one_label_and_a_late_clock_is_negative() {
+        let node = NodeStatus { clock_offset_ms: Some(-2_500), ..NodeStatus::default() };
+        let name = "a\"\n\\".to_owned();
+        let mut text = String::new();
+        add(&mut text, &ProcessStatus { name, node: Some(node), ..ProcessStatus::default() });
+        assert!(text.contains(r#"tributary_build_info{process="a\"\n\\",role="#), "{text}");
+        assert!(text.contains("\ntributary_clock_offset_seconds -2.5\n"), "{text}");
+        assert!(!text.contains("tributary_peer_connected"), "{text}");
+    }
+}

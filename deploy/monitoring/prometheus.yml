@@ -1,0 +1,34 @@
+# Scrapes the example cluster. List your own machines, and those of the others if they let you.
+global:
+  scrape_interval: 10s
+  evaluation_interval: 10s
+rule_files:
+  - alerts.yml
+scrape_configs:
+  # The rules and the dashboard expect this name.
+  - job_name: tributary
+    static_configs:
+      - targets: ["10.20.1.10:8001"]
+        labels: {instance: alpha-shard}
+      - targets: ["10.20.1.10:8002"]
+        labels: {instance: alpha-hf}
+      - targets: ["10.20.1.10:8101"]
+        labels: {instance: alpha-router}
+      - targets: ["10.20.1.10:8201"]
+        labels: {instance: alpha-relay}
+      - targets: ["10.20.2.10:8001"]
+        labels: {instance: bravo-shard}
+      - targets: ["10.20.2.10:8002"]
+        labels: {instance: bravo-hf}
+      - targets: ["10.20.2.10:8101"]
+        labels: {instance: bravo-router}
+      - targets: ["10.20.2.10:8201"]
+        labels: {instance: bravo-relay}
+      - targets: ["10.20.3.10:8001"]
+        labels: {instance: charlie-shard}
+      - targets: ["10.20.3.10:8002"]
+        labels: {instance: charlie-hf}
+      - targets: ["10.20.3.10:8101"]
+        labels: {instance: charlie-router}
+      - targets: ["10.20.3.10:8201"]
+        labels: {instance: charlie-relay}
