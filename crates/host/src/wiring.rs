@@ -20,7 +20,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
-use rayon::prelude::*;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tributary_chain::Header;
@@ -279,7 +278,7 @@ fn restore(
     signatures: &Arc<SignaturePool>,
 ) -> Result<Vec<RestoredReplica>, StartError> {
     let limits = checked.config.limits.of_replica(checked.hosted.len());
-    let restored = checked.hosted.par_iter().map(|hosted| {
+    let restore_one = |hosted: &HostedReplica| {
         let chain = hosted.place.chain;
         let verifier: Arc<dyn SignatureVerifier> = Arc::<SignaturePool>::clone(signatures);
         let settings = ReplicaConfig {
@@ -296,8 +295,14 @@ fn restore(
         let height = replica.ledger().header().height;
         tracing::info!(%chain, %height, "replica restored");
         Ok(RestoredReplica { replica, tick, saved })
-    });
-    restored.collect()
+    };
+    // Not a pool: with three replicas on two cores, the third would run alone.
+    std::thread::scope(|scope| {
+        let threads: Vec<_> =
+            checked.hosted.iter().map(|hosted| scope.spawn(|| restore_one(hosted))).collect();
+        let joined = threads.into_iter().map(|thread| thread.join());
+        joined.map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+    })
 }
 
 /// Starts the tasks that fetch the blocks missing in archives. Needs a runtime.
