@@ -14,6 +14,7 @@ pub(crate) fn check(bytes: &[u8]) {
     assert_eq!(text_of(&again), text, "the proof changed");
     let holds = match &proof {
         Proof::Outcome(proof) => verify_outcome(proof, &WORLD.genesis),
+        Proof::Block(proof) => proof.verify(&WORLD.genesis),
         Proof::Balance(proof) => verify_balance(proof, &WORLD.genesis),
     };
     if holds.is_ok() {

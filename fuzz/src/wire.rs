@@ -17,6 +17,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, AccountName, BlockHeight, Encode, PaymentRecord, Position, Receipt,
 };
+use tributary_wire::blocks::{BlocksFrom, WantedRows};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, Submitted};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::{
@@ -246,6 +247,7 @@ fn queries() -> Vec<Query> {
         Query::MerchantProfile(merchant("shop")),
         Query::MerchantProfiles { from: 0 },
         Query::Events { account: Some(account), from: EventsFrom::Now, limit: 5 },
+        Query::Blocks { from: BlocksFrom::Newest, rows: WantedRows::Of(account), limit: 5 },
         Query::Books,
         Query::Channels,
         Query::Settlement,

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::{Batch, SealedBatch};
 use tributary_decisions::router::retry_state::{NextStep, RetryState};
+use tributary_service::wall_clock;
 use tributary_transport::{Backoff, PeerLink, RequestError};
 use tributary_types::{AccountId, ChainId};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf, Submitted};
@@ -21,6 +22,7 @@ use tributary_wire::router::RouterError;
 use tributary_wire::{BatchOutcomes, Canonical, decode, encode};
 
 use crate::metric;
+use crate::sent_batches::SentBatches;
 
 /// How long a batch is retried, in ms: longer than an election takes.
 pub const BATCH_TIMEOUT_MS: u64 = 15_000;
@@ -44,6 +46,7 @@ pub struct ChainClient {
     /// `None` while no leader is known.
     leader: watch::Sender<Option<u16>>,
     has_had_leader: AtomicBool,
+    pub sent_batches: SentBatches,
 }
 
 impl ChainClient {
@@ -55,6 +58,7 @@ impl ChainClient {
             replicas: watch::Sender::new(replicas),
             leader: watch::Sender::new(None),
             has_had_leader: AtomicBool::new(false),
+            sent_batches: SentBatches::default(),
         }
     }
 
@@ -135,9 +139,13 @@ impl ChainClient {
         let request = Bytes::from(request);
         let begin = Instant::now();
         let reply = self.ask_leader(&request, BATCH_TIMEOUT_MS).await;
-        metric::batch(self.id, count, begin.elapsed());
+        let took = begin.elapsed();
+        metric::batch(self.id, count, took);
         match reply {
-            Ok(NodeReply::Submitted(submitted)) => self.check_outcomes(submitted, count),
+            Ok(NodeReply::Submitted(submitted)) => {
+                self.sent_batches.note(&submitted, wall_clock(), took);
+                self.check_outcomes(submitted, count)
+            }
             Ok(_) => Err(self.unexpected_reply("it is of another type")),
             Err(error) => Err(error),
         }

@@ -21,7 +21,7 @@ use tributary_decisions::router::validation::{check_operations, check_payments, 
 use tributary_routing::RouteTable;
 use tributary_service::wall_clock;
 use tributary_transport::{Handler, Identity, Role};
-use tributary_types::{ChainId, Hash, PaymentRecord};
+use tributary_types::{ChainId, Hash, PaymentRecord, Position};
 use tributary_wire::query::Query;
 use tributary_wire::router::{Outcome, RouterError, RouterReply, RouterRequest};
 use tributary_wire::{decode, encode};
@@ -71,6 +71,7 @@ enum WholeRequest {
     Cluster,
     Clock,
     KnownRules,
+    SentBatch { chain: ChainId, position: Position },
 }
 
 impl FrontEndHandler {
@@ -134,6 +135,9 @@ impl FrontEndHandler {
             }
             RouterRequest::Cluster => WholeRequest::Cluster,
             RouterRequest::Clock => WholeRequest::Clock,
+            RouterRequest::SentBatch { chain, position } => {
+                WholeRequest::SentBatch { chain, position }
+            }
             RouterRequest::KnownRules => WholeRequest::KnownRules,
         };
         Ok(DecodedRequest::Whole(Box::new(whole)))
@@ -187,6 +191,9 @@ impl FrontEndHandler {
                 self.routes.learn_from(&answer).await;
                 answer.map(RouterReply::Answer)
             }
+            WholeRequest::SentBatch { chain, position } => Ok(RouterReply::SentBatch(
+                self.chain_queues(chain)?.chain().sent_batches.find(position),
+            )),
             WholeRequest::Clock => Ok(RouterReply::Clock(wall_clock())),
         }
     }
@@ -325,7 +332,9 @@ const fn kind(request: &RouterRequest) -> RequestKind {
         RouterRequest::Operate(_) => RequestKind::Operate,
         RouterRequest::Forward(_) => RequestKind::Forward,
         RouterRequest::Query { .. } | RouterRequest::QueryOfChains { .. } => RequestKind::Query,
-        RouterRequest::Cluster | RouterRequest::KnownRules => RequestKind::Cluster,
+        RouterRequest::Cluster | RouterRequest::KnownRules | RouterRequest::SentBatch { .. } => {
+            RequestKind::Cluster
+        }
         RouterRequest::Clock => RequestKind::Clock,
     }
 }

@@ -67,6 +67,7 @@ pub mod routes;
 pub mod metric;
 pub mod process;
 pub mod program;
+pub mod sent_batches;
 pub mod settings;
 
 pub use process::{LoadedConfig, Router, StartError};

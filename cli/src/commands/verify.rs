@@ -6,7 +6,8 @@ use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tributary_client::{
-    Genesis, OutcomeProof, StateProof, is_remembered, load_genesis, verify_balance, verify_outcome,
+    BlockProof, Genesis, OutcomeProof, StateProof, is_remembered, load_genesis, verify_balance,
+    verify_outcome,
 };
 
 /// The content of a proof file.
@@ -17,6 +18,8 @@ pub enum Proof {
     Outcome(Box<OutcomeProof>),
     /// Of the balance of an account or merchant.
     Balance(Box<StateProof>),
+    /// Of a block's header.
+    Block(Box<BlockProof>),
 }
 
 pub fn write(path: &Path, proof: &Proof) -> Result<()> {
@@ -39,6 +42,7 @@ pub fn run(path: &Path, genesis: &Path) -> Result<String> {
     let header = match &proof {
         Proof::Outcome(proof) => &proof.header,
         Proof::Balance(proof) => &proof.header,
+        Proof::Block(proof) => &proof.header,
     };
     Ok(format!(
         "verified: certified by a quorum of chain {} at block {} ({})\n{}",
@@ -52,6 +56,7 @@ pub fn run(path: &Path, genesis: &Path) -> Result<String> {
 /// What a valid proof proves.
 fn fact(proof: &Proof) -> Result<String> {
     Ok(match proof {
+        Proof::Block(proof) => serde_json::to_string(&proof.header)?,
         Proof::Balance(proof) => serde_json::to_string(&proof.leaf)?,
         Proof::Outcome(proof) => {
             let (subject, code) = (serde_json::to_string(&proof.subject)?, proof.receipt.code);
@@ -66,6 +71,7 @@ fn check(proof: &Proof, genesis: &Genesis) -> Result<()> {
     match proof {
         Proof::Outcome(proof) => verify_outcome(proof, genesis)?,
         Proof::Balance(proof) => verify_balance(proof, genesis)?,
+        Proof::Block(proof) => proof.verify(genesis)?,
     }
     Ok(())
 }

@@ -53,15 +53,6 @@ impl Client {
         }
     }
 
-    /// The outcome of an id that this client has submitted, with the codes of payments with terms.
-    pub(crate) async fn exact_outcome(
-        &self,
-        chain: ChainId,
-        id: PaymentId,
-    ) -> Result<Option<PaymentFound>, AskError> {
-        Ok(self.read_outcome(chain, Query::Outcome(id)).await?.answer.found)
-    }
-
     pub(crate) async fn read_outcome(
         &self,
         chain: ChainId,

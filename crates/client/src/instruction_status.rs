@@ -105,7 +105,7 @@ impl Client {
         let id = split.payment().id;
         let expected = split.legs().map(Some).chain([None]);
         for (number, expected) in (0..=u16::MAX).zip(expected).skip(1) {
-            let found = self.exact_outcome(chain, id.leg(number)).await?;
+            let found = self.outcome_on(chain, id.leg(number)).await?;
             let leg = found.filter(|it| it.receipt.link() == Some(Link::LegOf(id)));
             if leg.and_then(|leg| leg.payment) != expected {
                 return Ok(false);

@@ -71,6 +71,7 @@
 //! | [`Client::wait_until_announced`] | waits until all user chains know the merchants opened now |
 //! | [`Client::books`] | checks over all chains that no money is lost or made |
 //! | [`Client::chains`], [`Client::channels`] | the status of all chains; the channels of one |
+//! | [`Client::blocks`], [`Client::prove_block`] | the blocks of a chain, with their statements |
 //! | [`Client::prove_payment`], [`Client::prove_balance`] | proofs to verify offline |
 //!
 //! The certificate decides what a client may read and write: see [`Access`].
@@ -184,6 +185,7 @@ pub mod undecided;
 
 pub mod account_statement;
 pub mod accounts;
+pub mod blocks;
 pub mod books;
 pub mod chains;
 pub mod clock;
@@ -259,7 +261,7 @@ pub use tributary_chain::{Batch, ValidatorSet};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
 pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
 pub use tributary_ledger::proof::{
-    OutcomeProof, ProofError, RoutesError, RoutesProof, ShapeProof, StateProof,
+    BlockProof, OutcomeProof, ProofError, RoutesError, RoutesProof, ShapeProof, StateProof,
 };
 pub use tributary_ledger::rules_version::RULES_MAX;
 pub use tributary_ledger::shape::{
@@ -277,5 +279,8 @@ pub use tributary_types::{
     Hash, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Position, PublicKey, Receipt,
     Reference, SigningKey, Slot, SlotRange, TimeMs,
 };
-pub use tributary_wire::query::{HistoryEntry, MerchantProfile, ReplicaStatus};
-pub use tributary_wire::router::Outcome;
+pub use tributary_wire::blocks::{
+    BlockView, BlocksFrom, PAGE_BLOCKS_MAX, StatementView, WantedRows,
+};
+pub use tributary_wire::query::{HistoryEntry, MerchantProfile, PaymentFound, ReplicaStatus};
+pub use tributary_wire::router::{Outcome, SentBatch};

@@ -169,7 +169,8 @@ impl Client {
     }
 
     /// All chains on which an account may have been. Its present one is the first.
-    pub(crate) fn chains_of(&self, account: AccountId) -> Vec<ChainId> {
+    #[must_use]
+    pub fn chains_of(&self, account: AccountId) -> Vec<ChainId> {
         let present = self.chain_of(account);
         let may_have_moved = self.have_slots_moved() && present != self.genesis().hf_chain();
         let former = self.user_chains().into_iter().filter(|it| may_have_moved && *it != present);

@@ -31,6 +31,7 @@ impl Reader {
             | RouterRequest::QueryOfChains { .. }
             | RouterRequest::Cluster
             | RouterRequest::Clock
+            | RouterRequest::SentBatch { .. }
             | RouterRequest::KnownRules => true,
             RouterRequest::Pay { .. }
             | RouterRequest::PayWithTerms { .. }
@@ -77,7 +78,9 @@ impl Reader {
             Query::Key(scope) if self.covers_institution(Some(scope.institution)) => Ok(()),
             Query::Key(scope) => Err(format!("the keys of institution {}", scope.institution)),
             // The list is filtered before it is cut into pages.
-            Query::Merchants { .. } | Query::Events { account: None, .. } => Ok(()),
+            Query::Merchants { .. }
+            | Query::Events { account: None, .. }
+            | Query::Blocks { .. } => Ok(()),
             // `narrow` decides.
             Query::Payment(_)
             | Query::Outcome(_)
@@ -94,6 +97,7 @@ impl Reader {
             | Query::Settlement
             | Query::ProveRoutes
             | Query::ProveShape
+            | Query::ProveBlock(_)
             | Query::Assets
             | Query::Institutions { .. }
             | Query::KnownRules
@@ -160,6 +164,8 @@ impl Reader {
             | AnswerValue::Shape(_)
             | AnswerValue::Validators(_)
             | AnswerValue::ShapeProof(_)
+            | AnswerValue::Blocks(_)
+            | AnswerValue::BlockProof(_)
             | AnswerValue::Assets(_)
             | AnswerValue::Institutions(_)
             | AnswerValue::KnownRules(_)

@@ -7,9 +7,11 @@
 //!
 //! A proof has exactly one JSON form. Any other form is refused.
 
+mod block;
 mod routes;
 mod shape;
 
+pub use block::BlockProof;
 pub use routes::{RoutesError, RoutesProof, RoutesProofParts};
 pub use shape::{ShapeProof, ShapeProofParts};
 

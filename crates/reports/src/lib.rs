@@ -3,6 +3,7 @@
 mod cell;
 mod labels;
 mod line;
+pub mod progress;
 pub mod statement;
 pub mod times;
 mod words;

@@ -11,6 +11,7 @@
 //! received frame bounds what decoding can allocate.
 
 mod batch_outcomes;
+pub mod blocks;
 pub mod canonical;
 pub mod denial;
 mod growing_buffer;

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
-use tributary_ledger::proof::{OutcomeProof, RoutesProof, ShapeProof, StateProof};
+use tributary_ledger::proof::{BlockProof, OutcomeProof, RoutesProof, ShapeProof, StateProof};
 use tributary_ledger::shape::ShapeView;
 use tributary_ledger::{
     AccountHolds, AccountView, BooksReport, ChannelStatus, Hold, KeptKey, KeyScope, MerchantView,
@@ -14,6 +14,8 @@ use tributary_types::{
     AccountId, AccountName, AssetId, BlockHeight, ChainId, InstitutionId, PaymentId, Position,
     Receipt, TimeMs,
 };
+
+use crate::blocks::{BlockView, BlocksFrom, WantedRows};
 
 /// Most entries of one page of a list.
 pub const PAGE_ENTRIES_MAX: u32 = 1_000;
@@ -107,6 +109,13 @@ pub enum Query {
         /// At most [`PAGE_ENTRIES_MAX`]. With 0, the answer tells only the position.
         limit: u32,
     },
+    Blocks {
+        from: BlocksFrom,
+        rows: WantedRows,
+        limit: u32,
+    },
+    /// Waits until the block is certified.
+    ProveBlock(BlockHeight),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -180,6 +189,8 @@ pub enum AnswerValue {
     ShapeProof(Option<Box<ShapeProof>>),
     Validators(Box<ValidatorsView>),
     Events(Events),
+    Blocks(Vec<BlockView>),
+    BlockProof(Option<Box<BlockProof>>),
 }
 
 /// One page of events.

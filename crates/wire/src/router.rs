@@ -57,6 +57,11 @@ pub enum RouterRequest {
         chains: u64,
         query: Query,
     },
+    /// Asks when this router sent the batch that has an outcome at the position.
+    SentBatch {
+        chain: ChainId,
+        position: Position,
+    },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,6 +86,17 @@ pub enum RouterReply {
     Clock(TimeMs),
     /// Chain, validator and version; `None` if it did not answer.
     KnownRules(Vec<(ChainId, u16, Option<u64>)>),
+    SentBatch(Option<SentBatch>),
+}
+
+/// What a router remembers of a batch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SentBatch {
+    /// By the router's clock.
+    pub sent: TimeMs,
+    /// Until the chain's reply, with all retries.
+    pub took_us: u32,
+    pub items: u32,
 }
 
 /// The result of one payment or operation in a block.

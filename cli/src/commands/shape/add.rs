@@ -8,9 +8,10 @@ use tributary_client::{
     AddedChain, ChainId, ChainStatus, Client, NewChain, PublicKey, ShapeChange, ShapeView,
     ValidatorSet,
 };
+use tributary_reports::progress;
 
 use super::moves::{self, Wanted};
-use super::{Options, check_rules, operations, order, read, watch};
+use super::{Options, check_rules, order, read, watch};
 use crate::arguments::parse_replicas;
 use crate::cluster::grow::LocalCluster;
 use crate::exit::tell;
@@ -117,7 +118,7 @@ async fn wait_until_active(client: &Client, local: &LocalCluster, id: ChainId) -
         local.check_nodes(id)?;
         let shape = read(client).await?.value;
         let joining = shape.joining.iter().find(|joining| joining.chain == id);
-        Ok(joining.map(|joining| operations::of_joining(&shape, joining).to_string()))
+        Ok(joining.map(|joining| progress::of_joining(&shape, joining).to_string()))
     })
     .await?;
     let status = status_of(client, id).await?;

@@ -172,12 +172,6 @@ fn user_chains(client: &Client, shape: &ShapeView) -> Vec<(ChainId, ChainStatus)
     first.map(|chain| (chain.id, ChainStatus::Active)).chain(added).collect()
 }
 
-/// The active user chains and the HF chain, ascending.
-fn active_chains(client: &Client, shape: &ShapeView) -> Vec<ChainId> {
-    let added = shape.added.iter().filter(|chain| chain.status == ChainStatus::Active);
-    client.genesis().chains.iter().map(|chain| chain.id).chain(added.map(|it| it.id)).collect()
-}
-
 /// Polls while `unfinished` returns a line, and shows that from time to time.
 async fn watch(mut unfinished: impl AsyncFnMut() -> Result<Option<String>>) -> Result<()> {
     let mut reported = Instant::now();

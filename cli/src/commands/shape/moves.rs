@@ -11,9 +11,10 @@ use tributary_client::{
     ChainId, ChainStatus, Client, ClockOffset, Move, MoveSlots, ShapeChange, ShapeView, Slot,
     SlotRange, wall_clock,
 };
+use tributary_reports::progress;
 use tributary_routing::{RouteTable, plan};
 
-use super::{Options, check_rules, operations, order, read, user_chains, watch};
+use super::{Options, check_rules, order, read, user_chains, watch};
 use crate::commands::word;
 use crate::connect::CLOCK_OFFSET_MAX;
 use crate::exit::tell;
@@ -143,7 +144,7 @@ async fn wait_until_moved(client: &Client, awaited: &[SlotRange]) -> Result<()> 
         rest = shape.routes.misplaced(awaited).map(|(_, slots)| slots).collect();
         let is_awaited = |slots: &SlotRange| rest.iter().any(|it| it.within(*slots).is_some());
         let open = shape.moves.iter().find(|open| open.ranges.iter().any(is_awaited));
-        Ok(open.map(|open| operations::of_move(&shape, open).to_string()))
+        Ok(open.map(|open| progress::of_move(&shape, open).to_string()))
     })
     .await?;
     ensure!(rest.is_empty(), "the move was aborted: `chain slots` shows where the slots are");

@@ -10,10 +10,10 @@ use tributary_client::{
     ValidatorsView,
 };
 
+use tributary_reports::progress::{active_chains, heights, of_validators};
 use tributary_service::topology::ReplicaPlace;
 
-use super::operations::Progress;
-use super::{CHAIN_WAIT, active_chains, add, check_rules, read, recorded, watch};
+use super::{CHAIN_WAIT, add, check_rules, read, recorded, watch};
 use crate::cluster::grow::LocalCluster;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
@@ -251,7 +251,7 @@ async fn finish(
         if let (Some(local), Some(number)) = (&local, joining) {
             local.check_node(chain, number)?;
         }
-        Ok(progress(client, chain).await?.map(|progress| progress.to_string()))
+        Ok(of_validators(client, chain).await?.map(|progress| progress.to_string()))
     })
     .await?;
     let now = client.validators(chain).await?.value.validators;
@@ -305,40 +305,4 @@ async fn list(client: &Client, chain: ChainId, format: Format) -> Result<()> {
         all.push(Listed { validator, status, height, key });
     }
     print(format, &rows, &all)
-}
-
-/// Of the validators in the router's topology.
-async fn heights(client: &Client, chain: ChainId) -> Result<Vec<(u16, Option<u64>)>> {
-    let chains = client.chains().await?.into_iter().filter(|it| it.chain == chain);
-    let replicas = chains.flat_map(|it| it.replicas);
-    Ok(replicas.map(|(number, status)| (number, status.map(|it| it.height.get()))).collect())
-}
-
-/// `None` if the chain's validators do not change, and every active chain knows them.
-pub async fn progress(client: &Client, chain: ChainId) -> Result<Option<Progress>> {
-    let answer = client.validators(chain).await?;
-    let ValidatorsView { validators: now, mut uninformed } = answer.value;
-    let (done, waits_for) = match (now.change, now.joining()) {
-        (None, _) if uninformed.is_empty() => return Ok(None),
-        (None, _) => {
-            let active = active_chains(client, &read(client).await?.value);
-            uninformed.retain(|peer| active.contains(peer));
-            let Some(peer) = uninformed.first() else { return Ok(None) };
-            (2, format!("chain {peer} to acknowledge the new validators, through a relay"))
-        }
-        _ if now.is_decided => (1, "the validators to sign the next set".to_owned()),
-        (_, None) => {
-            (0, "a quorum of the other validators to be up, with all old blocks".to_owned())
-        }
-        (_, Some(number)) => {
-            let found = heights(client, chain).await?.into_iter().find(|it| it.0 == number);
-            let what = match found.map(|it| it.1) {
-                None => "to be in topology.toml".to_owned(),
-                Some(None) => "to start".to_owned(),
-                Some(Some(height)) => format!("to catch up: block {height} of {}", answer.height),
-            };
-            (0, format!("validator {number} {what}"))
-        }
-    };
-    Ok(Some(Progress::of_validators(chain, done, waits_for)))
 }

@@ -21,6 +21,7 @@ pub mod id_times;
 pub mod missing;
 pub mod search;
 pub mod verify;
+pub mod views;
 
 use std::sync::Arc;
 

@@ -122,6 +122,8 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProveAccount(_)
         | Query::ProvePayment(_)
         | Query::ProveShape
+        | Query::Blocks { .. }
+        | Query::ProveBlock(_)
         | Query::ProveRoutes => {
             return Err(NodeError::Refused("not a query of the state".to_owned()));
         }

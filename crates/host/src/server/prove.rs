@@ -1,17 +1,17 @@
-//! Proofs of accounts, routes and outcomes. The certificate is that of the block's header or of a
+//! Proofs of accounts, routes, blocks and outcomes. The certificate is that of the block's header or of a
 //! later one. If none is signed yet, the validators are asked to sign, and the request waits at
 //! most [`CERTIFICATE_WAIT_MS_MAX`].
 
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
-use tributary_ledger::proof::OutcomeProof;
+use tributary_ledger::proof::{BlockProof, OutcomeProof};
 use tributary_types::{AccountId, BlockHeight, PaymentId, Position};
 use tributary_wire::node::NodeError;
-use tributary_wire::query::AnswerValue;
+use tributary_wire::query::{AnswerValue, Query};
 
 use super::payment::locate;
-use super::query::{Queries, wrong_reply_kind};
+use super::query::{Queries, state, wrong_reply_kind};
 use crate::archive::blocks::BlockReader;
 use crate::archive::descent::{self, Certified};
 use crate::archive::history::{self, ReadError};
@@ -71,6 +71,20 @@ pub async fn shape(
         certified(queries, chain, capture.header.height).await?;
     let proof = capture.parts.certified(header, descendants, certificate);
     Ok((as_of, AnswerValue::ShapeProof(Some(Box::new(proof)))))
+}
+
+pub async fn block(
+    queries: &Queries,
+    chain: &ChainHandle,
+    height: BlockHeight,
+) -> Result<(AsOf, AnswerValue), NodeError> {
+    let (as_of, _) = state(chain, StateRead::State(Query::Rules)).await?;
+    if height.get() == 0 || height > as_of.height {
+        return Ok((as_of, AnswerValue::BlockProof(None)));
+    }
+    let Certified { header, descendants, certificate } = certified(queries, chain, height).await?;
+    let proof = BlockProof { header, descendants, certificate, shape: None };
+    Ok((as_of, AnswerValue::BlockProof(Some(Box::new(proof)))))
 }
 
 /// Proves the latest outcome of a payment or operation.

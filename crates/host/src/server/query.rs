@@ -11,9 +11,9 @@ use tributary_wire::{denial, outdated};
 
 use super::archive_reads::ArchiveReads;
 use super::{first_release, payment, prove};
-use crate::archive::events;
 use crate::archive::history::{self, ReadError};
 use crate::archive::search::IdWindow;
+use crate::archive::{events, views};
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
 use crate::measure;
 
@@ -118,6 +118,14 @@ impl Queries {
             Query::ProvePayment(id) | Query::ProveOutcome(id) => {
                 prove::payment(self, chain, id).await?
             }
+            Query::Blocks { from, rows, limit } => {
+                let (as_of, _) = state(chain, StateRead::State(Query::Rules)).await?;
+                let blocks = chain.reader.clone();
+                let read =
+                    move |_: &_| views::page(&blocks, (reader, rows), from, as_of.height, limit);
+                (as_of, AnswerValue::Blocks(self.archive.run(chain, read).await?))
+            }
+            Query::ProveBlock(height) => prove::block(self, chain, height).await?,
             Query::ProveShape => prove::shape(self, chain).await?,
             Query::ProveRoutes => prove::routes(self, chain).await?,
         })
@@ -151,7 +159,10 @@ impl Queries {
     }
 }
 
-async fn state(chain: &ChainHandle, read: StateRead) -> Result<(AsOf, AnswerValue), NodeError> {
+pub(super) async fn state(
+    chain: &ChainHandle,
+    read: StateRead,
+) -> Result<(AsOf, AnswerValue), NodeError> {
     match chain.read_state(read).await? {
         (as_of, Found::State(value)) => Ok((as_of, *value)),
         _ => Err(wrong_reply_kind()),
