@@ -55,6 +55,7 @@ impl AdmissionControl {
         // A single front-end gets half of a [`FairLimit`], so the total is twice the limit of one
         // front-end. One more, so that a second front-end has capacity even if the limit is 1.
         let in_flight_max = limits.requests_in_flight_max.saturating_mul(2).saturating_add(1);
+        limits.payments_per_second_max.into_iter().for_each(metric::quota);
         Self {
             role,
             in_flight: Arc::new(Semaphore::new(in_flight_max as usize)),

@@ -24,6 +24,7 @@ pub const HELP: &[(&str, &str)] = &[
     ("tributary_router_routes_version", "Version of the proved route table."),
     ("tributary_router_leader_changes_total", "Times that the known leader changed or was lost."),
     ("tributary_router_queue_items", "Items in a batch queue."),
+    ("tributary_router_quota_payments_per_second", "The quota of each front-end, if there is one."),
     ("tributary_router_requests_in_flight", "Requests under way."),
 ];
 
@@ -93,6 +94,10 @@ impl Default for RequestMetrics {
 /// `count` requests or items ended without an outcome, for the same reason.
 pub fn refusal(reason: &'static str, count: u64) {
     counter!("tributary_router_refusals_total", "reason" => reason).increment(count);
+}
+
+pub fn quota(payments_per_second: u32) {
+    gauge!("tributary_router_quota_payments_per_second").set(payments_per_second);
 }
 
 /// A front-end lacked the right.

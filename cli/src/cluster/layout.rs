@@ -13,10 +13,9 @@
 //! D/run/<process>.pid       process ids, also of the supervisor
 //! ```
 
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use tributary_service::topology::{NodeRole, Topology};
+pub use tributary_reports::status::{Process, ProcessRole, processes};
 
 #[derive(Debug, Clone)]
 pub struct Layout {
@@ -75,69 +74,3 @@ impl Layout {
 
 /// The supervisor's name in pid files and logs.
 pub const SUPERVISOR: &str = "supervisor";
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ProcessRole {
-    /// Hosts replicas of the user chains.
-    ShardNode,
-    /// Hosts a replica of the HF chain.
-    HfAggregator,
-    /// Takes payments from front-ends to their chains.
-    Router,
-    /// Carries messages between chains.
-    Relay,
-}
-
-impl ProcessRole {
-    /// Its name in `tributary run NAME`.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::ShardNode => "shard-node",
-            Self::HfAggregator => "hf-aggregator",
-            Self::Router => "router",
-            Self::Relay => "relay",
-        }
-    }
-
-    /// Whether it hosts replicas.
-    pub const fn is_node(self) -> bool {
-        matches!(self, Self::ShardNode | Self::HfAggregator)
-    }
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Process {
-    /// Also the name of its directory.
-    pub name: String,
-    pub role: ProcessRole,
-    /// For QUIC. `None` if it does not listen.
-    pub address: Option<SocketAddr>,
-    /// For `/healthz`, `/readyz`, `/metrics`.
-    pub http: SocketAddr,
-}
-
-/// Every process of a topology, in the order in which they are started.
-pub fn processes(topology: &Topology) -> Vec<Process> {
-    let nodes = topology.nodes.iter().map(|node| Process {
-        name: node.name.clone(),
-        role: match node.role {
-            NodeRole::ShardNode => ProcessRole::ShardNode,
-            NodeRole::HfAggregator => ProcessRole::HfAggregator,
-        },
-        address: Some(node.address),
-        http: node.http,
-    });
-    let routers = topology.routers.iter().map(|router| Process {
-        name: router.name.clone(),
-        role: ProcessRole::Router,
-        address: Some(router.address),
-        http: router.http,
-    });
-    let relays = topology.relays.iter().map(|relay| Process {
-        name: relay.name.clone(),
-        role: ProcessRole::Relay,
-        address: None,
-        http: relay.http,
-    });
-    nodes.chain(routers).chain(relays).collect()
-}

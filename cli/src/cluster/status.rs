@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::Context;
 use serde::Serialize;
 use serde_json::json;
+use tributary_reports::status::http_get_within;
 use tributary_service::Topology;
 
 use super::layout::Layout;
@@ -66,30 +67,6 @@ pub async fn probe(http: SocketAddr) -> Option<String> {
 /// The status and body of a page at a process's HTTP address.
 pub async fn http_get(http: SocketAddr, page: &'static str) -> Result<(u16, String), String> {
     http_get_within(http, page, PROBE_WAIT).await
-}
-
-pub async fn http_get_within(
-    http: SocketAddr,
-    page: &'static str,
-    limit: Duration,
-) -> Result<(u16, String), String> {
-    let request = tokio::task::spawn_blocking(move || {
-        let agent: ureq::Agent = ureq::Agent::config_builder()
-            .timeout_global(Some(limit))
-            .proxy(None)
-            .max_redirects(0)
-            .http_status_as_error(false)
-            .build()
-            .into();
-        let mut response = agent.get(format!("http://{http}/{page}")).call()?;
-        let body = response.body_mut().read_to_string()?;
-        Ok::<_, ureq::Error>((response.status().as_u16(), body))
-    });
-    request.await.map_err(|error| error.to_string())?.map_err(|error| match error {
-        ureq::Error::Timeout(_) => "no answer in time".to_owned(),
-        ureq::Error::Io(error) => error.kind().to_string(),
-        other => other.to_string(),
-    })
 }
 
 /// Prints processes and chains, but no chains while no router answers.

@@ -1,12 +1,6 @@
 //! `status`: every process and chain of any cluster, and what is wrong with them.
-//!
-//! [`ask`] asks all processes at once. [`view`] puts their answers together, [`findings`] says what
-//! is wrong, and [`tables`] shows it.
 
-mod ask;
-mod findings;
 mod tables;
-pub mod view;
 
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -14,16 +8,19 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use clap::Args;
 use serde_json::json;
-use tributary_client::wall_clock;
+use tributary_client::{ChainOverview, Client, ClientConfig, wall_clock};
+use tributary_reports::status::ANSWER_WAIT;
+use tributary_reports::status::findings::{self, Level};
+use tributary_reports::status::view::ClusterView;
 use tributary_service::Topology;
 
 use crate::arguments::parse_timeout;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Format, print, print_line};
-use findings::Level;
-use view::ClusterView;
 
+/// Of the time for an answer. A router takes up to a second to give up on a replica.
+const CONNECT_WAIT: Duration = Duration::from_millis(700);
 pub const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Args)]
@@ -58,10 +55,21 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
     Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Takes [`ask::ANSWER_WAIT`] at most.
+/// Takes [`ANSWER_WAIT`] at most.
 pub async fn look(layout: &Layout) -> Result<ClusterView> {
     let topology = topology(layout)?;
-    Ok(ClusterView::of(&topology, ask::everyone(layout, &topology).await))
+    let router = async {
+        let chains = ask_router(layout).await;
+        chains
+            .inspect_err(|error| tracing::debug!("no router has told of the replicas: {error:#}"))
+            .ok()
+    };
+    Ok(tributary_reports::status::look(&topology, Box::pin(router)).await)
+}
+
+async fn ask_router(layout: &Layout) -> Result<Vec<ChainOverview>> {
+    let config = ClientConfig { deadline: CONNECT_WAIT, ..ClientConfig::load(&layout.client())? };
+    Ok(Client::connect(config).await?.with_deadline(ANSWER_WAIT).chains().await?)
 }
 
 pub fn topology(layout: &Layout) -> Result<Topology> {

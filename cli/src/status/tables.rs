@@ -1,15 +1,9 @@
-//! The two tables of `status`, and how their values are written.
+//! The two tables of `status`.
 
-use indicatif::HumanBytes;
-use tributary_client::TimeMs;
-use tributary_service::status::Disk;
+use tributary_reports::status::values::{bytes, day, fullest_disk, offset, plain, version};
+use tributary_reports::status::view::{ClusterView, State};
 
-use super::view::{ClusterView, ProcessView, State};
 use crate::output::{Rows, cells};
-use crate::times::iso;
-
-/// Most characters of a text that another process has sent.
-const TEXT_CHARS_MAX: usize = 1_000;
 
 pub fn processes(view: &ClusterView) -> Rows {
     let mut rows = Rows::new(&[
@@ -64,37 +58,4 @@ pub fn chains(view: &ClusterView) -> Rows {
         ]);
     }
     rows
-}
-
-/// `None` if the process has not answered.
-pub fn version(process: &ProcessView) -> Option<String> {
-    let Some(status) = &process.status else {
-        return matches!(process.state, State::Ready | State::NotReady).then(|| "older".to_owned());
-    };
-    let commit = status.commit.as_ref().map(|commit| format!(" ({commit})"));
-    Some(plain(&format!("{}{}", status.version, commit.unwrap_or_default())))
-}
-
-pub fn fullest_disk(process: &ProcessView) -> Option<Disk> {
-    let free_share =
-        |it: &Disk| u128::from(it.free_bytes) * 1_000 / u128::from(it.size_bytes.max(1));
-    process.node()?.disks.values().copied().min_by_key(free_share)
-}
-
-pub fn bytes(count: u64) -> String {
-    HumanBytes(count).to_string()
-}
-
-pub fn offset(ms: i64) -> String {
-    let (sign, ms) = (if ms < 0 { "-" } else { "" }, ms.unsigned_abs());
-    format!("{sign}{}.{:03} s", ms / 1_000, ms % 1_000)
-}
-
-pub fn day(unix_ms: u64) -> String {
-    iso(TimeMs::new(unix_ms)).split('T').take(1).collect()
-}
-
-/// Another institution's process must not control this terminal.
-pub fn plain(text: &str) -> String {
-    text.chars().take(TEXT_CHARS_MAX).map(|it| if it.is_control() { ' ' } else { it }).collect()
 }

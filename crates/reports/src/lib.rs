@@ -1,10 +1,11 @@
-//! Layer 6: names, times and statements, as both the command line and the gateway show them.
+//! Layer 6: names, times, statements and status, as the command line and the gateway show them.
 
 mod cell;
 mod labels;
 mod line;
 pub mod progress;
 pub mod statement;
+pub mod status;
 pub mod times;
 mod words;
 

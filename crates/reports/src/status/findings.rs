@@ -6,9 +6,9 @@ use std::fmt;
 use serde::Serialize;
 use tributary_client::TimeMs;
 
-use super::tables::{bytes, day, fullest_disk, offset, plain, version};
+use super::values::{bytes, day, fullest_disk, offset, plain, version};
 use super::view::{ChainView, ClusterView, ProcessView, State};
-use crate::commands::word;
+use crate::word;
 
 /// The same limits are in the alert rules.
 const CLOCK_OFFSET_MS_MAX: u64 = 2_000;
@@ -22,10 +22,15 @@ pub enum Level {
     Warning,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Clone, Serialize)]
 pub struct Finding {
     pub level: Level,
     pub text: String,
+    /// It stays the same for as long as the fault lasts, while the text can change.
+    pub subject: String,
+    /// One that helps.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub command: Option<String>,
 }
 
 impl fmt::Display for Finding {
@@ -34,12 +39,19 @@ impl fmt::Display for Finding {
     }
 }
 
-const fn error(text: String) -> Finding {
-    Finding { level: Level::Error, text }
-}
+impl Finding {
+    pub fn error(subject: impl Into<String>, text: String) -> Self {
+        Self { level: Level::Error, text, subject: subject.into(), command: None }
+    }
 
-const fn warning(text: String) -> Finding {
-    Finding { level: Level::Warning, text }
+    pub fn warning(subject: impl Into<String>, text: String) -> Self {
+        Self { level: Level::Warning, ..Self::error(subject, text) }
+    }
+
+    #[must_use]
+    pub fn with_command(self, command: impl Into<String>) -> Self {
+        Self { command: Some(command.into()), ..self }
+    }
 }
 
 /// Errors come first.
@@ -53,7 +65,10 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     let versions: BTreeSet<_> = view.processes.iter().filter_map(version).collect();
     if versions.len() > 1 {
         let versions = Vec::from_iter(versions).join(", ");
-        findings.push(warning(format!("the versions differ: {versions}. Finish the upgrade.")));
+        findings.push(Finding::warning(
+            "versions",
+            format!("the versions differ: {versions}. Finish the upgrade."),
+        ));
     }
     findings.sort_by_key(|finding| finding.level);
     findings
@@ -66,7 +81,8 @@ fn of_chain(view: &ChainView) -> Option<Finding> {
     if view.commits {
         let ready = view.voters().filter(|it| it.is_ready()).count();
         let text = format!("chain {chain} has {ready} of {all} replicas ready: stop no other one.");
-        return (ready < all && ready <= view.quorum()).then(|| warning(text));
+        return (ready < all && ready <= view.quorum())
+            .then(|| Finding::warning(format!("replicas {chain}"), text));
     }
     let next = if all - silent.len() < view.quorum() {
         let quorum = view.quorum();
@@ -74,13 +90,16 @@ fn of_chain(view: &ChainView) -> Option<Finding> {
     } else {
         "Its replicas give their reasons below.".to_owned()
     };
-    Some(error(format!("chain {chain} does not commit. {next}")))
+    let text = format!("chain {chain} does not commit. {next}");
+    Some(Finding::error(format!("commits {chain}"), text).with_command("tributary status"))
 }
 
 fn of_state(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
     let (ProcessView { name, http, .. }, reasons) = (process, process.reasons.join("; "));
     let replicas = view.chains.iter().flat_map(|chain| &chain.replicas);
     let mut own = replicas.filter(|replica| replica.node == *name);
+    let subject = format!("state {name}");
+    let error = |text| Finding::error(&subject, text).with_command("tributary status");
     Some(match process.state {
         State::Ready => return None,
         State::NotReady => error(format!("{name} is not ready: {reasons}.")),
@@ -89,10 +108,13 @@ fn of_state(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
         )),
         State::Hidden => match own.find_map(|it| it.report.as_ref()?.problem.as_ref()) {
             Some(problem) => error(format!("{name} is not ready: {problem}.")),
-            None => warning(format!(
-                "{name} cannot be asked at {http}, but a router reaches its machine. Open that \
+            None => Finding::warning(
+                &subject,
+                format!(
+                    "{name} cannot be asked at {http}, but a router reaches its machine. Open that \
                  port to this one."
-            )),
+                ),
+            ),
         },
     })
 }
@@ -103,20 +125,23 @@ fn of_machine(process: &ProcessView, now: TimeMs) -> Vec<Finding> {
         let text =
             |verb| format!("the certificate of {name} {verb} on {}: renew it.", day(ends_ms));
         if ends_ms < now.get() {
-            findings.push(error(text("ended")));
+            findings.push(Finding::error(format!("certificate {name}"), text("ended")));
         } else if ends_ms - now.get() < CERTIFICATE_NOTICE_MS {
-            findings.push(warning(text("ends")));
+            findings.push(Finding::warning(format!("certificate {name}"), text("ends")));
         }
     }
     if let Some(ms) = process.clock_offset_ms.filter(|it| it.unsigned_abs() > CLOCK_OFFSET_MS_MAX) {
         let offset = offset(ms);
-        findings.push(warning(format!("the clock of {name} is off by {offset}: set it by NTP.")));
+        let text = format!("the clock of {name} is off by {offset}: set it by NTP.");
+        findings.push(Finding::warning(format!("clock {name}"), text));
     }
     if let Some(disk) = fullest_disk(process)
         && disk.free_bytes < disk.size_bytes / 100 * DISK_FREE_PERCENT_MIN
     {
         let (free, size) = (bytes(disk.free_bytes), bytes(disk.size_bytes));
-        findings.push(warning(format!("the disk of {name} has {free} of {size} free: add space.")));
+        let text = format!("the disk of {name} has {free} of {size} free: add space.");
+        let drain = format!("tributary node drain {}", shlex::try_quote(name).unwrap_or_default());
+        findings.push(Finding::warning(format!("disk {name}"), text).with_command(drain));
     }
     findings
 }
@@ -129,7 +154,7 @@ fn of_connections(view: &ClusterView, process: &ProcessView) -> Option<Finding> 
     let cut: Vec<_> = cut.map(|(peer, _)| peer.as_str()).collect();
     let (name, peers) = (&process.name, cut.join(", "));
     let text = format!("{name} is not connected to {peers}: its log says why. Does UDP pass?");
-    (!cut.is_empty()).then(|| warning(text))
+    (!cut.is_empty()).then(|| Finding::warning(format!("peers {name}"), text))
 }
 
 #[cfg(test)]
@@ -140,7 +165,7 @@ mod tests {
 
     use super::super::ask::{Answer, Answers};
     use super::*;
-    use crate::cluster::layout::processes;
+    use crate::status::processes;
 
     /// Nodes a, b and c have chain 1, which a leads. `change` makes b ill. This machine's clock is
     /// an hour late.

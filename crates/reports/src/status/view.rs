@@ -8,8 +8,8 @@ use tributary_client::{ChainId, ChainOverview};
 use tributary_service::Topology;
 use tributary_service::status::{NodeStatus, ProcessStatus, ReplicaReport};
 
+use super::Process;
 use super::ask::{Answer, Answers};
-use crate::cluster::layout::Process;
 
 /// Most blocks that a ready replica may lack, if only a router tells of it.
 const LAG_BLOCKS_MAX: u64 = 64;
@@ -63,7 +63,7 @@ pub struct ReplicaView {
 }
 
 impl ClusterView {
-    pub fn of(topology: &Topology, answers: Answers) -> Self {
+    pub(super) fn of(topology: &Topology, answers: Answers) -> Self {
         let mut processes: Vec<_> = answers.processes.into_iter().map(ProcessView::of).collect();
         let mut offsets: Vec<_> = processes.iter().filter_map(|it| it.clock_offset_ms).collect();
         offsets.sort_unstable();

@@ -1,0 +1,26 @@
+//! Every process and chain of a cluster, and what is wrong with them.
+//!
+//! `ask` asks all processes at once. [`view`] puts their answers together, and [`findings`] says
+//! what is wrong.
+
+mod ask;
+pub mod findings;
+mod process;
+pub mod values;
+pub mod view;
+
+pub use ask::{ANSWER_WAIT, http_get_within};
+use futures_util::future::BoxFuture;
+pub use process::{Process, ProcessRole, processes};
+use tributary_client::ChainOverview;
+use tributary_service::Topology;
+
+use self::view::ClusterView;
+
+/// Takes [`ANSWER_WAIT`] at most. `router` tells of the replicas whose processes do not answer.
+pub async fn look(
+    topology: &Topology,
+    router: BoxFuture<'_, Option<Vec<ChainOverview>>>,
+) -> ClusterView {
+    ClusterView::of(topology, ask::everyone(topology, router).await)
+}

@@ -1,0 +1,102 @@
+//! Asks each process at its HTTP address. No question waits for a chain.
+//!
+//! A router is asked too. It knows the replicas whose program has no `/status`, or whose HTTP port
+//! is closed to this machine.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use futures_util::future::{BoxFuture, Either, join_all, select};
+use serde::Deserialize;
+use tributary_client::{ChainOverview, wall_clock};
+use tributary_service::Topology;
+use tributary_service::status::ProcessStatus;
+
+use super::{Process, processes};
+
+pub const ANSWER_WAIT: Duration = Duration::from_secs(2);
+
+#[derive(Debug)]
+pub enum Answer {
+    /// With how far its clock is ahead of this machine's, at least.
+    Status(Box<ProcessStatus>, i64),
+    /// Its program has only `/readyz`, which gave these reasons.
+    Readiness(Vec<String>),
+    Silence(String),
+}
+
+#[derive(Debug, Default)]
+pub struct Answers {
+    pub processes: Vec<(Process, Answer)>,
+    /// Empty if no router was needed, or none has answered.
+    pub chains: Vec<ChainOverview>,
+}
+
+#[derive(Deserialize)]
+struct Readiness {
+    reasons: Vec<String>,
+}
+
+pub async fn everyone(
+    topology: &Topology,
+    router: BoxFuture<'_, Option<Vec<ChainOverview>>>,
+) -> Answers {
+    let ask = |process: Process| async {
+        (process.clone(), ask(process).await.unwrap_or_else(Answer::Silence))
+    };
+    let asked = join_all(processes(topology).into_iter().map(ask));
+    let router = async { tokio::time::timeout(ANSWER_WAIT, router).await.ok().flatten() };
+    let (processes, chains) = match select(asked, Box::pin(router)).await {
+        Either::Right((chains, asked)) => (asked.await, chains),
+        Either::Left((processes, router)) => {
+            let mut nodes = processes.iter().filter(|(process, _)| process.role.is_node());
+            let is_enough = nodes.all(|(_, answer)| matches!(answer, Answer::Status(..)));
+            (processes, if is_enough { None } else { router.await })
+        }
+    };
+    Answers { processes, chains: chains.unwrap_or_default() }
+}
+
+async fn ask(process: Process) -> Result<Answer, String> {
+    let (began, before) = (Instant::now(), wall_clock().get());
+    let (code, body) = http_get_within(process.http, "status", ANSWER_WAIT).await?;
+    let strange = |_| "what answers there is no process of Tributary".to_owned();
+    if code == 404 {
+        let left = ANSWER_WAIT.saturating_sub(began.elapsed());
+        let (_, body) = http_get_within(process.http, "readyz", left).await?;
+        let readiness: Readiness = serde_json::from_str(&body).map_err(strange)?;
+        return Ok(Answer::Readiness(readiness.reasons));
+    }
+    let status: ProcessStatus = serde_json::from_str(&body).map_err(strange)?;
+    if status.name != process.name {
+        return Err(format!("another process answers there, {:?}", status.name));
+    }
+    let own = status.clock_ms.max(before).min(wall_clock().get());
+    let ahead_ms = status.clock_ms.checked_signed_diff(own).unwrap_or(i64::MAX);
+    Ok(Answer::Status(Box::new(status), ahead_ms))
+}
+
+/// The status and body of a page at a process's HTTP address.
+pub async fn http_get_within(
+    http: SocketAddr,
+    page: &'static str,
+    limit: Duration,
+) -> Result<(u16, String), String> {
+    let request = tokio::task::spawn_blocking(move || {
+        let agent: ureq::Agent = ureq::Agent::config_builder()
+            .timeout_global(Some(limit))
+            .proxy(None)
+            .max_redirects(0)
+            .http_status_as_error(false)
+            .build()
+            .into();
+        let mut response = agent.get(format!("http://{http}/{page}")).call()?;
+        let body = response.body_mut().read_to_string()?;
+        Ok::<_, ureq::Error>((response.status().as_u16(), body))
+    });
+    request.await.map_err(|error| error.to_string())?.map_err(|error| match error {
+        ureq::Error::Timeout(_) => "no answer in time".to_owned(),
+        ureq::Error::Io(error) => error.kind().to_string(),
+        other => other.to_string(),
+    })
+}
