@@ -23,6 +23,7 @@ use crate::commands::shape::ShapeCommand;
 use crate::commands::statement::StatementArguments;
 use crate::commands::users::AccountArguments;
 use crate::deploy::DeployCommand;
+use crate::node::NodeCommand;
 use crate::output::Format;
 use crate::run::Role;
 use crate::status::StatusArguments;
@@ -100,6 +101,9 @@ pub enum UserCommand {
     /// --cluster is /etc/tributary by default. Exit code 0: there are at most warnings. 1: a chain
     /// does not commit, or a process is not ready or does not answer.
     Status(StatusArguments),
+    /// Drain a node before work on its machine, or resume it. --cluster is /etc/tributary by default.
+    #[command(subcommand)]
+    Node(NodeCommand),
     /// Issue a certificate for a merchant, auditor or front-end; or revoke one.
     #[command(alias = "certificate")]
     Certificates(CertificatesArguments),

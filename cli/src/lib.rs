@@ -15,6 +15,7 @@ mod deploy;
 mod exit;
 mod import;
 mod names;
+mod node;
 mod old_names;
 mod output;
 mod run;
@@ -69,8 +70,9 @@ pub fn main() -> ExitCode {
 }
 
 fn run_user_command(cluster: Option<PathBuf>, format: Format, command: UserCommand) -> ExitCode {
-    // `status` reports by itself which processes are out of reach.
-    let level = if matches!(command, UserCommand::Status(_)) { "error" } else { "info" };
+    // These report by themselves which processes are out of reach.
+    let is_quiet = matches!(command, UserCommand::Status(_) | UserCommand::Node(_));
+    let level = if is_quiet { "error" } else { "info" };
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(level));
     tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -95,6 +97,7 @@ async fn execute(
         UserCommand::Cluster(command) => cluster::run(command, cluster, format).await?,
         UserCommand::Deploy(it) => deploy::run(cluster, it, format).await?,
         UserCommand::Status(it) => return status::run(&deploy::layout(cluster), &it, format).await,
+        UserCommand::Node(it) => node::run(&deploy::layout(cluster), &it, format).await?,
         UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,
         UserCommand::Api(ApiCommand::Keys { command }) => {
             api::keys(&root(), command, format).await?

@@ -154,3 +154,11 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryUnwatched",alertstate="firing"})
         eval_time: 6m
         exp_samples: [{labels: '{job="tributary",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_drained{instance="well"}', values: "1x30 0x30"}
+      - {series: 'tributary_drained{instance="ill"}', values: "1x61"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryStillDrained",alertstate="firing"})
+        eval_time: 61m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]

@@ -42,6 +42,14 @@ groups:
         annotations:
           summary: "A node does not reach {{ $labels.peer }}."
           description: "Tell its operator. Stop no other machine."
+      - alert: TributaryStillDrained
+        expr: >-
+          tributary_drained == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has been drained for an hour."
+          description: "Once the work is done, run `tributary node resume` on its machine."
       - alert: TributaryLeaderUnstable
         expr: >-
           max by (chain) (increase(tributary_leader_changes_total[10m])) > 30

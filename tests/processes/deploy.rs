@@ -50,6 +50,7 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     }
     assert!(typed <= COMMANDS_MAX, "{typed} commands");
     assert!(said.contains("committed"), "{said}");
+    upgrade(&mut old);
     old[0].says("tributary certificates issue auditor anna --out ../anna", 0, "");
     fs::copy(site.mail().join("bundle.json"), site.mail().join("first.json")).expect("copied");
 
@@ -78,6 +79,37 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     charlie.says("tributary deploy check", 3, "alpha-shard ok");
     charlie.edit("/etc/tributary/genesis.json", |genesis| genesis["cluster"] = "other".into());
     charlie.says("tributary deploy check", 1, "alpha-shard wrong it is in cluster");
+}
+
+/// Afterwards each machine leads its share.
+fn upgrade(machines: &mut [Machine<'_>; 3]) {
+    let lines = commands("deploy/README.md", "## Upgrade\n");
+    for machine in machines.iter_mut() {
+        for (line, _) in lines.iter().filter(|(line, _)| !line.starts_with("sudo apt ")) {
+            if line.starts_with("sudo systemctl restart ") {
+                machine.restart();
+            } else {
+                machine.says(&line.replace("alpha", machine.name), 0, "");
+            }
+        }
+    }
+    let [alpha, bravo, _] = machines;
+    for leader in ["1 commits bravo-shard", "2 commits charlie-shard", "3 commits alpha-shard"] {
+        alpha.says("tributary status", 0, leader);
+    }
+    alpha.says("tributary node drain bravo", 1, "bravo-shard is not on this machine");
+    alpha.says("tributary node drain delta", 2, "there is no node or machine \"delta\"");
+    alpha.says(
+        "tributary node drain alpha-shard",
+        0,
+        "alpha-shard true alpha-shard may be stopped",
+    );
+    let needed = "chain 1 would stop without bravo-shard: alpha-shard is drained";
+    bravo.says("tributary node drain bravo --timeout 1ms", 1, needed);
+    bravo.says("tributary node drain bravo --force", 0, "warning: do not stop bravo");
+    alpha.says("tributary status", 0, "charlie-shard shard-node ready 1,2,3");
+    alpha.says("tributary node resume alpha", 0, "alpha-shard false 3");
+    bravo.says("tributary node resume bravo", 0, "bravo-shard false 1 bravo-hf false 4");
 }
 
 fn add_chain<'a>(old: &mut [Machine<'a>], new: &mut [Machine<'a>]) {

@@ -23,6 +23,7 @@ pub fn processes(view: &ClusterView) -> Rows {
         let replicas = view.chains.iter().flat_map(|chain| &chain.replicas);
         let lag = replicas.filter(|it| it.node == *name).filter_map(|it| it.lag).max();
         let state = match process.state {
+            State::Ready if process.is_drained() => "drained",
             State::Ready => "ready",
             State::NotReady => "NOT READY",
             State::NoAnswer => "NO ANSWER",

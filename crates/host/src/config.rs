@@ -7,6 +7,7 @@
 //! topology = "../topology.toml"    # see `tributary_service::topology`
 //! data_dir = "data"                # log, checkpoints, archive; see `--create-data`
 //! shortcuts = true                 # optional: peers on this machine use UNIX sockets
+//! spread_leaders = true            # optional: each chain returns to its preferred leader
 //! accept_unproved_snapshots = false # optional; see `deploy/README.md`, A lost disk
 //!
 //! [tls]
@@ -54,6 +55,9 @@ pub struct NodeConfig {
     /// QUIC streams.
     #[serde(default = "tributary_service::settings::yes")]
     pub shortcuts: bool,
+    /// Whether this node asks for its share of the chains' leadership, and gives other nodes theirs.
+    #[serde(default = "tributary_service::settings::yes")]
+    pub spread_leaders: bool,
     /// Whether a replica installs a state from another replica without a proof. Set it only while
     /// a further replica is lost, so that no quorum can sign a state. Deprecated name:
     /// `takes_unproved_states`.

@@ -24,6 +24,7 @@ pub mod wiring;
 
 mod archive;
 mod chain;
+mod drain;
 mod generation;
 mod identity;
 mod log;

@@ -39,6 +39,7 @@ impl NodeReadiness {
                 term: status.term,
                 height: status.height.get(),
                 votes: !now.is_some_and(|it| it.has_left) && pulse.is_none_or(|it| it.health.votes),
+                should_lead: pulse.is_some_and(|it| it.health.should_lead),
                 problem: why_not_ready(*chain, published),
             };
             (*chain, report)

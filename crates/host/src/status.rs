@@ -1,12 +1,14 @@
 //! A node's part of `/status`.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use tokio::sync::watch;
 use tributary_service::data_dir;
 use tributary_service::status::{Disk, NodeStatus, ProcessStatus};
 use tributary_transport::Endpoint;
 
+use crate::drain::Drain;
 use crate::readiness::NodeReadiness;
 use crate::topology_follower::PeerNodes;
 
@@ -15,6 +17,7 @@ pub struct StatusSources {
     pub endpoint: Endpoint,
     pub peers: watch::Receiver<PeerNodes>,
     pub data_dir: PathBuf,
+    pub drain: Arc<Drain>,
 }
 
 impl StatusSources {
@@ -25,6 +28,7 @@ impl StatusSources {
         let peers = self.peers.borrow();
         status.certificate_ends_ms = Some(self.endpoint.certificate_ends_ms());
         status.node = Some(NodeStatus {
+            drained: self.drain.policy().is_drained,
             disks,
             clock_offset_ms: self.readiness.clock_offset_ms(),
             peers: peers.iter().map(|(name, link)| (name.clone(), link.is_connected())).collect(),

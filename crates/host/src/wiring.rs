@@ -42,6 +42,7 @@ use crate::archive::{self, ArchiveJob};
 use crate::chain::{ChainDriver, ChainHandle, Outputs, Published, Queues};
 use crate::checked::Checked;
 use crate::cluster::HostedReplica;
+use crate::drain::Drain;
 use crate::error::StartError;
 use crate::generation::Generations;
 use crate::host::Host;
@@ -75,7 +76,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let endpoint = Endpoint::client(&checked.credentials)?;
     let mut links = NodeLinks::new(endpoint.clone());
     let confirmation = identity::confirm(&checked, &storage, &mut links)?;
-    let generations = Generations::load(&checked)?;
+    let (generations, drain) = (Generations::load(&checked)?, Drain::load(&checked.config)?);
 
     let (log_sender, log_jobs) = bounded(limits.log_writes_max);
     let (archive, archive_jobs) = bounded(limits.archive_writes_max);
@@ -88,6 +89,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         log_jobs: log_sender,
         archive,
         refusals: Arc::clone(&refusals),
+        drain: &drain,
     };
     let wired: Vec<_> = checked.hosted.iter().map(|hosted| common.wire(hosted)).collect();
     let follower = common.into_follower();
@@ -106,7 +108,8 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
 
     let (supervisor, failures) = Supervisor::new();
     let (address, http) = (listener.local_addr()?, observer.address());
-    let observer = with_status(observer, &checked, &readiness, &endpoint, &follower);
+    let observer = with_status(observer, &checked, &readiness, &endpoint, &follower, &drain);
+    supervisor.task("drain", drain.follow());
     supervisor.task("http", observer.serve(Arc::new(readiness.clone()), metrics));
     supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
     supervisor.task("revocations", async { Err::<(), _>(revocation_file.run().await) });
@@ -166,11 +169,13 @@ fn with_status(
     readiness: &NodeReadiness,
     endpoint: &Endpoint,
     follower: &TopologyFollower,
+    drain: &Arc<Drain>,
 ) -> Observer {
     let sources = StatusSources {
         readiness: readiness.clone(),
         endpoint: endpoint.clone(),
         peers: follower.peers(),
+        drain: Arc::clone(drain),
         data_dir: checked.config.data_dir.clone(),
     };
     let observer = observer.named(&checked.node.role.to_string(), &checked.node.name);
@@ -195,6 +200,7 @@ struct SharedParts<'a> {
     log_jobs: Sender<LogJob>,
     archive: Sender<ArchiveJob>,
     refusals: Arc<Refusals>,
+    drain: &'a Arc<Drain>,
 }
 
 /// One chain's queues: the ends for other threads, and those for the chain.
@@ -234,6 +240,7 @@ impl SharedParts<'_> {
             refusals: Arc::clone(&self.refusals),
             validator_sets: ValidatorSets::default(),
             data_dir: self.checked.config.data_dir.clone(),
+            drain: Arc::clone(self.drain),
         };
         let handle = ChainHandle {
             chain: place.chain,

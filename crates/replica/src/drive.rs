@@ -120,6 +120,7 @@ impl Replica {
         if !role.leads {
             self.refuse_waiting();
         }
+        self.handover.role_changed(role.leads);
         self.snapshot_queue = SnapshotQueue::default();
         self.send_clock_notice_soon();
     }
@@ -130,13 +131,14 @@ impl Replica {
         }
     }
 
-    pub(crate) fn send(&mut self, message: Message) {
+    pub(crate) fn send(&mut self, mut message: Message) {
         let Some(to) = message.to.checked_sub(1).and_then(|index| u16::try_from(index).ok()) else {
             return;
         };
         if message.has_snapshot() {
             self.send_snapshot(to, message);
         } else {
+            self.handover.add_offer(&mut message);
             let message = PeerMessage::Raft(RaftMessage(message));
             self.emit(Effect::Send { to, message });
         }

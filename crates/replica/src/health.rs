@@ -12,6 +12,8 @@ pub struct Health {
     pub lacks_quorum: bool,
     /// Whether this validator counts for the quorum.
     pub votes: bool,
+    /// Whether it is to lead while all is well.
+    pub should_lead: bool,
     /// How far this clock is ahead of the median of a quorum's clocks.
     pub clock_offset_ms: Option<i64>,
 }
@@ -35,6 +37,7 @@ impl Replica {
                 || !self.pending.is_queue_empty(),
             lacks_quorum: self.is_leader() && confirming < validators.set.quorum(),
             votes: validators.numbers.contains(&self.config.validator),
+            should_lead: self.should_lead(),
             clock_offset_ms: clocks
                 .and_then(|(now, (median, _))| now.wall.get().checked_signed_diff(median.get())),
         }

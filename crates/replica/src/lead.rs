@@ -10,6 +10,7 @@
 //!     has;
 //!   - requests wait, and block time is too far behind to reach the present in one step.
 //! - A step of a change of the validators gets a block of its own ([`crate::membership`]).
+//! - Nothing is proposed while leadership moves ([`crate::handover`]).
 //! - Nothing is proposed without recent clock reports of a quorum. Without them block time would
 //!   not move, and new ids might be refused for good. A leader that hears a quorum has the reports
 //!   within [`crate::CLOCK_INTERVAL_MS`].
@@ -123,7 +124,7 @@ impl Replica {
             self.engine.read_index(barrier);
             gave = true;
         }
-        self.propose_next() || gave
+        self.continue_handover().unwrap_or_else(|| self.propose_next()) || gave
     }
 
     /// Refuses everything that was not proposed, because this replica does not lead any longer.

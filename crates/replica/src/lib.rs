@@ -23,6 +23,7 @@
 //! handle_peer_unreachable(peer: u16)            messages to it are lost
 //! handle_peer_ended(peer: u16)                  its process has ended
 //! handle_archive_state(lacks_blocks: bool)      no validator leaves while others lack blocks
+//! handle_lead_policy(LeadPolicy)                drain, and leaders that spread
 //! handle_resign()                               orderly stop
 //! handle_checkpoint_wanted()                    orderly stop
 //!
@@ -39,6 +40,7 @@ mod clock;
 mod compaction;
 mod disk_recovery;
 mod drive;
+mod handover;
 mod health;
 mod lead;
 mod leave;
@@ -71,6 +73,7 @@ pub use config::{Limits, ReplicaConfig, Restored, StartError};
 pub use effect::{
     Effect, ExecutedBlock, Fatality, Now, PeerError, ReplicaStatus, Reply, RequestId,
 };
+pub use handover::{LeadPolicy, PROBATION_MS};
 pub use health::Health;
 pub use lead::{ITEM_BYTES_MAX, RETRY_AFTER_MS};
 pub use peer::{

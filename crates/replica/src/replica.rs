@@ -48,6 +48,7 @@ use crate::disk_recovery::DiskRecovery;
 use crate::drive::UnfinishedWork;
 use crate::effect::{Effect, Fatality, Now, ReplicaStatus, Reply, RequestId};
 use crate::engine::{Engine, EngineConfig};
+use crate::handover::Handover;
 use crate::log::LogPosition;
 use crate::membership::Membership;
 use crate::pending::{InFlight, Pending};
@@ -74,6 +75,7 @@ pub struct Replica {
     pub(crate) clocks: Clocks,
     pub(crate) votes: Votes,
     pub(crate) membership: Membership,
+    pub(crate) handover: Handover,
     pub(crate) pending: Pending,
     pub(crate) in_flight: VecDeque<InFlight>,
     pub(crate) reads: Reads,
@@ -155,6 +157,7 @@ impl Replica {
             clocks: Clocks::default(),
             votes,
             membership,
+            handover: Handover::default(),
             pending: Pending::new(config.limits),
             in_flight: VecDeque::new(),
             reads: Reads::default(),
@@ -227,8 +230,8 @@ impl Replica {
         // Of the ticks that are left over, those beyond one election timeout are dropped.
         let skipped = (due - ticks).saturating_sub(u64::from(self.config.election_ticks));
         self.ticked_at_ms += (ticks + skipped) * self.config.tick_ms;
-        if self.resigning && ticks > 0 {
-            self.hand_over();
+        if ticks > 0 {
+            self.plan_handover();
         }
         self.continue_disk_recovery(now);
         self.sign_if_idle(now);

@@ -42,6 +42,7 @@ impl Replica {
                     return Err(PeerError::Raft("a snapshot without its state"));
                 }
                 if self.may_process(&message) {
+                    self.handover.note_offer(from, &message, self.now_ms());
                     self.engine.step(message).map_err(PeerError::Raft)?;
                 }
             }

@@ -13,6 +13,7 @@
 //! data_dir/log/outdated       exists if a peer has seen a higher number; names that peer
 //! data_dir/peers              the generations of the other nodes
 //! data_dir/cluster            hash of the genesis, once it is confirmed
+//! data_dir/drained            exists from `tributary node drain` until `node resume`
 //! data_dir/revocations        revoked certificates, if there are any
 //! data_dir/returning/chain-N  exists while the replica of chain N recovers from a lost
 //!                             disk
@@ -33,6 +34,7 @@ const LOG_MADE: &str = "made";
 const LOG_FORMAT: &str = "format";
 const GENERATION: &str = "log/generation";
 const OUTDATED: &str = "log/outdated";
+const DRAINED: &str = "drained";
 const PEERS: &str = "peers";
 const CLUSTER: &str = "cluster";
 const DATABASE: &str = "database";
@@ -125,6 +127,26 @@ pub fn check(data_dir: &Path) -> Result<(), DataDirError> {
         Some(peer) => Err(outdated(data_dir, peer.trim(), generation(data_dir)?)),
         None => Ok(()),
     }
+}
+
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn is_drained(data_dir: &Path) -> Result<bool, DataDirError> {
+    exists(&data_dir.join(DRAINED))
+}
+
+/// The node notices it within a second, and keeps it over a restart.
+///
+/// # Errors
+/// [`DataDirError::Io`].
+pub fn set_drained(data_dir: &Path, drained: bool) -> Result<(), DataDirError> {
+    let file = data_dir.join(DRAINED);
+    match (is_drained(data_dir)?, drained) {
+        (false, true) => make_file(&file)?,
+        (true, false) => fs::remove_file(&file).map_err(at(&file))?,
+        _ => return Ok(()),
+    }
+    sync(data_dir)
 }
 
 /// The directories that may have disks of their own, by name.

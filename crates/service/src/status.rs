@@ -44,6 +44,7 @@ pub struct Usage {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NodeStatus {
+    pub drained: bool,
     /// By the directory: `data`, `log`.
     pub disks: BTreeMap<String, Disk>,
     /// How far its clock is ahead of the median of the validators' clocks.
@@ -69,6 +70,8 @@ pub struct ReplicaReport {
     pub height: u64,
     /// Whether it counts for the chain's quorum. One that joins or has left does not.
     pub votes: bool,
+    /// Whether it is to lead while all is well.
+    pub should_lead: bool,
     /// Why it is not ready.
     pub problem: Option<String>,
 }

@@ -37,6 +37,7 @@ pub(crate) fn add(text: &mut String, status: &ProcessStatus) {
 
 impl Page<'_> {
     fn node(&mut self, node: &NodeStatus) {
+        self.one("tributary_drained", "1 while the node is drained.", u8::from(node.drained));
         let disks = || node.disks.iter().map(|(name, disk)| (label("directory", name), disk));
         let free = disks().map(|(label, disk)| (label, disk.free_bytes));
         self.many("tributary_disk_free_bytes", "Free space on the directory's disk.", free);

@@ -9,6 +9,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command};
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::Value;
 
 use crate::cluster::{program, scratch, shown, text};
@@ -104,6 +106,18 @@ impl Machine<'_> {
         for (_, mut child) in self.running.drain(..) {
             child.kill().and_then(|()| child.wait()).expect("the process ends");
         }
+    }
+
+    /// As `systemctl restart` does.
+    pub fn restart(&mut self) {
+        for (_, child) in &self.running {
+            let pid = Pid::from_raw(child.id().try_into().expect("a pid"));
+            kill(pid, Signal::SIGTERM).expect("it runs");
+        }
+        for (role, mut child) in self.running.drain(..) {
+            assert!(child.wait().expect("the process ends").success(), "{role}");
+        }
+        self.start_units();
     }
 
     /// No secret is in a file that was sent, or readable by other users.

@@ -65,6 +65,21 @@ impl MixedCluster {
         assert!(are_upgraded(), "{names:?} must run as today's version");
     }
 
+    /// The same by the steps of deploy/README.md. Routers and relays are not drained.
+    pub fn upgrade_drained(&self, names: &[&str]) {
+        let nodes = || names.iter().filter(|it| it.starts_with("shard") || it.starts_with("hf"));
+        for node in nodes() {
+            self.cluster.says(
+                &format!("node drain {node}"),
+                0,
+                &["older program", "may be stopped"],
+            );
+        }
+        self.upgrade(names);
+        nodes().for_each(|node| self.cluster.says(&format!("node resume {node}"), 0, &[]));
+        self.cluster.says("status --wait 60", 0, &[]);
+    }
+
     /// Nodes lose their disks when they next stop.
     pub fn lose_disks(&self, names: &[&str]) {
         for name in names {

@@ -14,7 +14,7 @@ fn nodes_then_routers_and_relays_are_upgraded_while_payments_go_on() {
     let Some(mixed) = MixedCluster::up(&["--chains", "2"]) else { return };
     let load = Load::start(mixed.cluster.path(), &mixed.released, &mixed.today);
     let upgrade = |names: &[&str]| {
-        mixed.upgrade(names);
+        mixed.upgrade_drained(names);
         load.wait_for_payments();
     };
     // The first one gets everything from old ones.
@@ -35,7 +35,7 @@ fn routers_and_relays_then_nodes_are_upgraded_while_payments_go_on() {
     let Some(mixed) = MixedCluster::up(&["--chains", "2"]) else { return };
     let load = Load::start(mixed.cluster.path(), &mixed.released, &mixed.today);
     let upgrade = |names: &[&str]| {
-        mixed.upgrade(names);
+        mixed.upgrade_drained(names);
         load.wait_for_payments();
     };
     OTHERS.iter().for_each(|names| upgrade(names));

@@ -22,11 +22,12 @@ use super::effects::Progress;
 use super::input::{
     AsOf, Completion, DeliveryResult, Found, PeerInput, ReplySender, Request, StateRead,
 };
-use super::published::{CertifiedView, Published, PublishedStatus};
+use super::published::{CertifiedView, Published};
 use crate::archive::ArchiveJob;
 use crate::archive::blocks::BlockReader;
 use crate::archive::missing::MissingBlocks;
 use crate::archive::verify::ValidatorSets;
+use crate::drain::Drain;
 use crate::log::{LogJob, SharedLog};
 use crate::network::PeerNetwork;
 use crate::server::refusals::Refusals;
@@ -81,6 +82,7 @@ pub struct Outputs {
     pub validator_sets: ValidatorSets,
     /// Records whether the replica's disk was lost.
     pub data_dir: PathBuf,
+    pub drain: Arc<Drain>,
 }
 
 impl Queues {
@@ -384,14 +386,6 @@ impl ChainDriver {
 
     fn now(&self) -> Now {
         Now { wall: wall_clock(), monotonic_ms: millis(self.started.elapsed()) }
-    }
-
-    pub(super) fn publish(&self) {
-        let (status, ledger) = (self.replica.status(), self.replica.ledger());
-        let (time, restricts_reads) = (ledger.header().time, ledger.restricts_reads());
-        let has_left =
-            ledger.validators().has_left(self.validator) || !self.outputs.network.is_placed();
-        self.outputs.published.set(PublishedStatus { status, time, restricts_reads, has_left });
     }
 }
 

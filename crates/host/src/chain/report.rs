@@ -1,12 +1,22 @@
-//! Tells the backfill and the operator of a chain's state: its validators, leader and pulse.
+//! Tells other threads and the operator of a chain's state: its status, validators, leader and pulse.
 
 use std::time::Instant;
 
 use super::driver::ChainDriver;
+use super::published::PublishedStatus;
 
 impl ChainDriver {
+    pub(super) fn publish(&self) {
+        let (status, ledger) = (self.replica.status(), self.replica.ledger());
+        let (time, restricts_reads) = (ledger.header().time, ledger.restricts_reads());
+        let has_left =
+            ledger.validators().has_left(self.validator) || !self.outputs.network.is_placed();
+        self.outputs.published.set(PublishedStatus { status, time, restricts_reads, has_left });
+    }
+
     /// Call it a few times a second.
     pub(super) fn inspect(&mut self, now: Instant) {
+        self.replica.handle_lead_policy(self.outputs.drain.policy());
         self.metrics.measure(&self.replica, &self.queues);
         self.outputs.published.take_pulse(self.replica.health(), self.replica.status().commit, now);
         self.report_unplaced_validators();

@@ -133,6 +133,7 @@ impl Cluster {
             topology: path("topology.toml"),
             data_dir: path(&format!("data-{}", entry.name)),
             shortcuts: true,
+            spread_leaders: true,
             accept_unproved_snapshots: false,
             tls: self.tls(&entry.name),
             replicas: entry.replicas.iter().map(replica).collect(),

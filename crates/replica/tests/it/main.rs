@@ -13,6 +13,7 @@ mod clocks;
 mod disk_recovery;
 mod failover;
 mod following;
+mod handover;
 mod hostile;
 mod leading;
 mod membership;

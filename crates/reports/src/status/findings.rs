@@ -101,6 +101,12 @@ fn of_state(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
     let subject = format!("state {name}");
     let error = |text| Finding::error(&subject, text).with_command("tributary status");
     Some(match process.state {
+        State::Ready if process.is_drained() => {
+            let command =
+                format!("tributary node resume {}", shlex::try_quote(name).unwrap_or_default());
+            Finding::warning(&subject, format!("{name} is drained until `{command}`."))
+                .with_command(command)
+        }
         State::Ready => return None,
         State::NotReady => error(format!("{name} is not ready: {reasons}.")),
         State::NoAnswer => error(format!(

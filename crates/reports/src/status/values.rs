@@ -4,7 +4,7 @@ use indicatif::HumanBytes;
 use tributary_client::TimeMs;
 use tributary_service::status::Disk;
 
-use super::view::{ProcessView, State};
+use super::view::ProcessView;
 use crate::times::iso;
 
 /// Most characters of a text that another process has sent.
@@ -13,7 +13,7 @@ const TEXT_CHARS_MAX: usize = 1_000;
 /// `None` if the process has not answered.
 pub fn version(process: &ProcessView) -> Option<String> {
     let Some(status) = &process.status else {
-        return matches!(process.state, State::Ready | State::NotReady).then(|| "older".to_owned());
+        return process.is_older().then(|| "older".to_owned());
     };
     let commit = status.commit.as_ref().map(|commit| format!(" ({commit})"));
     Some(plain(&format!("{}{}", status.version, commit.unwrap_or_default())))

@@ -118,6 +118,15 @@ impl ProcessView {
         Self { name, role: role.name(), http, state, reasons, clock_offset_ms, status }
     }
 
+    pub fn is_drained(&self) -> bool {
+        self.node().is_some_and(|node| node.drained)
+    }
+
+    /// Whether it answers, and its program knows neither `/status` nor drains.
+    pub fn is_older(&self) -> bool {
+        self.status.is_none() && matches!(self.state, State::Ready | State::NotReady)
+    }
+
     pub fn node(&self) -> Option<&NodeStatus> {
         self.status.as_ref()?.node.as_ref()
     }
@@ -183,5 +192,8 @@ fn by_router(
         _ => process.reasons.iter().find(|reason| reason.starts_with(&subject)).cloned(),
     };
     let (leader, term) = (seen.value.leader, seen.value.term);
-    Some((ReplicaReport { leader, term, height, votes: true, problem }, highest))
+    Some((
+        ReplicaReport { leader, term, height, votes: true, should_lead: false, problem },
+        highest,
+    ))
 }
