@@ -248,6 +248,12 @@ fn queries() -> Vec<Query> {
         Query::MerchantProfiles { from: 0 },
         Query::Events { account: Some(account), from: EventsFrom::Now, limit: 5 },
         Query::Blocks { from: BlocksFrom::Newest, rows: WantedRows::Of(account), limit: 5 },
+        Query::Keys(vec![tributary_ledger::KeyScope {
+            institution: account.institution(),
+            debit: account,
+            credit: merchant("shop"),
+            hash: 1,
+        }]),
         Query::Books,
         Query::Channels,
         Query::Settlement,

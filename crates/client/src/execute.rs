@@ -1,5 +1,7 @@
 //! Submits [`Instruction`]s. The chain must have version 6 of the rules.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use tokio::time::{Instant, timeout_at};
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
@@ -8,7 +10,7 @@ use tributary_ledger::{KeptKey, KeyScope};
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, OutcomeCode, PaymentId, PaymentRecord};
-use tributary_wire::query::{AnswerValue, Query};
+use tributary_wire::query::{AnswerValue, PAGE_ENTRIES_MAX, Query};
 use tributary_wire::router::{Outcome, REQUEST_PAYMENTS_MAX, RouterRequest};
 use tributary_wire::{Canonical, encode};
 
@@ -108,6 +110,41 @@ impl Client {
                 _ => None,
             });
             Ok(answer.await?.value)
+        })
+        .await
+    }
+
+    /// As [`Client::kept_key`] for many keys, each with its payer and payee. One read has up to a
+    /// thousand of them. The result is in their order.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer. Older programs refuse the request.
+    pub async fn kept_keys(
+        &self,
+        keys: &[(Key, AccountId, AccountId)],
+    ) -> Result<Vec<Option<KeptKey>>, AskError> {
+        self.following(|client| async move {
+            let mut by_chain = BTreeMap::<_, Vec<_>>::new();
+            for (index, &(key, debit, credit)) in keys.iter().enumerate() {
+                let institution = client.access().institution().unwrap_or(debit.institution());
+                let scope = KeyScope { institution, debit, credit, hash: key.0.hash };
+                let chain = client.chain_of(scope.routing_account());
+                by_chain.entry(chain).or_default().push((index, scope));
+            }
+            let mut all = vec![None; keys.len()];
+            for (chain, scopes) in by_chain {
+                for page in scopes.chunks(PAGE_ENTRIES_MAX as usize) {
+                    let query = Query::Keys(page.iter().map(|(_, scope)| *scope).collect());
+                    let answer = client.read_as(chain, query, "keys", |value| match value {
+                        AnswerValue::Keys(kept) if kept.len() == page.len() => Some(kept),
+                        _ => None,
+                    });
+                    for ((index, _), kept) in page.iter().zip(answer.await?.value) {
+                        all[*index] = kept;
+                    }
+                }
+            }
+            Ok(all)
         })
         .await
     }

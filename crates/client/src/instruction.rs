@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use thiserror::Error;
 use tributary_chain::terms::{CallerKey, Leg, Purpose, Terms, owner_message};
+use tributary_ledger::KeptKey;
 use tributary_types::payment::Payment;
 use tributary_types::{Amount, Hash, PaymentId, PaymentRecord, Reference, Signature, SigningKey};
 
@@ -59,9 +60,14 @@ impl Key {
 }
 
 impl Instruction {
+    /// The draft's payment without terms, to submit it in order with other instructions.
+    pub fn plain(draft: &PaymentDraft) -> Self {
+        Self::new(*draft.payment(), Purpose::Plain)
+    }
+
     /// The draft's payment, made once for this key.
     pub fn keyed(draft: &PaymentDraft, key: Key) -> Self {
-        Self::new(*draft.payment(), Purpose::Plain).with_key(key)
+        Self::plain(draft).with_key(key)
     }
 
     /// Reserves the amount of a payment to a merchant, for `duration` of block time.
@@ -120,6 +126,12 @@ impl Instruction {
     #[must_use]
     pub fn signing_hash(&self, cluster: &Hash) -> Hash {
         owner_message(cluster, &PaymentRecord::from(&self.payment), Some(&self.terms))
+    }
+
+    /// Whether the first payment of a key had this instruction's content, whatever its id.
+    #[must_use]
+    pub fn repeats(&self, kept: &KeptKey) -> bool {
+        kept.has_content(&self.terms.content(&PaymentRecord::from(&self.payment)))
     }
 
     /// Its id, accounts and amount; for a split those of the first leg.

@@ -77,6 +77,7 @@ impl Reader {
             }
             Query::Key(scope) if self.covers_institution(Some(scope.institution)) => Ok(()),
             Query::Key(scope) => Err(format!("the keys of institution {}", scope.institution)),
+            Query::Keys(scopes) => scopes.iter().try_for_each(|it| self.check(&Query::Key(*it))),
             // The list is filtered before it is cut into pages.
             Query::Merchants { .. }
             | Query::Events { account: None, .. }
@@ -172,6 +173,7 @@ impl Reader {
             | AnswerValue::Rules(_)
             | AnswerValue::Holds(_)
             | AnswerValue::Key(_)
+            | AnswerValue::Keys(_)
             | AnswerValue::MerchantProfiles(_)
             | AnswerValue::Withheld => true,
         };
@@ -231,10 +233,13 @@ mod tests {
             (account(AccountClass::User, "ann"), account(AccountClass::Hf, "shop"));
         let key =
             KeyScope { institution: payer.institution(), debit: payer, credit: merchant, hash: 1 };
+        let foreign_key = KeyScope { institution: InstitutionId::MAX, ..key };
         for (query, before_upgrade, after) in [
             (Query::Account(payer), "yy--yy", "y----y"),
             (Query::Holds { account: payer, after: None }, "yy--yy", "y----y"),
             (Query::Key(key), "yy--yy", "y----y"),
+            (Query::Keys(vec![key]), "yy--yy", "y----y"),
+            (Query::Keys(vec![key, foreign_key]), "yy--yy", "-----y"),
             (Query::Proxy(merchant), "yyy-yy", "y-y--y"),
             (Query::Channels, "yyyyyy", "yyyyyy"),
         ] {

@@ -116,6 +116,8 @@ pub enum Query {
     },
     /// Waits until the block is certified.
     ProveBlock(BlockHeight),
+    /// At most [`PAGE_ENTRIES_MAX`] keys of one chain.
+    Keys(Vec<KeyScope>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -191,6 +193,8 @@ pub enum AnswerValue {
     Events(Events),
     Blocks(Vec<BlockView>),
     BlockProof(Option<Box<BlockProof>>),
+    /// In the order of the query.
+    Keys(Vec<Option<KeptKey>>),
 }
 
 /// One page of events.

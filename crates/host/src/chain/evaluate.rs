@@ -25,7 +25,12 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
     if matches!(read, StateRead::Proof(_)) && !header.has_state_root() {
         return Err(NodeError::Unavailable("the state has moved on: ask again".to_owned()));
     }
-    if let Some(account) = account_of(read).filter(|account| ledger.is_elsewhere(*account)) {
+    let scopes = if let StateRead::State(Query::Keys(scopes)) = read { &scopes[..] } else { &[] };
+    if scopes.len() > PAGE_ENTRIES_MAX as usize {
+        return Err(NodeError::Refused(format!("a read has at most {PAGE_ENTRIES_MAX} keys")));
+    }
+    let mut accounts = scopes.iter().map(|scope| scope.routing_account()).chain(account_of(read));
+    if let Some(account) = accounts.find(|account| ledger.is_elsewhere(*account)) {
         let (chain, next) = (ledger.chain(), "connect again, or upgrade the client");
         let reason = format!("account {account} is not on chain {chain}; {next}");
         return Err(NodeError::Refused(outdated::text(&reason)));
@@ -111,6 +116,9 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         }
         Query::Refunded(payer, id) => AnswerValue::Refunded(ledger.refunded(*payer, *id)),
         Query::Key(scope) => AnswerValue::Key(ledger.kept_key(scope)),
+        Query::Keys(scopes) => {
+            AnswerValue::Keys(scopes.iter().map(|scope| ledger.kept_key(scope)).collect())
+        }
         Query::Status
         | Query::Merchants { .. }
         | Query::KnownRules

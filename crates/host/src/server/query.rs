@@ -85,6 +85,7 @@ impl Queries {
             | Query::Holds { .. }
             | Query::Refunded(..)
             | Query::Key(_)
+            | Query::Keys(_)
             | Query::Proxy(_)
             | Query::Merchant(_)
             | Query::MerchantProfile(_)

@@ -93,6 +93,12 @@ impl KeyScope {
 }
 
 impl KeptKey {
+    /// Whether the first payment had this [`Terms::content`](tributary_chain::terms::Terms::content).
+    #[must_use]
+    pub const fn has_content(&self, content: &Hash) -> bool {
+        self.content == content.short()
+    }
+
     pub(crate) const fn slot_field(&self) -> u16 {
         (self.tag >> 112) as u16
     }

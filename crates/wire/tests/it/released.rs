@@ -42,6 +42,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("Query", "Holds", NEW_REQUEST),
     ("Query", "Refunded", NEW_REQUEST),
     ("Query", "Key", NEW_REQUEST),
+    ("Query", "Keys", NEW_REQUEST),
+    ("AnswerValue", "Keys", NEW_REPLY),
     ("AnswerValue", "KnownRules", NEW_REPLY),
     ("AnswerValue", "Rules", NEW_REPLY),
     ("AnswerValue", "Hold", NEW_REPLY),
