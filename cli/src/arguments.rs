@@ -23,11 +23,12 @@ use crate::commands::shape::ShapeCommand;
 use crate::commands::statement::StatementArguments;
 use crate::commands::users::AccountArguments;
 use crate::deploy::DeployCommand;
+use crate::import::ImportArguments;
+use crate::names::display::NamesCommand;
 use crate::node::NodeCommand;
 use crate::output::Format;
 use crate::run::Role;
 use crate::status::StatusArguments;
-use tributary_import::plan::Opening;
 
 /// Tributary: payments over parallel chains, settled into one balance.
 ///
@@ -111,7 +112,14 @@ pub enum UserCommand {
     #[command(subcommand)]
     Api(ApiCommand),
     /// Import a file of payments. A repeated import never pays twice.
+    ///
+    /// Exit code 0: every row is paid, or left out by --skip-bad or the map. 1: it is not so.
     Import(ImportArguments),
+    /// List the display names of people and shops; or set or erase one.
+    Names {
+        #[command(subcommand)]
+        command: Option<NamesCommand>,
+    },
     /// List your merchants with their balances; or open, freeze, reopen or close one.
     Merchants {
         #[command(flatten)]
@@ -262,25 +270,6 @@ pub struct UpArguments {
     /// Keep version 5 of the rules, which nodes of the first release can run.
     #[arg(long)]
     pub old_rules: bool,
-}
-
-#[derive(Debug, Clone, Args)]
-pub struct ImportArguments {
-    /// CSV, or gzip-compressed CSV.
-    pub file: PathBuf,
-    /// Opening money of each customer in minor units, issued once. With auto, what it spends in the
-    /// file is issued, once for each file.
-    #[arg(long, default_value = "auto", value_name = "auto|MINOR")]
-    pub opening_customers: Opening,
-    /// The same for each merchant. With auto, what it refunds in the file is issued.
-    #[arg(long, default_value = "auto", value_name = "auto|MINOR")]
-    pub opening_merchants: Opening,
-    /// Skip bad rows and write them, with reasons, to this file.
-    #[arg(long, value_name = "FILE")]
-    pub skip_bad: Option<PathBuf>,
-    /// Do not ask if there is no journal although accounts of the file exist.
-    #[arg(long)]
-    pub yes: bool,
 }
 
 /// An even number of replicas tolerates no more losses than the odd one below it.

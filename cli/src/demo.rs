@@ -10,14 +10,14 @@ use tributary_client::Client;
 use tributary_gateway::Gateway;
 use tributary_gateway::api_keys::{ApiKeys, Rights, Scope};
 
-use crate::arguments::{ImportArguments, UpArguments};
+use crate::arguments::UpArguments;
 use crate::commands::{books, chains, merchants};
 use crate::connect::{connect, quoted};
+use crate::import::ImportArguments;
 use crate::output::{Format, print_line};
 use crate::sample::{SampleParameters, write_csv};
 use crate::signals::stop_signal;
 use crate::{api, cluster};
-use tributary_import::plan::Opening;
 
 /// Runs the demo. The cluster stays up until Ctrl-C, unless `once` is set or something fails.
 pub async fn run(once: bool) -> Result<()> {
@@ -68,13 +68,7 @@ async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) 
     let mut out = std::fs::File::create(&file).context("cannot write the sample")?;
     write_csv(&SampleParameters::default(), &mut out)?;
     let client = connect(root).await?;
-    let import = ImportArguments {
-        file,
-        opening_customers: Opening::Auto,
-        opening_merchants: Opening::Auto,
-        skip_bad: None,
-        yes: true,
-    };
+    let import = ImportArguments { file: Some(file), yes: true, ..ImportArguments::default() };
     let code = crate::import::run(&client, root, &import, Format::Table).await?;
     if code != std::process::ExitCode::SUCCESS {
         bail!("a payment of the sample was refused");

@@ -103,10 +103,8 @@ async fn execute(
             api::keys(&root(), command, format).await?
         }
         UserCommand::Api(_) => output::write(&tributary_gateway::openapi())?,
-        UserCommand::Import(arguments) => {
-            let root = root();
-            return import::run(&connect(&root).await?, &root, &arguments, format).await;
-        }
+        UserCommand::Import(it) => return import::command(root, &it, format).await,
+        UserCommand::Names { command } => names::display::run(&root(), command, format).await?,
         UserCommand::Merchants { list, command: None } => {
             merchants::list(&client().await?, &root(), &list, format).await?;
         }

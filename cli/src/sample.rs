@@ -105,7 +105,9 @@ pub fn write_csv(parameters: &SampleParameters, out: &mut impl Write) -> std::io
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tributary_import::rows::{RowKind, parse};
+    use tributary_client::{AssetEntry, AssetId};
+    use tributary_import::rows::{self, Row, RowKind};
+    use tributary_import::source::Form;
 
     fn sample(seed: u64) -> Vec<u8> {
         let mut out = Vec::new();
@@ -115,12 +117,13 @@ mod tests {
 
     #[test]
     fn the_sample_is_a_valid_import_with_refunds_and_popular_merchants() {
-        let rows = parse(sample(1).as_slice()).unwrap();
+        let gbp = AssetEntry { id: AssetId::new(1), code: "GBP".parse().unwrap(), scale: 2 };
+        let rows = rows::read(&mut sample(1).as_slice(), &Form::default(), &[gbp]).unwrap();
         assert!(rows.bad.is_empty());
         assert_eq!(rows.rows.len(), 5_000);
         assert!(rows.rows.iter().filter(|row| row.kind == RowKind::Refund).count() > 50);
-        let of =
-            |name: &str| rows.rows.iter().filter(|row| row.merchant().as_str() == name).count();
+        let merchant = |row: &Row| rows.parties[row.merchant as usize].name;
+        let of = |name: &str| rows.rows.iter().filter(|row| merchant(row).as_str() == name).count();
         assert!(of("m1") > 3 * of("m10"), "{} {}", of("m1"), of("m10"));
     }
 

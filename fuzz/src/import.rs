@@ -3,62 +3,95 @@
 //! skipped rows would be lost payments.
 
 use std::io::{Read as _, Write as _};
+use std::sync::LazyLock;
 
 use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
-use tributary_import::rows::{self, FileError, RowKind, Rows};
+use tributary_client::{AssetEntry, AssetId};
+use tributary_import::map::{BUILT_IN, Map};
+use tributary_import::rows::{self, Row, RowKind, Rows};
+use tributary_import::source::{FileError, Form};
 
-use crate::folder::{assert_has_message, file};
+use crate::folder::assert_has_message;
+
+const GZIP_START: &[u8] = b"\x1f\x8b";
+
+static FORMS: LazyLock<[Form; BUILT_IN.len()]> = LazyLock::new(|| {
+    BUILT_IN
+        .map(|(_, text)| Form { map: Map::parse(text).expect("it is valid"), ..Form::default() })
+});
+
+fn read(mut bytes: &[u8], form: &Form) -> Result<Rows, FileError> {
+    let asset = |(id, code): (u32, &str)| AssetEntry {
+        id: AssetId::new(id),
+        code: code.parse().expect("a currency"),
+        scale: 2,
+    };
+    rows::read(&mut bytes, form, &[(1, "GBP"), (2, "EUR")].map(asset))
+}
 
 pub(crate) fn check(bytes: &[u8]) {
-    let Ok(parsed) = rows::parse(bytes) else { return };
-    for bad in &parsed.bad {
-        assert!(!bad.reason.is_empty() && bad.line > 0, "{bad:?}");
+    // The default map, and one of the others.
+    for form in [&FORMS[0], &FORMS[1 + bytes.len() % (FORMS.len() - 1)]] {
+        let parsed = match read(bytes, form) {
+            Ok(parsed) => parsed,
+            Err(error) => {
+                assert_has_message(&error);
+                continue;
+            }
+        };
+        for bad in &parsed.bad {
+            assert!(!bad.reason.is_empty() && bad.line > 0, "{bad:?}");
+        }
+        // A reference of several lines can be taken for rows after a stray quotation mark.
+        if parsed.rows.iter().any(|row| parsed.reference(row).contains(['\r', '\n'])) {
+            continue;
+        }
+        let again = read(&to_csv(&parsed), &FORMS[0]).expect("what was read can be written");
+        assert!(again.bad.is_empty(), "{:?}", again.bad);
+        assert_eq!(facts(&again), facts(&parsed));
     }
-    let again = rows::parse(to_csv(&parsed).as_slice());
-    let again = again.expect("what was read can be written");
-    assert!(again.bad.is_empty(), "{:?}", again.bad);
-    let facts = |rows: &Rows| rows.rows.iter().map(fact).collect::<Vec<_>>();
-    assert_eq!(facts(&again), facts(&parsed));
 }
 
 /// A compressed file gives the same rows as the decompressed text.
 pub(crate) fn compressed(bytes: &[u8]) {
     let mut plain = Vec::new();
     let whole = MultiGzDecoder::new(bytes).read_to_end(&mut plain);
-    match (rows::read(&file("rows.csv.gz", bytes)), whole) {
-        (Ok(read), Ok(_)) => {
-            let parsed = rows::parse(plain.as_slice()).expect("the same bytes as in the file");
-            let facts = |rows: &Rows| rows.rows.iter().map(fact).collect::<Vec<_>>();
-            assert_eq!((facts(&read), read.bad), (facts(&parsed), parsed.bad));
+    if !bytes.starts_with(GZIP_START) || plain.starts_with(GZIP_START) {
+        return;
+    }
+    match (read(bytes, &FORMS[0]), whole) {
+        (Ok(unpacked), Ok(_)) => {
+            let parsed = read(&plain, &FORMS[0]).expect("the same bytes as in the file");
+            assert_eq!((facts(&unpacked), unpacked.bad), (facts(&parsed), parsed.bad));
         }
         (Ok(_), Err(error)) => panic!("rows were read from a damaged file: {error}"),
-        (Err(FileError::Unreadable { .. }), _) => panic!("the file is readable"),
-        (Err(FileError::NotGzip(_)), whole) => assert!(whole.is_err() || bytes.is_empty()),
         (Err(error), whole) => {
-            assert!(whole.is_err() || rows::parse(plain.as_slice()).is_err(), "{error}");
+            assert!(whole.is_err() || read(&plain, &FORMS[0]).is_err(), "{error}");
             assert_has_message(&error);
         }
     }
 }
 
-/// A row without its line number.
-fn fact(row: &rows::Row) -> String {
-    let rows::Row { reference, payer, payee, amount, currency, kind, .. } = row;
-    format!("{reference} {payer} {payee} {amount} {currency} {kind:?}")
+/// The cells of each row, as the default map has them.
+fn facts(rows: &Rows) -> Vec<[String; 6]> {
+    let cells = |row: &Row| {
+        let (payer, payee) = (&rows.parties[row.payer()], &rows.parties[row.payee()]);
+        let kind = if row.kind == RowKind::Payment { "payment" } else { "refund" };
+        let (amount, currency) = (row.amount.to_string(), payer.currency.as_str());
+        [rows.reference(row), payer.name.as_str(), payee.name.as_str(), &amount, currency, kind]
+            .map(str::to_owned)
+    };
+    rows.rows.iter().map(cells).collect()
 }
 
 fn to_csv(parsed: &Rows) -> Vec<u8> {
     let mut writer = csv::Writer::from_writer(Vec::new());
-    let header = ["reference", "time", "payer", "payee", "amount_minor", "currency", "kind"];
+    let header = ["reference", "payer", "payee", "amount_minor", "currency", "kind"];
     writer.write_record(header).expect("memory takes everything");
-    for row in &parsed.rows {
-        let kind = if row.kind == RowKind::Payment { "payment" } else { "refund" };
-        let (payer, payee) = (row.payer.to_string(), row.payee.to_string());
-        let (amount, currency) = (row.amount.to_string(), row.currency.to_string());
-        let record = [&*row.reference, "", &payer, &payee, &amount, &currency, kind];
-        writer.write_record(record).expect("memory takes everything");
+    for row in facts(parsed) {
+        writer.write_record(row).expect("memory takes everything");
     }
     writer.into_inner().expect("memory takes everything")
 }
@@ -76,6 +109,8 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
     let other = "kind,currency,amount_minor,payee,payer,time,reference,more\n\
                  payment,EUR,7,m2,c2,t,z-9,x\n";
     samples.push(other.as_bytes().to_vec());
+    samples.push(format!("sep=;\rTitle\r{}", other.replace(',', ";")).into_bytes());
+    samples.push(other.encode_utf16().flat_map(u16::to_le_bytes).collect());
     samples
 }
 

@@ -7,8 +7,7 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::cluster::{Cluster, SMALL, program, scratch, shown, text};
-use crate::data::{shared, write};
+use crate::cluster::{Cluster, SMALL, program, text};
 
 /// The customer c1 with 10.00 GBP, and the merchant m1.
 pub fn with_accounts(options: &[&str]) -> Cluster {
@@ -124,29 +123,4 @@ fn without_a_quorum_script_and_person_learn_that_the_outcome_is_unknown() {
     cluster.says(&format!("pay c1 m1 2.50 --id {id}"), 0, &["committed"]);
     cluster.says(&format!("payment {id}"), 0, &["committed 2.50 GBP c1 m1"]);
     cluster.says("account c1", 0, &["balance 7.50 GBP"]);
-}
-
-#[test]
-fn an_import_refuses_misread_rows_and_warns_without_its_journal() {
-    let (files, cluster) = (scratch(), Cluster::up(SMALL));
-    for (name, expected) in [
-        ("a1-thousands-last-column", "line 2, column 8: 8 cells, the header has 7 columns"),
-        ("g1-stray-quote-in-note", "line 4: this quotation mark is never closed"),
-    ] {
-        let Some(file) = shared(&format!("import/{name}.csv")) else { continue };
-        let said = cluster.refused(&["import", shown(&file)]);
-        assert!(said.contains(expected), "{said}");
-    }
-    assert_eq!(cluster.json(&["merchants"]), json!([]));
-
-    let file = files.path().join("few.csv");
-    write(&file, "r-1,t,c1,m1,500,GBP,payment\n");
-    let said = cluster.refused(&["import", shown(&file), "--skip-bad", shown(&file)]);
-    assert!(said.contains("would overwrite"), "{said}");
-    let import = || text(&cluster.run_raw(&["import", shown(&file)]).stderr);
-    assert_eq!([import(), import()], ["", ""]);
-    let mut paths = cluster.path().read_dir().unwrap().map(|entry| entry.unwrap().path());
-    let journal = paths.find(|path| shown(path).ends_with(".import-journal"));
-    std::fs::remove_file(journal.unwrap()).unwrap();
-    assert!(import().contains("would be paid again"));
 }

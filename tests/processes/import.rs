@@ -1,5 +1,9 @@
 //! Imports give the correct totals, pay once only, and can be resumed.
 
+mod exports;
+mod files;
+mod once;
+
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};

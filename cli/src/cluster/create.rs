@@ -108,7 +108,7 @@ fn genesis(
     let interval = u64::try_from(arguments.settlement_interval.as_millis())?;
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH)?;
     let genesis = Genesis {
-        cluster: "local".to_owned(),
+        cluster: super::LOCAL_CLUSTER_NAME.to_owned(),
         created: TimeMs::new(u64::try_from(now.as_millis())?),
         chains,
         assets: assets.collect::<anyhow::Result<_>>()?,

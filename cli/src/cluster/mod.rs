@@ -24,6 +24,9 @@ use crate::connect::connect;
 use crate::output::Format;
 use layout::{Layout, SUPERVISOR};
 
+/// In the genesis of every cluster of `cluster up`.
+pub const LOCAL_CLUSTER_NAME: &str = "local";
+
 /// Time limit until every process of a starting cluster is ready.
 const READY_WAIT: Duration = Duration::from_secs(60);
 const STOP_WAIT: Duration = Duration::from_secs(60);

@@ -11,7 +11,7 @@ use super::verify::{Proof, write};
 use super::{currency, word};
 use crate::connect::quoted;
 use crate::exit::tell;
-use crate::names::{Found, Name, find_merchant, labels};
+use crate::names::{Found, Name, display, find_merchant, labels};
 use crate::output::{Extended, Format, Rows, cells, print, print_line};
 use crate::times::{Period, iso};
 use tributary_reports::{Line, sum_lines, totals_lines};
@@ -83,12 +83,14 @@ pub async fn run(
         "time_ms": report.merchant.time,
         "in_flight": in_flight,
     });
+    let display_name = display::of(root, name);
     let mut more = json!({
         "currency": currency(client, merchant.asset),
         "paid_out": totals.paid_out,
         "paid_in": totals.paid_in,
         "on_its_way": report.on_its_way(),
         "time_iso": iso(report.merchant.time),
+        "display_name": display_name,
     });
     if arguments.history.is_some() || arguments.period.is_given() {
         let lines = history(client, root, &found, arguments).await?;
@@ -97,6 +99,7 @@ pub async fn run(
         more["history"] = lines.iter().map(Line::json).collect();
     }
     if format == Format::Table {
+        display_name.map_or(Ok(()), |text| print_line!("{text}"))?;
         explain(client, name, &report)?;
     }
     print(format, &rows, &Extended { first, more })

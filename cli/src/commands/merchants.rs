@@ -5,11 +5,11 @@ use std::path::Path;
 use anyhow::Result;
 use clap::Args;
 use serde_json::json;
-use tributary_client::{Client, MerchantTotals};
+use tributary_client::{Client, MerchantTotals, MerchantView};
 use tributary_loadtest::is_loadtest_name;
 
 use super::{currency, word};
-use crate::names::labels;
+use crate::names::{display, labels};
 use crate::output::{Extended, Format, Rows, cells, print};
 
 const COLUMNS: &[&str] = &[
@@ -24,9 +24,18 @@ const COLUMNS: &[&str] = &[
     "status",
     "institution",
     "account",
+    "display_name",
 ];
-const IN_TABLE: &[&str] =
-    &["merchant", "received", "refunded", "paid_out", "paid_in", "balance", "status"];
+const IN_TABLE: &[&str] = &[
+    "merchant",
+    "received",
+    "refunded",
+    "paid_out",
+    "paid_in",
+    "balance",
+    "status",
+    "display_name",
+];
 
 #[derive(Debug, Args)]
 pub struct ListArguments {
@@ -55,7 +64,13 @@ pub async fn list(
         _ => a.name.cmp(&b.name),
     });
     let mut labels = labels(client, root);
-    let (mut rows, mut documents) = (Rows::new(COLUMNS).in_table(IN_TABLE), Vec::new());
+    let display_names = display::read(root);
+    let display_name = |it: &MerchantView| {
+        display_names.get(&it.name).filter(|_| it.account.institution() == client.institution())
+    };
+    let has_none = !merchants.iter().any(|it| display_name(it).is_some());
+    let in_table = &IN_TABLE[..IN_TABLE.len() - usize::from(has_none)];
+    let (mut rows, mut documents) = (Rows::new(COLUMNS).in_table(in_table), Vec::new());
     for merchant in &merchants {
         let MerchantTotals { received, refunded, paid_out, paid_in, .. } =
             MerchantTotals::of(merchant);
@@ -67,6 +82,7 @@ pub async fn list(
             "paid_out": paid_out,
             "paid_in": paid_in,
             "institution": institution,
+            "display_name": display_name(merchant),
         });
         documents.push(Extended { first: merchant, more });
         let name = match format {
@@ -85,6 +101,7 @@ pub async fn list(
             word(merchant.status),
             institution,
             merchant.account.to_string(),
+            display_name(merchant).cloned(),
         ]);
     }
     print(format, &rows, &documents)

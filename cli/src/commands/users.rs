@@ -10,7 +10,7 @@ use tributary_client::{AccountId, Client, HistoryEntry};
 
 use super::{currency, if_known, payment_type, word};
 use crate::exit::tell;
-use crate::names::{Found, Name, find_customer, labels};
+use crate::names::{Found, Name, display, find_customer, labels};
 use crate::output::{Extended, Format, Rows, cells, print, print_line};
 use crate::times::{Period, iso};
 
@@ -63,7 +63,9 @@ pub async fn run(
     entries.iter_mut().zip(chains).for_each(|(entry, chain)| entry.more["chain"] = json!(chain));
     let (account, chain) = (&found.value, found.chain);
     let holds = if_known(client.holds(id, None).await)?.flatten().map(|holds| holds.value);
+    let display_name = display::of(root, name);
     if format == Format::Table {
+        display_name.as_ref().map_or(Ok(()), |text| print_line!("{text}"))?;
         print_line!("{name} ({id}), {}", word(account.status))?;
         let (balance, time) = (client.money(account.balance, account.asset), iso(found.time));
         print_line!("balance {balance} as of block {} of chain {chain}, {time}", found.height)?;
@@ -87,7 +89,7 @@ pub async fn run(
     });
     let (held, available) = holds.map(|holds| (holds.held, holds.available)).unzip();
     let currency = currency(client, account.asset);
-    let more = json!({ "currency": currency, "held": held, "available": available });
+    let more = json!({ "currency": currency, "held": held, "available": available, "display_name": display_name });
     print(format, &rows, &Extended { first, more })
 }
 

@@ -1,6 +1,8 @@
 //! `import`: the steps of [`tributary_import`], with questions, progress and a report.
 
-mod no_journal;
+mod arguments;
+mod report;
 mod run;
 
-pub use run::run;
+pub use arguments::ImportArguments;
+pub use run::{command, run};

@@ -1,200 +1,210 @@
 //! Runs one import, from the file to the report.
 
-use std::collections::BTreeMap;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::fs::File;
+use std::io::{self, IsTerminal as _};
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 use indicatif::{ProgressBar, ProgressStyle};
-use serde::Serialize;
-use tributary_client::{Client, OutcomeCode};
-use tributary_import::items::{self, check_known, digest};
-use tributary_import::journal::Journal;
-use tributary_import::plan::plan;
-use tributary_import::rows::{BadRow, Rows, read};
-use tributary_import::setup::{open, openings, replace_wrong_issuers, use_placed_id};
-use tributary_import::submit::submit;
+use tokio::signal::unix::{SignalKind, signal};
+use tributary_client::{AskError, Client};
+use tributary_import::source::Form;
+use tributary_import::{Import, Opening, Settings, journal, map, rows};
+use tributary_reports::display_names;
 
-use super::no_journal;
-use crate::arguments::ImportArguments;
+use super::arguments::{ImportArguments, default_opening, is_from_before_keys};
+use super::report::{Report, Times};
+use crate::connect::connect;
+use crate::exit::tell;
 use crate::names::customers;
-use crate::output::{Format, print, print_line};
+use crate::output::{self, Format};
 
 /// How long a request is repeated before the import gives up. Another run then completes it.
 const ANSWER_WAIT: Duration = Duration::from_secs(120);
+/// In the error. The report has all.
 const BAD_ROWS_SHOWN_MAX: usize = 10;
 
-#[derive(Debug, Serialize)]
-struct Report {
-    /// Valid rows of the file.
-    rows: u64,
-    /// Rows that were skipped.
-    bad: u64,
-    /// Rows submitted by this run.
-    submitted: u64,
-    /// Rows by final outcome, over all runs.
-    outcomes: BTreeMap<&'static str, u64>,
-    /// Accounts in the file.
-    accounts: u64,
-    /// Time to open accounts and give them their opening money.
-    setup_seconds: f64,
-    /// Time to submit the rows, until all outcomes are final.
-    seconds: f64,
-    /// Submitted rows per second.
-    rate: f64,
+/// What is known before the cluster is asked.
+struct Input<'a> {
+    arguments: &'a ImportArguments,
+    file: File,
+    form: Form,
+    /// Whether anything may have been submitted.
+    has_begun: Arc<AtomicBool>,
 }
 
-/// Imports a file. The exit code is 1 if a row was refused. After an error, repeat the import to
-/// complete it.
+/// The command. Ctrl-C ends it at once, which is as safe as a crash.
+pub async fn command(
+    root: impl FnOnce() -> PathBuf,
+    arguments: &ImportArguments,
+    format: Format,
+) -> Result<ExitCode> {
+    if let Some(text) = arguments.print_map.as_deref().and_then(map::built_in) {
+        return output::write(text).map(|()| ExitCode::SUCCESS);
+    }
+    let (root, has_begun) = (root(), Arc::default());
+    exit_on_signal(Arc::clone(&has_begun))?;
+    let input = Input::open(arguments, has_begun)?;
+    input.import(&connect(&root).await?, &root, format).await
+}
+
+/// Imports a file. The exit code is 0 if every row is paid, or left out as the arguments ask. After
+/// an error, repeat the import to complete it.
 pub async fn run(
     client: &Client,
     root: &Path,
     arguments: &ImportArguments,
     format: Format,
 ) -> Result<ExitCode> {
-    let rows = read_checked(arguments)?;
-    let openings_wanted = (arguments.opening_customers, arguments.opening_merchants);
-    let plan = plan(&rows.rows, openings_wanted.0, openings_wanted.1)?;
-    let root = root.canonicalize().with_context(|| format!("cannot find {}", root.display()))?;
-    let mut journal = Journal::of_cluster(&root, client.cluster())?;
-    let client = client.with_deadline(ANSWER_WAIT);
-    // Every currency of the file is that of a merchant.
-    if let Some(merchant) = plan.merchants.iter().find(|it| client.asset(it.currency).is_none()) {
-        let code = merchant.currency;
-        client.assets().await.with_context(|| format!("cannot look up the asset {code}"))?;
-    }
-
-    let mut items = items::of_rows(&client, &rows.rows)?;
-    let mut funding = openings(&client, &plan, openings_wanted, &digest(&rows.rows))?;
-    replace_wrong_issuers(&client, &mut journal, &funding)?;
-    check_known(&journal, &rows.rows, &items, &funding)?;
-    if journal.is_empty() {
-        no_journal::warn(&client, &plan, arguments.yes).await?;
-    }
-    let stopped = stop_on_interrupt();
-    let is_stopped = move || stopped.load(Ordering::Relaxed);
-
-    let start = Instant::now();
-    let placed = open(&client, &plan).await.context("opening accounts")?;
-    items.iter_mut().chain(&mut funding).for_each(|item| use_placed_id(&client, &placed, item));
-    customers::remember(&root, plan.customers.iter().map(|customer| customer.name));
-    let hidden = ProgressBar::hidden();
-    let funded = submit(&client, &mut journal, &funding, &hidden, &is_stopped).await?;
-    if let Some(refused) = refusals(&funded.outcomes) {
-        bail!("opening money was refused: {refused}");
-    }
-    let setup = start.elapsed();
-
-    let start = Instant::now();
-    let progress = progress_bar(rows.rows.len() as u64);
-    let tally = submit(&client, &mut journal, &items, &progress, &is_stopped).await?;
-    progress.finish_and_clear();
-    let elapsed = start.elapsed();
-    #[expect(clippy::cast_precision_loss, reason = "a rate for people")]
-    let rate = tally.submitted as f64 / elapsed.as_secs_f64().max(f64::EPSILON);
-    let report = Report {
-        rows: rows.rows.len() as u64,
-        bad: rows.bad.len() as u64,
-        submitted: tally.submitted,
-        accounts: (plan.customers.len() + plan.merchants.len()) as u64,
-        outcomes: tally.outcomes,
-        setup_seconds: setup.as_secs_f64(),
-        seconds: elapsed.as_secs_f64(),
-        rate,
-    };
-    show(&report, format)?;
-    Ok(match refusals(&report.outcomes) {
-        Some(_) => ExitCode::FAILURE,
-        None => ExitCode::SUCCESS,
-    })
+    Input::open(arguments, Arc::default())?.import(client, root, format).await
 }
 
-fn show(report: &Report, format: Format) -> Result<()> {
-    let mut rows = crate::output::Rows::new(&["outcome", "rows"]);
-    for (outcome, count) in &report.outcomes {
-        rows.push(vec![(*outcome).to_owned(), count.to_string()]);
+impl<'a> Input<'a> {
+    fn open(arguments: &'a ImportArguments, has_begun: Arc<AtomicBool>) -> Result<Self> {
+        arguments.check_skip_bad()?;
+        let (form, path) = (arguments.form()?, arguments.file.as_ref().context("which file?")?);
+        Ok(Self {
+            arguments,
+            file: rows::open(path, arguments.skip_bad.is_some())?,
+            form,
+            has_begun,
+        })
     }
-    print(format, &rows, report)?;
-    if format == Format::Table {
-        print_line!(
-            "\n{} rows, {} submitted in {:.2} s ({:.0} a second); {} accounts set up in {:.2} s",
-            report.rows,
-            report.submitted,
-            report.seconds,
-            report.rate,
-            report.accounts,
-            report.setup_seconds
+
+    async fn import(mut self, client: &Client, root: &Path, format: Format) -> Result<ExitCode> {
+        let (arguments, client) = (self.arguments, &client.with_deadline(ANSWER_WAIT));
+        check_clock(client).await?;
+        let mut import = self.prepare(client, root).await?;
+        let is_stopped = !import.bad_rows().is_empty() && arguments.skip_bad.is_none();
+        warn_of_unknown_rows(
+            client,
+            &mut import,
+            arguments.yes || arguments.dry_run || is_stopped,
         )?;
+        let mut times = Times::default();
+        let result = match (arguments.dry_run, is_stopped) {
+            (true, _) => import.forecast().await,
+            (false, true) => Ok(()),
+            (false, false) => {
+                if let Some(path) = &arguments.skip_bad {
+                    rows::write_bad(path, &mut self.file, &self.form, import.bad_rows())?;
+                }
+                self.has_begun.store(true, Ordering::Relaxed);
+                execute(&mut import, root, &mut times).await
+            }
+        };
+        let report = Report::new(client, &import, arguments, times);
+        // For people, the error says all if it has every bad row.
+        let is_in_error = is_stopped && import.bad_rows().len() <= BAD_ROWS_SHOWN_MAX;
+        if format != Format::Table || arguments.dry_run || !is_in_error {
+            report.show(format)?;
+        }
+        result?;
+        if is_stopped {
+            let bad = import.bad_rows();
+            let lines = bad.iter().take(BAD_ROWS_SHOWN_MAX).map(|row| format!("\n  {row}"));
+            let rows = if bad.len() == 1 { "row" } else { "rows" };
+            let lines: String = lines.collect();
+            bail!("{} bad {rows}, nothing was submitted (see --skip-bad):{lines}", bad.len());
+        }
+        Ok(if report.is_all_paid() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    }
+
+    async fn prepare(&mut self, client: &Client, root: &Path) -> Result<Import> {
+        let assets = match client.assets().await {
+            // Programs of the first release refuse this read.
+            Err(AskError::Refused(_)) => client.genesis().assets.clone(),
+            assets => assets.context("cannot look up the currencies")?,
+        };
+        let rows = rows::read(&mut self.file, &self.form, &assets);
+        let rows = rows.map_err(|error| anyhow!("{error}. Nothing was submitted."))?;
+        let root =
+            root.canonicalize().with_context(|| format!("cannot find {}", root.display()))?;
+        let opening = |given: Option<Opening>| given.unwrap_or(default_opening(client.genesis()));
+        let settings = Settings {
+            journal: journal::path_in(&root, client.cluster())?,
+            opening_customers: opening(self.arguments.opening_customers),
+            opening_merchants: opening(self.arguments.opening_merchants),
+            keep_references: self.arguments.keep_references,
+            is_dry_run: self.arguments.dry_run,
+        };
+        Import::prepare(client.clone(), rows, settings).await
+    }
+}
+
+async fn execute(import: &mut Import, root: &Path, times: &mut Times) -> Result<()> {
+    let start = Instant::now();
+    customers::remember(root, import.parties().filter(|it| !it.is_merchant).map(|it| it.name));
+    let named = import.parties().filter_map(|it| Some((it.name, it.display_name.as_deref()?)));
+    display_names::add(root, &mut { named }).context("cannot store the display names")?;
+    import.set_up().await?;
+    times.setup = start.elapsed();
+
+    let template = "{bar:40} {pos}/{len} payments, {per_sec}, {eta} left";
+    let progress = ProgressBar::no_length().with_style(ProgressStyle::with_template(template)?);
+    let start = Instant::now();
+    let paid = import.pay(&progress).await;
+    times.rows = start.elapsed();
+    progress.finish_and_clear();
+    paid
+}
+
+/// With a wrong clock, the chains would refuse every payment.
+async fn check_clock(client: &Client) -> Result<()> {
+    let offset = match client.clock_offset().await {
+        // Routers of the first release refuse this request.
+        Err(AskError::Refused(_)) => return Ok(()),
+        offset => offset?,
+    };
+    let parameters = &client.genesis().parameters;
+    let window_ms =
+        if offset.is_ahead { parameters.id_window_ahead_ms } else { parameters.id_window_back_ms };
+    ensure!(
+        offset.distance < Duration::from_millis(window_ms),
+        "this machine's clock is {offset} the router's, so nothing was submitted"
+    );
+    Ok(())
+}
+
+/// Warns if an import that left no keys may have paid rows. A person at a terminal is asked, unless
+/// `is_confirmed`.
+fn warn_of_unknown_rows(client: &Client, import: &mut Import, is_confirmed: bool) -> Result<()> {
+    let has_all = import.has_keys() && !is_from_before_keys(client.genesis());
+    let Some(row) = import.doubtful_row().filter(|_| !has_all) else { return Ok(()) };
+    tell(&format!(
+        "warning: no import journal is here, but the accounts of line {} exist. Rows that were \
+         imported before the cluster kept references would be paid again. If there are any, copy \
+         the *.import-journal of that import into the cluster's directory first.",
+        row.line
+    ));
+    if !is_confirmed && io::stdin().is_terminal() && io::stderr().is_terminal() {
+        tell("Import all the same? [y/N]");
+        let mut answer = String::new();
+        io::stdin().read_line(&mut answer)?;
+        let is_yes = matches!(answer.trim().to_lowercase().as_str(), "y" | "yes");
+        ensure!(is_yes, "nothing was submitted");
     }
     Ok(())
 }
 
-/// The refused outcomes with their numbers, if there are any.
-fn refusals(outcomes: &BTreeMap<&'static str, u64>) -> Option<String> {
-    let refused: Vec<_> = outcomes
-        .iter()
-        .filter(|(outcome, _)| **outcome != OutcomeCode::Committed.as_str())
-        .map(|(outcome, count)| format!("{count} {outcome}"))
-        .collect();
-    (!refused.is_empty()).then(|| refused.join(", "))
-}
-
-/// Reads the file. Fails if it has bad rows, unless they are to be skipped.
-fn read_checked(arguments: &ImportArguments) -> Result<Rows> {
-    let rows = read(&arguments.file)?;
-    match &arguments.skip_bad {
-        Some(path) if is_same_file(path, &arguments.file) => {
-            bail!("--skip-bad would overwrite {}: name another file", path.display());
-        }
-        Some(path) => write_bad(path, &rows)?,
-        None if !rows.bad.is_empty() => {
-            let shown: Vec<_> =
-                rows.bad.iter().take(BAD_ROWS_SHOWN_MAX).map(BadRow::to_string).collect();
-            let (all, list) = (rows.bad.len(), shown.join("\n  "));
-            bail!("{all} bad rows, nothing was submitted (see --skip-bad):\n  {list}");
-        }
-        None => {}
-    }
-    Ok(rows)
-}
-
-fn is_same_file(one: &Path, other: &Path) -> bool {
-    let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
-    identity(one).is_some_and(|one| Some(one) == identity(other))
-}
-
-fn write_bad(path: &Path, rows: &Rows) -> Result<()> {
-    let context = || format!("cannot write {}", path.display());
-    let mut writer =
-        csv::WriterBuilder::new().flexible(true).from_path(path).with_context(context)?;
-    let extra = ["line".to_owned(), "column".to_owned(), "reason".to_owned()];
-    writer.write_record(extra.iter().chain(&rows.header)).with_context(context)?;
-    for bad in &rows.bad {
-        let extra = [bad.line.to_string(), bad.column.clone(), bad.reason.clone()];
-        writer.write_record(extra.iter().chain(&bad.fields)).with_context(context)?;
-    }
-    writer.flush().with_context(context)
-}
-
-fn progress_bar(rows: u64) -> ProgressBar {
-    let template = "{bar:40} {pos}/{len} payments, {per_sec}, {eta} left";
-    let style =
-        ProgressStyle::with_template(template).unwrap_or_else(|_| ProgressStyle::default_bar());
-    ProgressBar::new(rows).with_style(style)
-}
-
-/// Becomes true on Ctrl-C.
-fn stop_on_interrupt() -> Arc<AtomicBool> {
-    let stopped = Arc::new(AtomicBool::new(false));
-    let flag = Arc::clone(&stopped);
+/// A task on another thread, so that it also ends a step that reads or waits without yielding.
+fn exit_on_signal(has_begun: Arc<AtomicBool>) -> io::Result<()> {
+    let mut interrupted = signal(SignalKind::interrupt())?;
+    let mut terminated = signal(SignalKind::terminate())?;
     tokio::spawn(async move {
-        if tokio::signal::ctrl_c().await.is_ok() {
-            flag.store(true, Ordering::Relaxed);
+        tokio::select! {
+            _ = interrupted.recv() => {}
+            _ = terminated.recv() => {}
         }
+        tell(match has_begun.load(Ordering::Relaxed) {
+            true => "\nerror: interrupted; repeat the import to complete it",
+            false => "\nerror: interrupted; nothing was submitted",
+        });
+        std::process::exit(1);
     });
-    stopped
+    Ok(())
 }

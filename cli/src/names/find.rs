@@ -13,6 +13,7 @@ use tributary_client::{
     Access, AccountClass, AccountId, AccountName, AskError, AssetCode, AssetEntry, AssetId, Client,
     InstitutionId,
 };
+use tributary_import::names::account_of;
 
 use super::{ISSUER, customers, labels};
 use crate::connect::quoted;
@@ -21,7 +22,8 @@ const SUGGESTIONS_MAX: usize = 3;
 /// Characters that may differ in a suggestion, apart from letter case.
 const TYPOS_MAX: usize = 1;
 
-/// A name, `INSTITUTION/MERCHANT`, or an id. An id is longer than any name.
+/// A name, `INSTITUTION/MERCHANT`, an id, or the text that an imported file had for an account. An id
+/// is longer than any name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Name(String);
 
@@ -33,7 +35,7 @@ impl FromStr for Name {
         let is_qualified = text.split_once('/').is_some_and(|(at, it)| is_name(at) && is_name(it));
         match (text.parse::<AccountName>(), text.parse::<AccountId>()) {
             (Err(_), Err(id)) if !is_qualified && text.starts_with("tacc1") => Err(id.to_string()),
-            (Err(name), Err(_)) if !is_qualified => Err(name.to_string()),
+            (Err(_), Err(_)) if !is_qualified => account_of(text).map(|_| Self(text.to_owned())),
             _ => Ok(Self(text.to_owned())),
         }
     }
@@ -131,7 +133,7 @@ async fn find_in_order(
         let (id, asset) = found.with_context(|| format!("there is no account {id}"))?;
         return Ok(Found { id, asset, label: labels(client, root).of(id).await? });
     }
-    if let Ok(name) = name.0.parse::<AccountName>() {
+    if let Ok((name, _)) = account_of(&name.0) {
         for class in classes {
             if let Some(found) = own(client, class, &name).await? {
                 return Ok(found);

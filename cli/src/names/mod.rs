@@ -1,6 +1,7 @@
 //! Accounts as people name them: `find` goes from a name to the account, [`labels`] back.
 
 pub mod customers;
+pub mod display;
 mod find;
 
 use std::path::Path;

@@ -1,81 +1,110 @@
-//! The payments that the rows of a file stand for.
+//! The payments that rows and opening money stand for.
 
-use anyhow::{Context, Result, bail};
-use tributary_client::{AccountId, Client, Hash, PaymentDraft, PaymentKind, reference_of};
-use tributary_types::{Domain, Encode as _};
+use tributary_client::{
+    AccountId, Amount, AssetId, Client, Hash, Payment, PaymentId, PaymentKind, TimeMs, reference_of,
+};
+use tributary_types::{Domain, Encode as _, PaymentRecord};
 
-use crate::journal::Journal;
+use crate::accounts::Account;
 use crate::rows::{Row, RowKind};
-use crate::setup::asset;
 
-/// A payment without an id, and the reference that stands for it.
+/// Before a row's reference in the journal.
+pub const ROW: &str = "row/";
+/// Before the reference of opening money, which ends in `/` and the account's name.
+pub const OPENING: &str = "opening/";
+
+/// A payment, and the reference that stands for it.
 #[derive(Debug, Clone)]
 pub struct Item {
+    /// Of its row or account.
+    pub index: usize,
     pub reference: String,
     /// Digest of the payment without its id. It shows when a reference is used for another payment.
+    /// It has the accounts' usual ids, which are known before they are opened.
     pub content: Hash,
-    /// Its id is replaced by that of the journal.
-    pub draft: PaymentDraft,
+    /// It gets its id when it is submitted.
+    pub payment: Payment,
+    /// How often the cluster has refused this reference. Each attempt has a key of its own.
+    pub attempt: u16,
+    /// The id of an earlier submission that can still execute.
+    pub open_id: Option<PaymentId>,
+    /// The payment that this refund names.
+    pub original: Option<Original>,
+    /// Whether a later refund names this payment.
+    pub is_named: bool,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub enum Original {
+    Paid(PaymentId),
+    /// An earlier item of the same submission.
+    Index(usize),
 }
 
 impl Item {
-    /// Whether the journal has its reference for another payment.
-    pub fn is_taken(&self, journal: &Journal) -> bool {
-        journal.entry(&self.reference).is_some_and(|entry| entry.content != self.content)
+    pub fn of_row(index: usize, row: &Row, reference: &str, accounts: &[Account]) -> Self {
+        let usual = usual_payment(row, reference, accounts);
+        let (debit, credit) = (accounts[row.payer()].id, accounts[row.payee()].id);
+        Self::new(index, [ROW, reference].concat(), &usual, (debit, credit))
+    }
+
+    pub fn of_opening(
+        client: &Client,
+        (index, account): (usize, &Account),
+        reference: String,
+        amount: Amount,
+    ) -> Self {
+        let sides = |id| (client.issuer_of(id, account.asset), id);
+        let usual =
+            payment(PaymentKind::Issue, sides(account.usual), amount, account.asset, "opening");
+        Self::new(index, reference, &usual, sides(account.id))
+    }
+
+    fn new(
+        index: usize,
+        reference: String,
+        usual: &Payment,
+        sides: (AccountId, AccountId),
+    ) -> Self {
+        Self {
+            index,
+            reference,
+            content: content_of(usual),
+            payment: Payment { debit: sides.0, credit: sides.1, ..*usual },
+            attempt: 0,
+            open_id: None,
+            original: None,
+            is_named: false,
+        }
     }
 }
 
-/// Fails if a reference was imported before with other content.
-pub fn check_known(
-    journal: &Journal,
-    rows: &[Row],
-    items: &[Item],
-    funding: &[Item],
-) -> Result<()> {
-    if let Some((Row { line, reference, .. }, _)) =
-        rows.iter().zip(items).find(|(_, item)| item.is_taken(journal))
-    {
-        bail!(
-            "line {line}, column reference: {reference:?} was imported before and stands for \
-             another payment; nothing was submitted"
-        );
-    }
-    if let Some(Item { reference, .. }) = funding.iter().find(|item| item.is_taken(journal)) {
-        bail!("{reference}: an earlier import gave another amount; nothing was submitted");
-    }
-    Ok(())
+/// The [`Item::content`] of a row.
+pub fn content_of_row(row: &Row, reference: &str, accounts: &[Account]) -> Hash {
+    content_of(&usual_payment(row, reference, accounts))
 }
 
-pub fn of_rows(client: &Client, rows: &[Row]) -> Result<Vec<Item>> {
-    rows.iter().map(|row| item(client, row)).collect()
-}
-
-fn item(client: &Client, row: &Row) -> Result<Item> {
-    let asset = asset(client, row.currency)
-        .with_context(|| format!("line {}, column currency", row.line))?;
-    let customer: AccountId = client.place_user(row.customer(), asset);
-    let merchant = client.place_merchant(row.merchant(), asset);
-    let (kind, debit, credit) = match row.kind {
-        RowKind::Payment => (PaymentKind::Payment, customer, merchant),
-        RowKind::Refund => (PaymentKind::Refund, merchant, customer),
+fn usual_payment(row: &Row, reference: &str, accounts: &[Account]) -> Payment {
+    let (payer, payee) = (&accounts[row.payer()], &accounts[row.payee()]);
+    let kind = match row.kind {
+        RowKind::Payment => PaymentKind::Payment,
+        RowKind::Refund => PaymentKind::Refund,
     };
-    let draft = PaymentDraft::new(kind, debit, credit, row.amount, asset)
-        .with_reference(reference_of(&row.reference));
-    Ok(Item { reference: format!("row/{}", row.reference), content: content_of(&draft), draft })
+    payment(kind, (payer.usual, payee.usual), row.amount, payer.asset, reference)
 }
 
-/// A digest of a payment without its id.
-pub fn content_of(draft: &PaymentDraft) -> Hash {
-    let after_id = &draft.record().to_bytes()[16..];
+fn payment(
+    kind: PaymentKind,
+    (debit, credit): (AccountId, AccountId),
+    amount: Amount,
+    asset: AssetId,
+    reference: &str,
+) -> Payment {
+    let id = PaymentId::new(TimeMs::new(0), [0; 10]);
+    Payment { id, kind, debit, credit, amount, asset, reference: reference_of(reference) }
+}
+
+fn content_of(payment: &Payment) -> Hash {
+    let after_id = &PaymentRecord::from(payment).to_bytes()[16..];
     Domain::Content.hash(after_id)
-}
-
-/// A digest that recognises the same file.
-pub fn digest(rows: &[Row]) -> String {
-    let mut bytes = Vec::new();
-    for row in rows {
-        bytes.extend_from_slice(row.reference.as_bytes());
-        bytes.push(0);
-    }
-    Domain::Content.hash(&bytes).to_string()[..16].to_owned()
 }

@@ -1,12 +1,26 @@
 //! Layer 6: the import of a file of payments.
 //!
-//! [`rows`] reads and checks the file, [`plan`] lists its accounts, [`setup`] opens them, [`items`]
-//! makes a payment of each row, and [`submit`] sends these under the ids of the [`journal`].
+//! [`source`] makes records of a file, a [`map`] says what their columns mean, and [`rows`] checks
+//! them. An [`Import`] then compares the rows with the cluster and the [`journal`], and pays those
+//! that are not paid yet. Its [`report`] tells what became of each.
 
-pub mod items;
 pub mod journal;
-pub mod plan;
-mod quoting;
+pub mod limits;
+pub mod map;
+pub mod names;
+pub mod report;
 pub mod rows;
-pub mod setup;
-pub mod submit;
+pub mod source;
+
+mod accounts;
+mod earlier;
+mod forecast;
+mod funding;
+mod import;
+mod items;
+mod keys;
+mod refunds;
+mod submit;
+
+pub use funding::Opening;
+pub use import::{Import, Settings};

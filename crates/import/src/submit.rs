@@ -1,165 +1,232 @@
-//! Submits payments, each reference under one payment id, until all outcomes are final.
+//! Submits items in order, until all outcomes are final.
+//!
+//! One request is under way at a time, which keeps the order of each payer's payments. Meanwhile the
+//! next one gets its ids, and these are synced to the journal.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
+use std::iter::Peekable;
 
-use anyhow::{Context, Result, bail};
-use futures_util::future::LocalBoxFuture;
-use indicatif::ProgressBar;
+use anyhow::{Context, Result, anyhow, bail};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use tokio::task::JoinHandle;
 use tributary_client::{
-    ChainId, Client, ItemError, OutcomeCode, PaymentDraft, PaymentId, Verdict, is_remembered,
-    new_payment_id,
+    ChainId, Client, Instruction, ItemError, ItemResult, LookupError, OutcomeCode, PaymentDraft,
+    PaymentId, Refundable, Verdict, is_remembered, new_payment_id, new_payment_ids,
 };
 
-use crate::items::Item;
+use crate::import::READS_MAX;
+use crate::items::{Item, Original};
 use crate::journal::Journal;
+use crate::keys::{CHUNK_ITEMS, Keys};
 
-/// Payments of one request.
-const CHUNK_PAYMENTS: usize = 8_192;
+/// How often an item gets a new id because the last one expired unused.
+const RENEWALS_MAX: usize = 3;
 
-#[derive(Debug, Default)]
-pub struct Tally {
-    /// Number of items by final outcome, with those of earlier runs.
-    pub outcomes: BTreeMap<&'static str, u64>,
-    pub submitted: u64,
-    pub done_before: u64,
-}
-
-/// Submits `items` in order. Stops between two requests once `is_stopped` returns true. After an
-/// error or a crash, the next import continues from the journal.
-///
-/// The future is boxed so that it is compiled here, optimized, and not by the caller.
-pub fn submit<'a>(
+pub struct Submitter<'a> {
     client: &'a Client,
+    keys: &'a Keys,
     journal: &'a mut Journal,
-    items: &'a [Item],
-    progress: &'a ProgressBar,
-    is_stopped: &'a dyn Fn() -> bool,
-) -> LocalBoxFuture<'a, Result<Tally>> {
-    Box::pin(submit_all(client, journal, items, progress, is_stopped))
+    /// Gets the index and the final outcome of each item.
+    decided: &'a mut dyn FnMut(usize, OutcomeCode),
+    /// The ids of the payments that later refunds name, by index.
+    named: HashMap<usize, PaymentId>,
+    pending: Vec<Pending>,
+    /// Why no further request is sent.
+    obstacle: Option<anyhow::Error>,
 }
 
-async fn submit_all(
-    client: &Client,
-    journal: &mut Journal,
-    items: &[Item],
-    progress: &ProgressBar,
-    is_stopped: &dyn Fn() -> bool,
-) -> Result<Tally> {
-    let mut tally = Tally::default();
-    let mut pending = Vec::new();
-    for chunk in items.chunks(CHUNK_PAYMENTS) {
-        if is_stopped() {
-            bail!("interrupted; repeat the import to complete it");
-        }
-        let mut drafts = assign(journal, chunk, &mut tally)?;
-        progress.inc(chunk.len() as u64 - drafts.len() as u64);
-        while !drafts.is_empty() {
-            tally.submitted += drafts.len() as u64;
-            drafts = submit_once(client, journal, &drafts, &mut tally, &mut pending).await?;
-        }
-        journal.sync()?;
-        progress.set_position(progress.position().max(tally.done_before + tally.submitted));
-    }
-    let finals = client.wait_until_final(&pending).await.context("repeat the import later")?;
-    for ((id, _), located) in pending.iter().zip(finals) {
-        let code = located.receipt.code;
-        journal.finish(*id, code)?;
-        *tally.outcomes.entry(code.as_str()).or_default() += 1;
-    }
-    journal.sync()?;
-    Ok(tally)
+struct Pending {
+    index: usize,
+    /// The id in the journal.
+    own: PaymentId,
+    /// The id and chain under which it waits. Another import may have made it.
+    first: (PaymentId, ChainId),
 }
 
-/// Returns the unfinished items with their ids, which are synced to the journal. An item that the
-/// journal does not have, or that was refused, gets a new id.
-fn assign(
-    journal: &mut Journal,
-    items: &[Item],
-    tally: &mut Tally,
-) -> Result<Vec<(String, PaymentDraft)>> {
-    let mut drafts = Vec::with_capacity(items.len());
-    for item in items {
-        if item.is_taken(journal) {
-            bail!("reference {} stands for another payment in the journal", item.reference);
-        }
-        let id = match journal.entry(&item.reference).copied() {
-            Some(entry) if entry.outcome.is_some_and(OutcomeCode::is_committed) => {
-                tally.done_before += 1;
-                *tally.outcomes.entry(OutcomeCode::Committed.as_str()).or_default() += 1;
-                continue;
-            }
-            Some(entry) if entry.outcome.is_none() => entry.id,
-            _ => {
-                let id = new_payment_id();
-                journal.assign(&item.reference, id, item.content)?;
-                id
-            }
-        };
-        drafts.push((item.reference.clone(), item.draft.with_id(id)));
-    }
-    journal.sync()?;
-    Ok(drafts)
+/// A request under way.
+struct Flight {
+    items: Vec<Item>,
+    results: JoinHandle<Vec<ItemResult>>,
 }
 
-/// Submits drafts once. Returns those whose id expired before they were executed, each with a new
-/// id.
-async fn submit_once(
-    client: &Client,
-    journal: &mut Journal,
-    drafts: &[(String, PaymentDraft)],
-    tally: &mut Tally,
-    pending: &mut Vec<(PaymentId, ChainId)>,
-) -> Result<Vec<(String, PaymentDraft)>> {
-    let payments: Vec<_> = drafts.iter().map(|(_, draft)| *draft).collect();
-    let results = client.pay(&payments).await;
-    let mut again = Vec::new();
-    for ((reference, draft), result) in drafts.iter().zip(results) {
-        let (mut code, mut chain) = match result {
-            Ok(outcome) => (outcome.receipt.code, outcome.chain),
-            Err(ItemError::Unanswered { last, .. }) => {
-                bail!("{reference} has no answer ({last}); repeat the import to complete it")
+impl<'a> Submitter<'a> {
+    pub fn new(
+        (client, keys): (&'a Client, &'a Keys),
+        journal: &'a mut Journal,
+        decided: &'a mut dyn FnMut(usize, OutcomeCode),
+    ) -> Self {
+        let (named, pending) = Default::default();
+        Self { client, keys, journal, decided, named, pending, obstacle: None }
+    }
+
+    /// After an error or a crash, the next import continues from the journal and the keys.
+    pub async fn submit(mut self, items: &mut dyn Iterator<Item = Item>) -> Result<()> {
+        let (mut items, mut flight) = (items.peekable(), None);
+        loop {
+            let chunk = self.assign(&mut items)?;
+            if let Some(flight) = flight.take() {
+                self.conclude(flight).await?;
             }
-            Err(error) => return Err(error).with_context(|| reference.clone()),
-        };
-        if code == OutcomeCode::Expired {
-            match earlier_outcome(client, draft).await? {
-                Some(earlier) => (code, chain) = earlier,
-                None => {
-                    let content = journal.entry(reference).map(|entry| entry.content);
-                    let id = new_payment_id();
-                    journal.assign(reference, id, content.context("an assigned reference")?)?;
-                    again.push((reference.clone(), draft.with_id(id)));
+            if chunk.is_empty() || self.obstacle.is_some() {
+                break;
+            }
+            flight = Some(self.send(chunk).await?);
+        }
+        let first: Vec<_> = self.pending.iter().map(|pending| pending.first).collect();
+        let finals =
+            self.client.wait_until_final(&first).await.context("repeat the import later")?;
+        for (pending, located) in self.pending.iter().zip(finals) {
+            self.journal.finish(pending.own, located.receipt.code)?;
+            (self.decided)(pending.index, located.receipt.code);
+        }
+        self.journal.sync()?;
+        self.obstacle.map_or(Ok(()), Err)
+    }
+
+    /// The items of the next request, with ids that are synced to the journal. A refund needs the
+    /// proof of the payment that it names, so the two are never in one request.
+    fn assign(&mut self, items: &mut Peekable<impl Iterator<Item = Item>>) -> Result<Vec<Item>> {
+        let first = items.peek().map_or(0, |item| item.index);
+        let fits = |item: &Item| !matches!(item.original, Some(Original::Index(at)) if at >= first);
+        let mut chunk: Vec<_> =
+            std::iter::from_fn(|| items.next_if(fits)).take(CHUNK_ITEMS).collect();
+        let ids = new_payment_ids(chunk.len());
+        for (item, id) in chunk.iter_mut().zip(ids) {
+            item.payment.id = item.open_id.unwrap_or(id);
+            self.journal.assign(&item.reference, item.payment.id, item.content)?;
+        }
+        self.journal.sync()?;
+        Ok(chunk)
+    }
+
+    async fn send(&mut self, all: Vec<Item>) -> Result<Flight> {
+        let refunds = all.iter().filter(|item| item.original.is_some());
+        let reads = stream::iter(refunds).map(|item| self.original(item));
+        let mut originals = reads.buffered(READS_MAX).try_collect::<Vec<_>>().await?.into_iter();
+        let (mut items, mut instructions) = (Vec::with_capacity(all.len()), Vec::new());
+        let has_terms = self.keys.kept_for.is_some() || originals.len() > 0;
+        for item in all {
+            let payment = &item.payment;
+            let instruction = match item.original.and_then(|_| originals.next()) {
+                None => Instruction::plain(&(*payment).into()),
+                Some(Some(original)) => {
+                    let refund = original.refund(payment.amount, None);
+                    refund.with_id(payment.id).with_reference(payment.reference)
+                }
+                Some(None) => {
+                    (self.decided)(item.index, OutcomeCode::NotRefundable);
                     continue;
                 }
+            };
+            instructions.push(match self.keys.of(&item) {
+                Some(key) => instruction.with_key(key),
+                None => instruction,
+            });
+            items.push(item);
+        }
+        let client = self.client.clone();
+        let results = tokio::spawn(async move {
+            if has_terms {
+                return client.execute_all(&instructions).await;
             }
+            let drafts = instructions.iter().map(|it| PaymentDraft::from(*it.payment()));
+            client.pay(&drafts.collect::<Vec<_>>()).await
+        });
+        Ok(Flight { items, results })
+    }
+
+    /// The payment that a refund names; `None` if it was not paid.
+    async fn original(&self, refund: &Item) -> Result<Option<Refundable>> {
+        let id = refund.original.and_then(|original| match original {
+            Original::Paid(id) => Some(id),
+            Original::Index(index) => self.named.get(&index).copied(),
+        });
+        let Some(id) = id else { return Ok(None) };
+        match self.client.refundable(id, Some(refund.payment.credit)).await {
+            Err(LookupError::NotPaid(..)) => Ok(None),
+            found => Ok(Some(found.with_context(|| format!("{:?}", refund.reference))?)),
+        }
+    }
+
+    /// Takes the outcomes of a request. Items whose id expired unused are submitted again.
+    async fn conclude(&mut self, mut flight: Flight) -> Result<()> {
+        for _ in 0..RENEWALS_MAX {
+            let (results, mut again) = (flight.results.await?, Vec::new());
+            for (mut item, result) in flight.items.into_iter().zip(results) {
+                if !self.take(&item, result).await? {
+                    self.journal.finish(item.payment.id, OutcomeCode::Expired)?;
+                    item.payment.id = new_payment_id();
+                    self.journal.assign(&item.reference, item.payment.id, item.content)?;
+                    again.push(item);
+                }
+            }
+            if again.is_empty() || self.obstacle.is_some() {
+                return Ok(());
+            }
+            self.journal.sync()?;
+            flight = self.send(again).await?;
+        }
+        flight.results.await?;
+        bail!("new payment ids expire at once; check this machine's clock, and repeat the import")
+    }
+
+    /// Returns false if the item's id has expired, and was never executed.
+    async fn take(&mut self, item: &Item, result: ItemResult) -> Result<bool> {
+        let (id, reference) = (item.payment.id, &item.reference);
+        let outcome = match result {
+            Ok(outcome) => outcome,
+            Err(ItemError::Unanswered { last, .. }) => {
+                self.stop(|| {
+                    anyhow!(
+                        "{reference:?} has no answer ({last}); repeat the import to complete it"
+                    )
+                });
+                return Ok(true);
+            }
+            Err(error) => return Err(error).with_context(|| format!("{reference:?}")),
+        };
+        let (mut code, mut first) = (outcome.receipt.code, (id, outcome.chain));
+        match code {
+            // The id may have been executed before, and then without a key.
+            OutcomeCode::Expired | OutcomeCode::IdReused => {
+                match self.client.payment_status(&item.payment).await?.verdict {
+                    Verdict::Committed(at) | Verdict::Refused(at) | Verdict::Pending(at) => {
+                        (code, first.1) = (at.receipt.code, at.chain);
+                    }
+                    Verdict::NeverExecuted if code == OutcomeCode::Expired => return Ok(false),
+                    _ => bail!("payment {id} may still execute; repeat the import later"),
+                }
+            }
+            OutcomeCode::TooManyKeys => self.stop(|| {
+                anyhow!("a chain has no room for more references: see `rules set --keys-max`")
+            }),
+            OutcomeCode::FromFuture | OutcomeCode::PeriodTooLong => {
+                self.stop(|| anyhow!("{reference:?} was not accepted: {}", code.reason()));
+            }
+            _ if outcome.receipt.replay && (code.is_pending() || item.is_named) => {
+                if let Some(key) = self.keys.of(item) {
+                    let kept = self.client.kept_key(key, item.payment.debit, item.payment.credit);
+                    first.0 = kept.await?.map_or(id, |kept| kept.id);
+                }
+            }
+            _ => {}
         }
         if code.is_pending() {
-            pending.push((draft.id(), chain));
-            continue;
+            self.pending.push(Pending { index: item.index, own: id, first });
+            return Ok(true);
         }
         // After any other refusal, an earlier run may still have paid under this id.
-        if is_remembered(code) || code == OutcomeCode::IdReused {
-            journal.finish(draft.id(), code)?;
+        if is_remembered(code) {
+            self.journal.finish(id, code)?;
         }
-        *tally.outcomes.entry(code.as_str()).or_default() += 1;
+        if item.is_named && code.is_committed() {
+            self.named.insert(item.index, first.0);
+        }
+        (self.decided)(item.index, code);
+        Ok(true)
     }
-    journal.sync()?;
-    Ok(again)
-}
 
-/// The outcome of an earlier submission under an id that has expired since. `None` if the payment
-/// was never executed and never will be.
-async fn earlier_outcome(
-    client: &Client,
-    draft: &PaymentDraft,
-) -> Result<Option<(OutcomeCode, ChainId)>> {
-    match client.payment_status(draft.payment()).await?.verdict {
-        Verdict::Committed(at) | Verdict::Refused(at) | Verdict::Pending(at) => {
-            Ok(Some((at.receipt.code, at.chain)))
-        }
-        Verdict::NeverExecuted => Ok(None),
-        Verdict::NotSeen { .. } => {
-            bail!("payment {} may still execute; repeat the import later", draft.id())
-        }
+    fn stop(&mut self, reason: impl FnOnce() -> anyhow::Error) {
+        self.obstacle.get_or_insert_with(reason);
     }
 }

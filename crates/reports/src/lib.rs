@@ -1,6 +1,7 @@
 //! Layer 6: names, times, statements and status, as the command line and the gateway show them.
 
 mod cell;
+pub mod display_names;
 mod labels;
 mod line;
 pub mod progress;

@@ -1,0 +1,20 @@
+//! The limits of a file. What is above one of them is refused while it is read.
+
+pub const CELL_BYTES_MAX: usize = 64 << 10;
+pub const ROW_BYTES_MAX: usize = 1 << 20;
+pub const COLUMNS_MAX: usize = 1_024;
+/// Of text, after it is unpacked. With this, a line's number has 32 bits.
+pub const FILE_BYTES_MAX: u64 = 4_000_000_000;
+/// A workbook is held in memory, and so are its shared texts. Each may have this size.
+pub const WORKBOOK_BYTES_MAX: u64 = 256 << 20;
+pub const MAP_BYTES_MAX: u64 = 1 << 20;
+pub const LINES_ABOVE_HEADER_MAX: usize = 100;
+pub const ROWS_MAX: usize = 20_000_000;
+pub const BAD_ROWS_MAX: usize = 500_000;
+pub const ACCOUNTS_MAX: usize = 4_000_000;
+pub const REFERENCE_BYTES_MAX: usize = 128;
+pub const DISPLAY_NAME_CHARACTERS_MAX: usize = 200;
+/// The largest amount that a chain takes. With [`ROWS_MAX`], no sum overflows.
+pub const AMOUNT_MAX: u128 = 1 << 80;
+
+const _: () = assert!(ROWS_MAX * (REFERENCE_BYTES_MAX + 1) < u32::MAX as usize);

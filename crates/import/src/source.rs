@@ -1,0 +1,174 @@
+//! A file as a header and records of text, however it was saved.
+//!
+//! The content tells the form, not the name: gzip, a workbook, a bank statement or delimited text.
+
+mod camt;
+mod header;
+mod quoting;
+mod text;
+mod workbook;
+
+use std::io::{self, Cursor, Read};
+
+use csv::StringRecord;
+use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs_io::DecodeReaderBytesBuilder;
+use flate2::read::MultiGzDecoder;
+use thiserror::Error;
+
+pub(crate) use self::header::column_key;
+use crate::limits::FILE_BYTES_MAX;
+use crate::map::Map;
+
+/// The header must end within these first bytes.
+const HEAD_BYTES: u64 = 256 << 10;
+/// Characters of a cell that a message repeats.
+const SHOWN_CHARACTERS_MAX: usize = 60;
+
+/// How to read a file.
+#[derive(Debug, Clone, Default)]
+pub struct Form {
+    pub map: Map,
+    /// For text without a byte order mark.
+    pub encoding: Option<&'static Encoding>,
+    /// For a workbook with several sheets of payments.
+    pub sheet: Option<String>,
+}
+
+/// Why no row of a file can be used.
+#[derive(Debug, Error)]
+pub enum FileError {
+    #[error("the file is empty")]
+    Empty,
+    #[error("cannot read the file to its end: {0}")]
+    Unreadable(#[from] io::Error),
+    #[error("{0}")]
+    Whole(String),
+    #[error("line {line}: {reason}")]
+    Line { line: u32, reason: String },
+}
+
+impl FileError {
+    pub(crate) fn at(line: u32, reason: impl Into<String>) -> Self {
+        Self::Line { line, reason: reason.into() }
+    }
+}
+
+/// A row that is not blank.
+pub(crate) struct Record<'a> {
+    /// Its first line, or its row in a sheet.
+    pub line: u32,
+    pub cells: &'a StringRecord,
+    /// Why it is bad, whatever its cells say.
+    pub defect: Option<&'a str>,
+}
+
+/// Gets the header once, then each record.
+pub(crate) trait Sink {
+    fn header(&mut self, cells: &StringRecord) -> Result<(), FileError>;
+    fn record(&mut self, record: &Record<'_>) -> Result<(), FileError>;
+}
+
+/// Returns notes for people on how the file was read.
+pub(crate) fn read(
+    source: &mut dyn Read,
+    form: &Form,
+    sink: &mut dyn Sink,
+) -> Result<Vec<String>, FileError> {
+    let (mut head, mut source) = peek(Box::new(source))?;
+    if head.starts_with(b"\x1f\x8b") {
+        (head, source) = peek(Box::new(MultiGzDecoder::new(source)))?;
+    }
+    if head.starts_with(b"PK\x03\x04") {
+        return workbook::read(source, form, sink);
+    }
+    refuse_other_forms(&head)?;
+    let encoding = match (Encoding::for_bom(&head), &head[..]) {
+        (Some((marked, _)), _) => Some(marked),
+        (None, _) if form.encoding.is_some() => form.encoding,
+        (None, [1..=u8::MAX, 0, ..]) => Some(UTF_16LE),
+        (None, [0, 1..=u8::MAX, ..]) => Some(UTF_16BE),
+        (None, _) => None,
+    };
+    let mut source: Box<dyn Read> = Box::new(Limited { source, left: FILE_BYTES_MAX });
+    if let Some(encoding) = encoding {
+        let mut decoder = DecodeReaderBytesBuilder::new();
+        // UTF-8 passes unchanged, so that a wrong byte is reported with its line.
+        decoder.encoding(Some(encoding).filter(|it| *it != UTF_8)).utf8_passthru(true);
+        (head, source) = peek(Box::new(decoder.strip_bom(true).build(source)))?;
+    }
+    if head.trim_ascii().is_empty() && (head.len() as u64) < HEAD_BYTES {
+        return Err(FileError::Empty);
+    }
+    let is_statement = head.windows(camt::ROOT.len()).any(|it| it == camt::ROOT.as_bytes());
+    if head.trim_ascii_start().starts_with(b"<") && is_statement {
+        return camt::read(source, &form.map, sink);
+    }
+    text::read(&head, source, encoding.is_some(), &form.map, sink)
+}
+
+/// An encoding by one of its usual names.
+pub fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
+    Encoding::for_label_no_replacement(name.as_bytes())
+        .ok_or_else(|| "write a name such as utf-8, utf-16le or windows-1250".to_owned())
+}
+
+/// A cell without the blanks and invisible marks around it.
+pub(crate) fn trimmed(cell: &str) -> &str {
+    cell.trim_matches(|it: char| {
+        it.is_whitespace() || matches!(it, '\u{feff}' | '\u{200b}' | '\x1a')
+    })
+}
+
+/// A cell for a message: in quotation marks, shortened, and without control characters.
+pub(crate) fn shown(cell: &str) -> String {
+    match cell.char_indices().nth(SHOWN_CHARACTERS_MAX) {
+        Some((end, _)) => format!("{:?}…", &cell[..end]),
+        None => format!("{cell:?}"),
+    }
+}
+
+fn is_blank(cells: &StringRecord) -> bool {
+    cells.iter().all(|cell| trimmed(cell).is_empty())
+}
+
+/// The first bytes, and a reader that still has them.
+fn peek<'a>(mut source: Box<dyn Read + 'a>) -> io::Result<(Vec<u8>, Box<dyn Read + 'a>)> {
+    let mut head = Vec::new();
+    source.by_ref().take(HEAD_BYTES).read_to_end(&mut head)?;
+    Ok((head.clone(), Box::new(Cursor::new(head).chain(source))))
+}
+
+fn refuse_other_forms(head: &[u8]) -> Result<(), FileError> {
+    let forms: [(&[u8], &str); 5] = [
+        (b"\xd0\xcf\x11\xe0", "an old workbook (xls), or one with a password"),
+        (b"%PDF-", "a PDF"),
+        (b"\xff\xfe\0\0", "UTF-32"),
+        (b"\0\0\xfe\xff", "UTF-32"),
+        (b"\x1f\x8b", "compressed twice"),
+    ];
+    match forms.iter().find(|(start, _)| head.starts_with(start)) {
+        Some((_, what)) => Err(FileError::Whole(format!(
+            "the file is {what}; save it as xlsx, or as CSV in UTF-8"
+        ))),
+        None => Ok(()),
+    }
+}
+
+pub(crate) fn too_large() -> io::Error {
+    io::Error::other(format!("it has more than {FILE_BYTES_MAX} bytes; divide it"))
+}
+
+/// Fails where [`Read::take`] would end without a word.
+struct Limited<R> {
+    source: R,
+    left: u64,
+}
+
+impl<R: Read> Read for Limited<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.source.read(buffer)?;
+        self.left = self.left.checked_sub(count as u64).ok_or_else(too_large)?;
+        Ok(count)
+    }
+}

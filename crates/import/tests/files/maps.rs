@@ -1,0 +1,77 @@
+//! Maps: those of people, and the rows of providers that the real exports lack.
+
+use crate::{assert_refused, facts, read, read_as, with_map};
+
+#[test]
+fn the_map_of_the_manual_reads_its_example() {
+    let manual = include_str!("../../../../docs/IMPORT.md");
+    let block = |language| manual.split(language).nth(1).and_then(|it| it.split("```").next());
+    let (file, map) = (block("```csv\n").unwrap(), with_map(block("```toml\n").unwrap()));
+    let rows = read_as(file, &map).unwrap();
+    assert_eq!(
+        facts(&rows),
+        ["till/1 Zoë Brandt>my-shop 125000", "till/2 my-shop>Zoë Brandt 1990"]
+    );
+    let changed = read_as(file.replace("Fee", "Loan").replace("02.03.", "03.31."), &map).unwrap();
+    let bad: Vec<_> = changed.bad.iter().map(|row| (row.line, &*row.column)).collect();
+    assert_eq!(bad, [(2, "Date"), (4, "Type")]);
+}
+
+#[test]
+fn without_rules_the_sign_decides_and_the_oldest_row_is_first() {
+    let map = "reference = '{id}'\ncustomer = '{who}-{$currency}'\nmerchant = 'shop-{$currency}'\n\
+        amount = '{sum}'\ncurrency = '{in}'\ntime = '{day}'\ndates = 'month-first'";
+    let file =
+        "id,who,sum,in,day\nc,ann,-1.5,eur,3/2/26\nb,ann,500,JPY,2/3/26\na,ann,7,EUR,1/4/26\n";
+    let expected = ["a ann-EUR>shop-EUR 700", "b ann-JPY>shop-JPY 500", "c shop-EUR>ann-EUR 150"];
+    assert_eq!(facts(&read_as(file, &with_map(map)).unwrap()), expected);
+    assert_refused(
+        read_as(file.replace("JPY", "CHF"), &with_map(map)),
+        "line 3: the cluster has no",
+    );
+}
+
+#[test]
+fn providers_have_payments_and_refunds() {
+    let stripe = "id,Type,Amount,Currency,Created (UTC)\n\
+        1,charge,10.00,eur,2026-03-01 10:00\n2,refund,-4.00,eur,2026-03-02 10:00\n";
+    let paypal = "Date,Time,Name,Type,Status,Currency,Gross,Transaction ID\n\
+        01/03/2026,10:00:00,Ann,Website Payment,Completed,EUR,10.00,1\n\
+        01/03/2026,11:00:00,Ann,Website Payment,Pending,EUR,9.00,3\n\
+        02/03/2026,10:00:00,Ann,Payment Refund,Completed,EUR,-4.00,2\n";
+    let adyen = "Psp Reference,Type,Modification Reference,Batch Number,Creation Date,Gross Currency,\
+        Gross Debit (GC),Gross Credit (GC),Net Currency,Net Debit (NC),Net Credit (NC)\n\
+        1,Settled,,7,2026-03-01 10:00:00,EUR,,10.00,GBP,,8.00\n\
+        1,Refunded,2,7,2026-03-02 10:00:00,EUR,4.00,,GBP,3.50,\n";
+    for (name, file) in [("stripe", stripe), ("paypal", paypal), ("adyen", adyen)] {
+        let facts = facts(&read_as(file, &with_map(name)).unwrap());
+        let [payment, refund] = &facts[..] else { panic!("{facts:?}") };
+        assert!(payment.ends_with(&format!(">{name}-EUR 1000")), "{payment}");
+        assert!(refund.contains(&format!(" {name}-EUR>")) && refund.ends_with(" 400"), "{refund}");
+    }
+}
+
+#[test]
+fn the_transactions_of_a_bank_entry_must_add_up() {
+    let statement = |total: &str| {
+        let transaction = |amount: &str| {
+            let party = "<RltdPties><Dbtr><Pty><Nm>A &amp; B</Nm></Pty></Dbtr></RltdPties>";
+            format!("\n<TxDtls><Amt Ccy='EUR'>{amount}</Amt>{party}</TxDtls>")
+        };
+        format!(
+            "<Document><BkToCstmrStmt><Stmt><Acct><Id><IBAN>X</IBAN></Id></Acct><Ntry>\
+             <Amt Ccy='EUR'>{total}</Amt><CdtDbtInd>CRDT</CdtDbtInd><Sts><Cd>BOOK</Cd></Sts>\
+             <BookgDt><Dt>2026-03-01</Dt></BookgDt><AcctSvcrRef>e</AcctSvcrRef>\
+             <NtryDtls>{}{}</NtryDtls></Ntry></Stmt></BkToCstmrStmt></Document>",
+            transaction("1.00"),
+            transaction("2.5")
+        )
+    };
+    let form = with_map("camt.053");
+    let expected = ["X/2026-03-01/e/1 A & B>bank-EUR 100", "X/2026-03-01/e/2 A & B>bank-EUR 250"];
+    assert_eq!(facts(&read_as(statement("3.50"), &form).unwrap()), expected);
+    let bad = read_as(statement("3.51"), &form).unwrap().bad;
+    assert_eq!(bad.iter().map(|row| row.line).collect::<Vec<_>>(), [2, 3]);
+    assert_refused(read_as(statement("3.50").replace("</Document>", ""), &form), "bad XML");
+    assert_refused(read(statement("3.50")), "use --map camt.053");
+}

@@ -1,0 +1,80 @@
+//! Display names: what people and shops are called, beside the names of their accounts.
+//!
+//! They are personal data, so no block has them. They are in `display-names.tsv` in the cluster's
+//! directory, one on each line: the account's name, a tab, the text. An erased one keeps its line
+//! without the text, so that an old file does not bring it back.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, BufWriter, ErrorKind, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use tributary_client::AccountName;
+
+pub const FILE: &str = "display-names.tsv";
+const PRIVATE_MODE: u32 = 0o600;
+
+/// By the name of the account, at the directory's own institution.
+pub type DisplayNames = BTreeMap<AccountName, String>;
+
+/// Empty if the directory has none. The texts are users': escape them in HTML.
+pub fn read(directory: &Path) -> io::Result<DisplayNames> {
+    let mut names = read_with_erased(directory)?;
+    names.retain(|_, text| !text.is_empty());
+    Ok(names)
+}
+
+/// Adds the names of those accounts that never had one.
+pub fn add(directory: &Path, new: &mut dyn Iterator<Item = (AccountName, &str)>) -> io::Result<()> {
+    let mut new = new.peekable();
+    if new.peek().is_none() {
+        return Ok(());
+    }
+    change(directory, |names| {
+        for (account, text) in new {
+            names.entry(account).or_insert_with(|| text.to_owned());
+        }
+    })
+}
+
+pub fn set(directory: &Path, account: AccountName, text: &str) -> io::Result<()> {
+    change(directory, |names| drop(names.insert(account, text.to_owned())))
+}
+
+pub fn erase(directory: &Path, account: AccountName) -> io::Result<()> {
+    set(directory, account, "")
+}
+
+fn read_with_erased(directory: &Path) -> io::Result<DisplayNames> {
+    let text = match fs::read_to_string(directory.join(FILE)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
+        text => text?,
+    };
+    let entry = |(number, line): (u64, &str)| {
+        let (account, text) = line.split_once('\t').unwrap_or((line, ""));
+        let account = account.parse().ok().filter(|_| !text.contains(char::is_control));
+        let damaged = || io::Error::other(format!("{FILE}, line {number} is damaged"));
+        Ok((account.ok_or_else(damaged)?, text.to_owned()))
+    };
+    (1..).zip(text.lines()).map(entry).collect()
+}
+
+/// Replaces the file, so that readers see either all old or all new names.
+fn change(directory: &Path, edit: impl FnOnce(&mut DisplayNames)) -> io::Result<()> {
+    let folder = File::open(directory)?;
+    folder.lock()?;
+    let mut names = read_with_erased(directory)?;
+    edit(&mut names);
+    if names.values().any(|text| text.contains(char::is_control)) {
+        return Err(io::Error::other("a display name has a control character"));
+    }
+    let (path, mut options) = (directory.join(FILE), File::options());
+    let draft = path.with_extension("new");
+    options.write(true).create(true).truncate(true).mode(PRIVATE_MODE);
+    let mut out = BufWriter::new(options.open(&draft)?);
+    names.iter().try_for_each(|(account, text)| writeln!(out, "{account}\t{text}"))?;
+    out.into_inner()?.sync_all()?;
+    fs::rename(draft, path)?;
+    folder.sync_all()
+}
