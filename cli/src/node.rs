@@ -10,9 +10,9 @@ use serde_json::json;
 use tributary_host::NodeConfig;
 use tributary_reports::status::values::plain;
 use tributary_reports::status::view::{ChainView, ClusterView, ProcessView, ReplicaView, State};
-use tributary_service::data_dir;
 use tributary_service::settings::load_from;
 use tributary_service::topology::NodeEntry;
+use tributary_service::{Address, Topology, data_dir};
 
 use crate::arguments::parse_timeout;
 use crate::cluster::layout::Layout;
@@ -119,14 +119,14 @@ async fn resume(nodes: &Nodes<'_>, target: &Target) -> Result<ClusterView> {
 
 impl<'a> Nodes<'a> {
     fn find(layout: &'a Layout, name: &str) -> Result<Self> {
-        let all = topology(layout)?.nodes;
+        let all = topology(layout, Topology::read)?.nodes;
         let is_exact = all.iter().any(|node| node.name == name);
-        let is_meant = |node: &&NodeEntry| match node.name.strip_prefix(name) {
+        let is_meant = |node: &&NodeEntry<Address>| match node.name.strip_prefix(name) {
             Some("") => true,
             Some("-shard" | "-hf") => !is_exact,
             _ => false,
         };
-        let with_data = |node: &NodeEntry| Ok((node.name.clone(), data_of(layout, node)?));
+        let with_data = |node: &NodeEntry<Address>| Ok((node.name.clone(), data_of(layout, node)?));
         let found = all.iter().filter(is_meant).map(with_data).collect::<Result<Vec<_>>>()?;
         if found.is_empty() {
             let names = all.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(", ");
@@ -214,7 +214,7 @@ impl<'a> Nodes<'a> {
 }
 
 /// Finds the node's configuration where `cluster up` or `deploy join` puts it.
-fn data_of(layout: &Layout, node: &NodeEntry) -> Result<PathBuf> {
+fn data_of(layout: &Layout, node: &NodeEntry<Address>) -> Result<PathBuf> {
     let NodeEntry { name, role, address, .. } = node;
     let elsewhere = format!("{name} is not on this machine: run the command on that of {address}");
     let files = [layout.config(name), layout.root().join(format!("{role}.toml"))];

@@ -16,9 +16,9 @@ use crate::samples::WORLD;
 const VARIABLE: &str = "TRIBUTARY_";
 
 pub(crate) fn topology(bytes: &[u8]) {
-    match Topology::load(&file("topology", bytes)) {
+    match Topology::read(&file("topology", bytes)) {
         Ok(topology) => {
-            let again = Topology::load(&file("topology", text_of(&topology).as_bytes()));
+            let again = Topology::read(&file("topology", text_of(&topology).as_bytes()));
             assert_eq!(again.ok(), Some(topology));
         }
         Err(error) => assert_has_message(&error),

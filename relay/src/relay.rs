@@ -53,7 +53,7 @@ impl LoadedConfig {
     /// [`StartError`] with the file or the rule.
     pub fn load(config: RelayConfig) -> Result<Self, StartError> {
         let genesis = load_genesis(&config.genesis)?;
-        let topology = Topology::load(&config.topology)?;
+        let topology = Topology::load_as(&config.topology, &config.name)?;
         let unknown = || StartError::UnknownRelay(config.name.clone());
         let entry = topology.relay(&config.name).cloned().ok_or_else(unknown)?;
         let without_node =

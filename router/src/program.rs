@@ -36,7 +36,7 @@ fn run(arguments: &ServiceArgs) -> anyhow::Result<()> {
 
 /// Reads every file that the configuration names.
 fn read_files(settings: &RouterSettings) -> anyhow::Result<(LoadedConfig, SocketAddr)> {
-    let topology = Topology::load(&settings.topology)?;
+    let topology = Topology::load_as(&settings.topology, &settings.name)?;
     let (listen, http) = addresses(settings, &topology)?;
     let key = settings.signing_key.as_deref().map(keys::read_signing_key).transpose()?;
     let tls = &settings.tls;

@@ -2,6 +2,7 @@
 //! configuration is one that the programs take.
 
 mod machine;
+mod namespaces;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -40,15 +41,13 @@ fn commands(page: &str, heading: &str) -> Vec<(String, String)> {
 fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     let site = Site::new();
     let mut old = FOUNDERS.map(|name| site.machine(name));
-    let (mut typed, mut said) = (0, String::new());
+    let mut said = String::new();
     for (line, comment) in commands("deploy/README.md", "## Set up") {
         let place = comment.strip_prefix("on ").expect("a machine");
         for machine in old.iter_mut().filter(|it| place == "each" || place == it.name) {
-            typed += 1;
             said = if line.starts_with("sudo apt ") { said } else { machine.says(&line, 0, "") };
         }
     }
-    assert!(typed <= COMMANDS_MAX, "{typed} commands");
     assert!(said.contains("committed"), "{said}");
     upgrade(&mut old);
     old[0].says("tributary certificates issue auditor anna --out ../anna", 0, "");

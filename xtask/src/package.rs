@@ -147,7 +147,7 @@ fn install(program: &Path, prefix: &Path) -> Result<()> {
     fs::copy(deploy.join("systemd").join(UNIT), units.join(UNIT)).context(UNIT)?;
     fs::copy(root.join("LICENSE"), documents.join("copyright")).context("LICENSE")?;
     let mut copy = command::program("cp");
-    let examples = ["three-institutions", "monitoring"].map(|name| deploy.join(name));
+    let examples = ["three-institutions", "monitoring", "container"].map(|name| deploy.join(name));
     command::run(copy.arg("--recursive").args(examples).arg(&documents))
 }
 

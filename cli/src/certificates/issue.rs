@@ -123,7 +123,7 @@ pub async fn run(
 
 /// Names and contents of the files that tell the holder where the cluster is.
 fn configuration(layout: &Layout, identity: &Identity) -> Result<Vec<(&'static str, String)>> {
-    let topology = Topology::load(&layout.topology())?;
+    let topology = Topology::read(&layout.topology())?;
     let mut files = vec![("genesis.json", read(&layout.genesis())?)];
     if !matches!(identity.role, Role::Merchant(_)) {
         files.push(("topology.toml", read(&layout.topology())?));

@@ -95,5 +95,7 @@ mod tests {
         let unit = include_str!("../../../deploy/systemd/tributary@.service");
         let (name, value) = NODE_MEMORY;
         assert!(unit.lines().any(|line| line == format!("Environment={name}={value}")));
+        let image = include_str!("../../../deploy/container/Containerfile");
+        assert!(image.lines().any(|line| line == format!("ENV {name}={value}")));
     }
 }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use tributary_client::{ChainId, ChainStatus, Genesis, load_genesis};
+use tributary_service::Address;
 use tributary_service::topology::{ReplicaPlace, Topology};
 
 use super::create::Files;
@@ -39,7 +40,7 @@ pub async fn run(layout: &Layout, arguments: &AdmitArguments, format: Format) ->
         false => issuer.authority.certificate_pem().to_owned(),
     };
     let (genesis, topology) = (load_genesis(&layout.genesis())?, layout.topology());
-    let mut bundle = Bundle::new(genesis, Topology::load(&topology)?, ca);
+    let mut bundle = Bundle::new(genesis, Topology::read(&topology)?, ca);
     let shape = connect(layout.root()).await?.prove_shape().await?;
     let shape = shape.context("chains and validators are fixed: run `rules upgrade` first")?;
     let known = shape.verify(&bundle.genesis)?;
@@ -93,7 +94,7 @@ fn place(
 }
 
 /// A new chain should not begin with a validator missing.
-fn check_complete(known: &Genesis, topology: &Topology, chain: ChainId) -> Result<()> {
+fn check_complete(known: &Genesis, topology: &Topology<Address>, chain: ChainId) -> Result<()> {
     let joining = known.added_chain(chain).filter(|added| added.status == ChainStatus::Joining);
     for (validator, key) in (0..).zip(joining.iter().flat_map(|added| added.validators.keys())) {
         if topology.node_of(chain, validator).is_none() {

@@ -121,7 +121,8 @@ async fn examine(
         }
         None => {
             let settings: RouterSettings = load(config)?;
-            let placed = Topology::load(&settings.topology)?.router(&settings.name).cloned();
+            let placed = Topology::load_as(&settings.topology, &settings.name)?;
+            let placed = placed.router(&settings.name);
             settings.http.or(placed.map(|it| it.http)).context("the router has no HTTP address")?
         }
     };

@@ -10,13 +10,14 @@
 //! ```
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tributary_client::{ChainId, Genesis, PublicKey, ShapeProof, TimeMs, wall_clock};
+use tributary_service::Address;
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology};
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{Identity, Role};
@@ -52,7 +53,7 @@ pub enum Holder {
 #[serde(deny_unknown_fields)]
 pub struct Request {
     pub name: String,
-    pub address: Ipv4Addr,
+    pub address: Host,
     pub first_port: u16,
     pub validator_keys: BTreeMap<ChainId, PublicKey>,
     /// `None` for a machine that joins a running cluster, with nodes only.
@@ -60,6 +61,11 @@ pub struct Request {
     /// PKCS #10, as PEM.
     pub signing_requests: BTreeMap<Holder, String>,
 }
+
+/// An IPv4 address or a host name, without a port.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Host(Address);
 
 /// All that machines get from the CA's machine.
 #[derive(Debug, Serialize, Deserialize)]
@@ -70,7 +76,7 @@ pub struct Bundle {
     pub genesis: Genesis,
     /// The proof of the added chains, if there are any.
     pub birth: Option<ShapeProof>,
-    pub topology: Topology,
+    pub topology: Topology<Address>,
     pub ca: String,
     /// By the name of the machine.
     pub certificates: BTreeMap<String, BTreeMap<Holder, String>>,
@@ -115,6 +121,40 @@ impl Holder {
     }
 }
 
+impl Host {
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let address = format!("{text}:0").parse().ok();
+        let address = address
+            .filter(|it: &Address| it.host_name().is_some() || text.parse::<Ipv4Addr>().is_ok());
+        address
+            .map(Self)
+            .ok_or_else(|| "expected an IPv4 address or a host name, without a port".to_owned())
+    }
+
+    /// Whether it can be the address of one machine.
+    pub fn is_reachable(&self) -> bool {
+        let ip = String::from(self.clone()).parse::<Ipv4Addr>();
+        !ip.is_ok_and(|ip| ip.is_unspecified() || ip.is_multicast() || ip.is_broadcast())
+    }
+}
+
+impl TryFrom<String> for Host {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        Self::parse(&text)
+    }
+}
+
+impl From<Host> for String {
+    fn from(host: Host) -> Self {
+        match host.0 {
+            Address::Ip(address) => address.ip().to_string(),
+            Address::Named { host, .. } => host,
+        }
+    }
+}
+
 impl Request {
     pub fn load(path: &Path) -> Result<Self> {
         let request: Self = read_json(path, "request of `deploy init`")?;
@@ -136,7 +176,7 @@ impl Request {
     }
 
     /// For QUIC and for HTTP.
-    pub fn addresses(&self, holder: Holder) -> (SocketAddr, SocketAddr) {
+    pub fn addresses(&self, holder: Holder) -> (Address, Address) {
         let offset = match holder {
             Holder::ShardNode => 0,
             Holder::HfAggregator => 1,
@@ -144,12 +184,12 @@ impl Request {
             Holder::Relay => PORT_OFFSET_MAX - HTTP_OFFSET,
         };
         let port = self.first_port + offset;
-        ((self.address, port).into(), (self.address, port + HTTP_OFFSET).into())
+        (self.address.0.with_port(port), self.address.0.with_port(port + HTTP_OFFSET))
     }
 }
 
 impl Bundle {
-    pub fn new(genesis: Genesis, topology: Topology, ca: String) -> Self {
+    pub fn new(genesis: Genesis, topology: Topology<Address>, ca: String) -> Self {
         let certificates = BTreeMap::new();
         Self { written: wall_clock(), genesis, birth: None, topology, ca, certificates }
     }

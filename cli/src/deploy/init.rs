@@ -1,7 +1,6 @@
 //! `deploy init`: a machine's secrets, and its request. A repeated command keeps all keys.
 
 use std::fs;
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
@@ -12,7 +11,8 @@ use tributary_service::keys::{read_signing_key, write_seed};
 use tributary_transport::authority::{new_key, signing_request};
 
 use super::files::{
-    Holder, INSTITUTION_SEED, MACHINE, PORT_OFFSET_MAX, Request, parse_name, seed_file, write_json,
+    Holder, Host, INSTITUTION_SEED, MACHINE, PORT_OFFSET_MAX, Request, parse_name, seed_file,
+    write_json,
 };
 use crate::cluster::files::{PRIVATE_MODE, read, replace};
 use crate::cluster::layout::Layout;
@@ -24,9 +24,9 @@ pub struct InitArguments {
     /// The machine's name. In a new cluster, also that of its institution.
     #[arg(value_parser = parse_name)]
     name: String,
-    /// The IPv4 address at which the other machines reach this one.
-    #[arg(long)]
-    address: Ipv4Addr,
+    /// The host name or IPv4 address at which the other machines reach this one.
+    #[arg(long, value_parser = Host::parse)]
+    address: Host,
     /// User chains of the new cluster, 1 to 64. The same on all machines.
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u16).range(1..=64))]
     chains: u16,
@@ -50,8 +50,8 @@ pub fn run(layout: &Layout, arguments: &InitArguments, format: Format) -> Result
         "{} belongs to a cluster already: for further nodes, give another --cluster and --port",
         root.display()
     );
-    let is_host = !(address.is_unspecified() || address.is_multicast() || address.is_broadcast());
-    ensure!(is_host, "other machines cannot reach this one at {address}");
+    let shown = String::from(address.clone());
+    ensure!(address.is_reachable(), "other machines cannot reach this one at {shown}");
     fs::create_dir_all(root).with_context(|| format!("cannot create {}", root.display()))?;
     let is_founder = for_chain.is_empty();
     let (chains, holders) = match is_founder {
@@ -62,7 +62,7 @@ pub fn run(layout: &Layout, arguments: &InitArguments, format: Format) -> Result
     let asked = |holder: &Holder| Ok((*holder, signing_request_of(&root.join(holder.key()))?));
     let request = Request {
         name: name.clone(),
-        address: *address,
+        address: address.clone(),
         first_port: *port,
         validator_keys: chains.into_iter().map(validator).collect::<Result<_>>()?,
         institution_key: is_founder

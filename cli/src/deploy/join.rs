@@ -80,7 +80,7 @@ fn check_bundle(layout: &Layout, bundle: &Bundle) -> Result<Genesis> {
     }
     if layout.topology().exists() {
         let new = processes(&bundle.topology);
-        let old = processes(&Topology::load(&layout.topology())?);
+        let old = processes(&Topology::read(&layout.topology())?);
         if let Some(lost) = old.iter().find(|old| !new.contains(old)) {
             bail!(
                 "the bundle lacks {} as {} has it: take the newest bundle, or correct the file",
@@ -220,7 +220,7 @@ impl<'a> Newcomer<'a> {
             }
             Holder::FrontEnd => {
                 secrets.clear();
-                let (number, address) = (router()?.institution, router()?.address);
+                let (number, address) = (router()?.institution, &router()?.address);
                 format!("institution = {number}\nrouters = [\"{address}\"]\n")
             }
         };

@@ -2,6 +2,7 @@
 
 mod tables;
 
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -12,7 +13,7 @@ use tributary_client::{ChainOverview, Client, ClientConfig, wall_clock};
 use tributary_reports::status::ANSWER_WAIT;
 use tributary_reports::status::findings::{self, Level};
 use tributary_reports::status::view::ClusterView;
-use tributary_service::Topology;
+use tributary_service::{Topology, TopologyError};
 
 use crate::arguments::parse_timeout;
 use crate::cluster::layout::Layout;
@@ -55,9 +56,9 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
     Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Takes [`ANSWER_WAIT`] at most.
+/// Takes [`ANSWER_WAIT`] at most, after the lookup of host names.
 pub async fn look(layout: &Layout) -> Result<ClusterView> {
-    let topology = topology(layout)?;
+    let topology = topology(layout, Topology::load)?;
     let router = async {
         let chains = ask_router(layout).await;
         chains
@@ -72,9 +73,12 @@ async fn ask_router(layout: &Layout) -> Result<Vec<ChainOverview>> {
     Ok(Client::connect(config).await?.with_deadline(ANSWER_WAIT).chains().await?)
 }
 
-pub fn topology(layout: &Layout) -> Result<Topology> {
+pub fn topology<A>(
+    layout: &Layout,
+    read: fn(&Path) -> Result<Topology<A>, TopologyError>,
+) -> Result<Topology<A>> {
     let root = layout.root().display();
-    let topology = Topology::load(&layout.topology());
+    let topology = read(&layout.topology());
     let topology = topology.with_context(|| format!("{root} holds no cluster (see --cluster)"))?;
     anyhow::ensure!(!topology.nodes.is_empty(), "the topology in {root} has no node");
     Ok(topology)

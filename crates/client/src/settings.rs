@@ -2,7 +2,7 @@
 //!
 //! ```toml
 //! institution = 1                   # optional; as in the certificate
-//! routers = ["127.0.0.1:7101"]      # tried in this order
+//! routers = ["127.0.0.1:7101"]      # tried in this order; a host name is looked up once
 //! genesis = "genesis.json"
 //! signing_key = "front-end.key"     # optional: a key that is registered for the institution
 //!
@@ -14,7 +14,7 @@
 //!
 //! Relative paths start at the directory of the file. Unknown keys are errors.
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -100,7 +100,7 @@ impl ClientConfig {
         }
         let signing_key = file.signing_key.map(|path| load_key(&base.join(path))).transpose()?;
         Ok(Self {
-            routers: file.routers,
+            routers: file.routers.iter().map(|it| look_up(path, it)).collect::<Result<_, _>>()?,
             credentials,
             genesis: load_genesis(&base.join(file.genesis))?,
             signing_key,
@@ -121,6 +121,16 @@ pub fn load_genesis(path: &Path) -> Result<Genesis, ConfigError> {
     Ok(genesis)
 }
 
+/// Of a host name's addresses, the first of IPv4.
+fn look_up(path: &Path, router: &str) -> Result<SocketAddr, ConfigError> {
+    let failed =
+        |reason: &dyn std::fmt::Display| malformed(path, &format!("router {router:?}: {reason}"));
+    router.parse().or_else(|_| {
+        let mut found = router.to_socket_addrs().map_err(|error| failed(&error))?;
+        found.find(SocketAddr::is_ipv4).ok_or_else(|| failed(&"it has no IPv4 address"))
+    })
+}
+
 /// Reads a signing key. The error never contains the content of the file.
 fn load_key(path: &Path) -> Result<SigningKey, ConfigError> {
     let wrong = "does not hold a seed of 64 hexadecimal digits";
@@ -131,7 +141,7 @@ fn load_key(path: &Path) -> Result<SigningKey, ConfigError> {
 #[serde(deny_unknown_fields)]
 struct ClientFile {
     institution: Option<InstitutionId>,
-    routers: Vec<SocketAddr>,
+    routers: Vec<String>,
     genesis: PathBuf,
     signing_key: Option<PathBuf>,
     tls: TlsFiles,

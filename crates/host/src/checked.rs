@@ -27,7 +27,7 @@ impl Checked {
     /// # Errors
     /// [`StartError`], one sentence that names the file or the rule.
     pub fn load(config: NodeConfig, role: NodeRole) -> Result<Self, StartError> {
-        let cluster = Cluster::load(&config.genesis, config.birth.as_deref(), &config.topology)?;
+        let cluster = Cluster::load(&config)?;
         let (node, hosted) = cluster.node(&config, role)?;
         let tls = &config.tls;
         let credentials = Credentials::load(&tls.ca, &tls.certificate, &tls.key)?;

@@ -65,16 +65,12 @@ pub struct HostedReplica {
 
 impl Cluster {
     /// Reads genesis and topology and checks that they fit.
-    pub fn load(
-        genesis: &Path,
-        birth: Option<&Path>,
-        topology: &Path,
-    ) -> Result<Self, ClusterError> {
-        let mut genesis = load_genesis(genesis)?;
-        if let Some(path) = birth {
+    pub fn load(config: &NodeConfig) -> Result<Self, ClusterError> {
+        let mut genesis = load_genesis(&config.genesis)?;
+        if let Some(path) = &config.birth {
             genesis = with_added_chains(&genesis, path)?;
         }
-        let topology = Topology::load(topology)?;
+        let topology = Topology::load_as(&config.topology, &config.name)?;
         check_places(&genesis, &topology)?;
         Ok(Self { hash: genesis.hash(), genesis, topology })
     }

@@ -9,6 +9,7 @@
 //! directory, this crate only knows whether it exists, is outdated, or replaces a lost disk
 //! ([`data_dir`]).
 
+pub mod address;
 pub mod args;
 mod clock;
 pub mod data_dir;
@@ -16,6 +17,7 @@ pub mod keys;
 pub mod observe;
 mod old_metrics;
 mod readiness_log;
+mod resolver;
 pub mod runtime;
 pub mod settings;
 pub mod shutdown;
@@ -26,8 +28,10 @@ pub mod tls;
 pub mod topology;
 pub mod topology_file;
 
+pub use address::Address;
 pub use args::ServiceArgs;
 pub use clock::wall_clock;
+pub use resolver::UNRESOLVED;
 pub use settings::{Settings, SettingsError};
 pub use shutdown::Supervisor;
 pub use tls::TlsPaths;

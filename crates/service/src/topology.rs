@@ -24,16 +24,28 @@
 //! ```
 //!
 //! It has no keys and no secrets. A wrong topology can delay payments, but not forge them.
-//! Addresses are IP addresses with a port. `[[router]]` and `[[relay]]` are optional.
+//! `[[router]]` and `[[relay]]` are optional.
+//!
+//! An address may have a host name instead of an IP address, such as `bravo.example:7001`. A process
+//! whose own address has a name listens on all addresses of its machine.
+//!
+//! `Topology<Address>` is the file as it is written. In `Topology` the names are looked up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_types::{ChainId, InstitutionId};
+
+use crate::address::Address;
+use crate::resolver::Resolver;
+
+/// How long [`Topology::load`] waits for the name server.
+const LOOKUP_WAIT: Duration = Duration::from_secs(2);
 
 /// The kind of chains that a node hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,49 +77,49 @@ pub struct ReplicaPlace {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct NodeEntry {
+pub struct NodeEntry<A = SocketAddr> {
     /// The name in its certificate.
     pub name: String,
     pub role: NodeRole,
     /// QUIC address.
-    pub address: SocketAddr,
+    pub address: A,
     /// HTTP address for health checks and metrics.
-    pub http: SocketAddr,
+    pub http: A,
     pub replicas: Vec<ReplicaPlace>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct RouterEntry {
+pub struct RouterEntry<A = SocketAddr> {
     /// The name in its certificate.
     pub name: String,
     /// It signs batches for this institution.
     pub institution: InstitutionId,
     /// QUIC address.
-    pub address: SocketAddr,
+    pub address: A,
     /// HTTP address for health checks and metrics.
-    pub http: SocketAddr,
+    pub http: A,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct RelayEntry {
+pub struct RelayEntry<A = SocketAddr> {
     /// The name in its certificate.
     pub name: String,
     /// HTTP address for health checks and metrics.
-    pub http: SocketAddr,
+    pub http: A,
 }
 
 /// The processes of a cluster.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Topology {
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, bound(deserialize = "A: Deserialize<'de>"))]
+pub struct Topology<A = SocketAddr> {
     #[serde(rename = "node", default)]
-    pub nodes: Vec<NodeEntry>,
+    pub nodes: Vec<NodeEntry<A>>,
     #[serde(rename = "router", default)]
-    pub routers: Vec<RouterEntry>,
+    pub routers: Vec<RouterEntry<A>>,
     #[serde(rename = "relay", default)]
-    pub relays: Vec<RelayEntry>,
+    pub relays: Vec<RelayEntry<A>>,
 }
 
 #[derive(Debug, Error)]
@@ -125,7 +137,7 @@ pub enum TopologyError {
     #[error("topology: two processes have the name {0}")]
     NameTwice(String),
     #[error("topology: {first} and {second} have the same address {address}")]
-    AddressTwice { address: SocketAddr, first: String, second: String },
+    AddressTwice { address: Address, first: String, second: String },
     /// Processes connect over IPv4 only.
     #[error("topology: {name} has the address {address}, but processes connect over IPv4 only")]
     Ipv6 { name: String, address: SocketAddr },
@@ -135,12 +147,48 @@ pub enum TopologyError {
     NoReplicas(String),
 }
 
+impl<A> Default for Topology<A> {
+    fn default() -> Self {
+        Self { nodes: Vec::new(), routers: Vec::new(), relays: Vec::new() }
+    }
+}
+
 impl Topology {
-    /// Reads and checks a topology file.
+    /// Reads and checks a topology file, and looks up its host names. One without an address becomes
+    /// [`UNRESOLVED`](crate::UNRESOLVED).
     ///
     /// # Errors
     /// [`TopologyError`], one sentence.
     pub fn load(path: &Path) -> Result<Self, TopologyError> {
+        Self::load_as(path, "")
+    }
+
+    /// The same for a process of the topology: its own addresses are those at which it listens.
+    ///
+    /// # Errors
+    /// [`TopologyError`], one sentence.
+    pub fn load_as(path: &Path, own: &str) -> Result<Self, TopologyError> {
+        let (written, mut resolver) = (Topology::read(path)?, Resolver::new());
+        resolver.update(&written.host_names(), LOOKUP_WAIT);
+        Ok(written.map(|name, address| match address {
+            Address::Named { port, .. } if name == own => (Ipv4Addr::UNSPECIFIED, *port).into(),
+            _ => resolver.resolve(address),
+        }))
+    }
+
+    /// The QUIC address of a validator's node.
+    #[must_use]
+    pub fn address_of(&self, chain: ChainId, validator: u16) -> Option<SocketAddr> {
+        self.node_of(chain, validator).map(|node| node.address)
+    }
+}
+
+impl Topology<Address> {
+    /// Reads and checks a topology file. It looks up no name.
+    ///
+    /// # Errors
+    /// [`TopologyError`], one sentence.
+    pub fn read(path: &Path) -> Result<Self, TopologyError> {
         let shown = path.display().to_string();
         let text = std::fs::read_to_string(path)
             .map_err(|source| TopologyError::Unreadable { path: shown.clone(), source })?;
@@ -153,6 +201,33 @@ impl Topology {
         Ok(topology)
     }
 
+    pub(crate) fn host_names(&self) -> BTreeSet<&str> {
+        self.addresses().filter_map(|(address, _)| address.host_name()).collect()
+    }
+
+    /// `resolve` gets the name of the process too.
+    pub(crate) fn map(&self, resolve: impl Fn(&str, &Address) -> SocketAddr) -> Topology {
+        let node = |NodeEntry { name, role, address, http, replicas }: NodeEntry<Address>| {
+            let (address, http) = (resolve(&name, &address), resolve(&name, &http));
+            NodeEntry { name, role, address, http, replicas }
+        };
+        let router = |RouterEntry { name, institution, address, http }: RouterEntry<Address>| {
+            let (address, http) = (resolve(&name, &address), resolve(&name, &http));
+            RouterEntry { name, institution, address, http }
+        };
+        let relay = |RelayEntry { name, http }: RelayEntry<Address>| RelayEntry {
+            http: resolve(&name, &http),
+            name,
+        };
+        Topology {
+            nodes: self.nodes.iter().cloned().map(node).collect(),
+            routers: self.routers.iter().cloned().map(router).collect(),
+            relays: self.relays.iter().cloned().map(relay).collect(),
+        }
+    }
+}
+
+impl<A: Clone + Into<Address>> Topology<A> {
     /// Checks that names, addresses and replicas are unique.
     ///
     /// # Errors
@@ -172,17 +247,17 @@ impl Topology {
     }
 
     #[must_use]
-    pub fn node(&self, name: &str) -> Option<&NodeEntry> {
+    pub fn node(&self, name: &str) -> Option<&NodeEntry<A>> {
         self.nodes.iter().find(|node| node.name == name)
     }
 
     #[must_use]
-    pub fn router(&self, name: &str) -> Option<&RouterEntry> {
+    pub fn router(&self, name: &str) -> Option<&RouterEntry<A>> {
         self.routers.iter().find(|router| router.name == name)
     }
 
     #[must_use]
-    pub fn relay(&self, name: &str) -> Option<&RelayEntry> {
+    pub fn relay(&self, name: &str) -> Option<&RelayEntry<A>> {
         self.relays.iter().find(|relay| relay.name == name)
     }
 
@@ -194,7 +269,7 @@ impl Topology {
 
     /// The nodes that host a chain, each with its validator number, in ascending order.
     #[must_use]
-    pub fn nodes_of(&self, chain: ChainId) -> Vec<(u16, &NodeEntry)> {
+    pub fn nodes_of(&self, chain: ChainId) -> Vec<(u16, &NodeEntry<A>)> {
         let mut found: Vec<_> = self
             .nodes
             .iter()
@@ -207,15 +282,16 @@ impl Topology {
     }
 
     #[must_use]
-    pub fn node_of(&self, chain: ChainId, validator: u16) -> Option<&NodeEntry> {
+    pub fn node_of(&self, chain: ChainId, validator: u16) -> Option<&NodeEntry<A>> {
         let place = ReplicaPlace { chain, validator };
         self.nodes.iter().find(|node| node.replicas.contains(&place))
     }
 
-    /// The QUIC address of a validator's node.
-    #[must_use]
-    pub fn address_of(&self, chain: ChainId, validator: u16) -> Option<SocketAddr> {
-        self.node_of(chain, validator).map(|node| node.address)
+    /// Each with the name of its process.
+    fn addresses(&self) -> impl Iterator<Item = (&A, &String)> {
+        let nodes = self.nodes.iter().flat_map(|n| [(&n.address, &n.name), (&n.http, &n.name)]);
+        let routers = self.routers.iter().flat_map(|r| [(&r.address, &r.name), (&r.http, &r.name)]);
+        nodes.chain(routers).chain(self.relays.iter().map(|r| (&r.http, &r.name)))
     }
 
     fn names(&self) -> impl Iterator<Item = (&'static str, &str)> {
@@ -228,17 +304,17 @@ impl Topology {
     /// QUIC uses UDP and HTTP uses TCP. But the same port number for both would be confusing, so it
     /// is refused.
     fn check_addresses(&self) -> Result<(), TopologyError> {
-        let nodes = self.nodes.iter().map(|node| (node.address, &node.name));
-        let routers = self.routers.iter().map(|router| (router.address, &router.name));
-        if let Some((address, name)) = nodes.chain(routers).find(|(at, _)| at.is_ipv6()) {
-            return Err(TopologyError::Ipv6 { name: name.clone(), address });
+        let nodes = self.nodes.iter().map(|node| (&node.address, &node.name));
+        let routers = self.routers.iter().map(|router| (&router.address, &router.name));
+        for (address, name) in nodes.chain(routers) {
+            if let Address::Ip(address @ SocketAddr::V6(_)) = address.clone().into() {
+                return Err(TopologyError::Ipv6 { name: name.clone(), address });
+            }
         }
-        let nodes = self.nodes.iter().flat_map(|n| [(n.address, &n.name), (n.http, &n.name)]);
-        let routers = self.routers.iter().flat_map(|r| [(r.address, &r.name), (r.http, &r.name)]);
-        let relays = self.relays.iter().map(|r| (r.http, &r.name));
         let mut taken = BTreeMap::new();
-        for (address, name) in nodes.chain(routers).chain(relays) {
-            if let Some(first) = taken.insert(address, name) {
+        for (address, name) in self.addresses() {
+            let address: Address = address.clone().into();
+            if let Some(first) = taken.insert(address.clone(), name) {
                 let (first, second) = (first.clone(), name.clone());
                 return Err(TopologyError::AddressTwice { address, first, second });
             }
@@ -338,6 +414,22 @@ mod tests {
             error,
             "topology: node-1 has the address [::1]:7001, but processes connect over IPv4 only"
         );
+    }
+
+    #[test]
+    fn a_process_with_a_host_name_listens_everywhere_and_the_name_is_kept() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("topology.toml");
+        std::fs::write(&path, SAMPLE.replace("127.0.0.1", "localhost")).unwrap();
+        let nodes = Topology::load_as(&path, "node-2").unwrap().nodes;
+        let addresses = [nodes[0].address, nodes[1].address, nodes[1].http];
+        let expected = ["127.0.0.1:7001", "0.0.0.0:7002", "0.0.0.0:8002"];
+        assert_eq!(addresses.map(|it| it.to_string()), expected);
+        assert!(
+            toml::to_string(&Topology::read(&path).unwrap()).unwrap().contains("localhost:7001")
+        );
+        let error = check_replaced("127.0.0.1:7001", "127.0.0.256:7001");
+        assert!(error.contains("node[0].address: \"127.0.0.256:7001\" is no address"), "{error}");
     }
 
     #[test]

@@ -1,8 +1,10 @@
-//! Notices changes of `topology.toml` while a process runs.
+//! Notices changes of `topology.toml`, and of the addresses of its host names, while a process runs.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::address::Address;
+use crate::resolver::Resolver;
 use crate::topology::Topology;
 
 /// How often a process looks at the file.
@@ -13,23 +15,33 @@ pub struct TopologyFile {
     path: PathBuf,
     /// The content at the last look. `None` if it could not be read.
     seen: Option<Vec<u8>>,
+    last_good: Topology<Address>,
+    resolver: Resolver,
 }
 
 impl TopologyFile {
     #[must_use]
-    pub const fn new(path: PathBuf) -> Self {
-        Self { path, seen: None }
+    pub fn new(path: PathBuf) -> Self {
+        Self { path, seen: None, last_good: Topology::default(), resolver: Resolver::new() }
     }
 
-    /// The topology at the first call, and whenever the file has changed. A bad file is logged once.
+    /// The topology at the first call, and whenever the file or an address has changed. A bad file is
+    /// logged once. It never waits for a lookup: the address comes with a later call.
     pub fn changed(&mut self) -> Option<Topology> {
+        let is_new = self.read_if_changed();
+        let has_moved = self.resolver.update(&self.last_good.host_names(), Duration::ZERO);
+        (is_new || has_moved)
+            .then(|| self.last_good.map(|_, address| self.resolver.resolve(address)))
+    }
+
+    fn read_if_changed(&mut self) -> bool {
         let content = std::fs::read(&self.path).ok();
         if content == self.seen {
-            return None;
+            return false;
         }
         self.seen = content;
         let warn = |error: &_| tracing::warn!("the last good topology stays in use: {error}");
-        Topology::load(&self.path).inspect_err(warn).ok()
+        Topology::read(&self.path).inspect_err(warn).map(|read| self.last_good = read).is_ok()
     }
 
     /// As [`TopologyFile::changed`], but passes over a topology without nodes: a file that is being

@@ -61,14 +61,18 @@ impl Dialler {
     pub(crate) async fn run(
         mut self,
         sessions: watch::Sender<Option<Arc<Session>>>,
-        addresses: watch::Receiver<SocketAddr>,
+        mut addresses: watch::Receiver<SocketAddr>,
     ) {
         let mut delay = RECONNECT_DELAY_MIN;
         loop {
-            self.address = *addresses.borrow();
+            // The wait fails once the last link is dropped.
+            let known = addresses.wait_for(|address| address.port() != 0).await.map(|it| *it);
+            let Ok(address) = known else { return };
+            self.address = address;
             let probe = self.probe();
             let attempt = tokio::select! {
                 attempt = self.dial(probe.as_ref()) => attempt,
+                Ok(()) = addresses.changed() => continue,
                 () = sessions.closed() => return,
             };
             let is_closed = matches!(attempt, Err(NoConnection::NoListener));

@@ -208,9 +208,11 @@ impl PeerLink {
         *self.address.borrow()
     }
 
-    /// An open connection stays.
+    /// An open connection stays. Port 0 stands for an address that is not known, and changes nothing.
     pub(crate) fn set_address(&self, address: SocketAddr) {
-        self.address.send_replace(address);
+        if address.port() != 0 && address != self.address() {
+            self.address.send_replace(address);
+        }
     }
 
     #[must_use]

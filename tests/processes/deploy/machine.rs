@@ -149,6 +149,7 @@ impl Machine<'_> {
         command.env("PATH", self.root());
         for word in line.split_whitespace() {
             let word = if word.starts_with("10.20.") { "127.0.0.1" } else { word };
+            let word = if word.ends_with(".example") { "localhost" } else { word };
             command.arg(word.replace("/etc/tributary", shown(&self.etc())));
         }
         if line.starts_with("deploy init") {

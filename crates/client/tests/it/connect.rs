@@ -124,12 +124,14 @@ fn a_client_file_is_read_with_all_files_that_it_names() {
     let config = load(file).unwrap();
     assert_eq!(config.genesis, setup.genesis);
     assert_eq!(config.routers, ["127.0.0.1:7101".parse().unwrap()]);
+    assert_eq!(load(&file.replace("127.0.0.1", "localhost")).unwrap().routers, config.routers);
     let check = |from: &str, to: &str, expected: &str| {
         assert!(file.contains(from));
         let error = load(&file.replace(from, to)).unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");
         error
     };
+    check(":7101", "", "router \"127.0.0.1\": ");
     check("routers", "router", "client.toml");
     check("institution = 1", "institution = 2", "no front-end of institution 2");
     check("\"ca.pem\"", "\"other.pem\"", "other.pem");

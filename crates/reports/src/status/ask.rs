@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use futures_util::future::{BoxFuture, Either, join_all, select};
 use serde::Deserialize;
 use tributary_client::{ChainOverview, wall_clock};
-use tributary_service::Topology;
 use tributary_service::status::ProcessStatus;
+use tributary_service::{Topology, UNRESOLVED};
 
 use super::{Process, processes};
 
@@ -58,6 +58,9 @@ pub async fn everyone(
 }
 
 async fn ask(process: Process) -> Result<Answer, String> {
+    if process.http == UNRESOLVED {
+        return Err("its host name has no address".to_owned());
+    }
     let (began, before) = (Instant::now(), wall_clock().get());
     let (code, body) = http_get_within(process.http, "status", ANSWER_WAIT).await?;
     let strange = |_| "what answers there is no process of Tributary".to_owned();

@@ -35,38 +35,38 @@ impl ProcessRole {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Process {
+pub struct Process<A = SocketAddr> {
     /// Also the name of its directory.
     pub name: String,
     pub role: ProcessRole,
     /// For QUIC. `None` if it does not listen.
-    pub address: Option<SocketAddr>,
+    pub address: Option<A>,
     /// For `/healthz`, `/readyz`, `/metrics`.
-    pub http: SocketAddr,
+    pub http: A,
 }
 
 /// Every process of a topology, in the order in which they are started.
-pub fn processes(topology: &Topology) -> Vec<Process> {
+pub fn processes<A: Clone>(topology: &Topology<A>) -> Vec<Process<A>> {
     let nodes = topology.nodes.iter().map(|node| Process {
         name: node.name.clone(),
         role: match node.role {
             NodeRole::ShardNode => ProcessRole::ShardNode,
             NodeRole::HfAggregator => ProcessRole::HfAggregator,
         },
-        address: Some(node.address),
-        http: node.http,
+        address: Some(node.address.clone()),
+        http: node.http.clone(),
     });
     let routers = topology.routers.iter().map(|router| Process {
         name: router.name.clone(),
         role: ProcessRole::Router,
-        address: Some(router.address),
-        http: router.http,
+        address: Some(router.address.clone()),
+        http: router.http.clone(),
     });
     let relays = topology.relays.iter().map(|relay| Process {
         name: relay.name.clone(),
         role: ProcessRole::Relay,
         address: None,
-        http: relay.http,
+        http: relay.http.clone(),
     });
     nodes.chain(routers).chain(relays).collect()
 }

@@ -1,0 +1,119 @@
+//! An address as an operator writes it: an IP address or a host name, and a port.
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+
+/// The limits of DNS.
+const NAME_BYTES_MAX: usize = 253;
+const LABEL_BYTES_MAX: usize = 63;
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub enum Address {
+    Ip(SocketAddr),
+    /// The host is in lower case.
+    Named {
+        host: String,
+        port: u16,
+    },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[error("{0:?} is no address: write an IP address or a host name, then a colon and the port")]
+pub struct AddressError(String);
+
+impl Address {
+    #[must_use]
+    pub fn host_name(&self) -> Option<&str> {
+        match self {
+            Self::Ip(_) => None,
+            Self::Named { host, .. } => Some(host),
+        }
+    }
+
+    #[must_use]
+    pub fn with_port(&self, port: u16) -> Self {
+        match self {
+            Self::Ip(address) => Self::Ip((address.ip(), port).into()),
+            Self::Named { host, .. } => Self::Named { host: host.clone(), port },
+        }
+    }
+}
+
+/// A last label of digits only is a mistyped IP address.
+fn is_host_name(text: &str) -> bool {
+    let name = text.strip_suffix('.').unwrap_or(text);
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
+    let is_label = |label: &str| {
+        (1..=LABEL_BYTES_MAX).contains(&label.len())
+            && !label.starts_with('-')
+            && label.bytes().all(is_plain)
+    };
+    let is_numeric = |label: &str| label.bytes().all(|byte| byte.is_ascii_digit());
+    name.len() <= NAME_BYTES_MAX
+        && name.split('.').all(is_label)
+        && !name.rsplit('.').next().is_some_and(is_numeric)
+}
+
+impl FromStr for Address {
+    type Err = AddressError;
+
+    fn from_str(text: &str) -> Result<Self, AddressError> {
+        let named = || {
+            let (host, port) = text.rsplit_once(':').filter(|(host, _)| is_host_name(host))?;
+            Some(Self::Named { host: host.to_ascii_lowercase(), port: port.parse().ok()? })
+        };
+        text.parse().map(Self::Ip).ok().or_else(named).ok_or_else(|| AddressError(text.to_owned()))
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Ip(address) => address.fmt(f),
+            Self::Named { host, port } => write!(f, "{host}:{port}"),
+        }
+    }
+}
+
+impl From<SocketAddr> for Address {
+    fn from(address: SocketAddr) -> Self {
+        Self::Ip(address)
+    }
+}
+
+impl From<Address> for String {
+    fn from(address: Address) -> Self {
+        address.to_string()
+    }
+}
+
+impl TryFrom<String> for Address {
+    type Error = AddressError;
+
+    fn try_from(text: String) -> Result<Self, AddressError> {
+        text.parse()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ip_addresses_and_host_names_are_read_and_typing_errors_are_not() {
+        for text in ["10.0.0.1:7001", "[::1]:80", "bravo:1", "node-2.bank.example.:7001"] {
+            assert_eq!(text.parse::<Address>().unwrap().to_string(), text);
+        }
+        assert_eq!("Bravo:1".parse::<Address>().unwrap().host_name(), Some("bravo"));
+        let long = format!("{}:1", "a".repeat(64));
+        let wrong = ["bravo", ":1", "a:", "a:65536", "10.0.0.256:1", "10.1:1", "a..b:1", "a\"b:1"];
+        for text in wrong.into_iter().chain(["-a:1", "http://a:1", "a b:1", &long]) {
+            assert!(text.parse::<Address>().is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,51 @@
+# The processes of one machine. Every institution runs this on its own machine.
+name: tributary
+
+x-process: &process
+  image: localhost/tributary
+  pull_policy: never
+  # Peers learn from "port unreachable" that a process has ended, and routers listen at the
+  # topology's addresses.
+  network_mode: host
+  restart: unless-stopped
+  # An orderly stop hands leadership over and writes a checkpoint.
+  stop_grace_period: 30s
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  ulimits: {nofile: 65536}
+  volumes:
+    - configuration:/etc/tributary:ro
+    - data:/var/lib/tributary
+
+services:
+  shard-node:
+    <<: *process
+    build: {context: ., dockerfile: Containerfile}
+    command: run shard-node --config /etc/tributary/shard-node.toml
+  hf-aggregator:
+    <<: *process
+    command: run hf-aggregator --config /etc/tributary/hf-aggregator.toml
+  router:
+    <<: *process
+    command: run router --config /etc/tributary/router.toml
+  relay:
+    <<: *process
+    command: run relay --config /etc/tributary/relay.toml
+
+  # For `docker compose run --rm cli status`. Requests and bundles are in this directory.
+  cli:
+    image: localhost/tributary
+    pull_policy: never
+    profiles: [commands]
+    network_mode: host
+    user: root
+    working_dir: /exchange
+    volumes:
+      - configuration:/etc/tributary
+      - data:/var/lib/tributary
+      - .:/exchange
+
+volumes:
+  configuration:
+  data:
