@@ -18,7 +18,7 @@ use crate::output::{self, Format, Rows, print_line};
 
 #[derive(Debug, Subcommand)]
 pub enum ApiCommand {
-    /// Serve the API until Ctrl-C. As a service, use `run gateway`.
+    /// Serve the API and the pages until Ctrl-C. As a service, use `run gateway`.
     Serve(ServeArguments),
     /// List the API keys, create one, or revoke one.
     Keys {
@@ -80,6 +80,8 @@ pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> Gat
         api_keys: layout.api_keys(),
         listen,
         http: None,
+        topology: Some(layout.topology()),
+        customer_names: Some(layout.customer_names()),
         https: None,
         webhooks: Some(WebhookSettings { directory: layout.webhooks(), allow }),
     }

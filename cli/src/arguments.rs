@@ -173,6 +173,12 @@ pub enum UserCommand {
     },
     /// Show every chain: leader, height, channels.
     Chains,
+    /// Watch the cluster: load, chains, channels, processes, and what is wrong.
+    Top {
+        /// Print one screen, and end.
+        #[arg(long)]
+        once: bool,
+    },
     #[command(flatten)]
     Shape(ShapeCommand),
     /// Check the books of all chains together. The exit code is 1 if money is missing.

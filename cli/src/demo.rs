@@ -1,5 +1,7 @@
 //! `demo`: starts a cluster, imports the sample, and shows balances and books.
 
+mod shops;
+
 use std::io::Write as _;
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -10,6 +12,7 @@ use tributary_client::Client;
 use tributary_gateway::Gateway;
 use tributary_gateway::api_keys::{ApiKeys, Rights, Scope};
 
+use self::shops::Shops;
 use crate::arguments::UpArguments;
 use crate::commands::{books, chains, merchants};
 use crate::connect::{connect, quoted};
@@ -48,14 +51,32 @@ pub async fn run(once: bool) -> Result<()> {
     outcome.and(stopped)
 }
 
-/// Serves the HTTP API until the signal comes.
-async fn stay_up(client: Client, root: &Path, signal: impl Future<Output = ()>) -> Result<()> {
+/// Serves the HTTP API and the pages until the signal comes.
+async fn stay_up(
+    client: Client,
+    root: &Path,
+    mut signal: impl Future<Output = ()> + Unpin,
+) -> Result<()> {
     let settings = api::local_settings(root, (Ipv4Addr::LOCALHOST, 0).into(), Vec::new());
-    let (_, key) =
-        ApiKeys::new(&settings.api_keys).create("demo", Rights::Scopes(Scope::ALL.into()))?;
-    let gateway = Gateway::bind(client, &settings).await?;
-    print_examples(root, &gateway.url(), &key)?;
-    gateway.serve(Box::pin(signal)).await;
+    let shops = tokio::select! {
+        shops = Shops::open(&client, root) => shops?,
+        () = &mut signal => return Ok(()),
+    };
+    let gateway = Gateway::bind(client, &settings, tributary_pages::routes).await?;
+    let (keys, url, shop) = (ApiKeys::new(&settings.api_keys), gateway.url(), shops::NAMES[0]);
+    let (_, key) = keys.create("demo", Rights::Scopes(Scope::ALL.into()))?;
+    let (_, shop_key) = keys.create(shop, Rights::Merchant(shops.merchants[0]))?;
+    print_line!(
+        "\nIn a browser:\n\n  \
+         merchant  {url}/app/merchants/{shop}#key={shop_key}\n  \
+         operator  {url}/app/cluster#key={key}\n  \
+         explorer  {url}/app/explorer#key={key}"
+    )?;
+    print_examples(root, &url, &key)?;
+    tokio::select! {
+        () = gateway.serve(Box::pin(signal)) => {}
+        never = shops.trade() => match never {},
+    }
     // The terminal may be gone.
     _ = writeln!(std::io::stdout(), "\nStopping.");
     Ok(())
@@ -97,7 +118,7 @@ fn print_examples(root: &Path, url: &str, key: &str) -> Result<()> {
         "\nThe cluster stays up until Ctrl-C. In another terminal:\n\n  \
          export PATH={programs}:\"$PATH\" TRIBUTARY_CLUSTER={root}\n  \
          export API={url} API_KEY={key}\n  \
-         tributary cluster status\n  \
+         tributary top\n  \
          tributary merchant m1\n  \
          tributary pay issuer c1 10.00\n  \
          tributary pay c1 m1 2.50\n  \

@@ -1,4 +1,4 @@
-//! Layer 8: the `tributary` program. It runs every role of a cluster, and uses a cluster from
+//! Layer 9: the `tributary` program. It runs every role of a cluster, and uses a cluster from
 //! outside: import, pay, read, verify.
 //!
 //! Results go to stdout, logs to stderr. Exit code 0: done. 1: refused or failed. 2: wrong usage.
@@ -23,6 +23,7 @@ mod sample;
 mod signals;
 mod status;
 mod times;
+mod top;
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -63,7 +64,11 @@ pub fn main() -> ExitCode {
             tributary_loadtest::main_of(&tributary_loadtest::Arguments { cluster, load })
         }
         Command::User(UserCommand::Api(ApiCommand::Serve(it))) => {
-            tributary_gateway::program::main_with(&it.settings(&required(cluster)), false)
+            tributary_gateway::program::main_with(
+                &it.settings(&required(cluster)),
+                tributary_pages::routes,
+                false,
+            )
         }
         Command::User(command) => run_user_command(cluster, output, command),
     }
@@ -134,6 +139,7 @@ async fn execute(
         }
         UserCommand::Chains => commands::chains::run(&client().await?, &root(), format).await?,
         UserCommand::Shape(it) => shape::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Top { once } => top::run(&root(), once).await?,
         UserCommand::Books => commands::books::run(&client().await?, format).await?,
         UserCommand::Verify { proof, genesis } => {
             print_line!("{}", verify(&proof, genesis, cluster)?)?;

@@ -27,7 +27,9 @@ pub fn run(role: &Role) -> ExitCode {
         Role::ShardNode(arguments) => main_of(NodeRole::ShardNode, arguments),
         Role::HfAggregator(arguments) => main_of(NodeRole::HfAggregator, arguments),
         Role::Router(arguments) => tributary_router::program::main_of(arguments),
-        Role::Gateway(arguments) => tributary_gateway::program::main_of(arguments),
+        Role::Gateway(arguments) => {
+            tributary_gateway::program::main_of(arguments, tributary_pages::routes)
+        }
         Role::Relay(arguments) => tributary_relay::program::main_of(arguments),
     }
 }

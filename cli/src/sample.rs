@@ -35,7 +35,7 @@ impl Default for SampleParameters {
 }
 
 /// Pseudo-random numbers, not for secrets.
-struct SplitMix64(u64);
+pub struct SplitMix64(pub u64);
 
 impl SplitMix64 {
     fn next(&mut self) -> u64 {
@@ -46,9 +46,14 @@ impl SplitMix64 {
         z ^ (z >> 31)
     }
 
+    /// `all` is not empty.
+    pub fn one_of<T: Copy>(&mut self, all: &[T]) -> T {
+        all[usize::try_from(self.below(all.len() as u64)).unwrap_or(0)]
+    }
+
     /// Uniform in `0..bound`, by Lemire's multiply-shift. Its bias is below 2^-32 for the bounds
     /// used here.
-    fn below(&mut self, bound: u64) -> u64 {
+    pub fn below(&mut self, bound: u64) -> u64 {
         let product = u128::from(self.next()) * u128::from(bound);
         u64::try_from(product >> 64).unwrap_or(0)
     }

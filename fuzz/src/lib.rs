@@ -1,4 +1,4 @@
-//! Layer 9: fuzz targets for every decoder that faces the network or a file.
+//! Layer 10: fuzz targets for every decoder that faces the network or a file.
 //!
 //! A [`Target`] takes any bytes and checks a property of them. No input may make a decoder panic.
 //! If a format is canonical, encoding a decoded value must return the same bytes. There are two

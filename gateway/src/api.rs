@@ -2,48 +2,73 @@
 
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
+use std::time::Instant;
 
+use axum::http::HeaderMap;
 use dashmap::DashMap;
 use tokio::sync::watch;
 use tributary_client::{AccountClass, AccountId, AccountName, Client, Instruction, PaymentDraft};
 
-use crate::api_keys::ApiKeys;
+use crate::api_keys::{ApiKeys, UsedKey};
+use crate::catalogue::Code;
 use crate::event::Newest;
 use crate::join::Joiner;
+use crate::problem::Problem;
 use crate::room::Room;
+use crate::sessions::Sessions;
+use crate::settings::GatewaySettings;
 use crate::webhooks::Webhooks;
 
 pub struct Api {
     pub client: Client,
     pub keys: ApiKeys,
+    pub sessions: Sessions,
     /// The id of a name never changes.
-    pub ids: DashMap<(AccountClass, AccountName), AccountId>,
+    pub(crate) ids: DashMap<(AccountClass, AccountName), AccountId>,
     /// Hashes of the ids and idempotency keys of single requests under way.
-    pub running: Mutex<HashSet<blake3::Hash>>,
-    pub plain: Joiner<PaymentDraft>,
-    pub keyed: Joiner<Instruction>,
-    pub room: Room,
-    pub newest: Newest,
-    pub webhooks: Option<Arc<Webhooks>>,
-    pub is_stopping: watch::Sender<bool>,
+    pub(crate) running: Mutex<HashSet<blake3::Hash>>,
+    pub(crate) plain: Joiner<PaymentDraft>,
+    pub(crate) keyed: Joiner<Instruction>,
+    pub(crate) room: Room,
+    pub(crate) newest: Newest,
+    pub(crate) webhooks: Option<Arc<Webhooks>>,
+    pub(crate) is_stopping: watch::Sender<bool>,
 }
 
 impl Api {
-    pub fn new(client: Client, keys: ApiKeys, webhooks: Option<Arc<Webhooks>>) -> Arc<Self> {
+    pub(crate) fn new(client: Client, settings: &GatewaySettings) -> anyhow::Result<Arc<Self>> {
         let (ids, running, plain, keyed, newest, is_stopping) = Default::default();
-        let room = Room::of_gateway();
-        Arc::new(Self {
+        Ok(Arc::new(Self {
             client,
-            keys,
+            keys: ApiKeys::new(&settings.api_keys),
+            sessions: Sessions::new(settings.https.is_some()),
             ids,
             running,
             plain,
             keyed,
-            room,
+            room: Room::of_gateway(),
             newest,
-            webhooks,
+            webhooks: settings.webhooks.as_ref().map(Webhooks::open).transpose()?,
             is_stopping,
-        })
+        }))
+    }
+
+    /// Opens a session for an API key, in place of the request's. Returns the value of `Set-Cookie`.
+    pub fn sign_in(&self, key: &str, request: &HeaderMap) -> Result<String, Problem> {
+        let used = self.used_key(key)?;
+        self.sessions.close(request);
+        Ok(self.sessions.open(used, request, Instant::now()))
+    }
+
+    pub(crate) fn used_key(&self, text: &str) -> Result<Arc<UsedKey>, Problem> {
+        match self.keys.find(text.trim()) {
+            Ok(Some(key)) => Ok(key),
+            Ok(None) => Err(Code::Unauthenticated.because("the API key is wrong or revoked")),
+            Err(error) => {
+                tracing::error!("{error:#}");
+                Err(Code::Unavailable.because("the gateway cannot read its API keys"))
+            }
+        }
     }
 
     /// Completes when the gateway begins to stop.

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, bail};
 use dashmap::DashMap;
 use serde::{Deserialize, Serialize};
+use tokio::sync::Semaphore;
 use tributary_client::{AccountId, TimeMs, wall_clock};
 
 use crate::room::Room;
@@ -142,6 +143,17 @@ impl ApiKeys {
         }
         keys.sort_by_key(|key| key.created);
         Ok(keys)
+    }
+
+    /// What the requests of a key take now: bytes, and streams or statements.
+    #[must_use]
+    pub fn in_use(&self, id: &str) -> (usize, usize) {
+        let (whole, known) = (Room::of_key(), self.known.iter().find(|it| it.key.id == id));
+        let taken =
+            |all: &Semaphore, free: &Semaphore| all.available_permits() - free.available_permits();
+        known.map_or((0, 0), |it| {
+            (taken(&whole.bytes, &it.room.bytes), taken(&whole.long_replies, &it.room.long_replies))
+        })
     }
 
     /// `None` if `text` is no key, or a revoked one.

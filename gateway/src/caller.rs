@@ -5,22 +5,24 @@ use std::time::Duration;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, Method, header};
 use tokio::time::Instant;
 use tributary_client::{AccountId, Client};
 
 use crate::api::Api;
-use crate::api_keys::{Rights, Scope, UsedKey};
+use crate::api_keys::{ApiKey, Rights, Scope, UsedKey};
 use crate::catalogue::Code;
 use crate::limits::{BODY_BYTES_MAX, REQUEST_BYTES_MIN, WAIT_DEFAULT, WAIT_MAX, WAIT_MIN};
 use crate::problem::Problem;
 use crate::room::{self, Place};
+use crate::sessions::Session;
 
 /// The first argument of every route that needs a key. So no body is read without one.
 pub struct Caller {
     pub api: Arc<Api>,
     used: Arc<UsedKey>,
-    wait: Duration,
+    pub session: Option<Arc<Session>>,
+    pub wait: Duration,
     /// The request's share of the gateway's memory.
     pub room: Place,
 }
@@ -29,16 +31,40 @@ impl FromRequestParts<Arc<Api>> for Caller {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, api: &Arc<Api>) -> Result<Self, Problem> {
-        let used = api_key(&parts.headers, api)?;
-        let bytes = u32::try_from(body_bytes(&parts.headers)?).unwrap_or(u32::MAX);
-        let room = room::take(&used.room.bytes, &api.room.bytes, bytes);
-        let room =
-            room.ok_or_else(|| Code::Overloaded.because("too many requests are under way"))?;
-        Ok(Self { api: Arc::clone(api), used, wait: wait(&parts.headers), room })
+        if parts.method == Method::GET
+            && !parts.headers.contains_key(header::AUTHORIZATION)
+            && let Some(caller) = Self::of_session(&parts.headers, api)?
+        {
+            return Ok(caller);
+        }
+        Self::new(api_key(&parts.headers, api)?, None, &parts.headers, api)
     }
 }
 
 impl Caller {
+    /// `None` without an open session. Check a form's token before you change anything for it.
+    pub fn of_session(headers: &HeaderMap, api: &Arc<Api>) -> Result<Option<Self>, Problem> {
+        let session = api.sessions.find(headers, std::time::Instant::now());
+        session.map(|it| Self::new(Arc::clone(&it.used), Some(it), headers, api)).transpose()
+    }
+
+    fn new(
+        used: Arc<UsedKey>,
+        session: Option<Arc<Session>>,
+        headers: &HeaderMap,
+        api: &Arc<Api>,
+    ) -> Result<Self, Problem> {
+        let bytes = u32::try_from(body_bytes(headers)?).unwrap_or(u32::MAX);
+        let room = room::take(&used.room.bytes, &api.room.bytes, bytes);
+        let room =
+            room.ok_or_else(|| Code::Overloaded.because("too many requests are under way"))?;
+        Ok(Self { api: Arc::clone(api), used, session, wait: wait(headers), room })
+    }
+
+    pub fn key(&self) -> &ApiKey {
+        &self.used.key
+    }
+
     /// Each call of it waits at most as long as the caller wants to.
     pub fn client(&self) -> Client {
         self.api.client.with_deadline(self.wait)
@@ -55,9 +81,16 @@ impl Caller {
         place.ok_or_else(|| Code::Overloaded.because("too many streams and statements are open"))
     }
 
-    /// `false` once it is revoked.
+    /// For a web page.
+    pub fn page(&self) -> Result<Place, Problem> {
+        let place = room::take(&self.used.room.pages, &self.api.room.pages, 1);
+        place.ok_or_else(|| Code::Overloaded.because("too many pages are being made"))
+    }
+
+    /// `false` once it is revoked, or the session has ended.
     pub fn has_valid_key(&self) -> bool {
         self.used.is_valid()
+            && self.session.as_ref().is_none_or(|it| it.is_open(Instant::now().into_std()))
     }
 
     pub fn require(&self, scope: Scope) -> Result<(), Problem> {
@@ -90,14 +123,7 @@ fn api_key(headers: &HeaderMap, api: &Api) -> Result<Arc<UsedKey>, Problem> {
     let Some((_, text)) = bearer else {
         return Err(Code::Unauthenticated.because("send the header `Authorization: Bearer KEY`"));
     };
-    match api.keys.find(text.trim()) {
-        Ok(Some(key)) => Ok(key),
-        Ok(None) => Err(Code::Unauthenticated.because("the API key is wrong or revoked")),
-        Err(error) => {
-            tracing::error!("{error:#}");
-            Err(Code::Unavailable.because("the gateway cannot read its API keys"))
-        }
-    }
+    api.used_key(text)
 }
 
 fn body_bytes(headers: &HeaderMap) -> Result<usize, Problem> {

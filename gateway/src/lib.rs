@@ -3,7 +3,7 @@
 //! The way of a request:
 //!
 //! 1. `server` accepts the connection, with `tls` unless it is on loopback.
-//! 2. `caller` finds the request's API key in [`api_keys`].
+//! 2. `caller` finds the request's API key in [`api_keys`], or in a browser's [`sessions`].
 //! 3. `input` reads body, query and path within the [`limits`].
 //! 4. A function of `routes` finds the accounts (`accounts`) and makes payments.
 //! 5. `submit` sends them, under load together (`join`), and makes of the SDK's
@@ -15,6 +15,7 @@
 pub mod api_keys;
 pub mod limits;
 pub mod program;
+pub mod sessions;
 pub mod settings;
 
 mod server;
@@ -38,6 +39,12 @@ mod problem;
 mod openapi;
 mod webhooks;
 
+pub use accounts::Account;
+pub use api::Api;
+pub use caller::Caller;
+pub use catalogue::Code;
 pub use openapi::openapi;
-pub use server::Gateway;
+pub use problem::Problem;
+pub use room::Place;
+pub use server::{Gateway, Pages};
 pub use settings::GatewaySettings;

@@ -41,7 +41,10 @@ pub const NAMES_MAX: usize = 3_000_000;
 
 /// Streams of events, and statements, that are being sent.
 pub const LONG_REPLIES_MAX: usize = 2_048;
-/// One API key gets at most this part of [`BYTES_UNDER_WAY_MAX`] and [`LONG_REPLIES_MAX`].
+/// Web pages that are being made.
+pub const PAGES_MAX: usize = 256;
+/// One API key gets at most this part of [`BYTES_UNDER_WAY_MAX`], [`LONG_REPLIES_MAX`] and
+/// [`PAGES_MAX`].
 pub const KEY_SHARE_DIVISOR: usize = 2;
 /// How often streams and webhooks look for new events.
 pub const EVENT_INTERVAL: Duration = Duration::from_millis(100);
@@ -63,3 +66,9 @@ pub const WEBHOOK_PAUSE_MAX: Duration = Duration::from_secs(3_600);
 pub const WEBHOOK_LOOK_INTERVAL: Duration = Duration::from_millis(500);
 /// Of each of a webhook's two logs.
 pub const WEBHOOK_LOG_BYTES_MAX: u64 = 1 << 20;
+
+/// A session ends this long after its last request, and after its first.
+pub const SESSION_IDLE_MAX: Duration = Duration::from_secs(30 * 60);
+pub const SESSION_AGE_MAX: Duration = Duration::from_secs(12 * 3_600);
+/// One more ends the one that has been idle longest.
+pub const SESSIONS_OF_KEY_MAX: usize = 256;

@@ -31,7 +31,7 @@ pub struct Document {
     #[schema(inline)]
     pub kind: ProblemType,
     /// For people.
-    detail: String,
+    pub detail: String,
     /// The field or header that is wrong.
     #[serde(skip_serializing_if = "Option::is_none")]
     field: Option<String>,

@@ -12,7 +12,7 @@ use tributary_service::settings::Settings as _;
 use tributary_service::shutdown::stop_signal;
 use tributary_service::{ServiceArgs, Supervisor, settings, telemetry};
 
-use crate::server::Gateway;
+use crate::server::{Gateway, Pages};
 use crate::settings::GatewaySettings;
 use crate::tls::Tls;
 
@@ -25,20 +25,20 @@ const METRICS: &[(&str, &str)] = &[
 
 /// Runs the gateway of a configuration file until a signal stops it.
 #[must_use]
-pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
+pub fn main_of(arguments: &ServiceArgs, pages: Pages) -> ExitCode {
     match settings::load(arguments) {
-        Ok(settings) => main_with(&settings, arguments.check),
+        Ok(settings) => main_with(&settings, pages, arguments.check),
         Err(error) => exit("gateway", Err(error)),
     }
 }
 
 /// With `only_check`, it reads every file and ends.
 #[must_use]
-pub fn main_with(settings: &GatewaySettings, only_check: bool) -> ExitCode {
-    exit("gateway", run(settings, only_check).map_err(|error| format!("{error:#}")))
+pub fn main_with(settings: &GatewaySettings, pages: Pages, only_check: bool) -> ExitCode {
+    exit("gateway", run(settings, pages, only_check).map_err(|error| format!("{error:#}")))
 }
 
-fn run(settings: &GatewaySettings, only_check: bool) -> Result<()> {
+fn run(settings: &GatewaySettings, pages: Pages, only_check: bool) -> Result<()> {
     telemetry::install_logs()?;
     settings.validate()?;
     let config = ClientConfig::load(&settings.client)?;
@@ -60,7 +60,7 @@ fn run(settings: &GatewaySettings, only_check: bool) -> Result<()> {
         };
         let (supervisor, mut failures) = Supervisor::new();
         let metrics = settings.http.map(|_| telemetry::install_metrics()).transpose()?;
-        let gateway = Gateway::bind(client, settings).await?;
+        let gateway = Gateway::bind(client, settings, pages).await?;
         if let Some(address) = settings.http {
             telemetry::describe_metrics(METRICS);
             let observer = Observer::bind(address).await?.named("gateway", "gateway");

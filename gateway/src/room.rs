@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::limits::{BYTES_UNDER_WAY_MAX, KEY_SHARE_DIVISOR, LONG_REPLIES_MAX};
+use crate::limits::{BYTES_UNDER_WAY_MAX, KEY_SHARE_DIVISOR, LONG_REPLIES_MAX, PAGES_MAX};
 
 #[derive(Debug)]
 pub struct Room {
     pub bytes: Arc<Semaphore>,
     pub long_replies: Arc<Semaphore>,
+    pub pages: Arc<Semaphore>,
 }
 
 /// It is given back when it is dropped.
@@ -27,7 +28,11 @@ impl Room {
 
     fn divided_by(divisor: usize) -> Self {
         let part = |all| Arc::new(Semaphore::new(all / divisor));
-        Self { bytes: part(BYTES_UNDER_WAY_MAX), long_replies: part(LONG_REPLIES_MAX) }
+        Self {
+            bytes: part(BYTES_UNDER_WAY_MAX),
+            long_replies: part(LONG_REPLIES_MAX),
+            pages: part(PAGES_MAX),
+        }
     }
 }
 

@@ -23,14 +23,13 @@ use tributary_client::Client;
 use tributary_service::settings::Settings as _;
 
 use crate::api::Api;
-use crate::api_keys::ApiKeys;
 use crate::limits::{
     CONNECTIONS_MAX, HEAD_BYTES_MAX, READ_TIME_MAX, STOP_WAIT_MAX, WRITE_TIME_MAX,
 };
 use crate::routes;
 use crate::settings::GatewaySettings;
 use crate::tls::Tls;
-use crate::webhooks::{self, Webhooks};
+use crate::webhooks;
 
 /// Connections that wait to be accepted.
 const BACKLOG: u32 = 4_096;
@@ -40,18 +39,22 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 /// By status.
 static TIMES: [OnceLock<metrics::Histogram>; 1_000] = [const { OnceLock::new() }; 1_000];
 
+/// Makes the addresses that are served beside the API.
+pub type Pages = fn(&Arc<Api>, &GatewaySettings) -> axum::Router;
+
 /// A gateway whose port is open.
 pub struct Gateway {
     listener: TcpListener,
     address: SocketAddr,
     tls: Option<Tls>,
     api: Arc<Api>,
+    routes: axum::Router,
 }
 
 impl Gateway {
     /// # Errors
     /// If the port cannot be opened, or the certificate cannot be used.
-    pub async fn bind(client: Client, settings: &GatewaySettings) -> Result<Self> {
+    pub async fn bind(client: Client, settings: &GatewaySettings, pages: Pages) -> Result<Self> {
         settings.validate()?;
         let tls = settings.https.clone().map(Tls::load).transpose()?;
         let files = getrlimit(Resource::Nofile);
@@ -61,9 +64,9 @@ impl Gateway {
         }
         let listener = listen(settings.listen)
             .with_context(|| format!("cannot listen at {}", settings.listen))?;
-        let webhooks = settings.webhooks.as_ref().map(Webhooks::open).transpose()?;
-        let api = Api::new(client, ApiKeys::new(&settings.api_keys), webhooks);
-        Ok(Self { address: listener.local_addr()?, listener, tls, api })
+        let api = Api::new(client, settings)?;
+        let routes = routes::router(Arc::clone(&api)).merge(pages(&api, settings));
+        Ok(Self { address: listener.local_addr()?, listener, tls, api, routes })
     }
 
     /// With the actual port if the settings asked for port 0.
@@ -80,7 +83,7 @@ impl Gateway {
     }
 
     async fn serve_until(mut self, mut stop: LocalBoxFuture<'_, ()>) {
-        let ((stopping, _), routes) = (watch::channel(()), routes::router(Arc::clone(&self.api)));
+        let (stopping, _) = watch::channel(());
         let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         let deliver = |all| tokio::spawn(webhooks::run(Arc::clone(&self.api), all));
         let deliveries = self.api.webhooks.clone().map(deliver);
@@ -90,7 +93,7 @@ impl Gateway {
             match tokio::select! { next = next => next, () = &mut stop => break } {
                 (place, Ok((stream, peer))) => {
                     let tls = self.tls.as_mut().map(Tls::acceptor);
-                    let served = connection(stream, tls, routes.clone(), stopping.subscribe());
+                    let served = connection(stream, tls, self.routes.clone(), stopping.subscribe());
                     tokio::spawn(async move {
                         if let Err(error) = served.await {
                             tracing::debug!(%peer, "connection ended: {error:#}");
@@ -163,7 +166,7 @@ async fn requests(
 
 fn finish(mut response: axum::response::Response, begin: Instant) -> axum::response::Response {
     let headers = response.headers_mut();
-    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     let status = response.status();
     let register = || metrics::histogram!("tributary_gateway_request_seconds", "status" => status.as_str().to_owned());

@@ -5,6 +5,8 @@
 //! api_keys = "api-keys"        # the directory of `tributary api keys`
 //! listen = "0.0.0.0:8443"
 //! http = "127.0.0.1:8109"      # optional: health checks and metrics
+//! topology = "topology.toml"   # optional: pages then name the processes, and read their metrics
+//! customer_names = "names"     # optional: one on each line. Pages then show names instead of ids
 //!
 //! [https]                      # optional if `listen` is a loopback address
 //! certificate = "fullchain.pem"
@@ -30,6 +32,10 @@ pub struct GatewaySettings {
     pub listen: SocketAddr,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<SocketAddr>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topology: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub customer_names: Option<PathBuf>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub https: Option<HttpsFiles>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -57,6 +63,7 @@ impl Settings for GatewaySettings {
     fn resolve_paths(&mut self, base: &Path) {
         resolve(base, &mut self.client);
         resolve(base, &mut self.api_keys);
+        self.topology.iter_mut().chain(&mut self.customer_names).for_each(|it| resolve(base, it));
         if let Some(webhooks) = &mut self.webhooks {
             resolve(base, &mut webhooks.directory);
         }

@@ -137,13 +137,13 @@ impl ChainClient {
     /// reply must have.
     async fn execute(&self, request: Vec<u8>, count: usize) -> Result<BatchOutcomes, RouterError> {
         let request = Bytes::from(request);
-        let begin = Instant::now();
+        let (begin, sent) = (Instant::now(), wall_clock());
         let reply = self.ask_leader(&request, BATCH_TIMEOUT_MS).await;
         let took = begin.elapsed();
         metric::batch(self.id, count, took);
         match reply {
             Ok(NodeReply::Submitted(submitted)) => {
-                self.sent_batches.note(&submitted, wall_clock(), took);
+                self.sent_batches.note(&submitted, sent, took);
                 self.check_outcomes(submitted, count)
             }
             Ok(_) => Err(self.unexpected_reply("it is of another type")),

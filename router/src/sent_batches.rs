@@ -16,11 +16,9 @@ const BATCHES_MAX: usize = 65_536;
 pub struct SentBatches(Mutex<VecDeque<(Position, SentBatch)>>);
 
 impl SentBatches {
-    /// The batch was answered `now`.
-    pub fn note(&self, batch: &Submitted, now: TimeMs, took: Duration) {
+    pub fn note(&self, batch: &Submitted, sent: TimeMs, took: Duration) {
         let Some(first) = Position::new(batch.height, batch.first_index) else { return };
         let took_us = u32::try_from(took.as_micros()).unwrap_or(u32::MAX);
-        let sent = TimeMs::new(now.get().saturating_sub(u64::from(took_us / 1_000)));
         let items = u32::try_from(batch.receipts.len()).unwrap_or(u32::MAX);
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if all.len() == BATCHES_MAX {
@@ -48,18 +46,18 @@ mod tests {
     #[test]
     fn a_position_leads_to_its_batch_until_that_is_forgotten() {
         let (all, chain) = (SentBatches::default(), ChainId::new(1));
-        let note = |height: u64, first_index, now| {
+        let note = |height: u64, first_index, sent| {
             let receipts = vec![Receipt::repeating(OutcomeCode::Committed, Position::NONE); 2];
             let batch =
                 Submitted { chain, height: BlockHeight::new(height), first_index, receipts };
-            all.note(&batch, TimeMs::new(now), Duration::from_millis(4));
+            all.note(&batch, TimeMs::new(sent), Duration::from_millis(4));
         };
         let sent = |height, index| {
             let found = all.find(Position::new(BlockHeight::new(height), index).unwrap());
             found.map(|it| it.sent.get())
         };
-        note(5, 4, 104);
-        note(5, 1, 204);
+        note(5, 4, 100);
+        note(5, 1, 200);
         let found: Vec<_> = (0..7).map(|index| sent(5, index)).collect();
         assert_eq!(found, [None, Some(200), Some(200), None, Some(100), Some(100), None]);
         assert_eq!(sent(6, 4), None);

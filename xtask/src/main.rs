@@ -20,10 +20,12 @@ mod fuzz;
 mod instructions;
 mod lines;
 mod package;
+mod pages;
 mod readme;
 mod repository;
 mod rocksdb;
 mod sabotage;
+mod scripts;
 mod sdks;
 mod setup;
 mod source;
@@ -58,6 +60,8 @@ enum Task {
     Test,
     /// Check the Python and TypeScript SDKs and the examples, with a real cluster
     Sdks(sdks::Options),
+    /// Test the web pages in Chromium
+    Pages(pages::Options),
     /// Check the rules of the repository that the compiler does not check
     Tidy,
     /// Format the sources and apply clippy's fixes
@@ -92,6 +96,7 @@ fn main() -> ExitCode {
         Task::Demo { once } => demo::run(once),
         Task::Package(options) => package::run(&options),
         Task::Test => return test::run(),
+        Task::Pages(options) => pages::run_task(&options),
         Task::Sdks(options) => sdks::run_task(&options),
         Task::Tidy => tidy::run(),
         Task::Fix => fix::run(),

@@ -12,32 +12,11 @@ use std::{env, thread};
 use anyhow::{Context, Result, ensure};
 
 use crate::command::{self, program, run};
+use crate::scripts::{self, NPM_INSTALL};
 use crate::setup;
 
-const PROGRAMS: [(&str, &str); 6] = [
-    ("python3", "python3-venv"),
-    ("node", "nodejs"),
-    ("npm", "npm"),
-    ("php", "php-cli"),
-    ("javac", "default-jdk-headless"),
-    ("curl", "curl"),
-];
-const PYTHON_TOOLS: [&str; 5] = [
-    "flit_core==3.12.0",
-    "mypy==2.5.0",
-    "pyarrow==27.0.0",
-    "ruff==0.17.8",
-    "standardwebhooks==1.4.2",
-];
-const NODE_TOOLS: [&str; 5] = [
-    "@eslint/js@9.39.5",
-    "@types/node@18.19.130",
-    "eslint@9.39.5",
-    "typescript@5.9.3",
-    "typescript-eslint@8.74.0",
-];
-const NPM_INSTALL: [&str; 5] =
-    ["install", "--no-audit", "--no-fund", "--ignore-scripts", "--loglevel=error"];
+const PROGRAMS: [(&str, &str); 3] =
+    [("php", "php-cli"), ("javac", "default-jdk-headless"), ("curl", "curl")];
 const GENERATED: [&str; 3] =
     ["python/tributary_api/models.py", "typescript/src/models.ts", "typescript/dist"];
 const GATEWAY_WAIT: Duration = Duration::from_secs(60);
@@ -53,63 +32,24 @@ pub struct Options {
 }
 
 pub fn run_task(options: &Options) -> Result<()> {
-    install_programs()?;
-    let tributary = if let Some(path) = &options.program {
-        std::path::absolute(path)?
-    } else {
-        setup::prepare_build()?;
-        run(&mut command::cargo(["build", "--release", "--locked", "--workspace", "--bins"]))?;
-        built_program()?
-    };
+    scripts::install_programs(&PROGRAMS)?;
+    let tributary = scripts::program_or_built(options.program.as_deref())?;
     check(&tributary, options.write)
 }
 
 /// For `cargo xtask test`, which has built the programs.
 pub fn gate() -> Result<()> {
-    match install_programs() {
+    match scripts::install_programs(&PROGRAMS) {
         Err(error) if !setup::can_install() => {
             println!("the SDKs and their examples are not checked: {error:#}");
             Ok(())
         }
-        installed => installed.and_then(|()| check(&built_program()?, false)),
+        installed => installed.and_then(|()| check(&scripts::built_program()?, false)),
     }
-}
-
-fn built_program() -> Result<PathBuf> {
-    Ok(command::target_dir()?.join("release/tributary"))
-}
-
-fn install_programs() -> Result<()> {
-    setup::install_tools(&PROGRAMS)?;
-    // Debian's python3 has no `ensurepip` without this package, which brings no program to look for.
-    if !command::succeeds(program("python3").args(["-c", "import ensurepip"])) {
-        setup::install_tools(&[("ensurepip", "python3-venv")])?;
-    }
-    Ok(())
-}
-
-/// Returns their folder. Its name has the versions, so checkouts with other versions keep theirs.
-fn install_linters() -> Result<PathBuf> {
-    let pins = PYTHON_TOOLS.iter().chain(&NODE_TOOLS);
-    let versions: Vec<_> = pins.filter_map(|pin| pin.rsplit(['=', '@']).next()).collect();
-    let tools = command::tools_dir()?.join(format!("sdks-{}", versions.join("-")));
-    fs::create_dir_all(&tools)?;
-    let lock = File::create(tools.join("lock"))?;
-    lock.lock()?;
-    let (complete, python) = (tools.join("complete"), tools.join("venv/bin/python"));
-    if !complete.exists() || !python.exists() {
-        println!("installing the tools of the SDKs once, into {}", tools.display());
-        run(program("python3").args(["-m", "venv", "--clear"]).arg(tools.join("venv")))?;
-        let pip = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check"];
-        run(program(python).args(pip).args(PYTHON_TOOLS))?;
-        run(program("npm").args(NPM_INSTALL).arg("--prefix").arg(&tools).args(NODE_TOOLS))?;
-        File::create(complete)?;
-    }
-    Ok(tools)
 }
 
 fn check(tributary: &Path, write: bool) -> Result<()> {
-    let scratch = Scratch::new(install_linters()?)?;
+    let scratch = Scratch::new(scripts::install_tools()?)?;
     scratch.generate(write)?;
     scratch.install()?;
     scratch.lint()?;

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail};
 
 use crate::command::{self, Stream};
-use crate::{chaos, deny, instructions, package, readme, sdks, setup, tidy};
+use crate::{chaos, deny, instructions, package, pages, readme, sdks, setup, tidy};
 
 #[must_use]
 pub fn run() -> ExitCode {
@@ -36,7 +36,7 @@ pub fn run() -> ExitCode {
 
 type Gate = (&'static str, fn(&mut Tally) -> Result<()>);
 
-const GATES: [Gate; 14] = [
+const GATES: [Gate; 15] = [
     ("setup", |_| install()),
     ("format", |_| command::run(&mut command::cargo(["fmt", "--all", "--check"]))),
     ("tidy", |_| tidy::run()),
@@ -51,6 +51,7 @@ const GATES: [Gate; 14] = [
         command::run(workspace("build").args(programs))
     }),
     ("SDKs", |_| sdks::gate()),
+    ("pages", |_| pages::gate()),
     ("package", |_| package::check()),
     ("tests", run_tests),
     ("instructions", |_| instructions::run(&instructions::Options::default())),

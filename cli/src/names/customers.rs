@@ -4,8 +4,8 @@
 //! No payment depends on it, so a failure is a warning.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{ErrorKind, Write as _};
+use std::fs::File;
+use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
@@ -17,13 +17,10 @@ use crate::exit::tell;
 
 pub fn read(root: &Path) -> BTreeSet<AccountName> {
     let path = Layout::new(root).customer_names();
-    let bytes = fs::read(&path).unwrap_or_else(|error| {
-        if error.kind() != ErrorKind::NotFound {
-            tell(&format!("warning: cannot read {}: {error}", path.display()));
-        }
-        Vec::new()
-    });
-    String::from_utf8_lossy(&bytes).lines().filter_map(|line| line.parse().ok()).collect()
+    tributary_reports::read_customer_names(&path).unwrap_or_else(|error| {
+        tell(&format!("warning: cannot read {}: {error}", path.display()));
+        BTreeSet::new()
+    })
 }
 
 pub fn remember(root: &Path, names: impl IntoIterator<Item = AccountName>) {

@@ -1,6 +1,8 @@
 //! The names that tables show for accounts. Commands accept each of them.
 
 use std::collections::{BTreeSet, HashMap};
+use std::io;
+use std::path::Path;
 
 use tributary_chain::placement::without_slot;
 use tributary_client::{
@@ -12,6 +14,15 @@ pub const ISSUER: &str = "issuer";
 
 /// A chain has only a hash of a customer's name, so the caller must know the names.
 type CustomerNames = Box<dyn Fn() -> BTreeSet<AccountName> + Send + Sync>;
+
+/// Reads a file with one name on each line. A missing file has none.
+pub fn read_customer_names(path: &Path) -> io::Result<BTreeSet<AccountName>> {
+    let bytes = match std::fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        read => read?,
+    };
+    Ok(String::from_utf8_lossy(&bytes).lines().filter_map(|line| line.parse().ok()).collect())
+}
 
 /// Reads what it needs once, when it is first needed.
 pub struct Labels {

@@ -11,6 +11,6 @@ pub mod times;
 mod words;
 
 pub use cell::Cell;
-pub use labels::{ISSUER, Labels};
+pub use labels::{ISSUER, Labels, read_customer_names};
 pub use line::Line;
 pub use words::{currency, payment_type, sum_lines, totals_lines, word};

@@ -9,7 +9,7 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 28] = [
+const LAYERS: [(&str, u8); 29] = [
     ("tributary-types", 0),
     ("tributary-chain", 1),
     ("tributary-routing", 1),
@@ -33,11 +33,12 @@ const LAYERS: [(&str, u8); 28] = [
     ("tributary-hf-aggregator", SERVICES),
     ("tributary-loadtest", SERVICES),
     ("tributary-sim", SERVICES),
-    ("tributary", 8),
-    ("tributary-tests", 8),
-    ("xtask", 8),
-    ("tributary-bench", 9),
-    ("tributary-fuzz", 9),
+    ("tributary-pages", 8),
+    ("tributary", 9),
+    ("tributary-tests", 9),
+    ("xtask", 9),
+    ("tributary-bench", 10),
+    ("tributary-fuzz", 10),
 ];
 
 const SERVICES: u8 = 7;

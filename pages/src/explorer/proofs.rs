@@ -1,0 +1,35 @@
+//! The files that `tributary verify` reads. The API has the proof of a payment.
+
+use serde_json::{Value, json};
+use tributary_client::{AccountId, BlockHeight};
+use tributary_gateway::Account;
+
+use super::chain_in_path;
+use crate::frame::download;
+use crate::visit::{Failure, Outcome, Visit};
+
+pub async fn of_account(visit: Visit) -> Outcome {
+    let account: AccountId = visit.segment("account")?;
+    if visit.caller.only_merchant()?.is_some() {
+        visit.caller.readable_merchant(Account::Id(account)).await?;
+    }
+    let proof = visit.client.prove_balance(account).await?;
+    file("proof.json", proof.map(|proof| json!({"balance": proof})))
+}
+
+pub async fn of_block(visit: Visit) -> Outcome {
+    let (chain, height) =
+        (chain_in_path(&visit).await?, BlockHeight::new(visit.segment("height")?));
+    let proof = visit.client.prove_block(chain, height).await?;
+    file("proof.json", proof.map(|proof| json!({"block": proof})))
+}
+
+pub async fn genesis(visit: Visit) -> Outcome {
+    visit.caller.only_merchant()?;
+    file("genesis.json", Some(json!(visit.client.genesis())))
+}
+
+fn file(name: &'static str, content: Option<Value>) -> Outcome {
+    let content = content.ok_or_else(|| Failure::not_found("There is nothing to prove."))?;
+    Ok(download("application/json", name, format!("{content:#}\n")))
+}

@@ -1,0 +1,70 @@
+//! Layer 8: the web pages of merchants and operators, and the explorer. A gateway serves them.
+//!
+//! The way of a page:
+//!
+//! 1. `visit` finds the browser's session, which `sign_in` has opened. Its rights are the API key's.
+//! 2. A function of `merchant`, `operator` or `explorer` reads by the SDK.
+//! 3. It makes a `table` of `cell`s, a `chart` and some text.
+//! 4. `frame` puts that into the page, or answers with the table as CSV.
+//!
+//! The server renders everything. `assets/app.js` only fetches the same address again, and patches
+//! what has changed. Templates escape every value, and nothing is exempted from that.
+
+mod sign_in;
+mod visit;
+
+mod explorer;
+mod merchant;
+mod operator;
+
+mod cell;
+mod chart;
+mod frame;
+mod names;
+mod table;
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::response::Redirect;
+use axum::routing::{get, post};
+use tributary_gateway::{Api, GatewaySettings};
+
+use crate::explorer::{account, block, chains, payment, proofs, search, settlement};
+pub use crate::operator::top::Top;
+use crate::visit::{Failure, Site};
+
+/// All addresses. It also starts to watch the cluster, until the gateway stops.
+pub fn routes(api: &Arc<Api>, settings: &GatewaySettings) -> Router {
+    Router::new()
+        .route("/", get(async || Redirect::to("/app")))
+        .route("/app", get(sign_in::home))
+        .route("/app/sign-in", get(sign_in::form).post(sign_in::sign_in))
+        .route("/app/sign-out", post(sign_in::sign_out))
+        .route("/app/assets/{name}", get(frame::asset))
+        .route("/app/merchants", get(merchant::list))
+        .route("/app/merchants/{merchant}", get(merchant::balance::page))
+        .route("/app/merchants/{merchant}/payments", get(merchant::payments::all))
+        .route("/app/merchants/{merchant}/refunds", get(merchant::payments::refunds))
+        .route("/app/merchants/{merchant}/payouts", get(merchant::payments::payouts))
+        .route("/app/merchants/{merchant}/statement", get(merchant::statement::page))
+        .route("/app/merchants/{merchant}/float", get(merchant::float::page))
+        .route("/app/merchants/{merchant}/proof", get(merchant::proof))
+        .route("/app/cluster", get(operator::pages::cluster))
+        .route("/app/cluster/history", get(operator::pages::history))
+        .route("/app/cluster/access", get(operator::access::page))
+        .route("/app/cluster/abort", get(operator::abort::ask).post(operator::abort::abort))
+        .route("/app/explorer", get(chains::all))
+        .route("/app/chains/{chain}", get(chains::one))
+        .route("/app/chains/{chain}/blocks/{height}", get(block::page))
+        .route("/app/chains/{chain}/statements/{number}", get(settlement::page))
+        .route("/app/payments/{id}", get(payment::page))
+        .route("/app/accounts/{account}", get(account::page))
+        .route("/app/search", get(search::page))
+        .route("/app/proofs/accounts/{account}", get(proofs::of_account))
+        .route("/app/proofs/chains/{chain}/blocks/{height}", get(proofs::of_block))
+        .route("/app/proofs/genesis", get(proofs::genesis))
+        .route("/app/{*other}", get(async || Failure::not_found("There is no such page.")))
+        .layer(axum::middleware::map_response(frame::guard))
+        .with_state(Site::start(api, settings))
+}

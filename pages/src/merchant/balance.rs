@@ -1,0 +1,135 @@
+//! A merchant's first page: the balance, what is on its way, a picture, and the newest payments.
+
+use maud::{Markup, html};
+use tributary_client::{TimeMs, wall_clock};
+use tributary_reports::times::{DAY_MS, iso};
+
+use super::float::Float;
+use super::takings::{MINUTE_MS, Takings};
+use super::{Shop, payments};
+use crate::cell;
+use crate::chart::{self, Bar};
+use crate::frame::Live;
+use crate::visit::{Outcome, Visit};
+
+const NEWEST_ROWS: usize = 8;
+const HOUR_MS: u64 = 60 * MINUTE_MS;
+
+struct Period {
+    key: &'static str,
+    name: &'static str,
+    /// As Unix time.
+    start: u64,
+    bar_ms: u64,
+    bars: u64,
+}
+
+pub async fn page(visit: Visit) -> Outcome {
+    let (shop, now) = (Shop::open(&visit).await?, wall_clock());
+    let (id, always) = (shop.view.account, TimeMs::new(0)..TimeMs::new(u64::MAX));
+    let balance = html! { p.big { (cell::money(&shop.money(shop.view.balance))) " " span.label { "available" } } };
+    let (Ok(float), Ok(newest)) =
+        tokio::join!(Float::read(&shop), visit.client.movements(id, always, NEWEST_ROWS))
+    else {
+        // The balance is on another chain than the one that is down.
+        let silence = "A part of the cluster does not answer. Your payments, and what is on its way, appear here when it does.";
+        let content = html! { section.hero aria-label="Balance" { (balance) p.quiet #on-its-way { (silence) } } };
+        return shop.show("Balance", Live::Always, None, &content);
+    };
+    let table = payments::table(&shop, newest.into_iter().map(|it| (it.chain, it.entry))).await;
+
+    let takings = visit.site.takings.of(id);
+    let mut takings = takings.lock().await;
+    let last: Vec<_> = float.proxies.iter().map(|it| (it.chain, it.value.last)).collect();
+    let is_complete = takings.update(&visit.client, id, &last, now).await.is_ok_and(|it| it);
+
+    let content = html! {
+        (float.alerts(&shop))
+        section.hero aria-label="Balance" { (balance) p #on-its-way { (float.on_its_way(&shop)) } }
+        (picture(&shop, &takings, now))
+        p.quiet.small { @if !is_complete { "Some payments are not in these sums yet. Each update adds more." } }
+        section {
+            div.heading { h2 { "Newest payments" } a href={ (shop.url()) "/payments" } { "All payments" } }
+            (table.or(payments::none_yet(&shop)))
+        }
+    };
+    let live = if is_complete && float.is_at_rest() { Live::Events(id) } else { Live::Always };
+    shop.show("Balance", live, Some(&table), &content)
+}
+
+fn picture(shop: &Shop<'_>, takings: &Takings, now: TimeMs) -> Markup {
+    let (visit, periods) = (shop.visit, periods(now, shop.visit.zone_ms));
+    let wanted = visit.text("period");
+    let is_new = takings.sum(0..periods[0].start).payments == 0;
+    let usual = &periods[if is_new { 0 } else { 1 }];
+    let chosen = periods.iter().find(|it| Some(it.key) == wanted.as_deref()).unwrap_or(usual);
+    let label = |start: u64| {
+        let local = iso(TimeMs::new(start.saturating_add_signed(visit.zone_ms)));
+        local[if chosen.bar_ms == DAY_MS { 0..10 } else { 11..16 }].to_owned()
+    };
+    let start_of = |bar: u64| chosen.start + bar * chosen.bar_ms;
+    let bar = |number| {
+        let sum = takings.sum(start_of(number)..start_of(number + 1));
+        let (money, count) = (shop.money(sum.received), cell::count(sum.payments, "payment"));
+        let title = Some(format!("{}: {money}, {count}", label(start_of(number))));
+        Bar { value: sum.received.to_string().parse().ok(), title }
+    };
+    let bars: Vec<_> = (0..chosen.bars).map(bar).collect();
+    let highest = (0..chosen.bars)
+        .zip(&bars)
+        .max_by(|a, b| a.1.value.unwrap_or(0.0).total_cmp(&b.1.value.unwrap_or(0.0)));
+    let highest = highest.map_or(0, |it| it.0);
+    let highest = shop.money(takings.sum(start_of(highest)..start_of(highest + 1)).received);
+    html! { section.takings {
+        h2 { "Received" }
+        nav.periods aria-label="Period" { @for period in &periods {
+            @let sum = takings.sum(period.start..u64::MAX);
+            a href=(visit.with("period", period.key)) aria-current=[(period.key == chosen.key).then_some("true")] {
+                span.label { (period.name) }
+                strong { (cell::money(&shop.money(sum.received))) }
+                span.label { (cell::count(sum.payments, "payment")) }
+            }
+        } }
+        p.scale { (cell::money(&highest)) }
+        (chart::bars(&format!("Money received over time: {}", chosen.name), &bars))
+        p.axis aria-hidden="true" { @for bar in [0, chosen.bars / 2, chosen.bars - 1] { span { (label(start_of(bar))) } } }
+    } }
+}
+
+/// Days are those of the reader's zone.
+fn periods(now: TimeMs, zone_ms: i64) -> [Period; 4] {
+    let now = now.get();
+    let midnight = now - now.saturating_add_signed(zone_ms) % DAY_MS;
+    let days = |key, name, bars: u64| Period {
+        key,
+        name,
+        start: midnight - (bars - 1) * DAY_MS,
+        bar_ms: DAY_MS,
+        bars,
+    };
+    let start = now - now % MINUTE_MS - 59 * MINUTE_MS;
+    [
+        Period { key: "hour", name: "Last hour", start, bar_ms: MINUTE_MS, bars: 60 },
+        Period { key: "today", name: "Today", start: midnight, bar_ms: HOUR_MS, bars: 24 },
+        days("week", "Last 7 days", 7),
+        days("month", "Last 30 days", 30),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_reports::times::parse_time;
+
+    use super::*;
+
+    #[test]
+    fn a_day_begins_at_the_readers_midnight() {
+        let now = parse_time("2026-03-10T20:30:30Z").unwrap();
+        let starts = |minutes: i64| {
+            periods(now, minutes * 60_000).map(|it| iso(TimeMs::new(it.start))[5..16].to_owned())
+        };
+        assert_eq!(starts(0), ["03-10T19:31", "03-10T00:00", "03-04T00:00", "02-09T00:00"]);
+        assert_eq!(starts(345)[1], "03-10T18:15");
+        assert_eq!(starts(-480)[1], "03-10T08:00");
+    }
+}

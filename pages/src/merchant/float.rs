@@ -1,0 +1,137 @@
+//! A merchant's money on the user chains: what is on its way, what is ready for refunds, and alerts.
+
+use maud::{Markup, Render, html};
+use tributary_client::{AccountStatus, AsOf, Balance, ProxyView, TimeMs, wall_clock};
+use tributary_reports::word;
+
+use super::Shop;
+use crate::cell::{self, Tone};
+use crate::frame::{self, Live};
+use crate::table::Table;
+use crate::visit::{Outcome, Visit};
+
+/// After the settlement interval, a relay usually needs less than this.
+pub const DELIVERY_MS: u64 = 1_000;
+/// Money is late if it takes this much longer than it should.
+const LATE_MS: u64 = 5_000;
+
+pub struct Float {
+    pub proxies: Vec<AsOf<ProxyView>>,
+    /// Payments less refunds.
+    on_its_way: Balance,
+    /// The oldest that was found of the payments on their way.
+    since: Option<TimeMs>,
+}
+
+impl Float {
+    /// The proxies are read after the balance, so no money is counted twice or left out.
+    pub async fn read(shop: &Shop<'_>) -> Outcome<Self> {
+        let (client, view) = (&shop.visit.client, &shop.view);
+        let proxies = client.merchant(view.account).await?.map(|it| it.proxies).unwrap_or_default();
+        let (mut on_its_way, mut since) = (Balance::of(view.refunded, view.received), None);
+        for AsOf { chain, value: proxy, .. } in &proxies {
+            on_its_way =
+                on_its_way.plus(Balance::of(proxy.counters.received, proxy.counters.refunded));
+            let settled = view.chains.iter().find(|it| it.chain == *chain);
+            let open = proxy
+                .counters
+                .payments
+                .saturating_sub(settled.map_or(0, |it| it.counters.payments));
+            if open > 0 {
+                let count = usize::try_from(open.min(1_000)).unwrap_or(1);
+                let entries = client.history(*chain, view.account).take(count).await?;
+                since = since.into_iter().chain(entries.last().map(|it| it.time)).min();
+            }
+        }
+        Ok(Self { proxies, on_its_way, since })
+    }
+
+    pub fn is_at_rest(&self) -> bool {
+        self.since.is_none() && self.proxies.iter().all(|it| it.value.waiting == 0)
+    }
+
+    pub fn on_its_way(&self, shop: &Shop<'_>) -> Markup {
+        html! { @match self.since {
+            None => span.quiet { "Nothing is on its way." },
+            Some(since) => {
+                (cell::change(&shop.money(self.on_its_way))) " on its way, "
+                @if self.late_since(shop).is_some() { "since " (cell::time(since)) }
+                @else { "here by " (cell::clock(wall_clock().plus_ms(usual_ms(shop)))) }
+            }
+        } }
+    }
+
+    pub fn alerts(&self, shop: &Shop<'_>) -> Markup {
+        let all = self.alert_list(shop);
+        html! { ul.alerts aria-label="Alerts" aria-live="polite" { @for (tone, title, text) in all {
+            li { (cell::state(tone, title)) " " (text) }
+        } } }
+    }
+
+    fn alert_list(&self, shop: &Shop<'_>) -> Vec<(Tone, &'static str, Markup)> {
+        let mut all = Vec::new();
+        if shop.view.status != AccountStatus::Open {
+            let text = html! { "This account is " (word(shop.view.status)) ". Ask your provider." };
+            all.push((Tone::Bad, "No payments", text));
+        }
+        if self.late_since(shop).is_some() {
+            let text = html! { "Money on its way takes longer than usual. It is yours, and it arrives by itself." };
+            all.push((Tone::Waiting, "Late", text));
+        }
+        let proxies = || self.proxies.iter().map(|it| &it.value);
+        let waiting: u64 = proxies().map(|it| it.waiting).sum();
+        if waiting > 0 {
+            let sum =
+                shop.money(proxies().map(|it| Balance::from(it.waiting_amount)).sum::<Balance>());
+            let text = html! { (cell::money(&sum)) " in refunds and payouts waits for money from your balance." };
+            all.push((Tone::Waiting, "Waiting", text));
+        }
+        let is_low = |it: &ProxyView| it.balance < it.float.low_mark;
+        if proxies().any(is_low) && shop.view.available < shop.view.float.low_mark {
+            let text =
+                html! { "Your balance is too small to fill it. Refunds may be slow or refused." };
+            all.push((Tone::Waiting, "Low float", text));
+        }
+        all
+    }
+
+    fn late_since(&self, shop: &Shop<'_>) -> Option<TimeMs> {
+        self.since.filter(|since| wall_clock().since_ms(*since) > usual_ms(shop) + LATE_MS)
+    }
+}
+
+fn usual_ms(shop: &Shop<'_>) -> u64 {
+    shop.visit.client.genesis().parameters.settlement_interval_ms + DELIVERY_MS
+}
+
+pub async fn page(visit: Visit) -> Outcome {
+    let shop = Shop::open(&visit).await?;
+    let (float, policy) = (Float::read(&shop).await?, shop.view.float);
+    let mut table =
+        Table::new("Float on each chain", &["Chain", ">Ready", "~>Refunds waiting", "State"]);
+    for AsOf { chain, value: proxy, .. } in &float.proxies {
+        let state = match proxy {
+            _ if proxy.waiting > 0 => cell::state(Tone::Waiting, "refunds wait"),
+            _ if proxy.balance < proxy.float.low_mark => cell::state(Tone::Waiting, "low"),
+            _ if proxy.float.target.is_zero() => cell::state(Tone::Quiet, "no float"),
+            _ => cell::state(Tone::Good, "enough"),
+        };
+        let [ready, waiting] =
+            [proxy.balance, proxy.waiting_amount].map(|it| cell::money(&shop.money(it)));
+        table.push([cell::text(format!("Chain {chain}")), ready, waiting, state]);
+    }
+    let content = html! {
+        (float.alerts(&shop))
+        p.lead {
+            "The float is a part of your balance that stays close to your customers. A refund from it is \
+             final at once. Without it, a refund waits a moment for the money. Your provider sets it."
+        }
+        (frame::facts(&[
+            ("Kept on each chain", cell::money(&shop.money(policy.target)).render()),
+            ("Filled again below", cell::money(&shop.money(policy.low_mark)).render()),
+            ("Alerts", html! { (match float.alert_list(&shop).len() { 0 => "None".to_owned(), count => count.to_string() }) }),
+        ]))
+        (table.or("The chains learn of this merchant in a moment."))
+    };
+    shop.show("Float", Live::Always, Some(&table), &content)
+}

@@ -1,0 +1,134 @@
+//! A merchant's pages. They use a merchant's words: "on its way", not "statement" or "proxy".
+
+pub mod balance;
+pub mod float;
+pub mod payments;
+pub mod statement;
+pub mod takings;
+
+use maud::{Markup, html};
+use tributary_client::{AccountStatus, Balance, MerchantTotals, MerchantView, Money};
+use tributary_gateway::api_keys::Scope;
+use tributary_reports::word;
+
+use crate::cell::{self, Tone};
+use crate::frame::{self, Live, Page, Part};
+use crate::table::Table;
+use crate::visit::{Failure, Outcome, Visit};
+
+const TABS: [(&str, &str); 7] = [
+    ("", "Balance"),
+    ("/payments", "Payments"),
+    ("/refunds", "Refunds"),
+    ("/payouts", "Payouts"),
+    ("/statement", "Statement"),
+    ("/float", "Float"),
+    ("/proof", "Proof"),
+];
+const LIST_ROWS: u32 = 50;
+/// One answer of the chain has this many. More are listed in the order of their opening.
+const SORTED_MAX: usize = 1_000;
+
+/// A visit to the merchant that the address names.
+pub struct Shop<'a> {
+    pub visit: &'a Visit,
+    pub view: MerchantView,
+}
+
+impl<'a> Shop<'a> {
+    pub async fn open(visit: &'a Visit) -> Outcome<Self> {
+        let id = visit.caller.readable_merchant(visit.segment("merchant")?).await?;
+        let found = visit.client.settled_merchant(id).await?;
+        let view = found.ok_or_else(|| Failure::not_found("There is no such merchant."))?.value;
+        visit.caller.currency(view.asset).await?;
+        Ok(Self { visit, view })
+    }
+
+    pub fn money(&self, minor: impl Into<Balance>) -> Money {
+        self.visit.client.money(minor, self.view.asset)
+    }
+
+    pub fn url(&self) -> String {
+        format!("/app/merchants/{}", self.view.account)
+    }
+
+    pub fn show(&self, tab: &str, live: Live, csv: Option<&Table>, content: &Markup) -> Outcome {
+        let content = html! {
+            h1 { (self.view.name.to_string()) }
+            (frame::tabs(&self.url(), &TABS, tab))
+            (content)
+        };
+        let title = &format!("{tab} · {}", self.view.name);
+        Page { title, part: Part::Merchants, live, csv }.show(self.visit, &content)
+    }
+}
+
+pub async fn list(visit: Visit) -> Outcome {
+    visit.require(Scope::Read)?;
+    let skipped: u32 = visit.parsed("after")?.unwrap_or(0);
+    let page = async |from| {
+        visit
+            .client
+            .merchants()
+            .skip(from)
+            .next()
+            .await
+            .map(|it| it.map(|it| it.value).unwrap_or_default())
+    };
+    let mut views = page(0).await?;
+    if views.len() < SORTED_MAX {
+        views
+            .sort_by(|a, b| alphanumeric_sort::compare_str(a.name.to_string(), b.name.to_string()));
+        views.drain(..views.len().min(skipped as usize));
+    } else if skipped > 0 {
+        views = page(skipped).await?;
+    }
+    let columns = ["Merchant", "~State", "~>Payments", "~>Received", ">Balance", "!Account"];
+    let mut table = Table::new("Merchants", &columns);
+    for view in views.iter().take(LIST_ROWS as usize) {
+        table.push([
+            cell::text(view.name).linked(&format!("/app/merchants/{}", view.account)),
+            status(view.status),
+            cell::number(view.payments),
+            cell::money(&visit.money(view.received, view.asset).await),
+            cell::money(&visit.money(view.balance, view.asset).await),
+            cell::text(view.account),
+        ]);
+    }
+    let content = html! {
+        h1 { "Merchants" }
+        (table.or(html! { "There is none yet. " (cell::command("tributary merchants open bakery")) }))
+        @if views.len() > LIST_ROWS as usize {
+            p.more { a href=(visit.with("after", skipped.saturating_add(LIST_ROWS))) { "More merchants" } }
+        }
+    };
+    let page =
+        Page { title: "Merchants", part: Part::Merchants, live: Live::Always, csv: Some(&table) };
+    page.show(&visit, &content)
+}
+
+pub async fn proof(visit: Visit) -> Outcome {
+    let shop = Shop::open(&visit).await?;
+    let totals = MerchantTotals::of(&shop.view);
+    let mut table =
+        Table::new("Sums since the account was opened", &["Since the beginning", ">Amount"]);
+    for (name, sum) in [
+        ("Received from customers", totals.received),
+        ("Refunded or paid out to customers", totals.refunded.negated()),
+        ("Paid out to others", totals.paid_out.negated()),
+        ("Paid in", totals.paid_in),
+    ] {
+        table.push([cell::text(name), cell::change(&shop.money(sum))]);
+    }
+    table.push([cell::text("Balance"), cell::money(&shop.money(shop.view.balance))]);
+    let content = html! { div.pair {
+        section.sum { h2 { "How the balance adds up" } (table) }
+        (frame::proof(&format!("/app/proofs/accounts/{}", shop.view.account), "this balance"))
+    } };
+    shop.show("Proof", Live::Events(shop.view.account), Some(&table), &content)
+}
+
+pub fn status(status: AccountStatus) -> cell::Cell {
+    let tone = if status == AccountStatus::Open { Tone::Quiet } else { Tone::Bad };
+    cell::state(tone, word(status))
+}

@@ -1,0 +1,196 @@
+//! One request of a browser that has signed in, and the ways in which it can fail.
+
+use std::fmt::Display;
+use std::str::FromStr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{FromRequestParts, RawPathParams};
+use axum::http::request::Parts;
+use axum::http::{StatusCode, Uri};
+use axum::response::{IntoResponse, Redirect, Response};
+use tributary_client::{AccountId, AskError, Client};
+use tributary_gateway::api_keys::{Rights, Scope};
+use tributary_gateway::sessions::cookie;
+use tributary_gateway::{Api, Caller, GatewaySettings, Place, Problem};
+
+use crate::frame;
+use crate::merchant::takings::AllTakings;
+use crate::names::Names;
+use crate::operator::watch::Watch;
+
+/// How long a page waits for one answer of the cluster. An election takes less.
+const READ_WAIT: Duration = Duration::from_secs(2);
+/// No time zone is further from UTC.
+const ZONE_MINUTES_MAX: i64 = 15 * 60;
+
+/// What all requests share.
+pub struct Site {
+    pub api: Arc<Api>,
+    pub names: Names,
+    pub takings: AllTakings,
+    pub watch: Arc<Watch>,
+}
+
+pub struct Visit {
+    pub site: Arc<Site>,
+    pub caller: Caller,
+    pub client: Client,
+    pub uri: Uri,
+    /// How far the reader's clock is ahead of UTC. The script tells it in a cookie.
+    pub zone_ms: i64,
+    segments: Vec<(String, String)>,
+    _place: Place,
+}
+
+pub type Outcome<T = Response> = Result<T, Failure>;
+
+pub enum Failure {
+    /// With the address to come back to.
+    SignIn(String),
+    Shown(StatusCode, String),
+}
+
+impl Site {
+    pub fn start(api: &Arc<Api>, settings: &GatewaySettings) -> Arc<Self> {
+        let watch = Watch::new(&api.client, settings.topology.clone());
+        let (watching, stopped) = (Arc::clone(&watch).run(), api.stopped());
+        tokio::spawn(async {
+            tokio::select! { () = watching => {}, () = stopped => {} }
+        });
+        let names = Names::new(&api.client, settings.customer_names.clone());
+        Arc::new(Self { api: Arc::clone(api), names, takings: AllTakings::default(), watch })
+    }
+}
+
+impl FromRequestParts<Arc<Site>> for Visit {
+    type Rejection = Failure;
+
+    async fn from_request_parts(parts: &mut Parts, site: &Arc<Site>) -> Outcome<Self> {
+        let Some(mut caller) = Caller::of_session(&parts.headers, &site.api)? else {
+            let back = parts.uri.path_and_query().filter(|_| parts.method.is_safe());
+            return Err(Failure::SignIn(back.map_or("/app", |it| it.as_str()).to_owned()));
+        };
+        caller.wait = READ_WAIT;
+        let segments = RawPathParams::from_request_parts(parts, site).await;
+        let segments = segments.map_err(|_| Failure::wrong("The address is not UTF-8."))?;
+        let minutes = cookie(&parts.headers, "zone").and_then(|it| it.parse::<i64>().ok());
+        Ok(Self {
+            site: Arc::clone(site),
+            client: caller.client(),
+            _place: caller.page()?,
+            caller,
+            uri: parts.uri.clone(),
+            zone_ms: minutes.unwrap_or(0).clamp(-ZONE_MINUTES_MAX, ZONE_MINUTES_MAX) * 60_000,
+            segments: segments.iter().map(|(name, it)| (name.to_owned(), it.to_owned())).collect(),
+        })
+    }
+}
+
+impl Visit {
+    /// A variable part of the path.
+    pub fn segment<T: FromStr>(&self, name: &str) -> Outcome<T> {
+        let found = self.segments.iter().find(|it| it.0 == name).and_then(|it| it.1.parse().ok());
+        found.ok_or_else(|| Failure::not_found(format!("The address names no {name}.")))
+    }
+
+    /// A field of the query, without blanks around it. An empty one counts as missing.
+    pub fn text(&self, name: &str) -> Option<String> {
+        field(self.uri.query().unwrap_or_default().as_bytes(), name)
+    }
+
+    pub fn parsed<T: FromStr<Err: Display>>(&self, name: &str) -> Outcome<Option<T>> {
+        self.parsed_by(name, str::parse)
+    }
+
+    pub fn parsed_by<T, E: Display>(
+        &self,
+        name: &str,
+        parse: fn(&str) -> Result<T, E>,
+    ) -> Outcome<Option<T>> {
+        let parsed = self.text(name).as_deref().map(parse).transpose();
+        parsed.map_err(|rule| Failure::wrong(format!("“{name}” cannot be read: {rule}.")))
+    }
+
+    /// This address with another value of one field.
+    pub fn with(&self, name: &str, value: impl Display) -> String {
+        let pairs = form_urlencoded::parse(self.uri.query().unwrap_or_default().as_bytes());
+        let mut query = form_urlencoded::Serializer::new(String::new());
+        query.extend_pairs(pairs.filter(|it| it.0 != name)).append_pair(name, &value.to_string());
+        format!("{}?{}", self.uri.path(), query.finish())
+    }
+
+    /// The merchant, if the key is a merchant's.
+    pub fn own_merchant(&self) -> Option<AccountId> {
+        match self.caller.key().rights {
+            Rights::Merchant(merchant) => Some(merchant),
+            Rights::Scopes(_) => None,
+        }
+    }
+
+    pub fn require(&self, scope: Scope) -> Outcome<()> {
+        Ok(self.caller.require(scope)?)
+    }
+
+    pub fn form_token(&self) -> &str {
+        self.caller.session.as_ref().map_or("", |session| &session.form_token)
+    }
+}
+
+pub fn field(form: &[u8], name: &str) -> Option<String> {
+    let (_, value) = form_urlencoded::parse(form).find(|pair| pair.0 == name)?;
+    Some(value.trim().to_owned()).filter(|value| !value.is_empty())
+}
+
+pub fn encoded(text: &str) -> String {
+    form_urlencoded::byte_serialize(text.as_bytes()).collect()
+}
+
+impl Failure {
+    pub fn not_found(text: impl Into<String>) -> Self {
+        Self::Shown(StatusCode::NOT_FOUND, text.into())
+    }
+
+    pub fn wrong(text: impl Into<String>) -> Self {
+        Self::Shown(StatusCode::BAD_REQUEST, text.into())
+    }
+}
+
+impl From<Problem> for Failure {
+    fn from(Problem(problem): Problem) -> Self {
+        let (status, text) = match problem.kind.code {
+            "no_answer" | "unavailable" => (503, "a part of the cluster does not answer just now"),
+            "unknown_account" => (404, problem.detail.as_str()),
+            _ => (problem.kind.status, problem.detail.as_str()),
+        };
+        let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_REQUEST);
+        Self::Shown(status, sentence(text))
+    }
+}
+
+impl From<AskError> for Failure {
+    fn from(error: AskError) -> Self {
+        Problem::from(error).into()
+    }
+}
+
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        match self {
+            Self::SignIn(back) => {
+                Redirect::to(&format!("/app/sign-in?next={}", encoded(&back))).into_response()
+            }
+            Self::Shown(status, text) => frame::failure(status, &text),
+        }
+    }
+}
+
+/// With a capital letter.
+pub fn capital(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}
+
+pub fn sentence(text: &str) -> String {
+    capital(text) + "."
+}

@@ -1,0 +1,399 @@
+"""The pages in a browser. All tests share one demo, in the order of their classes.
+
+With SCREENSHOTS=FOLDER, every page is stored there: wide and narrow, light and dark.
+"""
+
+import csv
+import io
+import os
+import re
+import signal
+import statistics
+import unittest
+import uuid
+from collections.abc import Iterator
+from decimal import Decimal
+from pathlib import Path
+
+from playwright.sync_api import Locator, Page, expect
+
+from demo import Demo
+
+AXE = Path(os.environ["AXE"]).read_text()
+FIRST_VIEW_BYTES_MAX = 100_000
+POLICY = "content-security-policy"
+ODD_NAME = '<b>"x"&=1'
+demo: Demo
+
+
+def setUpModule() -> None:
+    global demo
+    demo = unittest.enterModuleContext(Demo())
+    # Nothing else pays it.
+    demo.run("merchants", "open", "kiosk", "--currency", "GBP")
+
+
+def pay(reference: str, amount: str = "1.00", shop: str = "kiosk", payer: str = "guest-1") -> str:
+    return str(demo.json("pay", payer, shop, amount, f"--reference={reference}")["id"])
+
+
+def merchant_key(name: str) -> str:
+    return demo.run("api", "keys", "create", "test", "--merchant", name).strip()
+
+
+def rows(page: Page, name: str) -> Locator:
+    return page.get_by_role("group", name=name, exact=True).locator("tbody tr")
+
+
+def search(page: Page, text: str) -> None:
+    page.keyboard.press("/")
+    page.keyboard.type(text)
+    with page.expect_navigation():
+        page.keyboard.press("Enter")
+
+
+def download(page: Page, link: Locator) -> str:
+    with page.expect_download() as started:
+        link.click()
+    started.value.save_as(demo.folder / started.value.suggested_filename)
+    return (demo.folder / started.value.suggested_filename).read_text()
+
+
+def verify(page: Page) -> str:
+    """Does what the page says."""
+    for name in ["Download the proof", "genesis file"]:
+        download(page, page.get_by_role("link", name=name))
+    return demo.run(*page.locator(".proof code").inner_text().split()[1:])
+
+
+def look_at(page: Page, name: str) -> None:
+    """Checks accessibility and width in all four looks."""
+    page.evaluate(AXE)
+    for width, scheme in [(1280, "light"), (375, "light"), (375, "dark"), (1280, "dark")]:
+        page.set_viewport_size({"width": width, "height": 800})
+        page.emulate_media(color_scheme="dark" if scheme == "dark" else "light")
+        if folder := os.environ.get("SCREENSHOTS"):
+            page.screenshot(path=f"{folder}/{name}-{width}-{scheme}.png", full_page=True)
+        assert page.evaluate("document.documentElement.scrollWidth") <= width, (name, width)
+        if (width, scheme) in [(1280, "light"), (375, "dark")]:
+            found = page.evaluate("axe.run({resultTypes: ['violations']})")["violations"]
+            faults = [(it["id"], it["nodes"][0]["html"]) for it in found]
+            assert not faults, (name, scheme, faults)
+
+
+class AMerchant(unittest.TestCase):
+    def test_a_payment_appears_by_itself_and_tells_its_story(self) -> None:
+        with demo.visit(merchant_key("kiosk"), timezone_id="Asia/Kathmandu") as page:
+            expect(page.get_by_text("No payment yet")).to_be_visible()
+            look_at(page, "empty")
+            with page.expect_response(re.compile("/v1/events")) as events:
+                page.reload()
+            self.assertEqual(events.value.status, 200)
+            page.evaluate("window.isSamePage = true")
+            payment = pay("order-77", "15.30")
+            expect(page.locator(".big")).to_have_text("15.30 GBP available")
+            expect(page.get_by_role("link", name="Today")).to_contain_text("15.30 GBP1 payment")
+            self.assertTrue(page.evaluate("window.isSamePage"))
+            time = rows(page, "Payments").locator("time")
+            minute = int(str(time.get_attribute("title"))[14:16])
+            self.assertEqual(int(time.inner_text()[-5:-3]), (minute + 45) % 60)
+
+            page.get_by_role("link", name="order-77").click()
+            stages = ["Made", "by the router", "Committed", "statement", "merchant.s balance"]
+            expect(page.locator(".timeline li")).to_have_text([re.compile(it) for it in stages])
+            self.assertRegex(page.locator(".timeline").inner_text(), r"signed by shard-\d, shard")
+            self.assertIn(payment, verify(page))
+            page.goto("/app/merchants/kiosk/proof")
+            self.assertIn('"received":"1530"', verify(page))
+
+    def test_search_filters_and_statement_agree_with_the_command_line(self) -> None:
+        demo.run("merchants", "open", "florist", "--currency", "GBP")
+        roses, _ = pay("roses", "40.00", "florist"), pay("tulips", "7.50", "florist")
+        demo.run("refund", roses, "12.00")
+        demo.run("merchants", "--settled")
+        pay("friday", "5.00", "issuer", "florist")
+        # Reading needs no script.
+        with demo.visit(merchant_key("florist"), java_script_enabled=False) as page:
+            for query, amounts in [
+                ("payments?q=TULIP", ["+7.50"]),
+                ("payments?q=40.00", ["+40.00"]),
+                ("payments?kind=payment", ["+7.50", "+40.00"]),
+                ("payments?to=2020-01-01", []),
+                ("payments?q=guest-1", []),
+                ("refunds", ["\u221212.00"]),
+                ("payouts", ["\u22125.00"]),
+            ]:
+                page.goto(f"/app/merchants/florist/{query}")
+                expect(rows(page, "Payments").locator(".money")).to_contain_text(amounts)
+                expect(rows(page, "Payments")).to_have_count(len(amounts))
+            page.goto("/app/merchants/florist/payments")
+            listed = download(page, page.get_by_role("link", name="Download as CSV"))
+            amounts = [it["amount"] for it in csv.DictReader(io.StringIO(listed))]
+            self.assertEqual(sum(map(Decimal, amounts)), Decimal("30.50"))
+
+            page.get_by_role("link", name="Statement").click()
+            page.get_by_label("First day").fill("2020-01-01")
+            file = download(page, page.get_by_role("button", name="Download CSV"))
+            own = demo.run("--output", "csv", "statement", "florist")
+            balances = [
+                [it["balance"] for it in csv.DictReader(io.StringIO(text))] for text in (file, own)
+            ]
+            self.assertEqual(balances, [["0", "4000", "4750", "3550", "3050", "3050"]] * 2)
+            camt = download(page, page.get_by_role("button", name="Download camt.053"))
+            self.assertIn(">30.50<", camt)
+            page.get_by_role("button", name="Show").click()
+            expect(page.locator(".facts div").last).to_have_text("Closing balance30.50 GBP")
+            page.emulate_media(media="print")
+            expect(page.get_by_role("navigation", name="Pages")).to_be_hidden()
+            path = Path(os.environ.get("SCREENSHOTS", demo.folder)) / "statement.pdf"
+            self.assertTrue(page.pdf(path=path).startswith(b"%PDF"))
+
+    def test_a_users_text_stays_text(self) -> None:
+        demo.run("merchants", "open", ODD_NAME, "--currency", "GBP")
+        for reference in ["<img src=x>", "=1+cmd|x"]:
+            pay(reference, shop=ODD_NAME)
+        with demo.visit(merchant_key(ODD_NAME)) as page:
+            expect(page.get_by_role("heading", level=1)).to_have_text(ODD_NAME)
+            search(page, "<img src=x>")
+            expect(rows(page, "Payments")).to_contain_text(["<img src=x>"])
+            expect(page.locator("main img, main b")).to_have_count(0)
+            page.get_by_role("link", name="Payments").click()
+            file = download(page, page.get_by_role("link", name="Download as CSV"))
+            self.assertIn(",'=1+cmd|x,", file)
+
+
+class BRights(unittest.TestCase):
+    def test_a_merchants_key_shows_that_merchant_alone(self) -> None:
+        foreign = pay("secret", shop="bakery")
+        bakery = next(it["account"] for it in demo.json("merchants") if it["name"] == "bakery")
+        with demo.visit(demo.key("merchant")) as page:
+            self.assertNotIn("guest-", page.content())
+            for path, status in [
+                *[(f"/app/merchants/{it}", 403) for it in ["bakery", "nobody", f"{bakery}/float"]],
+                *[(f"/app/cluster{it}", 403) for it in ["", "/history", "/access", "/abort"]],
+                *[(f"/app/chains/1{it}", 403) for it in ["", "/blocks/1", "/statements/1"]],
+                *[(f"/app/{it}", 403) for it in ["merchants", "explorer", "accounts/guest-1"]],
+                (f"/app/proofs/accounts/{bakery}", 403),
+                ("/app/proofs/chains/1/blocks/1", 403),
+                (f"/app/payments/{foreign}", 404),
+                (f"/app/search?q={foreign}", 404),
+                (f"/v1/payments/{foreign}/proof", 404),
+                ("/v1/merchants/bakery/statement", 403),
+            ]:
+                self.assertEqual(page.request.get(path).status, status, path)
+            search(page, "secret")
+            expect(page.get_by_text("Nothing fits")).to_be_visible()
+
+    def test_a_session_only_reads_and_ends_with_its_key(self) -> None:
+        key = demo.run("api", "keys", "create", "desk", "--scopes", "read,pay").strip()
+        with demo.visit(key, "/app/merchants") as page:
+            cookie = next(it for it in page.context.cookies() if it["name"] == "tributary")
+            self.assertEqual((cookie["httpOnly"], cookie["sameSite"]), (True, "Lax"))
+            self.assertIn("default-src 'none'", page.request.get("/app").headers[POLICY])
+            post, token = page.request.post, page.locator("[name=token]").input_value()
+            body = {"payer": "guest-1", "payee": "kiosk", "amount": "1", "currency": "GBP"}
+            paid = post("/v1/payments", data=body, headers={"idempotency-key": "a"})
+            abort = {"token": token, "kind": "move", "number": "1"}
+            elsewhere = {"origin": "https://other.example"}
+            for status, reply in [
+                (401, paid),
+                (403, post("/app/cluster/abort", form={**abort})),
+                (403, post("/app/sign-out", form={"token": "wrong"})),
+                (403, post("/app/sign-out", form={"token": token}, headers=elsewhere)),
+                (403, post("/app/sign-in", form={"key": key}, headers=elsewhere)),
+                (403, post("/app/sign-in", form={"key": key[:-1]})),
+            ]:
+                self.assertEqual(reply.status, status, reply.url)
+            demo.run("api", "keys", "revoke", key)
+            expect(page.get_by_role("heading", name="Sign in")).to_be_visible()
+        with demo.visit(demo.key("operator")) as page:
+            cookies = "; ".join(f"{it['name']}={it['value']}" for it in page.context.cookies())
+            page.get_by_role("button", name="Sign out").click()
+            expect(page.get_by_role("heading", name="Sign in")).to_be_visible()
+            kept = page.request.get("/v1/merchants", headers={"cookie": cookies})
+            self.assertEqual(kept.status, 401)
+
+    def test_a_wrong_address_gets_a_clear_page(self) -> None:
+        huge, old = "9" * 20, uuid.UUID("01600000-0000-7000-8000-000000000000")
+        with demo.visit(demo.key("operator")) as page:
+            for path, status, text in [
+                ("nothing", 404, "no such page"),
+                ("merchants/nobody", 404, "No merchant is named nobody"),
+                ("merchants/%ff", 400, "not UTF-8"),
+                ("merchants/m1/payments?from=tomorrow", 400, "no day like"),
+                ("merchants/m1/payments?cursor=x", 400, "no cursor"),
+                ("merchants/m1/statement?from=2026-02-02&to=2026-02-01", 400, "before the first"),
+                ("chains/99", 404, "no active chain 99"),
+                ("chains/1/blocks/0", 404, "no block 0"),
+                (f"chains/1/blocks/{huge}", 404, "names no height"),
+                (f"chains/1/blocks/{huge[1:]}", 404, "no block"),
+                ("chains/1/blocks/1?from=4294967295", 200, "no payment"),
+                (f"chains/1/statements/{huge[1:]}", 404, "No statement"),
+                ("chains/1/statements/0", 404, "No statement"),
+                (f"payments/{old}", 200, "Never executed"),
+                (f"search?q={'é' * 256}", 400, "255 characters"),
+                ("cluster/abort?kind=move&number=9", 404, "has ended"),
+            ]:
+                reply = page.request.get(f"/app/{path}")
+                self.assertEqual((reply.status, text in reply.text()), (status, True), path)
+
+
+class CTheExplorer(unittest.TestCase):
+    def test_search_finds_what_the_tables_print(self) -> None:
+        payment = pay("needle", "3.21", "cinema")
+        with demo.visit(demo.key("explorer"), "/app/explorer") as page:
+            search(page, payment)
+            expect(page.locator("#outcome")).to_contain_text("Paid")
+            statement = page.locator(".timeline a").nth(1).inner_text()
+            page.locator(".timeline a").first.click()
+            block = page.get_by_role("heading", level=1).inner_text()
+            expect(rows(page, "Payments").filter(has_text="needle")).to_have_count(1)
+            self.assertIn("verified", verify(page))
+            block_hash = page.locator(".facts code").inner_text()
+            for text, name in [
+                (block_hash, block),
+                (block.split()[1], block),
+                ("chain 2", "Chain 2"),
+                ("guest-1", "guest-1"),
+                ("cinema", "cinema"),
+                ("relay-1", "relay-1"),
+                ("needle", "needle"),
+                ("3.21 GBP", "needle"),
+                (payment[-12:], "needle"),
+                (statement, f"Statement {statement}"),
+            ]:
+                search(page, text)
+                link = page.get_by_role("link", name=name, exact=True).first
+                expect(link, text).to_be_visible(timeout=1_000)
+            link.click()
+            expect(rows(page, "Merchants").filter(has_text="cinema")).to_have_count(1)
+
+    def test_every_page_is_accessible_and_small(self) -> None:
+        with demo.browser.new_context() as context:
+            page = context.new_page()
+            page.goto(demo.addresses["merchant"])
+            look_at(page, "sign-in")
+            page.keyboard.press("Enter")
+            expect(page).to_have_url(f"{demo.url}/app/merchants/bookshop")
+        for role in ["merchant", "operator"]:
+            with demo.visit(demo.key(role)) as page:
+                assets = ["app.css", "app.js", "icon.svg"]
+                fixed = sum(len(page.request.get(f"/app/assets/{it}").body()) for it in assets)
+                for name in tour(page, role):
+                    size = len(page.request.get(page.url).body()) + fixed
+                    # A statement is as long as it is.
+                    if name != "statement-shown":
+                        self.assertLess(size, FIRST_VIEW_BYTES_MAX, name)
+                    if "SCREENSHOTS" in os.environ:
+                        print(f"{name}: {size} bytes, {load_ms(page):.0f} ms")
+                    look_at(page, name)
+
+
+def tour(page: Page, role: str) -> Iterator[str]:
+    """Opens each page, and yields its name."""
+    merchant = ["Balance", "Payments", "Refunds", "Payouts", "Float", "Proof", "Statement"]
+    operator = ["Now", "History", "Access", "Merchants", "Explorer", "Chain 4"]
+    for name in merchant if role == "merchant" else operator:
+        with page.expect_navigation():
+            page.get_by_role("link", name=name, exact=True).first.click()
+        yield name.lower().replace(" ", "-")
+    if role == "merchant":
+        with page.expect_navigation():
+            page.get_by_role("button", name="Show").click()
+        yield "statement-shown"
+        return
+    for name, link in [
+        ("settlement", "td a[href*=statements]"),
+        ("block", ".facts a"),
+        ("payment", "td a[href*=payments]"),
+        ("account", ".facts a[href*=accounts]"),
+    ]:
+        if name == "payment":
+            page.goto("/app/search?q=order-100")
+            yield "search"
+        with page.expect_navigation():
+            page.locator(link).first.click()
+        yield name
+
+
+def load_ms(page: Page) -> float:
+    """The median until the page has loaded, with nothing in the browser's cache."""
+    session, times = page.context.new_cdp_session(page), []
+    for _ in range(5):
+        session.send("Network.clearBrowserCache")
+        page.reload()
+        times.append(page.evaluate("performance.getEntriesByType('navigation')[0].domComplete"))
+    return float(statistics.median(times))
+
+
+class DTheOperator(unittest.TestCase):
+    def test_1_a_pending_payment_says_why(self) -> None:
+        with demo.visit(demo.key("operator"), "/app/merchants/kiosk") as page:
+            with demo.hung(demo.pids("relay")):
+                late = pay("late", "2.00")
+                expect(page.locator("#on-its-way")).to_contain_text("+2.00 GBP on its way")
+                # Its own chain has none of the merchant's money.
+                payers = (f"guest-{number}" for number in range(1, 61))
+                own = demo.json("account", "guest-1")["chain"]
+                other = next(it for it in payers if demo.json("account", it)["chain"] != own)
+                payout = demo.json("pay", "kiosk", other, "1.00", "--timeout=3s")["id"]
+                expect(page.get_by_label("Alerts")).to_contain_text(
+                    "1.00 GBP in refunds and payouts"
+                )
+                expect(page.get_by_label("Alerts")).to_contain_text("Late")
+                look_at(page, "late")
+                for payment, word in [(late, "On its way"), (payout, "Pending")]:
+                    page.goto(f"/app/payments/{payment}")
+                    expect(page.locator("#outcome")).to_have_text(re.compile(f"{word}.*No relay"))
+                look_at(page, "pending")
+            expect(page.locator("#outcome")).to_contain_text("Paid")
+
+    def test_2_the_console_follows_a_killed_leader(self) -> None:
+        with demo.visit(demo.key("operator")) as page:
+            expect(page.locator("#health")).to_have_text("all well")
+            expect(page.locator(".load")).to_have_text(re.compile(r"[1-9].*second.*≤ \d"))
+            chain = rows(page, "Chains").first
+            leader = chain.locator("td").nth(3).inner_text()
+            with demo.hung(demo.pids(leader), end=signal.SIGKILL):
+                expect(rows(page, "Problems").filter(has_text="does not answer")).to_contain_text(
+                    [leader]
+                )
+                expect(chain).to_have_text(re.compile(f"degraded(?!{leader})shard.*2 of 3"))
+                self.assertIn(f"{leader} does not answer", demo.run("top"))
+                look_at(page, "leader-down")
+            expect(page.locator("#health")).to_have_text("all well")
+            page.get_by_role("link", name="History").click()
+            expect(page.get_by_text(f"{leader} does not answer").first).to_be_visible()
+
+    def test_3_a_chain_that_is_down_hides_no_more_than_it_must(self) -> None:
+        with demo.visit(demo.key("operator"), "/app/merchants/kiosk") as page:
+            with demo.hung(demo.pids("hf")):
+                expect(page.get_by_role("status")).to_contain_text("No answer just now")
+                expect(page.locator(".big")).to_contain_text("GBP available")
+            expect(page.get_by_role("status")).to_be_empty()
+            paid = pay("before")
+            with demo.hung(demo.pids("shard")):
+                page.reload()
+                expect(page.locator(".hero")).to_have_text(re.compile("available.*does not answer"))
+                page.goto(f"/app/payments/{paid}")
+                expect(page.locator("#outcome")).to_have_text(
+                    re.compile("Unknown.*Do not pay again")
+                )
+            expect(page.locator("#outcome")).to_contain_text("Paid")
+
+    def test_4_the_console_follows_an_added_chain_and_aborts_its_move(self) -> None:
+        with demo.visit(demo.key("operator")) as page:
+            demo.run("chain", "add", "--nodes", "1")
+            expect(rows(page, "Chains").last).to_have_text(re.compile("Chain 5.*commits.*1 of 1"))
+            demo.run("chain", "split", "1", "--into", "5", "--rate", "1", "--no-wait")
+            expect(rows(page, "Under way")).to_contain_text(["Move 1 of slots"])
+            expect(rows(page, "Under way")).not_to_contain_text([re.compile(r"%0 of")])
+            look_at(page, "moving")
+            page.get_by_role("link", name="Abort").click()
+            look_at(page, "abort")
+            page.get_by_role("button", name="Abort it").click()
+            expect(page.get_by_role("heading", name="Chains", exact=True)).to_be_visible()
+            expect(rows(page, "Under way")).to_have_count(0)
+            self.assertEqual(demo.json("operations"), [])
+            page.goto("/app/chains/5/blocks/1")
+            self.assertIn("quorum of chain 5", verify(page))
