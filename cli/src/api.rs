@@ -82,6 +82,7 @@ pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> Gat
         http: None,
         topology: Some(layout.topology()),
         customer_names: Some(layout.customer_names()),
+        display_names: Some(root.to_owned()),
         https: None,
         webhooks: Some(WebhookSettings { directory: layout.webhooks(), allow }),
     }

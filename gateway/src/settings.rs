@@ -7,6 +7,7 @@
 //! http = "127.0.0.1:8109"      # optional: health checks and metrics
 //! topology = "topology.toml"   # optional: pages then name the processes, and read their metrics
 //! customer_names = "names"     # optional: one on each line. Pages then show names instead of ids
+//! display_names = "."          # optional: the directory of `tributary names`
 //!
 //! [https]                      # optional if `listen` is a loopback address
 //! certificate = "fullchain.pem"
@@ -37,6 +38,8 @@ pub struct GatewaySettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub customer_names: Option<PathBuf>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub display_names: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub https: Option<HttpsFiles>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhooks: Option<WebhookSettings>,
@@ -63,7 +66,8 @@ impl Settings for GatewaySettings {
     fn resolve_paths(&mut self, base: &Path) {
         resolve(base, &mut self.client);
         resolve(base, &mut self.api_keys);
-        self.topology.iter_mut().chain(&mut self.customer_names).for_each(|it| resolve(base, it));
+        let optional = [&mut self.topology, &mut self.customer_names, &mut self.display_names];
+        optional.into_iter().flatten().for_each(|path| resolve(base, path));
         if let Some(webhooks) = &mut self.webhooks {
             resolve(base, &mut webhooks.directory);
         }

@@ -4,6 +4,8 @@ use maud::{Markup, Render, html};
 use tributary_client::{BlockHeight, ChainId, Money, Payment, TimeMs, csv_cell};
 use tributary_reports::times::iso;
 
+const NAME_BYTES_SHOWN: usize = 20;
+
 #[derive(Clone)]
 pub struct Cell {
     /// For a terminal.
@@ -65,6 +67,14 @@ impl Tone {
 pub fn text(text: impl ToString) -> Cell {
     let text = text.to_string();
     Cell::new(&text, html! { (text) })
+}
+
+/// A display name can be long, so the page shows only its beginning.
+pub fn name(name: &str) -> Cell {
+    Cell::new(
+        name,
+        html! { bdi.name title=[(name.len() > NAME_BYTES_SHOWN).then_some(name)] { (name) } },
+    )
 }
 
 /// Text that may take several lines.

@@ -1,61 +1,106 @@
 //! The names of accounts and validators. Where a name is not known, pages show the id or number.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use dashmap::DashMap;
-use tokio::sync::Mutex;
+use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
 use tributary_client::{
     AccountClass, AccountId, AccountName, AssetId, Balance, BlockProof, ChainId, Client, Money,
 };
-use tributary_reports::Labels;
+use tributary_gateway::GatewaySettings;
+use tributary_reports::display_names::{self, DisplayNames};
+use tributary_reports::{Labels, read_customer_names};
 
 use crate::cell::{self, Cell};
 use crate::visit::Visit;
 
-/// The file of customers is read again if it has grown, but not more often than this.
-const CUSTOMERS_INTERVAL: Duration = Duration::from_secs(10);
+/// The files of names are read again if they have changed, but not more often than this.
+const FILES_INTERVAL: Duration = Duration::from_secs(10);
 /// Without it, each row of a table would wait for a chain that is down.
 const UNANSWERED_PAUSE: Duration = Duration::from_secs(5);
 /// One more makes the gateway forget all.
 const MERCHANTS_MAX: usize = 100_000;
 
 pub struct Names {
-    file: Option<PathBuf>,
-    customers: Mutex<Customers>,
+    client: Client,
+    customers_file: Option<PathBuf>,
+    display_directory: Option<PathBuf>,
+    stored: Mutex<Option<Stored>>,
     merchants: DashMap<AccountId, String>,
     /// When the HF chain last failed to tell a name.
     unanswered: Mutex<Option<Instant>>,
 }
 
-struct Customers {
+/// The content of the two files.
+struct Stored {
     labels: Labels,
-    file_bytes: Option<u64>,
+    display: DisplayNames,
+    changed: [Option<SystemTime>; 2],
     checked: Instant,
 }
 
 impl Names {
-    pub fn new(client: &Client, file: Option<PathBuf>) -> Self {
-        let customers = Mutex::new(Customers::new(client, file.clone()));
-        Self { file, customers, merchants: DashMap::new(), unanswered: Mutex::default() }
+    pub fn new(client: &Client, settings: &GatewaySettings) -> Self {
+        let (stored, merchants, unanswered) = Default::default();
+        let (customers_file, display_directory) =
+            (settings.customer_names.clone(), settings.display_names.clone());
+        Self {
+            client: client.clone(),
+            customers_file,
+            display_directory,
+            stored,
+            merchants,
+            unanswered,
+        }
     }
 
     /// `None` if only the id is known.
     pub async fn of(&self, client: &Client, account: AccountId) -> Option<String> {
-        let name = if account.class() == AccountClass::Hf {
-            self.of_merchant(client, account).await?
-        } else {
-            let mut known = self.customers.lock().await;
-            if known.checked.elapsed() >= CUSTOMERS_INTERVAL {
-                known.checked = Instant::now();
-                if known.file_bytes != size(self.file.as_deref()) {
-                    *known = Customers::new(client, self.file.clone());
-                }
-            }
-            known.labels.of(account).await.ok()?
+        let name = match account.class() {
+            AccountClass::Hf => self.of_merchant(client, account).await?,
+            _ => self.stored().await.labels.of(account).await.ok()?,
         };
-        Some(name).filter(|name| *name != account.to_string())
+        let display = &self.stored().await.display;
+        let shown = name.parse().ok().and_then(|name| display.get(&name).cloned());
+        shown.or(Some(name).filter(|name| *name != account.to_string()))
+    }
+
+    /// The accounts whose display name contains a text in small letters.
+    pub async fn displayed_as(&self, text: &str, count: usize) -> Vec<AccountName> {
+        let display = &self.stored().await.display;
+        display
+            .iter()
+            .filter(|it| it.1.to_lowercase().contains(text))
+            .map(|it| *it.0)
+            .take(count)
+            .collect()
+    }
+
+    async fn stored(&self) -> MappedMutexGuard<'_, Stored> {
+        let mut stored = self.stored.lock().await;
+        if stored.as_ref().is_none_or(|it| it.checked.elapsed() >= FILES_INTERVAL) {
+            let display_file =
+                self.display_directory.as_ref().map(|it| it.join(display_names::FILE));
+            let changed = [&self.customers_file, &display_file]
+                .map(|it| it.as_ref()?.metadata().ok()?.modified().ok());
+            let known = stored.take().filter(|it| it.changed == changed);
+            let known = known.unwrap_or_else(|| self.read(changed));
+            *stored = Some(Stored { checked: Instant::now(), ..known });
+        }
+        MutexGuard::map(stored, |it| it.as_mut().expect("it was just read"))
+    }
+
+    fn read(&self, changed: [Option<SystemTime>; 2]) -> Stored {
+        let file = self.customers_file.clone();
+        let labels = Labels::new(
+            self.client.clone(),
+            Box::new(move || read_or_warn(&file, read_customer_names)),
+        );
+        let display = read_or_warn(&self.display_directory, display_names::read);
+        Stored { labels, display, changed, checked: Instant::now() }
     }
 
     async fn of_merchant(&self, client: &Client, account: AccountId) -> Option<String> {
@@ -80,27 +125,9 @@ impl Names {
     }
 }
 
-impl Customers {
-    fn new(client: &Client, file: Option<PathBuf>) -> Self {
-        let file_bytes = size(file.as_deref());
-        let read = move || file.as_deref().map(read_names).unwrap_or_default();
-        Self {
-            labels: Labels::new(client.clone(), Box::new(read)),
-            file_bytes,
-            checked: Instant::now(),
-        }
-    }
-}
-
-fn size(file: Option<&Path>) -> Option<u64> {
-    Some(file?.metadata().ok()?.len())
-}
-
-fn read_names(file: &Path) -> BTreeSet<AccountName> {
-    tributary_reports::read_customer_names(file).unwrap_or_else(|error| {
-        tracing::warn!("pages show ids of customers: cannot read {}: {error}", file.display());
-        BTreeSet::new()
-    })
+fn read_or_warn<T: Default>(path: &Option<PathBuf>, read: fn(&Path) -> io::Result<T>) -> T {
+    let warn = |error: &io::Error| tracing::warn!("pages lack the names in {path:?}: {error}");
+    path.as_deref().and_then(|path| read(path).inspect_err(warn).ok()).unwrap_or_default()
 }
 
 impl Visit {
@@ -114,7 +141,8 @@ impl Visit {
 
     /// It leads to the account if the key may read that.
     pub async fn account(&self, account: AccountId) -> Cell {
-        let shown = self.name(account).await.map_or_else(|| cell::id(account), cell::text);
+        let shown =
+            self.name(account).await.map_or_else(|| cell::id(account), |name| cell::name(&name));
         if !self.may_read(account) {
             return shown;
         }

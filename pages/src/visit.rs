@@ -58,7 +58,7 @@ impl Site {
         tokio::spawn(async {
             tokio::select! { () = watching => {}, () = stopped => {} }
         });
-        let names = Names::new(&api.client, settings.customer_names.clone());
+        let names = Names::new(&api.client, settings);
         Arc::new(Self { api: Arc::clone(api), names, takings: AllTakings::default(), watch })
     }
 }

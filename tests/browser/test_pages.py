@@ -23,6 +23,7 @@ AXE = Path(os.environ["AXE"]).read_text()
 FIRST_VIEW_BYTES_MAX = 100_000
 POLICY = "content-security-policy"
 ODD_NAME = '<b>"x"&=1'
+DISPLAY_NAME = "Zoë <i>Müller</i> " + "of the long name " * 9 + "Ltd"
 demo: Demo
 
 
@@ -31,6 +32,7 @@ def setUpModule() -> None:
     demo = unittest.enterModuleContext(Demo())
     # Nothing else pays it.
     demo.run("merchants", "open", "kiosk", "--currency", "GBP")
+    demo.run("names", "set", "guest-60", DISPLAY_NAME)
 
 
 def pay(reference: str, amount: str = "1.00", shop: str = "kiosk", payer: str = "guest-1") -> str:
@@ -255,6 +257,7 @@ class CTheExplorer(unittest.TestCase):
                 (block.split()[1], block),
                 ("chain 2", "Chain 2"),
                 ("guest-1", "guest-1"),
+                ("müller", DISPLAY_NAME),
                 ("cinema", "cinema"),
                 ("relay-1", "relay-1"),
                 ("needle", "needle"),

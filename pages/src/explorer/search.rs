@@ -22,6 +22,7 @@ use crate::table::Table;
 use crate::visit::{Failure, Outcome, Visit, encoded};
 
 const PAGE_PAYMENTS: usize = 50;
+const DISPLAY_NAMES_MAX: usize = 20;
 /// How many payments of each chain are looked at: for a search, and for a list of the newest.
 const MANY_ENTRIES: usize = 20_000;
 pub const FEW_ENTRIES: usize = 1_000;
@@ -73,11 +74,18 @@ impl Words {
 
 /// The accounts of this name. A merchant's key learns no names.
 async fn named(visit: &Visit, text: &str) -> Vec<AccountId> {
-    let name = text.parse::<AccountName>().ok().filter(|_| visit.own_merchant().is_none());
-    let Some(name) = name else { return Vec::new() };
-    let (merchant, user) =
-        tokio::join!(visit.client.resolve_merchant(&name), visit.client.resolve_user(&name));
-    let mut all: Vec<_> = merchant.into_iter().chain(user).collect();
+    if visit.own_merchant().is_some() {
+        return Vec::new();
+    }
+    let mut names = visit.site.names.displayed_as(&text.to_lowercase(), DISPLAY_NAMES_MAX).await;
+    names.extend(text.parse::<AccountName>().ok().filter(|name| !names.contains(name)));
+    let client = &visit.client;
+    let both = |name| async move {
+        tokio::join!(client.resolve_merchant(name), client.resolve_user(name))
+    };
+    let found = join_all(names.iter().map(both)).await.into_iter();
+    let mut all: Vec<_> =
+        found.flat_map(|(merchant, user)| merchant.into_iter().chain(user)).collect();
     if text.contains('/') {
         let profiles = visit.client.merchant_profiles().await.unwrap_or_default();
         for it in profiles.iter().filter(|it| text.ends_with(&format!("/{}", it.name))) {

@@ -33,6 +33,7 @@ const SORTED_MAX: usize = 1_000;
 pub struct Shop<'a> {
     pub visit: &'a Visit,
     pub view: MerchantView,
+    name: String,
 }
 
 impl<'a> Shop<'a> {
@@ -41,7 +42,8 @@ impl<'a> Shop<'a> {
         let found = visit.client.settled_merchant(id).await?;
         let view = found.ok_or_else(|| Failure::not_found("There is no such merchant."))?.value;
         visit.caller.currency(view.asset).await?;
-        Ok(Self { visit, view })
+        let name = visit.name(id).await.unwrap_or_else(|| view.name.to_string());
+        Ok(Self { visit, view, name })
     }
 
     pub fn money(&self, minor: impl Into<Balance>) -> Money {
@@ -54,11 +56,11 @@ impl<'a> Shop<'a> {
 
     pub fn show(&self, tab: &str, live: Live, csv: Option<&Table>, content: &Markup) -> Outcome {
         let content = html! {
-            h1 { (self.view.name.to_string()) }
+            h1 { (self.name) }
             (frame::tabs(&self.url(), &TABS, tab))
             (content)
         };
-        let title = &format!("{tab} · {}", self.view.name);
+        let title = &format!("{tab} · {}", self.name);
         Page { title, part: Part::Merchants, live, csv }.show(self.visit, &content)
     }
 }
@@ -87,7 +89,7 @@ pub async fn list(visit: Visit) -> Outcome {
     let mut table = Table::new("Merchants", &columns);
     for view in views.iter().take(LIST_ROWS as usize) {
         table.push([
-            cell::text(view.name).linked(&format!("/app/merchants/{}", view.account)),
+            visit.account(view.account).await,
             status(view.status),
             cell::number(view.payments),
             cell::money(&visit.money(view.received, view.asset).await),
