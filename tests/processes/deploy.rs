@@ -18,7 +18,7 @@ use tributary_service::settings::{Settings, load_from};
 pub use self::machine::FAKETIME;
 use self::machine::{Machine, Site};
 use crate::cluster::{scratch, shown};
-use crate::data::tests_folder;
+use crate::data::{tests_folder, write};
 
 const FOUNDERS: [&str; 3] = ["alpha", "bravo", "charlie"];
 const NEWCOMERS: [&str; 3] = ["delta", "echo", "foxtrot"];
@@ -49,6 +49,9 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
         }
     }
     assert!(said.contains("committed"), "{said}");
+    write(&site.mail().join("rows.csv"), "r-1,t,bob,shop,500,GBP,payment\n");
+    old[0].says("tributary import rows.csv", 1, "creates money only when asked");
+    old[0].says("tributary import rows.csv --opening-customers auto", 0, "money created 5.00 GBP");
     upgrade(&mut old);
     old[0].says("tributary certificates issue auditor anna --out ../anna", 0, "");
     fs::copy(site.mail().join("bundle.json"), site.mail().join("first.json")).expect("copied");

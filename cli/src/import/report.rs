@@ -110,7 +110,9 @@ impl<'a> Report<'a> {
                 writeln!(out)
             }),
             Format::Table => stream(|out| self.write_rows(out))
-                .and_then(|()| print(format, &rows, &()))
+                .and_then(
+                    |()| if self.summary.rows > 0 { print(format, &rows, &()) } else { Ok(()) },
+                )
                 .and_then(|()| stream(|out| self.write_summary(out))),
             _ => print(format, &rows, &()),
         };

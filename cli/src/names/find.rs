@@ -7,6 +7,7 @@
 use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
+use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 use tributary_client::{
@@ -18,6 +19,7 @@ use tributary_import::names::account_of;
 use super::{ISSUER, customers, labels};
 use crate::connect::quoted;
 
+const MERCHANT_WAIT: Duration = Duration::from_millis(500);
 const SUGGESTIONS_MAX: usize = 3;
 /// Characters that may differ in a suggestion, apart from letter case.
 const TYPOS_MAX: usize = 1;
@@ -92,6 +94,23 @@ pub async fn find_merchant(client: &Client, root: &Path, name: &Name) -> Result<
         _ => "no merchant",
     };
     bail!("{name} is {what}: see `account {}`", quoted(&name.0))
+}
+
+/// Fails if a merchant has the name of this customer too, as an import of the first release could
+/// bring about. A transfer does not need the HF chain, so it goes on if that does not answer.
+pub async fn check_no_merchant(client: &Client, name: &Name, customer: &Found) -> Result<()> {
+    let Ok(name) = name.0.parse() else { return Ok(()) };
+    match own(&client.with_deadline(MERCHANT_WAIT), AccountClass::Hf, &name).await {
+        Ok(Some(Found { id, .. })) => {
+            bail!(
+                "{name} is the merchant {id} and the customer {}: name one by its id",
+                customer.id
+            )
+        }
+        Ok(None) => {}
+        Err(error) => tracing::debug!(%error, "the merchants were not asked for the name"),
+    }
+    Ok(())
 }
 
 /// The account of this class and name at the client's institution.

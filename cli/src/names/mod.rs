@@ -6,7 +6,9 @@ mod find;
 
 use std::path::Path;
 
-pub use find::{Found, Name, asset, find, find_customer, find_merchant, institutions, own};
+pub use find::{
+    Found, Name, asset, check_no_merchant, find, find_customer, find_merchant, institutions, own,
+};
 use tributary_client::Client;
 pub use tributary_import::rows::parse_currency;
 pub use tributary_reports::ISSUER;

@@ -7,6 +7,8 @@ pub const COLUMNS_MAX: usize = 1_024;
 pub const FILE_BYTES_MAX: u64 = 4_000_000_000;
 /// A workbook is held in memory, and so are its shared texts. Each may have this size.
 pub const WORKBOOK_BYTES_MAX: u64 = 256 << 20;
+/// Of all sheets of a workbook, unpacked.
+pub const SHEETS_BYTES_MAX: u64 = 1 << 30;
 pub const MAP_BYTES_MAX: u64 = 1 << 20;
 pub const LINES_ABOVE_HEADER_MAX: usize = 100;
 pub const ROWS_MAX: usize = 20_000_000;

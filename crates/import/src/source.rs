@@ -88,7 +88,7 @@ pub(crate) fn read(
         (None, _) if form.encoding.is_some() => form.encoding,
         (None, [1..=u8::MAX, 0, ..]) => Some(UTF_16LE),
         (None, [0, 1..=u8::MAX, ..]) => Some(UTF_16BE),
-        (None, _) => None,
+        (None, _) => camt::declared_encoding(&head),
     };
     let mut source: Box<dyn Read> = Box::new(Limited { source, left: FILE_BYTES_MAX });
     if let Some(encoding) = encoding {

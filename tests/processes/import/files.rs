@@ -14,7 +14,7 @@ const REFUSED: [(&str, &str); 9] = [
     ("g1-stray-quote-in-note", "line 4: this quotation mark is never closed"),
     ("f5-total-row", "line 4, column kind"),
     ("f14-empty", "the file is empty"),
-    ("a4-decimals", "for amounts with decimals, use --map decimal"),
+    ("a4-decimals", "name the column amount and use --map decimal"),
     ("a5-jpy", "`assets add JPY --decimals N`"),
     ("a11-excel-exponent", "line 2, column amount_minor"),
     ("r3-negative-refund", "line 3, column amount_minor"),
@@ -166,7 +166,13 @@ fn reports(files: &Files) {
 
     files.says("m1-two-currencies", 0, &["payments 10.00 GBP", "payments 10.00 USD"]);
     files.cluster.says("merchants --settled", 0, &["m1-shop-us 10.00 USD"]);
-    files.says("a4-decimals --map decimal", 0, &["payments 12.50 GBP"]);
+    let decimals = std::fs::read_to_string(files.path("a4-decimals")).expect("readable");
+    std::fs::write(&own, decimals.replace("amount_minor", "amount")).expect("written");
+    files.cluster.says(
+        &format!("import {} --map decimal", shown(&own)),
+        0,
+        &["payments 12.50 GBP"],
+    );
     files.cluster.says("assets add JPY --decimals 0", 0, &[]);
     files.says("a5-jpy", 0, &["payments 500 JPY"]);
 

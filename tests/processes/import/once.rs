@@ -79,8 +79,7 @@ fn a_killed_import_is_continued_on_other_machines_with_a_longer_file() {
     assert_eq!((&repeated["paid_before"], created(&repeated)), (&json!(data.rows), 0));
     check_totals(&cluster, &data.totals);
     let spent: u128 = data.totals.values().map(|(received, refunded)| received + refunded).sum();
-    let books = cluster.json(&["books"]);
-    assert!(books.to_string().contains(&format!("\"{spent}\"")), "{spent} are issued: {books}");
+    assert_eq!(cluster.json(&["books"])["assets"][0]["issued"], spent.to_string());
 }
 
 #[test]

@@ -8,11 +8,27 @@ use serde_json::Value;
 
 use super::load::Load;
 use super::release::{Programs, RELEASE, releases, unpack};
-use crate::cluster::{Cluster, scratch, shown, wait_until};
+use crate::cluster::{Cluster, SMALL, scratch, shown, wait_until};
+use crate::data::write;
 use crate::kept::{check_csv, check_json};
 
 /// How long block time may take to follow the clock: it gains an hour per block.
 const TIME_FOLLOWS_WITHIN: Duration = Duration::from_secs(120);
+
+#[test]
+fn what_the_release_imported_gets_no_money_again_and_its_double_names_are_not_paid() {
+    let files = scratch();
+    let Some(released) = Programs::released(files.path()) else { return };
+    let (cluster, path) = (Cluster::up(SMALL), files.path().join("rows.csv"));
+    let week = "r-1,t,ann,acme,1000,GBP,payment\n";
+    for rows in [week, "r-2,t,acme,supplier,400,GBP,payment\n"] {
+        write(&path, rows);
+        released.run(cluster.path(), &["import", shown(&path)]);
+    }
+    write(&path, &format!("{week}r-3,t,ann,acme,100,GBP,payment\n"));
+    cluster.says(&format!("import {}", shown(&path)), 0, &["1 paid before", "created 1.00 GBP"]);
+    cluster.says("pay ann acme 1", 1, &["acme is the merchant", "name one by its id"]);
+}
 
 #[test]
 fn data_of_the_last_release_open_and_are_paid_with() {

@@ -91,6 +91,9 @@ async fn prepare(
 ) -> Result<Prepared> {
     let (to, amount) = &legs[0];
     let (payer, payee, asset) = parties(client, root, arguments, to).await?;
+    if [&payer, &payee].iter().all(|it| it.id.class() == AccountClass::User) {
+        names::check_no_merchant(client, to, &payee).await?;
+    }
     // By the time of a retry, a short name can stand for a new account of this institution.
     let is_foreign = payee.id.institution() != client.institution();
     if arguments.order.is_some() && is_foreign && to.is_short() {

@@ -10,6 +10,9 @@ use crate::source::shown;
 /// What may stand between groups of digits, besides the mark that is not the decimal one.
 const GAPS: [char; 5] = [' ', '\u{a0}', '\u{202f}', '\'', '’'];
 
+const DECIMALS_WAY_OUT: &str =
+    "; if all amounts are in major units, name the column amount and use --map decimal";
+
 /// The decimal mark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -23,8 +26,7 @@ pub fn minor(text: &str) -> Result<i128, String> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     if !is_digits(digits) {
         let is_decimal = digits.contains(['.', ',']) && decimal(digits, None, 2).is_ok();
-        let way_out =
-            if is_decimal { "; for amounts with decimals, use --map decimal" } else { "" };
+        let way_out = if is_decimal { DECIMALS_WAY_OUT } else { "" };
         return Err(format!(
             "amount {} is not a whole number of minor units (digits only){way_out}",
             shown(text)

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read};
 
 use csv::StringRecord;
+use encoding_rs::Encoding;
 use quick_xml::Reader;
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::Event;
@@ -108,6 +109,14 @@ pub fn read(source: impl Read, map: &Map, sink: &mut dyn Sink) -> Result<Vec<Str
         0 => Err(FileError::Whole(format!("the file has no element {STATEMENT}"))),
         _ => Ok(Vec::new()),
     }
+}
+
+/// The encoding in the first line of an XML file that can be read as ASCII.
+pub fn declared_encoding(head: &[u8]) -> Option<&'static Encoding> {
+    let first = head.split_inclusive(|byte| *byte == b'>').next()?;
+    let Ok(Event::Decl(declaration)) = Reader::from_reader(first).read_event() else { return None };
+    let name = declaration.encoding()?.ok()?;
+    Encoding::for_label(name.as_bytes()).filter(|encoding| encoding.is_ascii_compatible())
 }
 
 impl Element {

@@ -8,7 +8,7 @@ use csv::StringRecord;
 use super::header::{self, Search};
 use super::{FileError, Form, Record, Sink, is_blank, shown};
 use crate::limits::{
-    CELL_BYTES_MAX, COLUMNS_MAX, FILE_BYTES_MAX, LINES_ABOVE_HEADER_MAX, ROW_BYTES_MAX,
+    CELL_BYTES_MAX, COLUMNS_MAX, LINES_ABOVE_HEADER_MAX, ROW_BYTES_MAX, SHEETS_BYTES_MAX,
     WORKBOOK_BYTES_MAX,
 };
 use crate::map::Map;
@@ -57,7 +57,7 @@ fn check_sizes(bytes: &[u8]) -> Result<(), FileError> {
         return Err(too_large());
     }
     let mut archive = zip::ZipArchive::new(Cursor::new(bytes)).map_err(damaged)?;
-    let (mut sheets_left, mut others_left) = (FILE_BYTES_MAX, WORKBOOK_BYTES_MAX);
+    let (mut sheets_left, mut others_left) = (SHEETS_BYTES_MAX, WORKBOOK_BYTES_MAX);
     for index in 0..archive.len() {
         let part = archive.by_index(index).map_err(damaged)?;
         let is_sheet = part.name_raw().starts_with(b"xl/worksheets/");

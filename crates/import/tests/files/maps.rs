@@ -70,6 +70,9 @@ fn the_transactions_of_a_bank_entry_must_add_up() {
     let form = with_map("camt.053");
     let expected = ["X/2026-03-01/e/1 A & B>bank-EUR 100", "X/2026-03-01/e/2 A & B>bank-EUR 250"];
     assert_eq!(facts(&read_as(statement("3.50"), &form).unwrap()), expected);
+    let old = format!("<?xml version='1.0' encoding='ISO-8859-1'?>{}", statement("3.50"));
+    let old = encoding_rs::WINDOWS_1252.encode(&old.replace("&amp;", "é")).0.into_owned();
+    assert_eq!(facts(&read_as(old, &form).unwrap()), expected.map(|it| it.replace('&', "é")));
     let bad = read_as(statement("3.51"), &form).unwrap().bad;
     assert_eq!(bad.iter().map(|row| row.line).collect::<Vec<_>>(), [2, 3]);
     assert_refused(read_as(statement("3.50").replace("</Document>", ""), &form), "bad XML");
