@@ -46,7 +46,7 @@ pub async fn page(visit: Visit) -> Outcome {
     let content = html! {
         (float.alerts(&shop))
         section.hero aria-label="Balance" { (balance) p #on-its-way { (float.on_its_way(&shop)) } }
-        (picture(&shop, &takings, now))
+        (picture(&shop, &takings, now, is_complete))
         p.quiet.small { @if !is_complete { "Some payments are not in these sums yet. Each update adds more." } }
         section {
             div.heading { h2 { "Newest payments" } a href={ (shop.url()) "/payments" } { "All payments" } }
@@ -57,7 +57,7 @@ pub async fn page(visit: Visit) -> Outcome {
     shop.show("Balance", live, Some(&table), &content)
 }
 
-fn picture(shop: &Shop<'_>, takings: &Takings, now: TimeMs) -> Markup {
+fn picture(shop: &Shop<'_>, takings: &Takings, now: TimeMs, is_complete: bool) -> Markup {
     let (visit, periods) = (shop.visit, periods(now, shop.visit.zone_ms));
     let wanted = visit.text("period");
     let is_new = takings.sum(0..periods[0].start).payments == 0;
@@ -85,7 +85,7 @@ fn picture(shop: &Shop<'_>, takings: &Takings, now: TimeMs) -> Markup {
         nav.periods aria-label="Period" { @for period in &periods {
             @let sum = takings.sum(period.start..u64::MAX);
             a href=(visit.with("period", period.key)) aria-current=[(period.key == chosen.key).then_some("true")] {
-                span.label { (period.name) }
+                span.label { (period.name) @if !is_complete { ", at least" } }
                 strong { (cell::money(&shop.money(sum.received))) }
                 span.label { (cell::count(sum.payments, "payment")) }
             }

@@ -11,9 +11,12 @@ use crate::table::Table;
 use crate::visit::{Outcome, Visit};
 
 /// After the settlement interval, a relay usually needs less than this.
-pub const DELIVERY_MS: u64 = 1_000;
+const DELIVERY_MS: u64 = 1_000;
 /// Money is late if it takes this much longer than it should.
 const LATE_MS: u64 = 5_000;
+
+/// With more payments on their way from one chain, the age of its channel stands for theirs.
+const READ_ENTRIES_MAX: usize = 64;
 
 pub struct Float {
     pub proxies: Vec<AsOf<ProxyView>>,
@@ -38,9 +41,15 @@ impl Float {
                 .payments
                 .saturating_sub(settled.map_or(0, |it| it.counters.payments));
             if open > 0 {
-                let count = usize::try_from(open.min(1_000)).unwrap_or(1);
-                let entries = client.history(*chain, view.account).take(count).await?;
-                since = since.into_iter().chain(entries.last().map(|it| it.time)).min();
+                let count = usize::try_from(open).unwrap_or(usize::MAX);
+                let entries =
+                    client.history(*chain, view.account).take(count.min(READ_ENTRIES_MAX)).await?;
+                let watch = &shop.visit.site.watch;
+                let older = watch
+                    .waiting_since(*chain, client.genesis().hf_chain())
+                    .filter(|_| count > entries.len());
+                since =
+                    since.into_iter().chain(entries.last().map(|it| it.time)).chain(older).min();
             }
         }
         Ok(Self { proxies, on_its_way, since })

@@ -71,7 +71,7 @@ impl Meter {
                 let count = committed.iter().fold(0.0, |sum, it| sum + it.1);
                 load.rates.insert(*chain, count / (now.time - before.time).as_secs_f64());
             }
-            load.latencies.add(&Latencies::of(&now.growth(before, REQUESTS, &["kind=\"pay\""])));
+            load.latencies.add(&now.latencies(before));
         }
         load
     }
@@ -92,6 +92,14 @@ impl Reading {
         let series =
             pairs.filter_map(|(name, value)| Some((name.to_owned(), value.parse::<f64>().ok()?)));
         Self { time: Instant::now(), series: series.filter(|it| it.1.is_finite()).collect() }
+    }
+
+    /// Of requests to pay, whether the router or the front-end has signed them.
+    fn latencies(&self, before: &Self) -> Latencies {
+        let of = |kind| Latencies::of(&self.growth(before, REQUESTS, &[kind]));
+        let mut all = of("kind=\"pay\"");
+        all.add(&of("kind=\"forward\""));
+        all
     }
 
     /// Of the series of a metric that have all these labels.
@@ -138,13 +146,13 @@ mod tests {
             let lines = ["0.002", "0.05", "+Inf"].into_iter().zip(counts);
             let line = |(le, count)| {
                 format!(
-                    "# x\n{REQUESTS}kind=\"pay\",le=\"{le}\"}} {count}\n{REQUESTS}kind=\"query\",le=\"{le}\"}} 9\n"
+                    "# x\n{REQUESTS}kind=\"forward\",le=\"{le}\"}} {count}\n{REQUESTS}kind=\"query\",le=\"{le}\"}} 9\n"
                 )
             };
             Reading::of(&lines.map(line).collect::<String>())
         };
         let (first, second) = (reading([0, 500, 500]), reading([90, 600, 600]));
-        let between = |before| Latencies::of(&second.growth(before, REQUESTS, &["kind=\"pay\""]));
+        let between = |before| second.latencies(before);
         assert_eq!(
             [0.5, 0.99].map(|share| between(&first).at_most_ms(share)),
             [Some(2.0), Some(50.0)]

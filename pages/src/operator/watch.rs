@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until, timeout};
-use tributary_client::{ChainId, Client, wall_clock};
+use tributary_client::{ChainId, Client, TimeMs, wall_clock};
 use tributary_service::Topology;
 
 use super::history::History;
@@ -72,6 +72,11 @@ impl Watch {
 
     pub fn obstacle(&self, from: ChainId, to: ChainId) -> Option<String> {
         self.known()?.obstacle(from, to)
+    }
+
+    /// When the oldest message that waits between two chains was first seen.
+    pub fn waiting_since(&self, from: ChainId, to: ChainId) -> Option<TimeMs> {
+        self.known()?.channels.iter().find(|it| (it.from, it.to) == (from, to))?.since
     }
 
     fn known(&self) -> Option<Arc<Sample>> {
