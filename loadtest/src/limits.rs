@@ -13,8 +13,9 @@ use crate::{files, units};
 pub const BATCH_PAYMENTS_MAX: usize = 8_192;
 /// Most requests under way. With `--rate`, further requests are sent late.
 pub const IN_FLIGHT_REQUESTS_MAX: usize = 16_384;
-/// Most payments under way with `--rate`. It bounds the generator's memory if the cluster stalls.
-pub const IN_FLIGHT_PAYMENTS_MAX: usize = 256 * BATCH_PAYMENTS_MAX;
+/// Most payments under way with `--rate`. It bounds the generator's memory if the cluster stalls or is
+/// overloaded. With more, the page faults of the generator slow a cluster on the same machine.
+pub const IN_FLIGHT_PAYMENTS_MAX: usize = 64 * BATCH_PAYMENTS_MAX;
 pub const RATE_MAX: u64 = 1_000_000_000;
 const DURATION_SECONDS_MAX: u64 = 30 * 24 * 3_600;
 /// Most accounts, merchants or ready-made payments. The generator keeps them in memory.
