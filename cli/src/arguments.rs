@@ -9,6 +9,7 @@ use clap_complete::Shell;
 use tributary_loadtest::Load;
 
 use crate::api::ApiCommand;
+use crate::backup::BackupCommand;
 use crate::certificates::CertificatesArguments;
 use crate::commands::manage::{AccountsCommand, MerchantsCommand};
 use crate::commands::merchant::MerchantArguments;
@@ -105,6 +106,9 @@ pub enum UserCommand {
     /// Drain a node before work on its machine, or resume it. --cluster is /etc/tributary by default.
     #[command(subcommand)]
     Node(NodeCommand),
+    /// Back up a whole cluster, or restore it. --cluster is /etc/tributary by default.
+    #[command(subcommand)]
+    Backup(BackupCommand),
     /// Issue a certificate for a merchant, auditor or front-end; or revoke one.
     #[command(alias = "certificate")]
     Certificates(CertificatesArguments),

@@ -6,6 +6,7 @@
 
 mod api;
 mod arguments;
+mod backup;
 mod certificates;
 mod cluster;
 mod commands;
@@ -103,6 +104,7 @@ async fn execute(
         UserCommand::Deploy(it) => deploy::run(cluster, it, format).await?,
         UserCommand::Status(it) => return status::run(&deploy::layout(cluster), &it, format).await,
         UserCommand::Node(it) => node::run(&deploy::layout(cluster), &it, format).await?,
+        UserCommand::Backup(it) => backup::run(deploy::layout(cluster), it, format).await?,
         UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,
         UserCommand::Api(ApiCommand::Keys { command }) => {
             api::keys(&root(), command, format).await?

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_host::NodeConfig;
@@ -213,13 +213,17 @@ impl<'a> Nodes<'a> {
     }
 }
 
-/// Finds the node's configuration where `cluster up` or `deploy join` puts it.
 fn data_of(layout: &Layout, node: &NodeEntry<Address>) -> Result<PathBuf> {
-    let NodeEntry { name, role, address, .. } = node;
-    let elsewhere = format!("{name} is not on this machine: run the command on that of {address}");
-    let files = [layout.config(name), layout.root().join(format!("{role}.toml"))];
-    let file = files.iter().find(|file| file.is_file()).context(elsewhere.clone())?;
+    let NodeEntry { name, address, .. } = node;
+    let elsewhere =
+        || format!("{name} is not on this machine: run the command on that of {address}");
+    Ok(local_config(layout, node)?.with_context(elsewhere)?.data_dir)
+}
+
+/// The node's configuration, if it is where `cluster up` or `deploy join` puts it.
+pub fn local_config(layout: &Layout, node: &NodeEntry<Address>) -> Result<Option<NodeConfig>> {
+    let files = [layout.config(&node.name), layout.root().join(format!("{}.toml", node.role))];
+    let Some(file) = files.iter().find(|file| file.is_file()) else { return Ok(None) };
     let config: NodeConfig = load_from(file, std::env::vars(), &[])?;
-    ensure!(config.name == *name, elsewhere);
-    Ok(config.data_dir)
+    Ok((config.name == node.name).then_some(config))
 }

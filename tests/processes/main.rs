@@ -13,6 +13,7 @@ mod held;
 mod holder;
 mod kept;
 
+mod backup;
 mod bad_input;
 mod certificates;
 mod chaos;

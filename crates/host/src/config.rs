@@ -20,6 +20,10 @@
 //! validator = 0                    # index in the genesis' validator list
 //! key = "../keys/chain-1-validator-0.seed" # 64 hexadecimal digits, mode 0600
 //!
+//! [old_blocks]                     # optional; see `deploy/SIZING.md`
+//! directory = "/mnt/cheap/tributary"
+//! after_days = 90
+//!
 //! [limits]                         # optional, like each of its keys; see [`Limits`]
 //! chain_inputs_max = 4096
 //! ```
@@ -36,6 +40,8 @@ use tributary_service::settings::{Settings, SettingsError, resolve};
 use tributary_service::tls::TlsPaths;
 use tributary_transport::limits::FRAME_BYTES_MAX;
 use tributary_types::ChainId;
+
+pub use crate::archive::old_blocks::OldBlocks;
 
 /// The whole file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,6 +72,8 @@ pub struct NodeConfig {
     pub tls: TlsPaths,
     #[serde(rename = "replica")]
     pub replicas: Vec<ReplicaConfig>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub old_blocks: Option<OldBlocks>,
     #[serde(default)]
     pub limits: Limits,
 }
@@ -175,6 +183,7 @@ impl Settings for NodeConfig {
         self.birth.iter_mut().for_each(|birth| resolve(base, birth));
         resolve(base, &mut self.topology);
         resolve(base, &mut self.data_dir);
+        self.old_blocks.iter_mut().for_each(|it| resolve(base, &mut it.directory));
         self.tls.resolve_paths(base);
         for replica in &mut self.replicas {
             resolve(base, &mut replica.key);

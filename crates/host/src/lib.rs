@@ -12,6 +12,7 @@
 //! - Reads never go back in time.
 //! - A peer that misbehaves harms no other peer.
 
+pub mod backup;
 pub mod checked;
 pub mod cluster;
 pub mod config;

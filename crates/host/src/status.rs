@@ -1,6 +1,5 @@
 //! A node's part of `/status`.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use tokio::sync::watch;
@@ -8,6 +7,7 @@ use tributary_service::data_dir;
 use tributary_service::status::{Disk, NodeStatus, ProcessStatus};
 use tributary_transport::Endpoint;
 
+use crate::config::NodeConfig;
 use crate::drain::Drain;
 use crate::readiness::NodeReadiness;
 use crate::topology_follower::PeerNodes;
@@ -16,13 +16,14 @@ pub struct StatusSources {
     pub readiness: NodeReadiness,
     pub endpoint: Endpoint,
     pub peers: watch::Receiver<PeerNodes>,
-    pub data_dir: PathBuf,
+    pub config: NodeConfig,
     pub drain: Arc<Drain>,
 }
 
 impl StatusSources {
     pub fn complete(&self, status: &mut ProcessStatus) {
-        let disks = data_dir::disks(&self.data_dir).into_iter();
+        let cheap = self.config.old_blocks.iter().map(|it| ("old_blocks", it.directory.clone()));
+        let disks = data_dir::disks(&self.config.data_dir).into_iter().chain(cheap);
         let disks = disks.filter_map(|(name, path)| Some((name.to_owned(), Disk::measure(&path)?)));
         let disks = disks.collect();
         let peers = self.peers.borrow();

@@ -36,6 +36,8 @@ pub struct Storage {
     pub checkpoints: Box<dyn CheckpointStore>,
     /// For the archive's thread and all readers.
     pub blocks: Arc<dyn BlockStore>,
+    /// For the thread that moves old blocks.
+    pub database: Database,
     data_dir: PathBuf,
 }
 
@@ -55,6 +57,7 @@ impl Storage {
             log: Arc::new(SharedLog::new(Box::new(log))),
             checkpoints: Box::new(database.checkpoints()),
             blocks: Arc::new(database.blocks()),
+            database,
             data_dir: data_dir.to_owned(),
         })
     }

@@ -8,6 +8,7 @@
 //! | `archive` | writes of blocks and certificates | until the last chain thread ends |
 //! | `checkpoints` | checkpoints | until the archive's thread ends |
 //! | `maintenance` | purging of log files | until the stores have ended |
+//! | `old-blocks` | moving them to another disk, if the configuration names one | until stop |
 //! | `signatures-N` | the cache of verified signatures, together | until the process ends |
 //! | runtime workers | connections, admission, long polls, one backfill per chain | until the last reply is sent |
 //! | runtime's blocking threads | reads of the archive, writes of fetched blocks, HTTP pages | until the last reply is sent |
@@ -131,6 +132,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         endpoint: Some(endpoint),
         runtime: Some(runtime),
     };
+    start_old_blocks(&mut host, &supervisor, &checked, &storage)?;
     start_stores(&mut host, &supervisor, storage, (log_jobs, archive_jobs), space_wanted)?;
     start_chains(&mut host, &supervisor, replicas, wired)?;
     Ok(host)
@@ -176,7 +178,7 @@ fn with_status(
         endpoint: endpoint.clone(),
         peers: follower.peers(),
         drain: Arc::clone(drain),
-        data_dir: checked.config.data_dir.clone(),
+        config: checked.config.clone(),
     };
     let observer = observer.named(&checked.node.role.to_string(), &checked.node.name);
     observer.with_details(move |status| sources.complete(status))
@@ -336,6 +338,21 @@ fn start_backfills(
         });
         supervisor.task(&format!("backfill-{}", wired.handle.chain), backfill.run());
     }
+}
+
+fn start_old_blocks(
+    host: &mut Host,
+    supervisor: &Supervisor,
+    checked: &Checked,
+    storage: &Storage,
+) -> Result<(), StartError> {
+    if let Some(settings) = checked.config.old_blocks.clone() {
+        let (name, database) = (checked.node.name.clone(), storage.database.clone());
+        let stop = Arc::clone(&host.stop);
+        let run = move || settings.run(&name, &database, &stop);
+        host.stores.push(supervisor.thread("old-blocks", run)?);
+    }
+    Ok(())
 }
 
 /// Starts the threads that write the data.

@@ -45,7 +45,7 @@ pub struct Usage {
 #[serde(default)]
 pub struct NodeStatus {
     pub drained: bool,
-    /// By the directory: `data`, `log`.
+    /// By the directory: `data`, `log`, `old_blocks`.
     pub disks: BTreeMap<String, Disk>,
     /// How far its clock is ahead of the median of the validators' clocks.
     pub clock_offset_ms: Option<i64>,

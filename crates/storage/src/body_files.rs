@@ -85,6 +85,18 @@ impl BodyFiles {
         Ok(numbers_in(&self.directory)?.into_iter().map(ChainId::new).collect())
     }
 
+    /// The files that are synced and never written again, each with its chain and number.
+    pub(crate) fn finished(&self) -> Result<Vec<(ChainId, u64, PathBuf)>, StorageFault> {
+        let mut finished = Vec::new();
+        for chain in self.chains()? {
+            let next = self.lock().get(&chain).map_or(0, |files| files.synced_bodies.next);
+            let numbers = numbers_in(&self.of_chain(chain))?.into_iter().filter(|it| *it < next);
+            finished.extend(numbers.map(|sequence| (chain, sequence, self.path(chain, sequence))));
+        }
+        finished.sort();
+        Ok(finished)
+    }
+
     /// Continues from the last checkpoints. Removes the files that were not synced before them; the
     /// database must not refer to those files any more.
     pub(crate) fn resume(&self, synced_bodies: SyncedBodiesByChain) -> Result<(), StorageFault> {

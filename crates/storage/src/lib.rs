@@ -36,6 +36,7 @@ mod fault;
 mod keys;
 pub mod memory;
 mod new_file;
+mod old_bodies;
 mod page_files;
 mod page_table;
 mod search;

@@ -53,7 +53,7 @@ pub enum NodeRequestOf<B> {
     },
     /// From every role: reads.
     Query { chain: ChainId, query: Query },
-    /// From nodes: asks for archived blocks, from `from` down to `to`. Any replica answers, with as
+    /// From nodes and auditors: asks for archived blocks, from `from` down to `to`. Any replica answers, with as
     /// many as it has without a gap and as fit into [`BLOCKS_REPLY_BYTES_MAX`]. The caller must
     /// verify them.
     Blocks {

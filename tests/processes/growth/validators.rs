@@ -55,6 +55,12 @@ async fn old_payments_are_proved_and_refunded_when_all_first_validators_are_gone
     cluster.says("rules upgrade", 0, &[]);
     cluster.says("merchants --settled", 0, &["10.00 GBP"]);
     cluster.says("books", 0, &["4 chains balance"]);
+
+    let vault = crate::backup::Vault::new(&cluster);
+    let id = vault.create(&cluster);
+    let restored = vault.restore_elsewhere(cluster, &id);
+    restored.says("pay ann shop 1.00", 0, &["committed"]);
+    restored.says("merchants --settled", 0, &["11.00 GBP"]);
 }
 
 #[test]

@@ -19,6 +19,7 @@ pub mod gaps;
 pub mod history;
 pub mod id_times;
 pub mod missing;
+pub mod old_blocks;
 pub mod search;
 pub mod verify;
 pub mod views;

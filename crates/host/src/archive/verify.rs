@@ -8,7 +8,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use thiserror::Error;
-use tributary_chain::{Body, CertificateError, Header, ValidatorSet};
+use tributary_chain::{Body, Certificate, CertificateError, Header, ValidatorSet};
 use tributary_ledger::outcome::receipts_root;
 use tributary_replica::store::{StorageFault, StoredBlock};
 use tributary_types::{BlockHeight, ChainId, Hash};
@@ -102,6 +102,16 @@ impl ChainRules {
         Ok(())
     }
 
+    /// # Errors
+    /// [`CertificateError`] unless a quorum of one of the chain's sets has signed the header.
+    pub fn check_certificate(
+        &self,
+        header: &Header,
+        certificate: &Certificate,
+    ) -> Result<(), CertificateError> {
+        certificate.verify(&self.cluster, header, &self.validators.of(header)?)
+    }
+
     fn check_one(&self, served: &ArchivedBlock, expected: Hash) -> Result<(), ForgedBlock> {
         let header = &served.header;
         let (height, found) = (header.height, self.hash(header));
@@ -119,8 +129,7 @@ impl ChainRules {
             return Err(ForgedBlock::Outcomes { height, expected, found });
         }
         match &served.certificate {
-            Some(certificate) => (self.validators.of(header))
-                .and_then(|set| certificate.verify(&self.cluster, header, &set))
+            Some(certificate) => (self.check_certificate(header, certificate))
                 .map_err(|error| ForgedBlock::Certificate { height, error }),
             None => Ok(()),
         }
@@ -143,7 +152,6 @@ pub(crate) mod samples {
 
     use super::*;
     use crate::archive::block::samples::{committed, stored_block};
-    use tributary_chain::Certificate;
     use tributary_chain::certificate::Vote;
     use tributary_types::codec::decode_exact;
     use tributary_types::{OutcomeCode as Code, PaymentId, SigningKey, TimeMs};

@@ -6,7 +6,7 @@
 //! | deliver, outgoing | relay |
 //! | query | router, relay, node, auditor; [`Reader`] limits the answer |
 //! | merchant's query | router, for its own institution's merchants |
-//! | blocks | node; from rules 6 only one that hosts the chain |
+//! | blocks | auditor; node, from rules 6 only one that hosts the chain |
 //! | cluster, generation | node |
 //! | peer frame | node, as the validator that the topology places there |
 
@@ -32,10 +32,8 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
             NodeRequest::Query { .. } | NodeRequest::QueryOfChains { merchant: None, .. },
             Role::Router(_) | Role::Relay | Role::Node | Role::Auditor,
         )
-        | (
-            NodeRequest::Blocks { .. } | NodeRequest::Cluster | NodeRequest::Generation(_),
-            Role::Node,
-        ) => Ok(()),
+        | (NodeRequest::Blocks { .. }, Role::Node | Role::Auditor)
+        | (NodeRequest::Cluster | NodeRequest::Generation(_), Role::Node) => Ok(()),
         (
             NodeRequest::MerchantQuery { merchant, .. }
             | NodeRequest::QueryOfChains { merchant: Some(merchant), .. },
@@ -117,7 +115,7 @@ mod tests {
         for (role, expected) in [
             (router(7), [true, false, false, true, false]),
             (router(8), [false, false, false, true, false]),
-            (Role::Auditor, [false, false, false, true, false]),
+            (Role::Auditor, [false, false, false, true, true]),
             (Role::Relay, [false, true, true, true, false]),
             (Role::Node, [false, false, false, true, true]),
             (Role::Institution(institution), [false, false, false, false, false]),

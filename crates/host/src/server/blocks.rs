@@ -1,4 +1,4 @@
-//! Serves archived blocks to nodes whose replicas lack them.
+//! Serves archived blocks to nodes whose replicas lack them, and for backups.
 
 use tributary_replica::store::StoredBlock;
 use tributary_types::BlockHeight;

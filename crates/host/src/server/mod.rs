@@ -151,6 +151,7 @@ impl Server {
             NodeRequest::Blocks { chain, from, to } => {
                 let (chain, reads) = (self.chain(chain)?, &self.queries.archive);
                 if chain.published.get().is_some_and(|it| it.restricts_reads)
+                    && caller.role != Role::Auditor
                     && !access::hosts(&self.topology.borrow(), caller, chain.chain)
                 {
                     return Err(query::denied(

@@ -128,6 +128,7 @@ impl Cluster {
         };
         NodeConfig {
             birth: None,
+            old_blocks: None,
             name: entry.name.clone(),
             genesis: path("genesis.json"),
             topology: path("topology.toml"),

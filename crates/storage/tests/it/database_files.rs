@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
 
 use tributary_ledger::Page;
 use tributary_replica::store::{
@@ -50,6 +51,34 @@ fn read_all(directory: &Path) -> Result<Everything, StorageFault> {
     let certified = blocks.last_certificate(chain(1))?;
     let certified = certified.map(|(header, _)| header.height.get());
     Ok((database.checkpoints().load(chain(1))?, bodies, certified))
+}
+
+#[test]
+fn old_blocks_move_to_another_directory_and_are_still_found() {
+    let (directory, cheap) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    filled(directory.path());
+    let (expected, finished) = (read_all(directory.path()).unwrap(), body_files(directory.path()));
+    let database = Database::open(directory.path(), DatabaseLimits::default()).unwrap();
+    let unfinished = block(1, BLOCKS + 1, 20_000);
+    database.blocks().put_blocks(std::slice::from_ref(&unfinished)).unwrap();
+    let (now, hour) = (SystemTime::now(), Duration::from_secs(3_600));
+    let moved =
+        |to: &Path, before, go_on: bool| database.move_old_bodies(to, before, &mut || go_on);
+
+    assert_eq!(moved(cheap.path(), now - hour, true).unwrap(), 0, "they are too young");
+    assert_eq!(moved(cheap.path(), now + hour, false).unwrap(), 0, "it was interrupted");
+    assert!(moved(&finished[0], now + hour, true).is_err(), "that is no directory");
+    assert!(!finished[0].is_symlink());
+    let bytes = finished[0].metadata().unwrap().len();
+    assert_eq!(moved(cheap.path(), now + hour, true).unwrap(), bytes);
+    assert_eq!(moved(cheap.path(), now + hour, true).unwrap(), 0, "each moves once");
+    assert_eq!(files(cheap.path()), [finished[0].read_link().unwrap()]);
+    assert_eq!(database.blocks().block(chain(1), height(BLOCKS + 1)).unwrap(), Some(unfinished));
+    drop(database);
+    assert_eq!(read_all(directory.path()).unwrap(), expected);
+    // A node fetches such blocks from its peers.
+    drop(cheap);
+    assert!(matches!(read_all(directory.path()), Err(StorageFault::Corrupt { .. })));
 }
 
 #[test]

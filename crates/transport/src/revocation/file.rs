@@ -50,7 +50,7 @@ impl RevocationFile {
             self.revocations.wait_for(|state| state.saved != Some(state.entries.len())).await;
             let list = RevocationList(self.revocations.read(|state| state.entries.clone()));
             let (path, count) = (self.path.clone(), list.0.len());
-            let saved = spawn_blocking(move || save(&path, &list.to_bytes())).await;
+            let saved = spawn_blocking(move || save(&path, &encode(&list))).await;
             match saved.unwrap_or_else(|error| Err(error.into())) {
                 Ok(()) => {
                     tracing::info!(count, "revoked certificates are saved");
@@ -65,6 +65,19 @@ impl RevocationFile {
     }
 }
 
+impl Revocations {
+    /// What a [`RevocationFile`] with these revocations contains.
+    #[must_use]
+    pub fn to_file(&self) -> Vec<u8> {
+        encode(&RevocationList(self.read(|state| state.entries.clone())))
+    }
+}
+
+fn encode(list: &RevocationList) -> Vec<u8> {
+    let list = list.to_bytes();
+    [blake3::hash(&list).as_bytes(), &list[..]].concat()
+}
+
 fn decode(bytes: &[u8]) -> Result<RevocationList, String> {
     match bytes.split_first_chunk::<{ blake3::OUT_LEN }>() {
         Some((checksum, list)) if blake3::hash(list) == *checksum => {
@@ -74,11 +87,10 @@ fn decode(bytes: &[u8]) -> Result<RevocationList, String> {
     }
 }
 
-fn save(path: &Path, list: &[u8]) -> io::Result<()> {
+fn save(path: &Path, content: &[u8]) -> io::Result<()> {
     let draft = path.with_extension("new");
     let mut file = File::create(&draft)?;
-    file.write_all(blake3::hash(list).as_bytes())?;
-    file.write_all(list)?;
+    file.write_all(content)?;
     file.sync_all()?;
     fs::rename(&draft, path)?;
     File::open(path.with_file_name("."))?.sync_all()

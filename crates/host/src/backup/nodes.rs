@@ -1,0 +1,179 @@
+//! Asks a chain's nodes in turn, until one gives an answer that holds.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep, timeout};
+use tributary_chain::succession::Succession;
+use tributary_ledger::{Genesis, ShapeProof};
+use tributary_service::Topology;
+use tributary_transport::{Endpoint, NodeLinks, PeerLink};
+use tributary_types::{BlockHeight, ChainId, Hash};
+use tributary_wire::node::{ArchivedBlock, NodeError, NodeReply, NodeRequest};
+use tributary_wire::query::{Answer, AnswerValue, Query};
+
+use super::{BackupError, Tip};
+use crate::archive::verify::{ChainRules, ValidatorSets};
+
+/// Longer than a node waits for a certificate.
+const ANSWER_WAIT: Duration = Duration::from_secs(8);
+/// Enough for an election, and for a node that hangs.
+const ASK_LIMIT: Duration = Duration::from_secs(20);
+const ROUND_PAUSE: Duration = Duration::from_millis(100);
+const WRONG_KIND: &str = "its reply is of another kind";
+
+pub struct Nodes<'a> {
+    topology: &'a Topology,
+    links: NodeLinks,
+    /// The place of the node that answered last, for queries and for blocks.
+    turns: BTreeMap<(ChainId, bool), usize>,
+}
+
+/// A chain as its leader sees it.
+pub struct Head {
+    /// Every payment that was acknowledged before the question is at or below it.
+    pub height: BlockHeight,
+    pub rules: ChainRules,
+    successions: Vec<Succession>,
+}
+
+impl<'a> Nodes<'a> {
+    pub fn new(topology: &'a Topology, endpoint: Endpoint) -> Self {
+        Self { topology, links: NodeLinks::new(endpoint), turns: BTreeMap::new() }
+    }
+
+    pub async fn head(&mut self, genesis: &Genesis, chain: ChainId) -> Result<Head, BackupError> {
+        let accept = |answer: Answer| {
+            let AnswerValue::Validators(view) = answer.value else { return Err(WRONG_KIND.into()) };
+            let successions = view.validators.successions;
+            let rules = rules(genesis, chain, &successions)?;
+            Ok(Head { height: answer.height, rules, successions })
+        };
+        self.query(chain, Query::Validators, accept).await
+    }
+
+    /// `None` while the rules know no added chains. The caller verifies it.
+    pub async fn shape(&mut self, genesis: &Genesis) -> Result<Option<ShapeProof>, BackupError> {
+        let accept = |answer: Answer| match answer.value {
+            AnswerValue::ShapeProof(proof) => Ok(proof.map(|proof| *proof)),
+            _ => Err(WRONG_KIND.into()),
+        };
+        let mut proof = self.query(genesis.hf_chain(), Query::ProveShape, accept).await?;
+        if let Some(proof) = &mut proof {
+            let head = self.head(genesis, genesis.hf_chain()).await?;
+            proof.routes.certificate.successions = head.successions;
+        }
+        Ok(proof)
+    }
+
+    /// A signed header at this height or soon after. The caller verifies it.
+    pub async fn tip(&mut self, chain: ChainId, height: BlockHeight) -> Result<Tip, BackupError> {
+        let accept = |answer: Answer| match answer.value {
+            AnswerValue::BlockProof(Some(proof))
+                if proof.signed().chain == chain && proof.signed().height >= height =>
+            {
+                Ok(Tip { header: proof.signed().clone(), certificate: proof.certificate })
+            }
+            _ => Err(format!("it has no proof of block {height}")),
+        };
+        self.query(chain, Query::ProveBlock(height), accept).await
+    }
+
+    /// At least one block, descending from the one with the hash `top`.
+    pub async fn blocks(
+        &mut self,
+        rules: &ChainRules,
+        (from, top): (BlockHeight, Hash),
+        to: BlockHeight,
+    ) -> Result<Vec<ArchivedBlock>, BackupError> {
+        let accept = |reply| match reply {
+            NodeReply::Blocks(blocks) if !blocks.is_empty() => {
+                let checked = rules.check(&blocks, top, from.get() - to.get() + 1);
+                checked.map(|()| blocks).map_err(|forged| forged.to_string())
+            }
+            _ => Err(format!("it lacks block {from}")),
+        };
+        // They begin at a follower: the leader's disk and processor are busier.
+        let leader = self.turns.get(&(rules.chain, false)).copied().unwrap_or_default();
+        self.turns.entry((rules.chain, true)).or_insert(leader + 1);
+        self.ask(rules.chain, &NodeRequest::Blocks { chain: rules.chain, from, to }, accept).await
+    }
+
+    async fn query<T>(
+        &mut self,
+        chain: ChainId,
+        query: Query,
+        accept: impl Fn(Answer) -> Result<T, String>,
+    ) -> Result<T, BackupError> {
+        let accept = |reply| match reply {
+            NodeReply::Answer(answer) => accept(*answer),
+            _ => Err(WRONG_KIND.into()),
+        };
+        self.ask(chain, &NodeRequest::Query { chain, query }, accept).await
+    }
+
+    async fn ask<T>(
+        &mut self,
+        chain: ChainId,
+        request: &NodeRequest,
+        accept: impl Fn(NodeReply) -> Result<T, String>,
+    ) -> Result<T, BackupError> {
+        let (nodes, deadline) = (self.topology.nodes_of(chain), Instant::now() + ASK_LIMIT);
+        let unavailable = |reason| Err(BackupError::Unavailable { chain, reason });
+        if nodes.is_empty() {
+            return unavailable("topology.toml has no node of it: get the newest file".into());
+        }
+        let is_for_blocks = matches!(request, NodeRequest::Blocks { .. });
+        let turn = self.turns.entry((chain, is_for_blocks)).or_default();
+        loop {
+            let mut reasons = Vec::new();
+            for _ in 0..nodes.len() {
+                let (_, node) = nodes[*turn % nodes.len()];
+                match ask_one(&self.links.to(&node.name, node.address), request)
+                    .await
+                    .and_then(&accept)
+                {
+                    Ok(found) => return Ok(found),
+                    Err(reason) => reasons.push(format!("{}: {reason}", node.name)),
+                }
+                *turn += 1;
+            }
+            if Instant::now() >= deadline {
+                return unavailable(reasons.join("; "));
+            }
+            sleep(ROUND_PAUSE).await;
+        }
+    }
+}
+
+async fn ask_one(link: &PeerLink, request: &NodeRequest) -> Result<NodeReply, String> {
+    let too_old = || "its program is too old for backups".to_owned();
+    let unreachable =
+        |error: tributary_transport::RequestError| link.revoked().unwrap_or(error.to_string());
+    if link.is_of_first_release().await.map_err(unreachable)? {
+        return Err(too_old());
+    }
+    let reply = timeout(ANSWER_WAIT, link.request(tributary_wire::encode(request))).await;
+    let reply = reply.map_err(|_| "no answer in time")?.map_err(unreachable)?;
+    match tributary_wire::decode(&reply).map_err(|error| error.to_string())? {
+        NodeReply::Error(NodeError::Forbidden(_)) => Err(too_old()),
+        NodeReply::Error(error) => Err(error.to_string()),
+        reply => Ok(reply),
+    }
+}
+
+/// The chain's first validators, and the later ones that these have signed.
+pub fn rules(
+    genesis: &Genesis,
+    chain: ChainId,
+    successions: &[Succession],
+) -> Result<ChainRules, String> {
+    let (cluster, first) = (genesis.hash(), genesis.validator_set(chain).ok_or("no such chain")?);
+    let sets: Vec<_> = [&first].into_iter().chain(successions.iter().map(|it| &it.next)).collect();
+    for (succession, before) in successions.iter().zip(&sets) {
+        succession.verify(&cluster, chain, before).map_err(|error| error.to_string())?;
+    }
+    let validators = ValidatorSets::default();
+    validators.update(sets.into_iter().rev());
+    Ok(ChainRules { chain, cluster, validators })
+}
