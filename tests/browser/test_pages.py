@@ -24,6 +24,8 @@ FIRST_VIEW_BYTES_MAX = 100_000
 POLICY = "content-security-policy"
 ODD_NAME = '<b>"x"&=1'
 DISPLAY_NAME = "Zoë <i>Müller</i> " + "of the long name " * 9 + "Ltd"
+# The first public key of RFC 8032.
+ABSENT_VALIDATOR = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a"
 demo: Demo
 
 
@@ -251,6 +253,10 @@ class CTheExplorer(unittest.TestCase):
             block = page.get_by_role("heading", level=1).inner_text()
             expect(rows(page, "Payments").filter(has_text="needle")).to_have_count(1)
             self.assertIn("verified", verify(page))
+            proof = demo.folder / "proof.json"
+            proof.write_text(re.sub(r'"time": \d+', '"time": 1', proof.read_text(), count=1))
+            with self.assertRaisesRegex(AssertionError, "does not hold"):
+                demo.run("verify", "proof.json")
             block_hash = page.locator(".facts code").inner_text()
             for text, name in [
                 (block_hash, block),
@@ -329,6 +335,12 @@ def load_ms(page: Page) -> float:
     return float(statistics.median(times))
 
 
+def expect_health(page: Page) -> None:
+    """This machine's disk may be nearly full, and the page then says so."""
+    expect(rows(page, "Chains")).to_contain_text(["commits"] * 4)
+    expect(rows(page, "Problems").filter(has_not_text="The disk of")).to_have_count(0)
+
+
 class DTheOperator(unittest.TestCase):
     def test_1_a_pending_payment_says_why(self) -> None:
         with demo.visit(demo.key("operator"), "/app/merchants/kiosk") as page:
@@ -353,7 +365,7 @@ class DTheOperator(unittest.TestCase):
 
     def test_2_the_console_follows_a_killed_leader(self) -> None:
         with demo.visit(demo.key("operator")) as page:
-            expect(page.locator("#health")).to_have_text("all well")
+            expect_health(page)
             expect(page.locator(".load")).to_have_text(re.compile(r"[1-9].*second.*≤ \d"))
             chain = rows(page, "Chains").first
             leader = chain.locator("td").nth(3).inner_text()
@@ -364,7 +376,7 @@ class DTheOperator(unittest.TestCase):
                 expect(chain).to_have_text(re.compile(f"degraded(?!{leader})shard.*2 of 3"))
                 self.assertIn(f"{leader} does not answer", demo.run("top"))
                 look_at(page, "leader-down")
-            expect(page.locator("#health")).to_have_text("all well")
+            expect_health(page)
             page.get_by_role("link", name="History").click()
             expect(page.get_by_text(f"{leader} does not answer").first).to_be_visible()
 
@@ -400,3 +412,17 @@ class DTheOperator(unittest.TestCase):
             self.assertEqual(demo.json("operations"), [])
             page.goto("/app/chains/5/blocks/1")
             self.assertIn("quorum of chain 5", verify(page))
+
+    def test_5_a_join_and_a_change_of_validators_can_be_aborted(self) -> None:
+        with demo.visit(demo.key("operator")) as page:
+            for order, name in [
+                (["chain", "add", "--validators"], "Chain 6 joins"),
+                (["validator", "add", "--chain", "2", "--key"], "Chain 2 changes validators"),
+            ]:
+                demo.run(*order, ABSENT_VALIDATOR, "--no-wait")
+                expect(rows(page, "Under way")).to_contain_text([name])
+                page.get_by_role("link", name="Abort").click()
+                page.get_by_role("button", name="Abort it").click()
+                expect(page.get_by_role("heading", name="Chains", exact=True)).to_be_visible()
+                expect(rows(page, "Under way")).to_have_count(0)
+                self.assertEqual(demo.json("operations"), [])
