@@ -2,6 +2,7 @@
 //! Old blocks move to another disk.
 
 use std::fs;
+use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -13,8 +14,7 @@ use crate::commands::with_accounts;
 use crate::data::sample_rows;
 use crate::holder::Holder;
 
-/// Half of the payments cross between chains, so each backup finds money on its way.
-const LOAD: &str = "loadtest --duration 2 --rate 500 --accounts 50 --merchants 3 --cross-chain-percent 50 --lag-probes 0";
+const LOAD: &str = "loadtest --accounts 50 --merchants 3 --cross-chain-percent 50 --lag-probes 0";
 
 /// A backup's directory, with its key and its auditor.
 pub struct Vault {
@@ -82,18 +82,7 @@ fn a_lost_cluster_comes_back_with_all_that_it_had_acknowledged_before_its_backup
     let first_file = vault.path("backup/chain-1/0/1");
     let first_content = fs::read(&first_file).expect("read");
 
-    let mut load = cluster.spawn(&LOAD.split(' ').collect::<Vec<_>>());
-    let mut copies = Vec::new();
-    while load.try_wait().expect("a child").is_none() {
-        vault.create(&cluster);
-        copies.push(format!("copy-{}", copies.len()));
-        copy(&vault.path("backup"), &vault.path(&copies[copies.len() - 1]));
-    }
-    let output = load.wait_with_output().expect("it has ended");
-    assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
-    for copy in copies.iter().step_by(copies.len().div_ceil(4)) {
-        cluster.says(&vault.line("verify", copy), 0, &["its books balance"]);
-    }
+    back_up_while_money_crosses(&cluster, &vault);
     let last = cluster.id_of("pay c1 m1 2.00");
     let id = vault.create(&cluster);
     assert_eq!(fs::read(&first_file).expect("read"), first_content, "it is written once");
@@ -145,6 +134,27 @@ fn blocks_on_a_cheaper_disk_still_prove_their_payments() {
     let proof = format!("{}/proof.json", cluster.dir());
     cluster.says(&format!("payment {id} --proof {proof}"), 0, &["committed"]);
     cluster.says(&format!("verify {proof}"), 0, &["committed"]);
+}
+
+/// The auditor does not reach the first node, and waits a second for it on each chain. So it finds
+/// chain 2 with money that chain 1 has sent after it was asked.
+fn back_up_while_money_crosses(cluster: &Cluster, vault: &Vault) {
+    // It must reach the leaders.
+    cluster.says("node drain shard-1", 0, &[]);
+    let file = vault.path("auditor/topology.toml");
+    let right = fs::read_to_string(&file).expect("read");
+    let first = Topology::load(&file).expect("read").nodes[0].address;
+    let silent = UdpSocket::bind("127.0.0.1:0").expect("a port");
+    let wrong = format!("\"{}\"", silent.local_addr().expect("an address"));
+    fs::write(&file, right.replace(&format!("\"{first}\""), &wrong)).expect("written");
+    cluster.says(&format!("{LOAD} --setup only"), 0, &[]);
+    let line = format!("{LOAD} --setup done --duration 3 --rate 200");
+    let load = cluster.spawn(&line.split(' ').collect::<Vec<_>>());
+    vault.create(cluster);
+    let output = load.wait_with_output().expect("it ends");
+    assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
+    cluster.says(&vault.line("verify", "backup"), 0, &["its books balance"]);
+    fs::write(file, right).expect("written");
 }
 
 fn check_refusals(cluster: &Cluster, vault: &Vault) {
