@@ -7,6 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use dashmap::DashMap;
 use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
+use tokio::task::block_in_place;
 use tributary_client::{
     AccountClass, AccountId, AccountName, AssetId, Balance, BlockProof, ChainId, Client, Money,
 };
@@ -87,7 +88,8 @@ impl Names {
             let changed = [&self.customers_file, &display_file]
                 .map(|it| it.as_ref()?.metadata().ok()?.modified().ok());
             let known = stored.take().filter(|it| it.changed == changed);
-            let known = known.unwrap_or_else(|| self.read(changed));
+            // A million names take seconds. Meanwhile another thread serves the API.
+            let known = known.unwrap_or_else(|| block_in_place(|| self.read(changed)));
             *stored = Some(Stored { checked: Instant::now(), ..known });
         }
         MutexGuard::map(stored, |it| it.as_mut().expect("it was just read"))
@@ -95,10 +97,11 @@ impl Names {
 
     fn read(&self, changed: [Option<SystemTime>; 2]) -> Stored {
         let file = self.customers_file.clone();
-        let labels = Labels::new(
+        let mut labels = Labels::new(
             self.client.clone(),
             Box::new(move || read_or_warn(&file, read_customer_names)),
         );
+        labels.read_customers();
         let display = read_or_warn(&self.display_directory, display_names::read);
         Stored { labels, display, changed, checked: Instant::now() }
     }

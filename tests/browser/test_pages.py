@@ -26,6 +26,7 @@ ODD_NAME = '<b>"x"&=1'
 DISPLAY_NAME = "Zoë <i>Müller</i> " + "of the long name " * 9 + "Ltd"
 # The first public key of RFC 8032.
 ABSENT_VALIDATOR = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a"
+BUY = {"payer": "guest-1", "payee": "cinema"}
 demo: Demo
 
 
@@ -39,6 +40,12 @@ def setUpModule() -> None:
 
 def pay(reference: str, amount: str = "1.00", shop: str = "kiosk", payer: str = "guest-1") -> str:
     return str(demo.json("pay", payer, shop, amount, f"--reference={reference}")["id"])
+
+
+def on_another_chain(customer: str) -> str:
+    guests = (f"guest-{number}" for number in range(1, 61))
+    own = demo.json("account", customer)["chain"]
+    return next(it for it in guests if demo.json("account", it)["chain"] != own)
 
 
 def merchant_key(name: str) -> str:
@@ -277,6 +284,22 @@ class CTheExplorer(unittest.TestCase):
             link.click()
             expect(rows(page, "Merchants").filter(has_text="cinema")).to_have_count(1)
 
+    def test_each_outcome_is_told_in_words(self) -> None:
+        gbp, key = {"currency": "GBP"}, demo.key("operator")
+        transfer = {"kind": "transfer", "payer": "guest-1", "payee": on_another_chain("guest-1")}
+        with demo.visit(key) as page:
+            for path, body, words, stages in [
+                ("payments", {**transfer, "amount": "5"}, "Paid", "(Committed.*){2}"),
+                ("payments", {**BUY, "amount": "9" * 12}, "Refused.*No money", "Insufficient"),
+                ("holds", {**BUY, "amount": "5", "seconds": 60}, "Held.*capture", "Held in block"),
+            ]:
+                headers = {"authorization": f"Bearer {key}", "idempotency-key": words}
+                made = page.request.post(f"/v1/{path}", data=body | gbp, headers=headers).json()
+                page.goto(f"/app/payments/{made['id']}")
+                expect(page.locator("#outcome")).to_have_text(re.compile(words))
+                expect(page.locator(".timeline")).to_have_text(re.compile(stages))
+                self.assertIn("verified", verify(page))
+
     def test_every_page_is_accessible_and_small(self) -> None:
         with demo.browser.new_context() as context:
             page = context.new_page()
@@ -348,9 +371,7 @@ class DTheOperator(unittest.TestCase):
                 late = pay("late", "2.00")
                 expect(page.locator("#on-its-way")).to_contain_text("+2.00 GBP on its way")
                 # Its own chain has none of the merchant's money.
-                payers = (f"guest-{number}" for number in range(1, 61))
-                own = demo.json("account", "guest-1")["chain"]
-                other = next(it for it in payers if demo.json("account", it)["chain"] != own)
+                other = on_another_chain("guest-1")
                 payout = demo.json("pay", "kiosk", other, "1.00", "--timeout=3s")["id"]
                 expect(page.get_by_label("Alerts")).to_contain_text(
                     "1.00 GBP in refunds and payouts"

@@ -94,12 +94,17 @@ impl Labels {
         self.institutions.as_deref().and_then(name).unwrap_or_else(|| id.to_string())
     }
 
-    fn customer(&mut self, account: AccountId) -> Option<AccountName> {
+    /// Reads and hashes the customers' names now, instead of when the first one is needed.
+    pub fn read_customers(&mut self) -> &HashMap<u128, AccountName> {
         let accounts = |name: AccountName| {
             let ids = self.client.candidates(AccountClass::User, &name);
             ids.into_iter().map(move |id| (without_slot(id), name))
         };
         let read = || (self.customer_names)().into_iter().flat_map(accounts).collect();
-        self.customers.get_or_insert_with(read).get(&without_slot(account)).copied()
+        self.customers.get_or_insert_with(read)
+    }
+
+    fn customer(&mut self, account: AccountId) -> Option<AccountName> {
+        self.read_customers().get(&without_slot(account)).copied()
     }
 }

@@ -2,6 +2,7 @@
 //! operations under way.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +59,7 @@ impl Sampler {
     }
 
     pub async fn take(&mut self) -> Sample {
-        let unread = self.read_topology().err();
+        let unread = self.read_topology().await.err();
         let (client, topology, meter) = (&self.client, &self.topology, &mut self.meter);
         let processes = async {
             let view = status::look(topology, Box::pin(async { client.chains().await.ok() })).await;
@@ -93,15 +94,15 @@ impl Sampler {
         sample
     }
 
-    fn read_topology(&mut self) -> Result<(), Finding> {
-        let unread = |why: String| {
+    /// Looking up its host names can take seconds, so no thread of the API does it.
+    async fn read_topology(&mut self) -> Result<(), Finding> {
+        let unread = |why: &dyn Display| {
             Finding::warning("topology", format!("the list of processes is not known: {why}."))
         };
-        let file = self
-            .file
-            .as_ref()
-            .ok_or_else(|| unread("set `topology` in the gateway's configuration".to_owned()))?;
-        self.topology = Arc::new(Topology::load(file).map_err(|error| unread(error.to_string()))?);
+        let unset = || unread(&"set `topology` in the gateway's configuration");
+        let file = self.file.clone().ok_or_else(unset)?;
+        let read = tokio::task::spawn_blocking(move || Topology::load(&file)).await;
+        self.topology = Arc::new(read.map_err(|it| unread(&it))?.map_err(|it| unread(&it))?);
         Ok(())
     }
 }
