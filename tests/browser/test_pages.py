@@ -289,7 +289,7 @@ class CTheExplorer(unittest.TestCase):
         transfer = {"kind": "transfer", "payer": "guest-1", "payee": on_another_chain("guest-1")}
         with demo.visit(key) as page:
             for path, body, words, stages in [
-                ("payments", {**transfer, "amount": "5"}, "Paid", "(Committed.*){2}"),
+                ("payments", {**transfer, "amount": "5"}, "Paid", "Committed in block"),
                 ("payments", {**BUY, "amount": "9" * 12}, "Refused.*No money", "Insufficient"),
                 ("holds", {**BUY, "amount": "5", "seconds": 60}, "Held.*capture", "Held in block"),
             ]:
