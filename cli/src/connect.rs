@@ -27,7 +27,7 @@ pub async fn connect_within(root: &Path, limit: Duration) -> Result<Client> {
         let next = if root.exists() { String::new() } else { format!(" ({up} creates one)") };
         anyhow!("{} holds no cluster{next}: {error}", root.display())
     })?;
-    let (deadline, routers) = (config.deadline, u32::try_from(config.routers.len())?);
+    let (deadline, routers) = (config.deadline, u32::try_from(config.router_count())?);
     let wait = limit.min(CONNECT_WAIT + CONNECT_WAIT_PER_ROUTER * routers);
     let client = match Client::connect(ClientConfig { deadline: wait, ..config }).await {
         Err(error @ ConnectError::Ask(AskError::Unreachable { .. })) => {

@@ -74,7 +74,7 @@ impl Client {
         let Some(access) = Access::of(config.credentials.identity().role) else {
             return Err(ConnectError::NoFrontEnd(config.credentials.identity().clone()));
         };
-        let routers = Routers::open(&config.routers, &config.credentials)?;
+        let routers = Routers::open(&config)?;
         let deadline = config.deadline;
         let reply =
             routers.ask_until_answered(&RouterRequest::Hello, Instant::now() + deadline).await?;

@@ -6,14 +6,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
-use tributary_transport::{
-    Backoff, Credentials, Endpoint, Expected, PeerLink, RequestError, Role, RoleKind,
-};
+use tributary_transport::{Backoff, Endpoint, Expected, PeerLink, RequestError, Role, RoleKind};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{decode, denial, encode, outdated};
 
 use crate::error::{AskError, ConnectError};
+use crate::settings::ClientConfig;
 
 /// How long one attempt waits for a router, in ms: longer than a router retries a batch.
 const ROUTER_WAIT_MS_MAX: u64 = 20_000;
@@ -29,18 +30,31 @@ pub(crate) enum Attempt {
 }
 
 pub(crate) struct Routers {
-    links: Vec<PeerLink>,
-    /// Index in `links` of the router in use.
+    all: Vec<Router>,
+    /// Index of the router in use.
     current: AtomicUsize,
+    /// They end when this is dropped.
+    _lookups: JoinSet<()>,
+}
+
+struct Router {
+    link: PeerLink,
+    /// Why its host name has no address.
+    lookup_failure: Option<watch::Receiver<Option<String>>>,
+}
+
+impl Router {
+    /// Why there is no connection, if more is known than that.
+    fn obstacle(&self) -> Option<String> {
+        self.link.revoked().or_else(|| self.lookup_failure.as_ref()?.borrow().clone())
+    }
 }
 
 impl Routers {
-    /// Starts to connect to all `routers`, in the background.
-    pub(crate) fn open(
-        routers: &[SocketAddr],
-        credentials: &Credentials,
-    ) -> Result<Self, ConnectError> {
-        if routers.is_empty() {
+    /// Starts to connect to all routers, in the background.
+    pub(crate) fn open(config: &ClientConfig) -> Result<Self, ConnectError> {
+        let credentials = &config.credentials;
+        if config.router_count() == 0 {
             return Err(ConnectError::NoRouter);
         }
         let endpoint = Endpoint::client(credentials)
@@ -50,9 +64,18 @@ impl Routers {
             Some(Role::Router(institution)) => Expected::router_of(institution),
             _ => Expected::named(RoleKind::Auditor, &credentials.identity().name),
         };
-        let connect = |address: &SocketAddr| endpoint.connect(*address, router.clone());
-        let links = routers.iter().map(connect).collect();
-        Ok(Self { links, current: AtomicUsize::new(0) })
+        let connect = |address: SocketAddr| endpoint.connect(address, router.clone());
+        let (mut all, mut lookups) = (Vec::new(), JoinSet::new());
+        for address in &config.routers {
+            all.push(Router { link: connect(*address), lookup_failure: None });
+        }
+        for named in &config.named_routers {
+            // A link waits while its port is 0.
+            let (link, (failure, failed)) = (connect(([0; 4], 0).into()), watch::channel(None));
+            lookups.spawn(named.clone().follow(link.clone(), failure));
+            all.push(Router { link, lookup_failure: Some(failed) });
+        }
+        Ok(Self { all, current: AtomicUsize::new(0), _lookups: lookups })
     }
 
     /// Sends an encoded [`RouterRequest`] once, to the router in use. If the attempt fails, or an
@@ -60,7 +83,7 @@ impl Routers {
     pub(crate) async fn ask(&self, request: Bytes, deadline: Instant) -> Attempt {
         let used = self.current.load(Ordering::Relaxed);
         let limit = deadline.min(Instant::now() + Duration::from_millis(ROUTER_WAIT_MS_MAX));
-        let reply = timeout_at(limit, self.links[used].request(request)).await;
+        let reply = timeout_at(limit, self.all[used].link.request(request)).await;
         let attempt = match reply {
             Ok(Ok(bytes)) => match decode(&bytes) {
                 Ok(reply) if has_all_outcomes(&reply) => return Attempt::Reply(reply),
@@ -72,11 +95,11 @@ impl Routers {
             }
             Ok(Err(error)) if error.was_sent() => Attempt::Lost(error.to_string()),
             Ok(Err(error)) => {
-                Attempt::NotSent(self.links[used].revoked().unwrap_or_else(|| error.to_string()))
+                Attempt::NotSent(self.all[used].obstacle().unwrap_or_else(|| error.to_string()))
             }
             Err(_) => Attempt::Lost("no answer in time".to_owned()),
         };
-        let next = (used + 1) % self.links.len();
+        let next = (used + 1) % self.all.len();
         // This fails if a concurrent attempt has already changed the router.
         _ = self.current.compare_exchange(used, next, Ordering::Relaxed, Ordering::Relaxed);
         attempt
@@ -110,7 +133,7 @@ impl Routers {
                 Attempt::Reply(reply) => return Ok(reply),
                 Attempt::NotSent(reason) | Attempt::Lost(reason) => (reason, 0),
             };
-            let revoked: Option<Vec<_>> = self.links.iter().map(PeerLink::revoked).collect();
+            let revoked: Option<Vec<_>> = self.all.iter().map(|it| it.link.revoked()).collect();
             if let Some(reason) = revoked.and_then(|mut reasons| reasons.pop()) {
                 return Err(AskError::Denied(reason));
             }

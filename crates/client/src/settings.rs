@@ -2,7 +2,7 @@
 //!
 //! ```toml
 //! institution = 1                   # optional; as in the certificate
-//! routers = ["127.0.0.1:7101"]      # tried in this order; a host name is looked up once
+//! routers = ["127.0.0.1:7101"]      # tried in this order; those with a host name come last
 //! genesis = "genesis.json"
 //! signing_key = "front-end.key"     # optional: a key that is registered for the institution
 //!
@@ -14,7 +14,7 @@
 //!
 //! Relative paths start at the directory of the file. Unknown keys are errors.
 
-use std::net::{SocketAddr, ToSocketAddrs as _};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -26,6 +26,7 @@ use tributary_transport::Credentials;
 use tributary_types::{InstitutionId, SigningKey};
 
 use crate::access::Access;
+use crate::named_router::NamedRouter;
 
 /// The configuration for [`Client::connect`](crate::Client::connect).
 #[derive(Debug, Clone)]
@@ -33,6 +34,8 @@ pub struct ClientConfig {
     /// Routers of the institution. The client uses the first one that answers, and changes to
     /// another one if it fails.
     pub routers: Vec<SocketAddr>,
+    /// Further routers, by host name. The client follows a name to its new address.
+    pub named_routers: Vec<NamedRouter>,
     /// The client's certificate and key. It is of a front-end, a merchant or an auditor.
     pub credentials: Credentials,
     /// The genesis of the cluster. The client verifies all proofs against it.
@@ -99,14 +102,28 @@ impl ClientConfig {
             return Err(ConfigError::Credentials(reason));
         }
         let signing_key = file.signing_key.map(|path| load_key(&base.join(path))).transpose()?;
+        let (mut routers, mut named_routers) = (Vec::new(), Vec::new());
+        for router in &file.routers {
+            match router.parse() {
+                Ok(address) => routers.push(address),
+                Err(_) => named_routers.push(router.parse().map_err(|it| malformed(path, &it))?),
+            }
+        }
         Ok(Self {
-            routers: file.routers.iter().map(|it| look_up(path, it)).collect::<Result<_, _>>()?,
+            routers,
+            named_routers,
             credentials,
             genesis: load_genesis(&base.join(file.genesis))?,
             signing_key,
             placement: Vec::new(),
             deadline: DEADLINE_DEFAULT,
         })
+    }
+
+    /// How many routers there are, by address and by name.
+    #[must_use]
+    pub const fn router_count(&self) -> usize {
+        self.routers.len() + self.named_routers.len()
     }
 }
 
@@ -119,16 +136,6 @@ pub fn load_genesis(path: &Path) -> Result<Genesis, ConfigError> {
         serde_json::from_str(&read(path)?).map_err(|error| malformed(path, &error))?;
     genesis.validate().map_err(|error| malformed(path, &error))?;
     Ok(genesis)
-}
-
-/// Of a host name's addresses, the first of IPv4.
-fn look_up(path: &Path, router: &str) -> Result<SocketAddr, ConfigError> {
-    let failed =
-        |reason: &dyn std::fmt::Display| malformed(path, &format!("router {router:?}: {reason}"));
-    router.parse().or_else(|_| {
-        let mut found = router.to_socket_addrs().map_err(|error| failed(&error))?;
-        found.find(SocketAddr::is_ipv4).ok_or_else(|| failed(&"it has no IPv4 address"))
-    })
 }
 
 /// Reads a signing key. The error never contains the content of the file.

@@ -209,7 +209,7 @@ impl PeerLink {
     }
 
     /// An open connection stays. Port 0 stands for an address that is not known, and changes nothing.
-    pub(crate) fn set_address(&self, address: SocketAddr) {
+    pub fn set_address(&self, address: SocketAddr) {
         if address.port() != 0 && address != self.address() {
             self.address.send_replace(address);
         }

@@ -70,6 +70,22 @@ impl Namespace {
         said
     }
 
+    /// Starts a gateway. Returns a command that reads from the cluster through it.
+    fn start_gateway(&mut self) -> String {
+        let api = "tributary --cluster /etc/tributary api";
+        let key = self.run(&format!("{api} keys create shop --scopes read 2> /dev/null"));
+        let serve = format!("exec {api} serve --listen 127.0.0.1:8080 2> gateway.log");
+        self.processes.push(self.shell(&serve).spawn().expect("it starts"));
+        let head = format!("GET /v1/merchants HTTP/1.0\\r\\nAuthorization: Bearer {}", key.trim());
+        let ask = format!("exec 3<> /dev/tcp/127.0.0.1/8080; printf \"{head}\\r\\n\\r\\n\" >&3");
+        format!("bash -c '{ask}; head -1 <&3' | grep '200 OK'")
+    }
+
+    fn wait_for(&self, what: &str, line: &str) {
+        let succeeds = || self.shell(line).output().expect("nsenter runs").status.success();
+        wait_until(what, Duration::from_secs(60), succeeds);
+    }
+
     /// Starts what `systemctl` was told to, by the unit's own command.
     fn start_units(&mut self, name: &str) {
         let unit = fs::read_to_string(tests_folder().join("../deploy/systemd/tributary@.service"));
@@ -136,7 +152,9 @@ fn three_machines_reach_their_first_payment_and_follow_a_changed_address() {
     assert!(said.contains("committed"), "{said}");
 
     // Without charlie, nothing commits unless alpha finds bravo at its new address.
-    let [alpha, bravo, charlie] = machines;
+    let [alpha, mut bravo, charlie] = machines;
+    let read = bravo.start_gateway();
+    bravo.wait_for("its gateway serves", &read);
     charlie.run("sudo tributary status --wait 60");
     drop(charlie);
     ips[1] = "10.20.9.10";
@@ -151,4 +169,8 @@ fn three_machines_reach_their_first_payment_and_follow_a_changed_address() {
     });
     let paid = alpha.run("sudo tributary --cluster /etc/tributary pay issuer ann 1.00");
     assert!(paid.contains("committed"), "{paid}");
+    bravo.wait_for("its gateway follows its router", &read);
+    fs::write(site.join("hosts"), "").expect("written");
+    let said = alpha.run("! sudo tributary --cluster /etc/tributary account ann");
+    assert!(said.contains("cannot look up the host name alpha.example"), "{said}");
 }

@@ -93,6 +93,15 @@ async fn the_first_router_that_answers_is_used() {
 }
 
 #[tokio::test]
+async fn a_router_is_found_by_its_host_name() {
+    let setup = Setup::new();
+    let (listener, _) = setup.router(|_| None);
+    let named = format!("localhost:{}", listener.local_addr().unwrap().port());
+    let config = ClientConfig { named_routers: vec![named.parse().unwrap()], ..setup.config(&[]) };
+    assert!(Client::connect(config).await.is_ok());
+}
+
+#[tokio::test]
 async fn a_read_without_router_ends_at_its_deadline() {
     let setup = Setup::new();
     let (listener, _) = setup.router(|_| None);
@@ -124,7 +133,9 @@ fn a_client_file_is_read_with_all_files_that_it_names() {
     let config = load(file).unwrap();
     assert_eq!(config.genesis, setup.genesis);
     assert_eq!(config.routers, ["127.0.0.1:7101".parse().unwrap()]);
-    assert_eq!(load(&file.replace("127.0.0.1", "localhost")).unwrap().routers, config.routers);
+    let named = load(&file.replace("127.0.0.1", "localhost")).unwrap();
+    assert_eq!(named.named_routers, ["localhost:7101".parse().unwrap()]);
+    assert_eq!(named.router_count(), 1);
     let check = |from: &str, to: &str, expected: &str| {
         assert!(file.contains(from));
         let error = load(&file.replace(from, to)).unwrap_err();

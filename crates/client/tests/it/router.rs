@@ -110,6 +110,7 @@ impl Setup {
     pub fn config(&self, routers: &[&Listener]) -> ClientConfig {
         ClientConfig {
             routers: routers.iter().map(|router| router.local_addr().unwrap()).collect(),
+            named_routers: Vec::new(),
             credentials: self.issue(Role::Institution(INSTITUTION), "front-end"),
             genesis: self.genesis.clone(),
             signing_key: None,
