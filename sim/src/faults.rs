@@ -108,6 +108,7 @@ impl World {
                 }
             }
             Fault::SpaceWanted => self.with_node(node, Node::want_space),
+            Fault::Drain => self.with_node(node, Node::switch_drain),
         }
     }
 
@@ -374,5 +375,6 @@ const fn name(fault: Fault) -> &'static str {
         Fault::RelayRestart => "fault: relay restarts",
         Fault::RouterRestart => "fault: router restarts",
         Fault::SpaceWanted => "fault: log wants space",
+        Fault::Drain => "fault: drain begins or ends",
     }
 }

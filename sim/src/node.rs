@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use tributary_ledger::Genesis;
 use tributary_replica::store::Checkpoint;
-use tributary_replica::{Replica, ReplicaConfig, Restored};
+use tributary_replica::{LeadPolicy, Replica, ReplicaConfig, Restored};
 use tributary_types::ChainId;
 
 use crate::clock::Clock;
@@ -49,6 +49,7 @@ pub struct Node {
     pub accepts_unproved_snapshots: BTreeSet<ChainId>,
     /// Its replicas; empty while the process does not run.
     pub hosted: BTreeMap<ChainId, HostedReplica>,
+    lead_policy: LeadPolicy,
     began_us: u64,
     /// Number of writes in the current sync.
     pub(crate) syncing: usize,
@@ -77,6 +78,7 @@ impl Node {
             is_dead: false,
             accepts_unproved_snapshots: BTreeSet::new(),
             hosted: BTreeMap::new(),
+            lead_policy: context.scenario.profile.lead_policy(),
             began_us: 0,
             syncing: 0,
             saving: VecDeque::new(),
@@ -118,7 +120,8 @@ impl Node {
                 replica.map_err(|error| error.to_string())
             });
             match replica {
-                Ok(replica) => {
+                Ok(mut replica) => {
+                    replica.handle_lead_policy(self.lead_policy);
                     context.checks.started(self.number, chain);
                     self.hosted.insert(chain, HostedReplica::new(chain, validator, replica));
                 }
@@ -245,6 +248,15 @@ impl Node {
             self.hosted.get(&chain).is_some_and(|hosted| hosted.wake_at_us <= context.now_us);
         if is_due {
             self.input(chain, context, |_, _| {});
+        }
+    }
+
+    /// It lasts over restarts, and beyond the end of the faults.
+    pub fn switch_drain(&mut self, context: &mut Context) {
+        self.lead_policy.is_drained ^= true;
+        let policy = self.lead_policy;
+        for chain in self.chains() {
+            self.input(chain, context, |hosted, _| hosted.replica.handle_lead_policy(policy));
         }
     }
 

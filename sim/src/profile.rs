@@ -3,6 +3,8 @@
 //! A [`Chance`] applies per occasion: a message, a sync, an effect. Faults from outside strike at
 //! random times and have a mean interval instead.
 
+use tributary_replica::LeadPolicy;
+
 use crate::prng::{Chance, Prng};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -90,6 +92,8 @@ pub enum Fault {
     RouterRestart,
     /// The files of the log take too much space.
     SpaceWanted,
+    /// A node is drained, or resumed if it was drained. In such runs, leaders also spread.
+    Drain,
 }
 
 /// Participants that lie, beside those that only fail.
@@ -112,7 +116,8 @@ pub struct Liars {
 type Addition = fn(Profile) -> Profile;
 
 /// Names that [`Profile::named`] knows.
-pub const PROFILES: [&str; 7] = ["none", "network", "disk", "crash", "clock", "liars", "all"];
+pub const PROFILES: [&str; 8] =
+    ["none", "network", "disk", "crash", "clock", "liars", "all", "drains"];
 
 const HONEST: Liars = Liars {
     relay: Chance::NEVER,
@@ -168,6 +173,7 @@ impl Profile {
             "clock" => none.with_clocks(),
             "liars" => none.with_liars(),
             "all" => none.with_network().with_disk().with_crashes().with_clocks().with_liars(),
+            "drains" => Self::named("all")?.with_drains(),
             _ => return None,
         };
         name.clone_into(&mut profile.name);
@@ -249,6 +255,18 @@ impl Profile {
             (Fault::RouterRestart, 12_000),
         ]);
         self
+    }
+
+    fn with_drains(mut self) -> Self {
+        self.faults.push((Fault::Drain, 700));
+        self
+    }
+
+    /// Of a node that was never drained.
+    #[must_use]
+    pub fn lead_policy(&self) -> LeadPolicy {
+        let spreads = self.faults.iter().any(|(fault, _)| *fault == Fault::Drain);
+        LeadPolicy { is_drained: false, spreads }
     }
 
     fn with_clocks(mut self) -> Self {

@@ -156,6 +156,9 @@ impl Relay {
                 self.pause(channel, 20_000, context);
             }
             _ => {
+                // As the real relay does: this replica of the source may have left its chain.
+                let ChannelRelay { from, turn, .. } = *channel_relay;
+                channel_relay.turn = context.cluster.placed_after(from, turn);
                 channel_relay.cursor = None;
                 channel_relay.carried = None;
                 self.pause(channel, 20_000, context);

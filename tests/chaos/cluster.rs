@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use tributary_service::Topology;
+use tributary_service::{Topology, data_dir};
 
 use crate::clocks;
 
@@ -86,6 +86,12 @@ impl Cluster {
     /// Gives a running process a new certificate and key.
     pub fn renew(&self, name: &str) -> Result<()> {
         self.tributary(&["renew", name])
+    }
+
+    /// Drains a node or resumes it, without the checks of `tributary node`.
+    pub fn switch_drain(&self, node: &str) -> Result<()> {
+        let data = self.directory().join(node).join("data");
+        Ok(data_dir::set_drained(&data, !data_dir::is_drained(&data)?)?)
     }
 
     /// Sets the clock offset of a node.

@@ -43,11 +43,14 @@ pub enum Fault {
     Clocks,
     /// One process gets a new certificate and key.
     Certificate,
+    /// All nodes with the same number are drained, or resumed if they were drained. That remains
+    /// during later faults.
+    Drain,
 }
 
 impl Fault {
     /// Every kind with its weight and its name in the report.
-    const ALL: [(Self, u32, &'static str); 13] = [
+    const ALL: [(Self, u32, &'static str); 14] = [
         (Self::Kill, 8, "kill"),
         (Self::KillNode, 3, "kill of a node"),
         (Self::Several, 3, "kill of several"),
@@ -61,6 +64,7 @@ impl Fault {
         (Self::FullDisk, 1, "full disk"),
         (Self::Clocks, 4, "clock change"),
         (Self::Certificate, 3, "new certificate"),
+        (Self::Drain, 8, "drain"),
     ];
 
     pub fn all() -> impl Iterator<Item = Self> {

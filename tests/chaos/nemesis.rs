@@ -164,6 +164,11 @@ impl<'a> Nemesis<'a> {
                 self.note(fault, &name);
                 told(self.cluster.renew(&name))
             }
+            Fault::Drain => {
+                let names = nodes(self.cluster, self.random.random_range(NODE_NUMBERS));
+                self.note("drain begins or ends", &names.join(" "));
+                told(names.iter().try_for_each(|name| self.cluster.switch_drain(name)))
+            }
         }
     }
 

@@ -3,6 +3,7 @@
 
 use std::num::NonZero;
 
+use tributary_sim::profile::Profile;
 use tributary_sim::scenario::Overrides;
 
 use crate::seeds::survives_with;
@@ -101,4 +102,11 @@ fn an_expired_key_does_not_replace_the_receivers_own_use_of_it() {
         6_001_384,
         &Overrides { chains, replicas, growth, calm: NonZero::new(24), ..Overrides::default() },
     );
+}
+
+/// A bug of the simulated relay. After a refusal it asked the same replica of the source again. That
+/// one had left its chain, and offered a header of an earlier set for ever.
+#[test]
+fn a_relay_stayed_with_a_validator_that_had_left() {
+    survives_with(73, &Overrides { profile: Profile::named("drains"), ..Overrides::default() });
 }

@@ -2,6 +2,7 @@
 //! its own mix of faults. The number of seeds limits the tests, not time. `sim --swarm` searches
 //! longer.
 
+use tributary_sim::profile::Profile;
 use tributary_sim::run::{Report, run};
 use tributary_sim::scenario::{Overrides, Scenario};
 
@@ -35,6 +36,12 @@ pub fn survives_with(seed: u64, given: &Overrides) {
     }
 }
 
+#[test]
+fn drains_and_spreading_leaders_among_all_other_faults() {
+    let given = Overrides { profile: Profile::named("drains"), ..Overrides::default() };
+    (1..=8).for_each(|seed| survives_with(seed, &given));
+}
+
 macro_rules! seeds {
     ($($name:ident: $first:literal)+) => {
         $(#[test]
@@ -63,5 +70,4 @@ seeds! {
     seeds_151_to_160: 151
     seeds_161_to_170: 161
     seeds_171_to_180: 171
-    seeds_181_to_190: 181
 }
