@@ -37,11 +37,15 @@ impl FromRequestParts<Arc<Api>> for Caller {
         {
             return Ok(caller);
         }
-        Self::new(api_key(&parts.headers, api)?, None, &parts.headers, api)
+        Self::of_api_key(&parts.headers, api)
     }
 }
 
 impl Caller {
+    pub(crate) fn of_api_key(headers: &HeaderMap, api: &Arc<Api>) -> Result<Self, Problem> {
+        Self::new(api_key(headers, api)?, None, headers, api)
+    }
+
     /// `None` without an open session. Check a form's token before you change anything for it.
     pub fn of_session(headers: &HeaderMap, api: &Arc<Api>) -> Result<Option<Self>, Problem> {
         let session = api.sessions.find(headers, std::time::Instant::now());

@@ -1,14 +1,15 @@
 //! Reads the body, query and path of a request. Each mistake is a problem that names its place.
 
 use std::fmt;
+use std::future::poll_fn;
 use std::marker::PhantomData;
+use std::pin::Pin;
 use std::str::FromStr;
 
-use axum::body::HttpBody as _;
+use axum::body::{Bytes, HttpBody};
 use axum::extract::{FromRequest, FromRequestParts, Request};
-use axum::http::header;
 use axum::http::request::Parts;
-use futures_util::StreamExt as _;
+use axum::http::{HeaderMap, header};
 use serde::de::{DeserializeOwned, Visitor};
 use serde::{Deserialize, Deserializer};
 
@@ -41,19 +42,29 @@ impl<S: Sync> FromRequest<S> for JsonBody {
     type Rejection = Problem;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
+        Self::read(request).await
+    }
+}
+
+impl JsonBody {
+    pub async fn read(
+        request: Request<impl HttpBody<Data = Bytes> + Unpin>,
+    ) -> Result<Self, Problem> {
         let declared = request.headers().get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
         let media_type = declared.and_then(|it| it.split(';').next()).unwrap_or_default();
         if !media_type.trim().eq_ignore_ascii_case("application/json") {
             return Err(Code::NotJson.because("send the header `Content-Type: application/json`"));
         }
+        let mut body = request.into_body();
         // The caller has taken room for this many bytes.
-        let declared = request.body().size_hint().lower().try_into().unwrap_or(0);
+        let declared = body.size_hint().lower().try_into().unwrap_or(0);
         let mut bytes = Vec::with_capacity(BODY_BYTES_MAX.min(declared));
-        let mut chunks = request.into_body().into_data_stream();
         let read = async {
-            while let Some(chunk) = chunks.next().await {
-                let chunk =
-                    chunk.map_err(|_| Code::InvalidRequest.because("the body is cut off"))?;
+            while let Some(frame) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await
+            {
+                let frame =
+                    frame.map_err(|_| Code::InvalidRequest.because("the body is cut off"))?;
+                let chunk = frame.into_data().unwrap_or_default();
                 if bytes.len() + chunk.len() > BODY_BYTES_MAX {
                     return Err(too_large());
                 }
@@ -66,9 +77,7 @@ impl<S: Sync> FromRequest<S> for JsonBody {
         tokio::time::timeout(READ_TIME_MAX, read).await.map_err(late)??;
         Ok(Self(bytes))
     }
-}
 
-impl JsonBody {
     pub fn is_array(&self) -> bool {
         self.0.trim_ascii_start().starts_with(b"[")
     }
@@ -133,8 +142,14 @@ impl<S: Sync> FromRequestParts<S> for KeyHeader {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Problem> {
+        Self::of(&parts.headers)
+    }
+}
+
+impl KeyHeader {
+    pub fn of(headers: &HeaderMap) -> Result<Self, Problem> {
         let wrong = |rule: &str| Code::InvalidRequest.because(rule).at("Idempotency-Key");
-        let mut values = parts.headers.get_all("idempotency-key").into_iter();
+        let mut values = headers.get_all("idempotency-key").into_iter();
         let Some(value) = values.next() else { return Ok(Self(None)) };
         if values.next().is_some() {
             return Err(wrong("the header is given twice"));

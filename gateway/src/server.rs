@@ -1,5 +1,6 @@
 //! Accepts connections and serves HTTP/1.1 on them. A slow or vanished peer loses its connection.
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::{Arc, OnceLock};
@@ -7,11 +8,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use axum::http::{HeaderValue, header};
+use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 use hyper::server::conn::http1;
-use hyper::service::{Service as _, service_fn};
+use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use hyper_util::service::TowerToHyperService;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -26,7 +27,7 @@ use crate::api::Api;
 use crate::limits::{
     CONNECTIONS_MAX, HEAD_BYTES_MAX, READ_TIME_MAX, STOP_WAIT_MAX, WRITE_TIME_MAX,
 };
-use crate::routes;
+use crate::routes::Routes;
 use crate::settings::GatewaySettings;
 use crate::tls::Tls;
 use crate::webhooks;
@@ -48,7 +49,7 @@ pub struct Gateway {
     address: SocketAddr,
     tls: Option<Tls>,
     api: Arc<Api>,
-    routes: axum::Router,
+    routes: Routes,
 }
 
 impl Gateway {
@@ -65,7 +66,7 @@ impl Gateway {
         let listener = listen(settings.listen)
             .with_context(|| format!("cannot listen at {}", settings.listen))?;
         let api = Api::new(client, settings)?;
-        let routes = routes::router(Arc::clone(&api)).merge(pages(&api, settings));
+        let routes = Routes::new(&api, pages(&api, settings));
         Ok(Self { address: listener.local_addr()?, listener, tls, api, routes })
     }
 
@@ -127,7 +128,7 @@ fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
 async fn connection(
     stream: TcpStream,
     tls: Option<TlsAcceptor>,
-    routes: axum::Router,
+    routes: Routes,
     mut stopping: watch::Receiver<()>,
 ) -> Result<()> {
     stream.set_nodelay(true)?;
@@ -142,13 +143,12 @@ async fn connection(
 
 async fn requests(
     stream: impl AsyncRead + AsyncWrite + Unpin,
-    routes: axum::Router,
+    routes: Routes,
     mut stopping: watch::Receiver<()>,
 ) -> hyper::Result<()> {
-    let routes = TowerToHyperService::new(routes);
     let service = service_fn(|request| {
-        let (begin, response) = (Instant::now(), routes.call(request));
-        async move { response.await.map(|response| finish(response, begin)) }
+        let begin = Instant::now();
+        routes.call(request).map(move |response| Ok::<_, Infallible>(finish(response, begin)))
     });
     let mut served = pin!(
         http1::Builder::new()

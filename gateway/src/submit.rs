@@ -10,8 +10,8 @@
 
 use std::sync::PoisonError;
 
-use axum::Json;
-use axum::http::{StatusCode, header};
+use axum::body::Body;
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
@@ -29,6 +29,9 @@ use crate::input::Text;
 use crate::limits::{JOIN_ABOVE, READS_AT_ONCE_MAX};
 use crate::payment::{Payment, Status, url_of};
 use crate::problem::{Problem, unanswered};
+
+/// Enough for a usual payment.
+const PAYMENT_JSON_BYTES: usize = 384;
 
 /// What makes a repeated request the same payment.
 pub struct Identity {
@@ -140,7 +143,10 @@ impl Submission {
                 Box::pin(client.execute_all(std::slice::from_ref(it))).await.remove(0)
             }
         };
-        self.conclude(&client, result, deadline).await
+        match paid_now(&result) {
+            Some(outcome) => Ok(self.shown(self.payment().id, outcome)),
+            None => Box::pin(self.conclude(&client, result, deadline)).await,
+        }
     }
 
     /// The payments of one payer execute in order, if all have terms or none. Returns the results of
@@ -210,9 +216,6 @@ impl Submission {
         result: ItemResult,
         deadline: Instant,
     ) -> Result<Payment, Problem> {
-        if let Some(outcome) = paid_now(&result) {
-            return Ok(self.shown(self.payment().id, outcome));
-        }
         if let Err(ItemError::Unanswered { may_have_executed: false, last, .. }) = &result {
             let code =
                 if last.contains("overloaded") { Code::Overloaded } else { Code::Unavailable };
@@ -333,8 +336,11 @@ impl Payment {
 
     /// As the reply to its submission.
     pub fn submitted(self) -> Response {
-        let location = self.url.clone().map(|url| [(header::LOCATION, url)]);
-        (self.http_status(), location, Json(self)).into_response()
+        let (status, mut body) = (self.http_status(), Vec::with_capacity(PAYMENT_JSON_BYTES));
+        serde_json::to_writer(&mut body, &self).expect("memory can be written");
+        let location = self.url.map(|url| [(header::LOCATION, url)]);
+        let json = [(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))];
+        (status, location, json, Body::from(body)).into_response()
     }
 }
 

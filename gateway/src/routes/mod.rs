@@ -24,6 +24,13 @@ mod description;
 use std::sync::Arc;
 
 use axum::Router;
+use axum::http::{Method, Request};
+use axum::response::{IntoResponse, Response};
+use futures_util::FutureExt as _;
+use futures_util::future::Either;
+use hyper::body::Incoming;
+use hyper::service::Service as _;
+use hyper_util::service::TowerToHyperService;
 use utoipa::OpenApi as _;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
@@ -63,7 +70,29 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(description::get_problem))
 }
 
-pub fn router(api: Arc<Api>) -> Router {
+/// Finds the handler of a request.
+#[derive(Clone)]
+pub struct Routes {
+    api: Arc<Api>,
+    all: TowerToHyperService<Router>,
+}
+
+impl Routes {
+    pub fn new(api: &Arc<Api>, pages: Router) -> Self {
+        let all = TowerToHyperService::new(router(Arc::clone(api)).merge(pages));
+        Self { api: Arc::clone(api), all }
+    }
+
+    /// Payments skip the router and its allocations, because they are most of all requests.
+    pub fn call(&self, request: Request<Incoming>) -> impl Future<Output = Response> + Send {
+        if request.method() == Method::POST && request.uri() == payments::PATH {
+            return Either::Left(payments::create_directly(&self.api, request));
+        }
+        Either::Right(Box::pin(self.all.call(request)).map(IntoResponse::into_response))
+    }
+}
+
+fn router(api: Arc<Api>) -> Router {
     Router::from(described())
         .merge(description::pages())
         .fallback(async || Code::NotFound.because("/v1/openapi.json lists all addresses"))

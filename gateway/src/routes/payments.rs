@@ -1,6 +1,10 @@
 //! `POST /v1/payments`: one payment. An array is a batch.
 
-use axum::response::Response;
+use std::sync::Arc;
+
+use axum::http::Request;
+use axum::response::{IntoResponse as _, Response};
+use hyper::body::Incoming;
 use serde::Deserialize;
 use tributary_client::{
     AccountClass, AccountId, Amount, AssetCode, AssetId, PaymentDraft, PaymentId, PaymentKind,
@@ -11,6 +15,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::batches::{self, BatchResults};
 use crate::accounts::Account;
+use crate::api::Api;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
@@ -18,6 +23,8 @@ use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
 use crate::payment::Payment;
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
+
+pub const PATH: &str = "/v1/payments";
 
 /// It decides what the names mean. `payment`: from a customer to a merchant. `payout`: from a
 /// merchant to a customer. `transfer`: between customers. `issue`: money enters, for a customer.
@@ -103,7 +110,19 @@ pub async fn create_payment(
         return Box::pin(batches::create(caller, key, body)).await;
     }
     let payment = body.object::<NewPayment>()?.with_key(key)?;
+    drop(body);
     Ok(payment.prepare(&caller).await?.send(&caller).await?.submitted())
+}
+
+/// [`create_payment`], for a request without a query.
+pub async fn create_directly(api: &Arc<Api>, request: Request<Incoming>) -> Response {
+    let created = async {
+        let caller = Caller::of_api_key(request.headers(), api)?;
+        let key = KeyHeader::of(request.headers())?;
+        let body = JsonBody::read(request).await?;
+        create_payment(caller, Query(Nothing {}), key, body).await
+    };
+    created.await.into_response()
 }
 
 impl NewPayment {
