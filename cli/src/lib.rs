@@ -78,7 +78,7 @@ pub fn main() -> ExitCode {
 fn run_user_command(cluster: Option<PathBuf>, format: Format, command: UserCommand) -> ExitCode {
     // These report by themselves which processes are out of reach.
     let is_quiet = matches!(command, UserCommand::Status(_) | UserCommand::Node(_));
-    let level = if is_quiet { "error" } else { "info" };
+    let level = if is_quiet { "error" } else { "info,raft_engine=warn" };
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new(level));
     tracing_subscriber::fmt()
         .with_env_filter(filter)

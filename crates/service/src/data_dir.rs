@@ -14,6 +14,7 @@
 //! data_dir/peers              the generations of the other nodes
 //! data_dir/cluster            hash of the genesis, once it is confirmed
 //! data_dir/drained            exists from `tributary node drain` until `node resume`
+//! data_dir/restoring/         the data that `tributary backup restore` is making
 //! data_dir/revocations        revoked certificates, if there are any
 //! data_dir/returning/chain-N  exists while the replica of chain N recovers from a lost
 //!                             disk
@@ -39,6 +40,7 @@ const PEERS: &str = "peers";
 const CLUSTER: &str = "cluster";
 const DATABASE: &str = "database";
 const REVOCATIONS: &str = "revocations";
+const RESTORING: &str = "restoring";
 const RETURNING: &str = "returning";
 
 /// Why a data directory is created.
@@ -59,6 +61,8 @@ pub enum DataDirError {
          `--create-data replacement` for a node that has lost its data"
     )]
     Missing(String),
+    #[error("the restore of {0} is not complete: repeat `tributary backup restore`")]
+    Restoring(String),
     /// Existing data is never overwritten.
     #[error("{0} already has data")]
     Exists(String),
@@ -95,6 +99,9 @@ pub fn create(
     if exists(&log)? && !is_refilled {
         return Err(DataDirError::Exists(data_dir.display().to_string()));
     }
+    if origin == Origin::New {
+        check_not_restoring(data_dir)?;
+    }
     make(data_dir)?;
     if origin == Origin::Replacement {
         make(&data_dir.join(RETURNING))?;
@@ -118,6 +125,7 @@ pub fn create(
 pub fn check(data_dir: &Path) -> Result<(), DataDirError> {
     let log = data_dir.join(LOG);
     if !exists(&log)? {
+        check_not_restoring(data_dir)?;
         return Err(DataDirError::Missing(data_dir.display().to_string()));
     }
     if has_lost_log(data_dir)? {
@@ -126,6 +134,19 @@ pub fn check(data_dir: &Path) -> Result<(), DataDirError> {
     match read(&data_dir.join(OUTDATED))? {
         Some(peer) => Err(outdated(data_dir, peer.trim(), generation(data_dir)?)),
         None => Ok(()),
+    }
+}
+
+/// Where a restore makes the data, until they are complete.
+#[must_use]
+pub fn restoring(data_dir: &Path) -> PathBuf {
+    data_dir.join(RESTORING)
+}
+
+fn check_not_restoring(data_dir: &Path) -> Result<(), DataDirError> {
+    match exists(&restoring(data_dir))? {
+        true => Err(DataDirError::Restoring(data_dir.display().to_string())),
+        false => Ok(()),
     }
 }
 
@@ -371,5 +392,13 @@ mod tests {
         let returning = CHAINS.map(|chain| recovering_lost_disk(dir.path(), chain).unwrap());
         assert_eq!(returning, [true, false]);
         assert!(returned(dir.path(), CHAINS[1]).is_err());
+    }
+
+    #[test]
+    fn an_interrupted_restore_does_not_become_a_new_node() {
+        let folder = tempfile::tempdir().unwrap();
+        create(&restoring(folder.path()), Origin::New, []).unwrap();
+        assert!(matches!(check(folder.path()), Err(DataDirError::Restoring(_))));
+        assert!(matches!(create(folder.path(), Origin::New, []), Err(DataDirError::Restoring(_))));
     }
 }

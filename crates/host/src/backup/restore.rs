@@ -17,8 +17,6 @@ use super::{Backup, BackupError, Manifest, at};
 use crate::config::NodeConfig;
 use crate::storage::Storage;
 
-/// In the data directory.
-const DRAFT: &str = "restoring";
 /// Raft begins anew. Its index continues from the height.
 const TERM: u64 = 1;
 
@@ -57,7 +55,7 @@ pub fn restore(
 
 impl NewData {
     fn begin(config: &NodeConfig) -> Result<Self, BackupError> {
-        let draft = config.data_dir.join(DRAFT);
+        let draft = data_dir::restoring(&config.data_dir);
         if draft.try_exists().map_err(at(&draft))? {
             // What an interrupted restore has left may be damaged in any way.
             if let Err(fault @ StorageFault::InUse(_)) = Storage::open(&draft, 0) {
@@ -99,7 +97,8 @@ impl NewData {
     fn finish(self, manifest: &Manifest) -> Result<(), BackupError> {
         let Self { data_dir, storage, .. } = self;
         drop(storage);
-        let (draft, revocations) = (data_dir.join(DRAFT), data_dir::revocations(&data_dir));
+        let (draft, revocations) =
+            (data_dir::restoring(&data_dir), data_dir::revocations(&data_dir));
         fs::write(&revocations, &manifest.revocations).map_err(at(&revocations))?;
         sync(&revocations)?;
         data_dir::record_cluster(&data_dir, &manifest.cluster)?;
