@@ -7,6 +7,7 @@ use thiserror::Error;
 use tributary_client::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, LookupError, StatementError,
 };
+use tributary_service::with_causes;
 
 use crate::output::StdoutClosed;
 
@@ -29,7 +30,7 @@ pub fn report(error: &anyhow::Error) -> ExitCode {
     if error.is::<StdoutClosed>() {
         return ExitCode::SUCCESS;
     }
-    tell(&format!("error: {error:#}"));
+    tell(&format!("error: {}", with_causes(error.as_ref())));
     if is_unanswered(error) && !error.is::<ConnectError>() {
         tell("`tributary status` shows which processes are not ready.");
     }

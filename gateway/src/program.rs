@@ -10,6 +10,7 @@ use tributary_service::args::exit;
 use tributary_service::observe::Observer;
 use tributary_service::settings::Settings as _;
 use tributary_service::shutdown::stop_signal;
+use tributary_service::with_causes;
 use tributary_service::{ServiceArgs, Supervisor, settings, telemetry};
 
 use crate::server::{Gateway, Pages};
@@ -35,7 +36,7 @@ pub fn main_of(arguments: &ServiceArgs, pages: Pages) -> ExitCode {
 /// With `only_check`, it reads every file and ends.
 #[must_use]
 pub fn main_with(settings: &GatewaySettings, pages: Pages, only_check: bool) -> ExitCode {
-    exit("gateway", run(settings, pages, only_check).map_err(|error| format!("{error:#}")))
+    exit("gateway", run(settings, pages, only_check).map_err(|error| with_causes(error.as_ref())))
 }
 
 fn run(settings: &GatewaySettings, pages: Pages, only_check: bool) -> Result<()> {
@@ -80,7 +81,7 @@ async fn connect(config: ClientConfig) -> Result<Client, ConnectError> {
     loop {
         match Client::connect(config.clone()).await {
             Err(ConnectError::Ask(error @ tributary_client::AskError::Unreachable { .. })) => {
-                tracing::warn!("waiting for a router of {:?}: {error}", config.routers);
+                tracing::warn!("waiting for a router: {error}");
             }
             connected => return connected,
         }

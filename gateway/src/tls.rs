@@ -8,6 +8,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ServerConfig, crypto};
+use tributary_service::with_causes;
 
 use crate::settings::HttpsFiles;
 
@@ -30,7 +31,10 @@ impl Tls {
             self.read_at = Instant::now();
             match read(&self.files) {
                 Ok(acceptor) => self.acceptor = acceptor,
-                Err(error) => tracing::warn!("the earlier certificate stays in use: {error:#}"),
+                Err(error) => tracing::warn!(
+                    "the earlier certificate stays in use: {}",
+                    with_causes(error.as_ref())
+                ),
             }
         }
         self.acceptor.clone()

@@ -46,6 +46,7 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, ensure};
 use tracing_subscriber::EnvFilter;
 use tributary_service::runtime;
+use tributary_service::with_causes;
 
 pub use arguments::{Arguments, Load};
 pub use names::is_loadtest_name;
@@ -69,7 +70,7 @@ pub fn main_of(arguments: &Arguments) -> ExitCode {
         .log_internal_errors(false)
         .init();
     let fail = |error: anyhow::Error, code| {
-        progress(&format!("error: {error:#}"));
+        progress(&format!("error: {}", with_causes(error.as_ref())));
         code
     };
     match arguments.check() {
@@ -147,6 +148,6 @@ fn publish(
         failed.extend(files::write(path, &report::render(result, comparison)).err());
     }
     result.errors.iter().for_each(|error| progress(&format!("error: {error}")));
-    failed.iter().for_each(|error| progress(&format!("error: {error:#}")));
+    failed.iter().for_each(|error| progress(&format!("error: {}", with_causes(error.as_ref()))));
     Ok(if result.is_success() && failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use tributary_client::{CheckBooksError, Client, ClientConfig, SigningKey, wall_clock};
+use tributary_service::with_causes;
 
 use crate::arguments::Load;
 use crate::drive::{RequestSource, drive};
@@ -34,7 +35,7 @@ impl Runner {
     pub async fn prepare(cluster: &Path, load: &Load) -> Result<Self> {
         let config = ClientConfig::load(&cluster.join("client.toml"))?;
         let signer = load.signer(&config)?.map(Arc::new);
-        let deadline = CONNECT_WAIT_PER_ROUTER * u32::try_from(config.routers.len())?;
+        let deadline = CONNECT_WAIT_PER_ROUTER * u32::try_from(config.router_count())?;
         let mut clients = Vec::new();
         for _ in 0..load.connections {
             let client = Client::connect(ClientConfig { deadline, ..config.clone() }).await;
@@ -96,7 +97,7 @@ impl Runner {
             let what = if counts.answered == 0 { "answered" } else { "accepted" };
             errors.push(anyhow!("no payment was {what}"));
         }
-        let errors = errors.iter().map(|error| format!("{error:#}")).collect();
+        let errors = errors.iter().map(|error| with_causes(error.as_ref())).collect();
         Ok(Measurement { books, errors, ..measurement })
     }
 

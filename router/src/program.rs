@@ -11,6 +11,7 @@ use tributary_service::args::exit;
 use tributary_service::observe::Observer;
 use tributary_service::shutdown::stop_signal;
 use tributary_service::topology_file::TopologyFile;
+use tributary_service::with_causes;
 use tributary_service::{ServiceArgs, Supervisor, Topology, keys, runtime, settings, telemetry};
 use tributary_transport::{Credentials, UnixSockets};
 
@@ -19,7 +20,7 @@ use crate::{LoadedConfig, Router, RouterSettings, metric};
 /// Runs a router until a signal stops it.
 #[must_use]
 pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
-    exit("router", run(arguments).map_err(|error| format!("{error:#}")))
+    exit("router", run(arguments).map_err(|error| with_causes(error.as_ref())))
 }
 
 fn run(arguments: &ServiceArgs) -> anyhow::Result<()> {

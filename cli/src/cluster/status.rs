@@ -9,6 +9,7 @@ use serde::Serialize;
 use serde_json::json;
 use tributary_reports::status::http_get_within;
 use tributary_service::Topology;
+use tributary_service::with_causes;
 
 use super::layout::Layout;
 use super::processes;
@@ -102,7 +103,7 @@ async fn chain_states(root: &Path, topology: &Topology) -> Vec<ChainState> {
     match connect(root).await {
         Ok(client) => chains::states(&client, topology).await.unwrap_or_default(),
         Err(error) => {
-            tracing::warn!("chains are unknown: {error:#}");
+            tracing::warn!("chains are unknown: {}", with_causes(error.as_ref()));
             Vec::new()
         }
     }

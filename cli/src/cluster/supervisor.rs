@@ -14,6 +14,7 @@ use nix::sys::signal::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 use tributary_service::Topology;
 use tributary_service::topology_file::TopologyFile;
+use tributary_service::with_causes;
 
 use super::layout::{Layout, Process, ProcessRole, SUPERVISOR, processes};
 use super::processes;
@@ -192,7 +193,7 @@ impl Watched {
                 self.state = State::Own { child, since: Instant::now() };
             }
             Err(error) => {
-                tracing::error!(name = self.process.name, "{error:#}");
+                tracing::error!(name = self.process.name, "{}", with_causes(error.as_ref()));
                 self.delay = Duration::from_millis(RESTART_DELAY_MS_MAX);
                 self.state = State::Down { start_at: Instant::now() + self.delay };
             }

@@ -7,6 +7,7 @@ use anyhow::{Context, Result};
 use clap::Args;
 use serde_json::json;
 use tributary_client::{AccountId, Client, HistoryEntry};
+use tributary_service::with_causes;
 
 use super::{currency, if_known, payment_type, word};
 use crate::exit::tell;
@@ -107,7 +108,7 @@ async fn history(
     };
     let mut label = async |side: AccountId| match labels.as_mut().filter(|_| side != customer.id) {
         Some(known) => known.of(side).await.unwrap_or_else(|error| {
-            tell(&format!("warning: ids are shown instead of names: {error:#}"));
+            tell(&format!("warning: ids are shown instead of names: {}", with_causes(&error)));
             labels = None;
             side.to_string()
         }),

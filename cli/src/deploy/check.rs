@@ -16,6 +16,7 @@ use tributary_relay::{LoadedConfig, RelayConfig};
 use tributary_router::RouterSettings;
 use tributary_service::settings::{Settings, load_from};
 use tributary_service::topology::NodeRole;
+use tributary_service::with_causes;
 use tributary_service::{Topology, data_dir};
 
 use super::files::Holder;
@@ -96,7 +97,7 @@ async fn findings(root: &Path) -> Result<Vec<Finding>> {
         let (state, reason) = match examine(holder, &config, &mut peers).await {
             Ok(None) => (State::Ok, String::new()),
             Ok(Some(reason)) => (State::Waiting, format!("not ready: {reason}")),
-            Err(error) => (State::Wrong, format!("{error:#}")),
+            Err(error) => (State::Wrong, with_causes(error.as_ref())),
         };
         own.push(Finding { subject: holder.stem().to_owned(), state, reason });
     }

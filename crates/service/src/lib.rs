@@ -11,6 +11,7 @@
 
 pub mod address;
 pub mod args;
+mod causes;
 mod clock;
 pub mod data_dir;
 pub mod keys;
@@ -30,6 +31,7 @@ pub mod topology_file;
 
 pub use address::Address;
 pub use args::ServiceArgs;
+pub use causes::with_causes;
 pub use clock::wall_clock;
 pub use resolver::UNRESOLVED;
 pub use settings::{Settings, SettingsError};

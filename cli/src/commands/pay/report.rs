@@ -7,6 +7,7 @@ use serde_json::json;
 use tributary_client::{
     Balance, Client, Detail, Money, Outcome, OutcomeCode, PayError, PaymentId, Receipt,
 };
+use tributary_service::with_causes;
 
 use super::submit::{Prepared, Submission};
 use crate::commands::currency;
@@ -118,7 +119,11 @@ impl Report {
         let has_own_id = options.key.is_none() || self.status == Status::Pending;
         let ask = self.id.filter(|_| is_open && has_own_id).map(ask);
         if let Err(error) = self.print(ask.as_deref(), format) {
-            tell(&format!("error: {error:#}; the status is {}", self.status.as_str()));
+            tell(&format!(
+                "error: {}; the status is {}",
+                with_causes(error.as_ref()),
+                self.status.as_str()
+            ));
         }
         if let Some(sentence) = self.sentence() {
             tell(&sentence);

@@ -12,6 +12,7 @@ use tributary_client::{
     AccountId, Amount, Client, Instruction, KEY_KEPT_MIN, Key, Outcome, PayError, Payment,
     PaymentDraft, PaymentId, Reference, new_payment_id,
 };
+use tributary_service::with_causes;
 
 use super::report::Report;
 use crate::arguments::parse_timeout;
@@ -122,7 +123,7 @@ impl<'a> Submission<'a> {
         };
         let prepared = tokio::select! {
             prepared = timeout_at(deadline, preparing) => match prepared {
-                Ok(Err(error)) if is_unanswered(&error) => Err(format!("{error:#}")),
+                Ok(Err(error)) if is_unanswered(&error) => Err(with_causes(error.as_ref())),
                 Ok(prepared) => Ok(prepared?),
                 Err(_) => Err("no answer in time: see `tributary status`".to_owned()),
             },
