@@ -46,7 +46,8 @@ struct Router {
 impl Router {
     /// Why there is no connection, if more is known than that.
     fn obstacle(&self) -> Option<String> {
-        self.link.revoked().or_else(|| self.lookup_failure.as_ref()?.borrow().clone())
+        let failure = self.lookup_failure.as_ref().filter(|_| !self.link.is_connected());
+        self.link.revoked().or_else(|| failure?.borrow().clone())
     }
 }
 
@@ -82,8 +83,9 @@ impl Routers {
     /// outcome is unknown, the client uses the next router from then on.
     pub(crate) async fn ask(&self, request: Bytes, deadline: Instant) -> Attempt {
         let used = self.current.load(Ordering::Relaxed);
+        let router = &self.all[used];
         let limit = deadline.min(Instant::now() + Duration::from_millis(ROUTER_WAIT_MS_MAX));
-        let reply = timeout_at(limit, self.all[used].link.request(request)).await;
+        let reply = timeout_at(limit, router.link.request(request)).await;
         let attempt = match reply {
             Ok(Ok(bytes)) => match decode(&bytes) {
                 Ok(reply) if has_all_outcomes(&reply) => return Attempt::Reply(reply),
@@ -95,9 +97,11 @@ impl Routers {
             }
             Ok(Err(error)) if error.was_sent() => Attempt::Lost(error.to_string()),
             Ok(Err(error)) => {
-                Attempt::NotSent(self.all[used].obstacle().unwrap_or_else(|| error.to_string()))
+                Attempt::NotSent(router.obstacle().unwrap_or_else(|| error.to_string()))
             }
-            Err(_) => Attempt::Lost("no answer in time".to_owned()),
+            Err(_) => {
+                Attempt::Lost(router.obstacle().unwrap_or_else(|| "no answer in time".into()))
+            }
         };
         let next = (used + 1) % self.all.len();
         // This fails if a concurrent attempt has already changed the router.
