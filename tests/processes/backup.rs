@@ -30,7 +30,11 @@ impl Vault {
         vault
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub const fn in_folder(folder: tempfile::TempDir) -> Self {
+        Self { folder }
+    }
+
+    pub fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
@@ -57,13 +61,18 @@ impl Vault {
             1,
             &["already has data"],
         );
-        for node in Topology::load(&restored.path().join("topology.toml")).expect("read").nodes {
-            fs::remove_dir_all(restored.path().join(node.name).join("data")).expect("removed");
-        }
         restored.says(&self.line("restore --id 0123", "backup"), 1, &["from the same one"]);
-        restored.says(&self.line(&format!("restore --id {id}"), "backup"), 0, &["is restored"]);
+        self.restore_over(&restored, id);
         restored.start(&[]);
         restored
+    }
+
+    /// Replaces the data of a cluster that does not run.
+    pub fn restore_over(&self, cluster: &Cluster, id: &str) {
+        for node in Topology::load(&cluster.path().join("topology.toml")).expect("read").nodes {
+            fs::remove_dir_all(cluster.path().join(node.name).join("data")).expect("removed");
+        }
+        cluster.says(&self.line(&format!("restore --id {id}"), "backup"), 0, &["is restored"]);
     }
 }
 

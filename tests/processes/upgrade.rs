@@ -3,9 +3,10 @@
 //! `tests/fixtures/rules-N.tar.gz` is the directory of a small cluster that executes by version N
 //! of the ledger's rules. The release aee4b8e wrote those up to 5. The node of the user chain was
 //! killed, that of the HF chain stopped in an orderly way. `rules-N.json` has the balances and an
-//! outcome from before.
+//! outcome from before. `backup-1.tar.gz` is a backup of the cluster of `rules-7`, in format 1.
 //!
-//! A version that changes the rules or the format on disk adds a fixture and keeps the older ones:
+//! A version that changes the rules or the format on disk adds a fixture and keeps the older ones. For
+//! backups its name is `backup-N`.
 //!
 //! ```console
 //! $ TRIBUTARY_FIXTURE=tests/fixtures/rules-8 \
@@ -13,7 +14,7 @@
 //! ```
 
 use std::net::{TcpListener, UdpSocket};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -22,6 +23,7 @@ use serde_json::{Value, json};
 use tributary_service::Topology;
 use tributary_service::data_dir::{self, Origin};
 
+use crate::backup::Vault;
 use crate::cluster::{Cluster, scratch, shown, text, wait_until};
 use crate::data::{parse_merchants, sample_rows, tests_folder};
 use crate::import::check_totals;
@@ -34,6 +36,8 @@ const RULES_OF_GENESIS: u64 = 5;
 /// From this version on, a fixture has an added chain, slots that moved both ways, changed
 /// validators and a placement rule.
 const RULES_WITH_SHAPE: u64 = 7;
+/// The fixture whose cluster was backed up.
+const RULES_OF_BACKUP: u64 = 7;
 /// Longer than any fixture is used.
 const CENTURY: &str = "36500d";
 /// Number of imported rows in a fixture.
@@ -104,15 +108,34 @@ fn data_with_rules_7_open_and_accept_payments() {
     check(7);
 }
 
-fn check(rules: u64) {
-    let files = scratch();
-    let archive = fixtures().join(format!("rules-{rules}.tar.gz"));
+#[test]
+fn a_backup_of_format_1_is_restored_and_accepts_payments() {
+    let cluster = unpacked_cluster(RULES_OF_BACKUP);
+    let vault = Vault::in_folder(unpack("backup-1"));
+    let id = std::fs::read_to_string(vault.path("id")).expect("an id");
+    vault.restore_over(&cluster, &id);
+    check_cluster(&cluster, RULES_OF_BACKUP);
+}
+
+fn unpack(name: &str) -> tempfile::TempDir {
+    let (files, archive) = (scratch(), fixtures().join(format!("{name}.tar.gz")));
     tar(&["--extract", "--gzip", "--file", shown(&archive), "--directory", shown(files.path())]);
+    files
+}
+
+fn unpacked_cluster(rules: u64) -> Cluster {
+    Cluster::in_directory(unpack(&format!("rules-{rules}")))
+}
+
+fn check(rules: u64) {
+    check_cluster(&unpacked_cluster(rules), rules);
+}
+
+fn check_cluster(cluster: &Cluster, rules: u64) {
     let expected = fixtures().join(format!("rules-{rules}.json"));
     let expected = std::fs::read_to_string(expected).expect("expected");
     let expected: Value = serde_json::from_str(&expected).expect("JSON");
-    let cluster = Cluster::in_directory(files);
-    assert_eq!(genesis(&cluster)["parameters"]["rules"], rules.min(RULES_OF_GENESIS));
+    assert_eq!(genesis(cluster)["parameters"]["rules"], rules.min(RULES_OF_GENESIS));
     // The certificates expired long ago, so an operator renews them first.
     cluster.run(&["cluster", "renew"]);
     // Other programs use two of the cluster's ports.
@@ -125,11 +148,11 @@ fn check(rules: u64) {
     assert_ne!(after.routers[0].address, before.routers[0].address);
     assert_ne!(after.nodes[0].http, before.nodes[0].http);
 
-    let found = balances(&cluster);
+    let found = balances(cluster);
     check_json(&expected["balances"], &found, &["merchants"], "balances");
     let merchants = expected["balances"]["merchants"].as_str().expect("CSV");
     check_csv(merchants, found["merchants"].as_str().expect("CSV"));
-    check_totals(&cluster, &parse_merchants(merchants));
+    check_totals(cluster, &parse_merchants(merchants));
     let id = expected["payment"]["id"].as_str().expect("id");
     check_json(&expected["payment"], &cluster.json(&["payment", id]), &[], "an old outcome");
     let proof = cluster.path().join("proof.json");
@@ -194,6 +217,23 @@ fn begin_again_with_rules(cluster: &Cluster, rules: u64) {
 fn a_fixture_is_written_if_one_is_asked_for() {
     let Some(fixture) = std::env::var_os(FIXTURE_VARIABLE) else { return };
     let fixture = tests_folder().join("..").join(fixture);
+    if fixture.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"backup-")) {
+        write_backup(&fixture);
+    } else {
+        write_cluster(&fixture);
+    }
+}
+
+fn write_backup(fixture: &Path) {
+    let cluster = unpacked_cluster(RULES_OF_BACKUP);
+    cluster.run(&["cluster", "renew"]);
+    cluster.start(&[]);
+    let vault = Vault::new(&cluster);
+    std::fs::write(vault.path("id"), vault.create(&cluster)).expect("written");
+    pack(fixture, &vault.path(""), &["backup", "key", "id"]);
+}
+
+fn write_cluster(fixture: &Path) {
     let files = scratch();
     let data = sample_rows(files.path(), ROWS);
     let cluster = Cluster::up(&["--chains", "1", "--replicas", "1", "--relays", "1"]);
@@ -247,13 +287,15 @@ fn a_fixture_is_written_if_one_is_asked_for() {
 
     let text = serde_json::to_string_pretty(&expected).expect("JSON") + "\n";
     std::fs::write(fixture.with_extension("json"), text).expect("written");
-    let scratch = cluster.path().parent().expect("the scratch directory");
+    pack(fixture, cluster.path().parent().expect("the scratch directory"), &["."]);
+}
+
+fn pack(fixture: &Path, folder: &Path, names: &[&str]) {
     let archive = fixture.with_extension("tar.gz");
     let owner = ["--owner=0", "--group=0", "--numeric-owner", "--sort=name", "--sparse"];
     let left_out =
         ["logs/*", "run/*", "*.reserved", "rocksdb/LOG*"].map(|one| format!("--exclude={one}"));
     let left_out = left_out.each_ref().map(String::as_str);
     let what = ["--create", "--use-compress-program=gzip -9", "--file", shown(&archive)];
-    let from = ["--directory", shown(scratch), "."];
-    tar(&[&what[..], &owner, &left_out, &from].concat());
+    tar(&[&what[..], &owner, &left_out, &["--directory", shown(folder)], names].concat());
 }

@@ -78,3 +78,18 @@ fn change(directory: &Path, edit: impl FnOnce(&mut DisplayNames)) -> io::Result<
     fs::rename(draft, path)?;
     folder.sync_all()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_of_the_first_format_is_read_and_written_alike() {
+        let (directory, stored) = (tempfile::tempdir().unwrap(), "ann\tÅnn \"A\"\nbob\t\n");
+        let (folder, name) = (directory.path(), |text: &str| text.parse().unwrap());
+        fs::write(folder.join(FILE), stored).unwrap();
+        assert_eq!(read(folder).unwrap(), [(name("ann"), "Ånn \"A\"".to_owned())].into());
+        add(folder, &mut [(name("bob"), "Bob"), (name("cy"), "Cy")].into_iter()).unwrap();
+        assert_eq!(fs::read_to_string(folder.join(FILE)).unwrap(), format!("{stored}cy\tCy\n"));
+    }
+}
