@@ -249,10 +249,10 @@ mod tests {
         }
         let start = "reference = '{id}'\ncurrency = 'GBP'\namount = '{sum}'\n";
         for (rest, expected) in [
-            ("customer = '{who}'", "give either customer and merchant"),
+            ("customer = '{buyer}'", "give either customer and merchant"),
             ("payer = '{a}'\npayee = '{b}'", "need kind or rules"),
-            ("customer = '{who'\nmerchant = 'm'", "never closed"),
-            ("costumer = '{who}'", "unknown field `costumer`"),
+            ("customer = '{buyer'\nmerchant = 'm'", "never closed"),
+            ("costumer = '{buyer}'", "unknown field `costumer`"),
         ] {
             let error = Map::parse(&format!("{start}{rest}")).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");

@@ -19,10 +19,10 @@ fn the_map_of_the_manual_reads_its_example() {
 
 #[test]
 fn without_rules_the_sign_decides_and_the_oldest_row_is_first() {
-    let map = "reference = '{id}'\ncustomer = '{who}-{$currency}'\nmerchant = 'shop-{$currency}'\n\
+    let map = "reference = '{id}'\ncustomer = '{buyer}-{$currency}'\nmerchant = 'shop-{$currency}'\n\
         amount = '{sum}'\ncurrency = '{in}'\ntime = '{day}'\ndates = 'month-first'";
     let file =
-        "id,who,sum,in,day\nc,ann,-1.5,eur,3/2/26\nb,ann,500,JPY,2/3/26\na,ann,7,EUR,1/4/26\n";
+        "id,buyer,sum,in,day\nc,ann,-1.5,eur,3/2/26\nb,ann,500,JPY,2/3/26\na,ann,7,EUR,1/4/26\n";
     let expected = ["a ann-EUR>shop-EUR 700", "b ann-JPY>shop-JPY 500", "c shop-EUR>ann-EUR 150"];
     assert_eq!(facts(&read_as(file, &with_map(map)).unwrap()), expected);
     assert_refused(
