@@ -193,7 +193,7 @@ pub mod events;
 pub mod holds;
 pub mod money;
 pub mod named_router;
-mod names;
+pub mod names;
 pub mod payment_list;
 pub mod payments;
 pub mod proofs;
