@@ -70,4 +70,5 @@ seeds! {
     seeds_151_to_160: 151
     seeds_161_to_170: 161
     seeds_171_to_180: 171
+    seeds_181_to_190: 181
 }
