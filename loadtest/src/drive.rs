@@ -16,12 +16,13 @@ use anyhow::Result;
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout_at};
-use tributary_client::{Batch, Client, ItemResult, OutcomeCode, PaymentDraft, SigningKey};
+use tributary_client::{Client, PaymentDraft, SigningKey};
 
 use crate::arguments::{Load, Signed};
 use crate::limits::{IN_FLIGHT_PAYMENTS_MAX, IN_FLIGHT_REQUESTS_MAX};
 use crate::measurement::Generator;
 use crate::schedule::{LATE_TOLERANCE, Schedule};
+use crate::sender::Sender;
 use crate::stats::{AnsweredRequest, LoadStats};
 use crate::workload::{Mix, Parties, Workload};
 
@@ -37,17 +38,6 @@ pub struct RequestSource {
     batch: usize,
     /// Payments that are left of the schedule.
     left: u64,
-}
-
-#[derive(Clone)]
-struct Sender {
-    client: Client,
-    /// Send each request only once, instead of until it is answered.
-    once: bool,
-    /// Signs each request as a batch; all its payments must be for one chain. `None` if the router
-    /// signs.
-    signer: Option<Arc<SigningKey>>,
-    begin: Instant,
 }
 
 /// Runs the load that begins at `begin`.
@@ -194,48 +184,5 @@ impl RequestSource {
             }
         };
         (!drafts.is_empty()).then_some(drafts)
-    }
-}
-
-impl Sender {
-    /// Payers are grouped by chain at the start. Those that have moved since need the router.
-    async fn send_signed(&self, batches: &[Batch], drafts: &[PaymentDraft]) -> Vec<ItemResult> {
-        let client = &self.client;
-        let mut results = match batches {
-            [batch] if self.once => client.submit_batch_once(batch).await,
-            [batch] => client.submit_batch(batch).await,
-            _ => return self.send_unsigned(drafts).await,
-        };
-        let is_moved =
-            |it: &ItemResult| it.as_ref().is_ok_and(|it| it.receipt.code == OutcomeCode::Moved);
-        let moved = results.iter_mut().zip(drafts).filter(|(result, _)| is_moved(result));
-        let (places, again): (Vec<_>, Vec<PaymentDraft>) = moved.unzip();
-        if !again.is_empty() {
-            for (place, result) in places.into_iter().zip(self.send_unsigned(&again).await) {
-                *place = result;
-            }
-        }
-        results
-    }
-
-    async fn send_unsigned(&self, drafts: &[PaymentDraft]) -> Vec<ItemResult> {
-        if self.once { self.client.pay_once(drafts).await } else { self.client.pay(drafts).await }
-    }
-
-    /// Sends a request. `due` is its scheduled time; `None` without a rate.
-    async fn send(
-        &self,
-        drafts: &[PaymentDraft],
-        due: Option<Duration>,
-    ) -> Result<AnsweredRequest> {
-        let (client, sent) = (&self.client, self.begin.elapsed());
-        let results = match &self.signer {
-            None => self.send_unsigned(drafts).await,
-            Some(signer) => self.send_signed(&client.sign_batches(signer, drafts)?, drafts).await,
-        };
-        let code = |result: ItemResult| result.map(|outcome| outcome.receipt.code);
-        let codes = results.into_iter().map(code).collect();
-        let answered = self.begin.elapsed();
-        Ok(AnsweredRequest { due: due.unwrap_or(sent), sent, answered, codes })
     }
 }

@@ -31,6 +31,7 @@ mod runner;
 mod samples;
 mod schedule;
 mod search;
+mod sender;
 mod setup;
 mod stats;
 mod text;
