@@ -50,6 +50,13 @@ impl Header {
         self.state_root != Hash::ZERO
     }
 
+    /// The old name of [`Header::has_state_root`].
+    #[deprecated(note = "renamed: use `has_state_root`")]
+    #[must_use]
+    pub fn names_state(&self) -> bool {
+        self.has_state_root()
+    }
+
     /// Whether this is the child of `parent`: same chain, next height, and the right parent hash.
     #[must_use]
     pub fn follows(&self, parent: &Self, cluster: &Hash) -> bool {

@@ -68,9 +68,9 @@ pub enum CredentialsError {
     #[error("the new certificate is of {found}, this is {expected}")]
     OtherIdentity {
         /// The identity of the process.
-        expected: Box<Identity>,
+        expected: Identity,
         /// The identity in the new certificate.
-        found: Box<Identity>,
+        found: Identity,
     },
 }
 
@@ -160,7 +160,7 @@ impl Credentials {
 
     /// Whether a running process may switch to the `new` credentials.
     pub(crate) fn check_successor(&self, new: &Self) -> Result<(), CredentialsError> {
-        let (expected, found) = (Box::new(self.identity.clone()), Box::new(new.identity.clone()));
+        let (expected, found) = (self.identity.clone(), new.identity.clone());
         if expected == found {
             Ok(())
         } else {

@@ -81,3 +81,6 @@ pub use socket::BindError;
 pub use stats::TransportStats;
 pub use unix_sockets::UnixSockets;
 pub use validity::NotValidNow;
+/// The old name of [`NotValidNow`].
+#[deprecated(note = "renamed: use `NotValidNow`")]
+pub use validity::NotValidNow as Outside;

@@ -5,6 +5,7 @@
 mod connect;
 mod paid;
 mod reads;
+mod released;
 mod renamed;
 mod router;
 mod submit;
