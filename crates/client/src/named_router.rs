@@ -9,6 +9,7 @@ use std::time::Duration;
 use thiserror::Error;
 use tokio::sync::{oneshot, watch};
 use tributary_transport::PeerLink;
+use tributary_types::is_host_name;
 
 /// From one answer to the next question, while there is no connection. A handshake fits in between.
 const LOOKUP_INTERVAL: Duration = Duration::from_secs(3);
@@ -32,16 +33,14 @@ impl FromStr for NamedRouter {
     type Err = NamedRouterError;
 
     fn from_str(text: &str) -> Result<Self, NamedRouterError> {
-        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-        // Without a letter it is a mistyped IP address.
-        let is_name = |host: &str| host.bytes().all(is_plain) && host.contains(char::is_alphabetic);
-        let named =
-            text.rsplit_once(':').filter(|(host, _)| is_name(host)).and_then(|(host, port)| {
+        let named = text.rsplit_once(':').filter(|(host, _)| is_host_name(host)).and_then(
+            |(host, port)| {
                 Some(Self {
                     host: host.to_owned(),
                     port: port.parse().ok().filter(|port| *port != 0)?,
                 })
-            });
+            },
+        );
         named.ok_or_else(|| NamedRouterError(text.to_owned()))
     }
 }
@@ -104,7 +103,8 @@ mod tests {
     #[test]
     fn typing_errors_are_no_host_names() {
         assert_eq!("a-1.example:7".parse::<NamedRouter>().unwrap().to_string(), "a-1.example:7");
-        for text in ["a", ":7", "a:", "a:0", "a:65536", "10.0.0.256:7", "http://a:7", "a b:7"] {
+        let hosts = [":7", "10.0.0.256:7", "http://a:7", "a b:7", "a..b:7", "-a:7"];
+        for text in ["a", "a:", "a:0", "a:65536"].into_iter().chain(hosts) {
             assert!(text.parse::<NamedRouter>().is_err(), "{text}");
         }
     }

@@ -6,10 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
-
-/// The limits of DNS.
-const NAME_BYTES_MAX: usize = 253;
-const LABEL_BYTES_MAX: usize = 63;
+use tributary_types::is_host_name;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
@@ -42,21 +39,6 @@ impl Address {
             Self::Named { host, .. } => Self::Named { host: host.clone(), port },
         }
     }
-}
-
-/// A last label of digits only is a mistyped IP address.
-fn is_host_name(text: &str) -> bool {
-    let name = text.strip_suffix('.').unwrap_or(text);
-    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
-    let is_label = |label: &str| {
-        (1..=LABEL_BYTES_MAX).contains(&label.len())
-            && !label.starts_with('-')
-            && label.bytes().all(is_plain)
-    };
-    let is_numeric = |label: &str| label.bytes().all(|byte| byte.is_ascii_digit());
-    name.len() <= NAME_BYTES_MAX
-        && name.split('.').all(is_label)
-        && !name.rsplit('.').next().is_some_and(is_numeric)
 }
 
 impl FromStr for Address {
