@@ -216,9 +216,8 @@ impl Submission {
         result: ItemResult,
         deadline: Instant,
     ) -> Result<Payment, Problem> {
-        if let Err(ItemError::Unanswered { may_have_executed: false, last, .. }) = &result {
-            let code =
-                if last.contains("overloaded") { Code::Overloaded } else { Code::Unavailable };
+        if let Err(error @ ItemError::Unanswered { may_have_executed: false, last, .. }) = &result {
+            let code = if error.is_overloaded() { Code::Overloaded } else { Code::Unavailable };
             return Err(self.with_url(unanswered(code, last)));
         }
         let concluded = match &self.content {

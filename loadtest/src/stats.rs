@@ -11,7 +11,7 @@ use crate::schedule::Schedule;
 
 /// Committed payments are counted for each period of this length.
 pub const PERIOD_MS: u64 = 100;
-/// Last error of an item that was refused because of too much load.
+/// Name of the outcome of an item that was refused because of too much load.
 pub const OVERLOADED: &str = "overloaded";
 /// Most intervals of the latency over time.
 const INTERVALS_MAX: u64 = 100;
@@ -156,11 +156,9 @@ impl LoadStats {
                     (format!("malformed {field}"), &mut counts.refused)
                 }
                 Err(ItemError::Refused(_)) => ("refused".into(), &mut counts.refused),
-                Err(ItemError::Unanswered { last, may_have_executed: false, .. })
-                    if last == OVERLOADED =>
-                {
+                Err(error) if error.is_overloaded() => {
                     overloaded += count;
-                    (last.clone(), &mut counts.refused)
+                    (OVERLOADED.into(), &mut counts.refused)
                 }
                 Err(ItemError::Unanswered { .. }) => ("unanswered".into(), &mut counts.unanswered),
             };

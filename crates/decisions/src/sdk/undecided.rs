@@ -18,6 +18,8 @@ use tributary_wire::router::{Outcome, RouterError};
 
 /// How long to wait for a chain whose clock is behind, in ms.
 const CLOCK_RETRY_MS: u64 = 200;
+/// The last error of an item that a router had no capacity for. Programs compare this text.
+const OVERLOADED: &str = "overloaded";
 
 /// A submission brought no outcome.
 ///
@@ -50,6 +52,14 @@ pub enum ItemError {
         /// Whether any attempt may have been executed.
         may_have_executed: bool,
     },
+}
+
+impl ItemError {
+    /// Whether the router refused the last attempt as overloaded, and no attempt was executed.
+    #[must_use]
+    pub fn is_overloaded(&self) -> bool {
+        matches!(self, Self::Unanswered { last, may_have_executed: false, .. } if last == OVERLOADED)
+    }
 }
 
 /// The result for one payment or operation: its outcome, or the reason why there is none.
@@ -201,7 +211,7 @@ impl Undecided {
     fn record_error(&mut self, index: usize, error: RouterError) -> Option<u64> {
         match error {
             RouterError::Overloaded { retry_after_ms } => {
-                self.leave_open(index, "overloaded".to_owned(), false);
+                self.leave_open(index, OVERLOADED.to_owned(), false);
                 return Some(retry_after_ms);
             }
             RouterError::OutcomeUnknown(reason) => {
@@ -316,6 +326,17 @@ mod tests {
         assert_eq!(items.poll_round(None), [0, 1]);
         assert_eq!(items.handle_answers(&[0, 1], vec![Ok(outcome()), Ok(outcome())], NOW), None);
         assert_eq!(items.poll_round(None), Vec::<usize>::new());
+    }
+
+    #[test]
+    fn only_a_routers_refusal_counts_as_overloaded() {
+        let mut items = undecided(3);
+        items.handle_failure(&[1], &RoundFailure::Unknown("disconnected".into()));
+        items.handle_answers(&[0, 1], vec![overloaded(1), overloaded(1)], NOW);
+        items.handle_failure(&[2], &RoundFailure::NotExecuted("no host overloaded.example".into()));
+        let found: Vec<_> =
+            items.finish().into_iter().map(|it| it.unwrap_err().is_overloaded()).collect();
+        assert_eq!(found, [true, false, false]);
     }
 
     #[test]
