@@ -22,7 +22,7 @@ use crate::arguments::{Load, Signed};
 use crate::limits::{IN_FLIGHT_PAYMENTS_MAX, IN_FLIGHT_REQUESTS_MAX};
 use crate::measurement::Generator;
 use crate::schedule::{LATE_TOLERANCE, Schedule};
-use crate::sender::Sender;
+use crate::sender::{Sender, SigningThreads};
 use crate::stats::{AnsweredRequest, LoadStats};
 use crate::workload::{Mix, Parties, Workload};
 
@@ -85,6 +85,7 @@ async fn send_on_schedule(
     let in_flight_max = IN_FLIGHT_REQUESTS_MAX.min(IN_FLIGHT_PAYMENTS_MAX / requests.batch);
     let mut stats = LoadStats::new(load.duration_seconds);
     let mut in_flight = JoinSet::<Result<AnsweredRequest>>::new();
+    let signing_threads = SigningThreads::new();
     let (mut sent, mut blocked) = (0, Duration::ZERO);
     for sender in senders {
         let Some(drafts) = requests.next() else { break };
@@ -101,7 +102,7 @@ async fn send_on_schedule(
             break;
         }
         sent += drafts.len() as u64;
-        in_flight.spawn(async move { sender.send(&drafts, Some(due)).await });
+        in_flight.spawn(sender.send_scheduled(drafts, due, &signing_threads));
         while let Some(answered) = in_flight.try_join_next() {
             stats.add(&answered??);
         }
@@ -132,7 +133,7 @@ async fn send_in_parallel(
         tasks.spawn(async move {
             while sender.begin.elapsed() < duration {
                 let Some(drafts) = lock(&requests).next() else { break };
-                let answered = sender.send(&drafts, None).await?;
+                let answered = sender.send_now(drafts).await?;
                 lock(&stats).add(&answered);
             }
             anyhow::Ok(())

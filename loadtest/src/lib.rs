@@ -2,9 +2,9 @@
 //! and judges what it measured.
 //!
 //! 1. `arguments` describes the load, `limits` checks it.
-//! 2. `runner` makes a `measurement`. `setup` opens the accounts. `drive` sends the payments that
-//!    `workload` draws, and `stats` counts them. Meanwhile `lag` measures settlement, `probe` sends
-//!    single payments, and `usage` reads processor time and memory.
+//! 2. `runner` makes a `measurement`. `setup` opens the accounts. `drive` gives the payments that
+//!    `workload` draws to a `sender`, and `stats` counts them. Meanwhile `lag` measures settlement,
+//!    `probe` sends single payments, and `usage` reads processor time and memory.
 //! 3. `search` repeats this at different rates. `merge` joins the measurements of several machines.
 //! 4. `result` is the summary with the `verdict`. It is written as JSON, `text` and `report`.
 //!

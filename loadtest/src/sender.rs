@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
 use tributary_client::{Batch, Client, ItemResult, OutcomeCode, PaymentDraft, SigningKey};
 
 use crate::stats::AnsweredRequest;
@@ -19,11 +21,24 @@ pub struct Sender {
     pub begin: Instant,
 }
 
+struct Request {
+    drafts: Vec<PaymentDraft>,
+    /// The same payments, signed. Empty if the router signs.
+    batches: Vec<Batch>,
+}
+
+/// Lets all network threads but one sign scheduled requests.
+///
+/// A thread with tasks to run does not look at its sockets. If all of them signed, a generator that
+/// is late would sign every due request before it sends one. Meanwhile the cluster would be idle, and
+/// the memory for these requests would make the generator later still.
+pub struct SigningThreads(Arc<Semaphore>);
+
 impl Sender {
     /// Payers are grouped by chain at the start. Those that have moved since need the router.
-    async fn send_signed(&self, batches: &[Batch], drafts: &[PaymentDraft]) -> Vec<ItemResult> {
+    async fn submit(&self, Request { drafts, batches }: &Request) -> Vec<ItemResult> {
         let client = &self.client;
-        let mut results = match batches {
+        let mut results = match &batches[..] {
             [batch] if self.once => client.submit_batch_once(batch).await,
             [batch] => client.submit_batch(batch).await,
             _ => return self.send_unsigned(drafts).await,
@@ -44,20 +59,87 @@ impl Sender {
         if self.once { self.client.pay_once(drafts).await } else { self.client.pay(drafts).await }
     }
 
-    /// Sends a request. `due` is its scheduled time; `None` without a rate.
-    pub async fn send(
-        &self,
-        drafts: &[PaymentDraft],
-        due: Option<Duration>,
-    ) -> Result<AnsweredRequest> {
-        let (client, sent) = (&self.client, self.begin.elapsed());
-        let results = match &self.signer {
-            None => self.send_unsigned(drafts).await,
-            Some(signer) => self.send_signed(&client.sign_batches(signer, drafts)?, drafts).await,
+    /// Signs and sends a request that has no scheduled time.
+    pub async fn send_now(&self, drafts: Vec<PaymentDraft>) -> Result<AnsweredRequest> {
+        let sent = self.begin.elapsed();
+        Ok(self.send(self.sign(drafts)?, sent, sent).await)
+    }
+
+    /// Returns the task that sends a request. It signs the request too if it gets a place among
+    /// `signing_threads`. Otherwise this call does.
+    pub fn send_scheduled(
+        self,
+        drafts: Vec<PaymentDraft>,
+        due: Duration,
+        signing_threads: &SigningThreads,
+    ) -> impl Future<Output = Result<AnsweredRequest>> + use<> {
+        let signer = self.clone();
+        let signed = signing_threads.run(move || signer.sign(drafts));
+        async move {
+            let sent = self.begin.elapsed();
+            Ok(self.send(signed.await?, due, sent).await)
+        }
+    }
+
+    fn sign(&self, drafts: Vec<PaymentDraft>) -> Result<Request> {
+        let batches = match &self.signer {
+            Some(signer) => self.client.sign_batches(signer, &drafts)?,
+            None => Vec::new(),
         };
+        Ok(Request { drafts, batches })
+    }
+
+    async fn send(&self, request: Request, due: Duration, sent: Duration) -> AnsweredRequest {
+        let results = self.submit(&request).await;
         let code = |result: ItemResult| result.map(|outcome| outcome.receipt.code);
         let codes = results.into_iter().map(code).collect();
-        let answered = self.begin.elapsed();
-        Ok(AnsweredRequest { due: due.unwrap_or(sent), sent, answered, codes })
+        AnsweredRequest { due, sent, answered: self.begin.elapsed(), codes }
+    }
+}
+
+impl SigningThreads {
+    /// For the current runtime.
+    pub fn new() -> Self {
+        let network_threads = Handle::current().metrics().num_workers();
+        Self(Arc::new(Semaphore::new(network_threads - 1)))
+    }
+
+    /// Leaves `work` to the returned future if a thread is free. Otherwise does it at once.
+    fn run<T, W: FnOnce() -> T>(&self, work: W) -> impl Future<Output = T> + use<T, W> {
+        let left = match Arc::clone(&self.0).try_acquire_owned() {
+            Ok(place) => Ok((work, place)),
+            Err(_) => Err(work()),
+        };
+        async move {
+            match left {
+                Ok((work, _place)) => work(),
+                Err(done) => done,
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::thread;
+    use tokio::runtime::Builder;
+
+    #[test]
+    fn one_network_thread_never_signs() {
+        for (network_threads, expected) in [(1, [false; 4]), (3, [true, true, false, false])] {
+            let runtime = Builder::new_multi_thread().worker_threads(network_threads).build();
+            runtime.unwrap().block_on(async {
+                let (threads, scheduler) = (SigningThreads::new(), thread::current().id());
+                // The second round shows that the places are free again.
+                for _ in 0..2 {
+                    let is_elsewhere = move || thread::current().id() != scheduler;
+                    let tasks = [is_elsewhere; 4].map(|work| threads.run(work));
+                    for (task, expected) in tasks.into_iter().zip(expected) {
+                        assert_eq!(tokio::spawn(task).await.unwrap(), expected);
+                    }
+                }
+            });
+        }
     }
 }
