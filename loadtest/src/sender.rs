@@ -10,7 +10,6 @@ use tributary_client::{Batch, Client, ItemResult, OutcomeCode, PaymentDraft, Sig
 
 use crate::stats::AnsweredRequest;
 
-#[derive(Clone)]
 pub struct Sender {
     pub client: Client,
     /// Send each request only once, instead of until it is answered.
@@ -73,11 +72,12 @@ impl Sender {
         due: Duration,
         signing_threads: &SigningThreads,
     ) -> impl Future<Output = Result<AnsweredRequest>> + use<> {
-        let signer = self.clone();
-        let signed = signing_threads.run(move || signer.sign(drafts));
+        let begin = self.begin;
+        let signed = signing_threads.run(move || (self.sign(drafts), self));
         async move {
-            let sent = self.begin.elapsed();
-            Ok(self.send(signed.await?, due, sent).await)
+            let sent = begin.elapsed();
+            let (request, sender) = signed.await;
+            Ok(sender.send(request?, due, sent).await)
         }
     }
 
