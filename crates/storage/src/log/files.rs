@@ -21,6 +21,7 @@ use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteE
 use rustix::fs::{Advice, fadvise};
 use tributary_replica::store::StorageFault;
 
+use super::directory::{LogFileName, check_against_mark, list};
 use super::mark::{Position, Queue, SyncedMark};
 use crate::direct_io::DirectWriter;
 use crate::fault::{corrupt, io_fault};
@@ -137,63 +138,6 @@ fn drop_page_cache(path: &Path) -> io::Result<()> {
     let file = fs::File::open(path)?;
     file.sync_data()?;
     Ok(fadvise(&file, 0, None, Advice::DontNeed)?)
-}
-
-/// Size of all files of a log, including those that are kept for reuse.
-pub(super) fn bytes_on_disk(engine: &Path) -> io::Result<u64> {
-    fs::read_dir(engine)?.try_fold(0, |sum, entry| Ok(sum + entry?.metadata()?.len()))
-}
-
-/// The lengths of the log files by sequence number, for each queue. Empty if the directory does not
-/// exist.
-pub(super) fn list(engine: &Path) -> io::Result<[BTreeMap<u64, u64>; 2]> {
-    let mut found = [BTreeMap::new(), BTreeMap::new()];
-    let entries = match fs::read_dir(engine) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(found),
-        entries => entries?,
-    };
-    for entry in entries {
-        let entry = entry?;
-        if let Some(name) = LogFileName::parse(&entry.path()) {
-            found[name.queue as usize].insert(name.sequence, entry.metadata()?.len());
-        }
-    }
-    Ok(found)
-}
-
-fn check_against_mark(
-    engine: &Path,
-    files: &BTreeMap<u64, u64>,
-    newest: u64,
-    mark: Position,
-) -> Result<(), StorageFault> {
-    let what = || format!("log file {} in {}", mark.sequence, engine.display());
-    match files.get(&mark.sequence) {
-        Some(length) if *length < mark.bytes => {
-            Err(corrupt(what(), format!("{length} bytes are left of {} synced", mark.bytes)))
-        }
-        None if mark.sequence > newest => Err(corrupt(what(), "missing")),
-        _ => Ok(()),
-    }
-}
-
-/// The queue and the sequence number in the name of a log file.
-#[derive(Debug, Clone, Copy)]
-struct LogFileName {
-    queue: Queue,
-    sequence: u64,
-}
-
-impl LogFileName {
-    fn parse(path: &Path) -> Option<Self> {
-        let queue = match path.extension()?.to_str()? {
-            "raftlog" => Queue::Append,
-            "rewrite" => Queue::Rewrite,
-            _ => return None,
-        };
-        let sequence = path.file_stem()?.to_str()?.parse().ok()?;
-        Some(Self { queue, sequence })
-    }
 }
 
 /// The file system for raft-engine.
