@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tributary_client::{Batch, Client, ItemResult, OutcomeCode, PaymentDraft, SigningKey};
 
 use crate::stats::AnsweredRequest;
@@ -32,6 +32,11 @@ struct Request {
 /// is late would sign every due request before it sends one. Meanwhile the cluster would be idle, and
 /// the memory for these requests would make the generator later still.
 pub struct SigningThreads(Arc<Semaphore>);
+
+enum Signing<T, W> {
+    Done(T),
+    Later(W, OwnedSemaphorePermit),
+}
 
 impl Sender {
     /// Payers are grouped by chain at the start. Those that have moved since need the router.
@@ -106,14 +111,14 @@ impl SigningThreads {
 
     /// Leaves `work` to the returned future if a thread is free. Otherwise does it at once.
     fn run<T, W: FnOnce() -> T>(&self, work: W) -> impl Future<Output = T> + use<T, W> {
-        let left = match Arc::clone(&self.0).try_acquire_owned() {
-            Ok(place) => Ok((work, place)),
-            Err(_) => Err(work()),
+        let signing = match Arc::clone(&self.0).try_acquire_owned() {
+            Ok(place) => Signing::Later(work, place),
+            Err(_) => Signing::Done(work()),
         };
         async move {
-            match left {
-                Ok((work, _place)) => work(),
-                Err(done) => done,
+            match signing {
+                Signing::Later(work, _place) => work(),
+                Signing::Done(signed) => signed,
             }
         }
     }
