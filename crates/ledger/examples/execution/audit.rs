@@ -1,13 +1,13 @@
 //! Verifies a chain from the bytes of its blocks, as an auditor does. Each body is decoded and
-//! hashed, the signatures of batches are verified, everything is executed, and the header is
-//! compared with the chain's.
+//! hashed, then executed, which verifies the signatures of its batches. The header is compared with
+//! the chain's.
 //!
 //! The certificates of headers are not verified. They have only two signatures per block.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-use tributary_chain::{Batch, Body, Header};
+use tributary_chain::{Body, Header};
 use tributary_ledger::Ledger;
 use tributary_types::codec::{Encode as _, decode_exact};
 
@@ -41,8 +41,6 @@ pub fn measure(accounts: usize) -> Figures {
 
 fn audit(ledger: &mut Ledger, bytes: &[u8], expected: &Header) -> bool {
     let Ok(body) = decode_exact::<Body>(bytes) else { return false };
-    let cluster = *ledger.cluster();
-    let is_good = |batch: &Batch| ledger.admit_batch(batch).is_ok() && batch.is_signed(&cluster);
-    body.batches.iter().all(is_good)
+    body.batches.iter().all(|batch| ledger.admit_batch(batch).is_ok())
         && ledger.execute(&body, Body::root_of_bytes(bytes)).header == *expected
 }
