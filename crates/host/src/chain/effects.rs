@@ -27,30 +27,46 @@ pub(super) const INLINE_BYTES_MAX: usize = 16 << 10;
 /// shorter than an election timeout, and than the execution of a full block.
 const EFFECTS_MS_MAX: u64 = 5;
 
-/// Whether the replica has more effects to emit.
+/// Whether the replica has more to do now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Progress {
-    /// No: only an input makes it go on.
+    /// No: it goes on with the next input or tick.
     Idle,
     /// Yes: it goes on as soon as the thread has looked at its inputs.
     Busy,
 }
 
 impl ChainDriver {
-    /// Carries out effects until the replica has no more, or for [`EFFECTS_MS_MAX`].
-    /// A replica that is behind is not interrupted.
+    /// Carries out effects until the replica has no more or should wait, for [`EFFECTS_MS_MAX`] at
+    /// most. A replica that is behind is not interrupted.
     pub(super) fn carry_out_effects(&mut self) -> Result<Progress, End> {
         let until = Instant::now() + Duration::from_millis(EFFECTS_MS_MAX);
         if let Some(effect) = self.left_effect.take() {
             self.carry_out(effect)?;
         }
         while let Some(effect) = self.replica.poll_effect() {
+            let is_write = matches!(effect, Effect::Persist(..));
             self.carry_out(effect)?;
+            if is_write && self.should_confirm_first() {
+                return Ok(Progress::Idle);
+            }
             if Instant::now() >= until && !self.replica.is_behind() {
                 return Ok(Progress::Busy);
             }
         }
         Ok(Progress::Idle)
+    }
+
+    /// Whether a follower should wait for the write that it has just started before it executes.
+    ///
+    /// An append also tells that the block before it is committed. If the follower executed that
+    /// block at once, it could confirm the new one only afterwards, and the leader's callers would
+    /// wait for both. Any other input ends the wait too, so a follower with a backlog loses no time.
+    fn should_confirm_first(&self) -> bool {
+        self.writes_under_way > 0
+            && !self.replica.is_leader()
+            && self.replica.is_about_to_execute()
+            && !self.replica.is_behind()
     }
 
     pub(super) fn carry_out(&mut self, effect: Effect) -> Result<(), End> {
