@@ -21,7 +21,7 @@ use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteE
 use rustix::fs::{Advice, fadvise};
 use tributary_replica::store::StorageFault;
 
-use super::directory::{LogFileName, check_against_mark, list};
+use super::listing::{LogFileName, check_against_mark, list};
 use super::mark::{Position, Queue, SyncedMark};
 use crate::direct_io::DirectWriter;
 use crate::fault::{corrupt, io_fault};

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use tributary_replica::store::StorageFault;
 
-use super::directory::list;
+use super::listing::list;
 use crate::directory::sync_directory;
 use crate::fault::io_fault;
 

@@ -11,9 +11,9 @@
 //! - Entries are protobuf records in raft-engine's batches, which have checksums. So protobuf
 //!   decodes only bytes that this process wrote, and none from the network.
 
-mod directory;
 mod files;
 mod leftover;
+mod listing;
 pub(crate) mod mark;
 pub(crate) mod record;
 
@@ -27,8 +27,8 @@ use tributary_replica::store::{LoadedLog, LogEntry, LogStore, LogWrite, StorageF
 use tributary_types::ChainId;
 use tributary_types::codec::{Encode, decode_exact};
 
-use self::directory::bytes_on_disk;
 use self::files::{LogFileState, LogFileSystem};
+use self::listing::bytes_on_disk;
 use crate::directory::{LockedDirectory, sync_directory};
 use crate::fault::{corrupt, io_fault, raft_engine_fault, undecodable};
 
