@@ -237,12 +237,10 @@ impl Dialler {
 
     /// Opens the connection's persistent streams. Returns `None` if the connection breaks.
     async fn open(&self, connection: &Connection, peer: &Identity) -> Option<Streams> {
-        if let Some(SocketPair { requests, messages }) =
+        if let Some(SocketPair { requests, replies, messages }) =
             unix_sockets::connect(connection, peer).await
         {
             count(&self.endpoint.stats.shortcuts_taken);
-            let (replies, requests) = requests.into_split();
-            let (_, messages) = messages.into_split();
             return Some(Streams {
                 requests: Outgoing::Unix(requests),
                 replies: Box::new(replies),

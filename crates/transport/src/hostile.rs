@@ -2,6 +2,7 @@
 //! directly.
 
 use std::collections::BTreeSet;
+use std::io::IoSlice;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,7 +13,7 @@ use rustls::RootCertStore;
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
 use time::OffsetDateTime;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncReadExt as _;
 
 use crate::authority::{CertificateAuthority, SERVER_NAME};
 use crate::frame::{Frame, FrameKind};
@@ -255,15 +256,22 @@ async fn unix_sockets_close_with_their_connection() {
     let (connection, mut sockets) = server.sockets().await;
     // The first request never gets a reply. The second one does.
     for payload in ["endless", "hello"] {
-        sockets.requests.write_all(&request(payload)).await.unwrap();
+        sockets.requests.write_all(&mut [IoSlice::new(&request(payload))]).await.unwrap();
     }
-    let reply = Frame::read(&mut sockets.requests).await.unwrap();
+    let reply = Frame::read(&mut sockets.replies).await.unwrap();
     assert_eq!((reply.kind, &reply.payload[..]), (FrameKind::Reply, &b"hello"[..]));
     connection.close(CloseCode::Done.code(), b"but I keep the sockets");
-    for socket in [&mut sockets.requests, &mut sockets.messages] {
-        let read = tokio::time::timeout(PATIENCE, socket.read_u8()).await.unwrap();
-        assert!(read.is_err(), "{read:?}");
-    }
+    let reply = tokio::time::timeout(PATIENCE, sockets.replies.read_u8()).await.unwrap();
+    assert!(reply.is_err(), "{reply:?}");
+    // The message is never complete, so it gives the listener no reason of its own to close.
+    let (mut part, payload) = (BytesMut::new(), vec![0; FRAME_BYTES_MAX].into());
+    Frame { kind: FrameKind::Message, number: 0, payload }.put_header(&mut part);
+    let until_closed = async {
+        while sockets.messages.write_all(&mut [IoSlice::new(&part)]).await.is_ok() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, until_closed).await.unwrap();
     let stats = server.listener.stats();
     eventually("it is no longer counted", || read(&stats.connections_open) == 0).await;
 }
@@ -273,9 +281,9 @@ async fn random_bytes_in_a_unix_socket_close_its_connection() {
     let server = TestServer::new();
     for is_of_messages in [false, true] {
         let (connection, mut sockets) = server.sockets().await;
-        let SocketPair { requests, messages } = &mut sockets;
+        let SocketPair { requests, messages, .. } = &mut sockets;
         let socket = if is_of_messages { messages } else { requests };
-        socket.write_all(&[0xff; 64]).await.unwrap();
+        socket.write_all(&mut [IoSlice::new(&[0xff; 64])]).await.unwrap();
         let closed = tokio::time::timeout(PATIENCE, connection.closed()).await.unwrap();
         assert!(matches!(closed, quinn::ConnectionError::ApplicationClosed(_)), "{closed}");
     }

@@ -1,32 +1,33 @@
 //! The writing end of a persistent stream: a QUIC stream or a UNIX socket.
 
-use std::io;
+use std::io::{self, IoSlice};
 
 use bytes::Bytes;
 use quinn::SendStream;
-use tokio::io::AsyncWriteExt as _;
-use tokio::net::unix::OwnedWriteHalf;
+
+use crate::unix_sockets::SocketWriter;
 
 #[derive(Debug)]
 pub(crate) enum Outgoing {
     Quic(SendStream),
-    Unix(OwnedWriteHalf),
+    Unix(SocketWriter),
 }
 
 impl Outgoing {
-    /// Writes a buffer.
-    pub(crate) async fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+    /// Writes a buffer, and then a large payload without copying it.
+    pub(crate) async fn write(&mut self, buffer: &[u8], whole: Option<Bytes>) -> io::Result<()> {
         match self {
-            Self::Quic(stream) => Ok(stream.write_all(bytes).await?),
-            Self::Unix(socket) => socket.write_all(bytes).await,
-        }
-    }
-
-    /// Writes a large payload without copying it.
-    pub(crate) async fn write_whole(&mut self, payload: Bytes) -> io::Result<()> {
-        match self {
-            Self::Quic(stream) => Ok(stream.write_chunk(payload).await?),
-            Self::Unix(socket) => socket.write_all(&payload).await,
+            Self::Quic(stream) => {
+                stream.write_all(buffer).await?;
+                if let Some(payload) = whole {
+                    stream.write_chunk(payload).await?;
+                }
+                Ok(())
+            }
+            Self::Unix(socket) => {
+                let parts = [buffer, whole.as_deref().unwrap_or_default()];
+                socket.write_all(&mut parts.map(IoSlice::new)).await
+            }
         }
     }
 
@@ -39,25 +40,7 @@ impl Outgoing {
                     drop(stream.stopped().await);
                 }
             }
-            Self::Unix(socket) => {
-                if socket.shutdown().await.is_ok() {
-                    drop(until_closed(socket).await);
-                }
-            }
-        }
-    }
-}
-
-/// Waits until the peer closes its end. It does so after it has read everything.
-async fn until_closed(socket: &OwnedWriteHalf) -> io::Result<()> {
-    let mut late = [0; 256];
-    loop {
-        socket.as_ref().readable().await?;
-        match socket.as_ref().try_read(&mut late) {
-            Ok(0) => return Ok(()),
-            Ok(_) => {}
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(error) => return Err(error),
+            Self::Unix(socket) => drop(socket.finish().await),
         }
     }
 }

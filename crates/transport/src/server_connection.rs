@@ -60,18 +60,15 @@ impl<H: Handler> ServerConnection<H> {
                     let Ok(receive) = stream else { return };
                     self.spawn(|served| served.one_way(receive));
                 }
-                (stream, socket) = sockets.next() => match stream {
+                (stream, receive, send) = sockets.next() => match stream {
                     PersistentStream::Requests => {
                         count(&self.service.stats.shortcuts_taken);
-                        let (receive, send) = socket.into_split();
                         self.spawn_while_open(|served| {
                             served.requests(Outgoing::Unix(send), receive)
                         });
                     }
-                    // The whole socket: dropping one half would tell the peer that everything has
-                    // been read.
                     PersistentStream::Messages => {
-                        self.spawn_while_open(|served| served.messages(socket));
+                        self.spawn_while_open(|served| served.messages(receive));
                     }
                 },
             }

@@ -1,8 +1,6 @@
 //! Writes queued frames to a stream, many in one write. Also the tags of streams and the close
 //! codes of connections.
 
-use std::io;
-
 use bytes::{Bytes, BytesMut};
 use quinn::VarInt;
 use tokio::task::yield_now;
@@ -57,7 +55,7 @@ pub(crate) async fn write_frames(
         let whole = gather(frame, &mut queue, &mut buffer);
         let bytes = buffer.len() + whole.as_ref().map_or(0, Bytes::len);
         count_bytes(&stats.bytes_sent, bytes);
-        if write(&buffer, whole, &mut stream).await.is_err() {
+        if stream.write(&buffer, whole).await.is_err() {
             return;
         }
         buffer.clear();
@@ -79,13 +77,5 @@ fn gather(first: Frame, queue: &mut FrameReceiver, buffer: &mut BytesMut) -> Opt
             return None;
         }
         frame = queue.try_recv()?;
-    }
-}
-
-async fn write(buffer: &[u8], whole: Option<Bytes>, stream: &mut Outgoing) -> io::Result<()> {
-    stream.write_all(buffer).await?;
-    match whole {
-        Some(payload) => stream.write_whole(payload).await,
-        None => Ok(()),
     }
 }

@@ -1,15 +1,16 @@
 //! The listener's side: accepts UNIX sockets and passes each to its connection.
 
 use std::collections::HashMap;
-use std::io;
+use std::io::{self, IoSlice};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quinn::Connection;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncReadExt as _;
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::time::{sleep, timeout};
 
+use super::halves::{SocketReader, SocketWriter, split};
 use super::{PersistentStream, SECRET_BYTES, Secrets, is_own_user, name};
 use crate::identity::Identity;
 use crate::limits::{ACCEPT_PAUSE, HANDSHAKE_WAIT, HANDSHAKES_MAX};
@@ -17,6 +18,9 @@ use crate::refusals::RefusalLog;
 
 /// Name for refused sockets in the log. Their process is unknown.
 const UNKNOWN_PEER: &str = "a UNIX socket";
+
+/// A socket, and the stream that it replaces.
+type ArrivedSocket = (PersistentStream, SocketReader, SocketWriter);
 
 /// Opens the UNIX socket of the listener. `None` if the system refuses it.
 pub(crate) fn open_socket_listener(identity: &Identity, port: u16) -> Option<UnixListener> {
@@ -40,14 +44,14 @@ pub(crate) struct SocketAcceptor {
 struct ExpectedSocket {
     stream: PersistentStream,
     answer: [u8; SECRET_BYTES],
-    arrivals: mpsc::Sender<(PersistentStream, UnixStream)>,
+    arrivals: mpsc::Sender<ArrivedSocket>,
 }
 
 /// Receives the sockets of one connection.
 pub(crate) struct ArrivingSockets<'a> {
     acceptor: &'a SocketAcceptor,
     questions: Vec<[u8; SECRET_BYTES]>,
-    sockets: mpsc::Receiver<(PersistentStream, UnixStream)>,
+    sockets: mpsc::Receiver<ArrivedSocket>,
 }
 
 impl SocketAcceptor {
@@ -98,9 +102,10 @@ impl SocketAcceptor {
         let mut question = [0; SECRET_BYTES];
         socket.read_exact(&mut question).await?;
         let ExpectedSocket { stream, answer, arrivals } = self.expected(&question).await;
-        socket.write_all(&answer).await?;
+        let (reader, mut writer) = split(socket)?;
+        writer.write_all(&mut [IoSlice::new(&answer)]).await?;
         // Fails only if the connection is gone. Then the socket is closed too.
-        drop(arrivals.send((stream, socket)).await);
+        drop(arrivals.send((stream, reader, writer)).await);
         Ok(())
     }
 
@@ -124,7 +129,7 @@ impl SocketAcceptor {
 
 impl ArrivingSockets<'_> {
     /// The next socket. Never returns once all have arrived.
-    pub(crate) async fn next(&mut self) -> (PersistentStream, UnixStream) {
+    pub(crate) async fn next(&mut self) -> ArrivedSocket {
         match self.sockets.recv().await {
             Some(arrival) => arrival,
             None => std::future::pending().await,

@@ -20,12 +20,14 @@
 
 mod accept;
 mod connect;
+mod halves;
 
 use quinn::Connection;
 use tokio::net::UnixStream;
 
 pub(crate) use accept::{SocketAcceptor, open_socket_listener};
 pub(crate) use connect::{SocketPair, connect};
+pub(crate) use halves::SocketWriter;
 
 use crate::identity::Identity;
 
