@@ -18,9 +18,9 @@ use crate::measure;
 use crate::server::duplicates::{DuplicateCheck, keyed_items};
 use crate::signatures::SignaturePool;
 
-/// Batches up to this size without owner signatures are verified on the calling task: waking
-/// another thread takes longer.
-const VERIFIED_IN_PLACE_BYTES_MAX: usize = 64 << 10;
+/// Batches up to this size without owner signatures are verified on the calling task. On a busy
+/// machine, the way to another thread and back takes longer.
+const VERIFIED_IN_PLACE_BYTES_MAX: usize = 256 << 10;
 
 /// Verifies the signatures of batches and the content of duplicates.
 #[derive(Debug)]

@@ -3,6 +3,7 @@
 use std::net::UdpSocket;
 
 use bytes::Bytes;
+use tributary_chain::batch::BATCH_PAYMENTS_MAX;
 use tributary_transport::Role;
 use tributary_types::InstitutionId;
 use tributary_wire::Canonical;
@@ -64,11 +65,14 @@ fn a_chain_that_is_not_here_is_named() {
 fn a_changed_batch_is_refused_by_its_signature() {
     let cluster = Cluster::running(1);
     assert!(serves(&cluster));
-    let mut batch = open_and_issue(&cluster.genesis, 0..2);
-    batch.operations.pop();
-    let reply = cluster.router(0).ask(&NodeRequest::Submit(Canonical(batch)));
-    let Ok(NodeReply::Error(NodeError::Refused(reason))) = reply else { panic!("{reply:?}") };
-    assert!(reason.contains("signature"), "{reason}");
+    // A small batch is verified in place, a full one on the pool.
+    for payments in [1, BATCH_PAYMENTS_MAX] {
+        let mut batch = open_and_issue(&cluster.genesis, 0..2);
+        batch.payments.resize(payments, batch.payments[0]);
+        let reply = cluster.router(0).ask(&NodeRequest::Submit(Canonical(batch)));
+        let Ok(NodeReply::Error(NodeError::Refused(reason))) = reply else { panic!("{reply:?}") };
+        assert!(reason.contains("signature"), "{reason}");
+    }
 }
 
 #[test]
