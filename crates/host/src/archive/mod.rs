@@ -25,6 +25,8 @@ pub mod verify;
 pub mod views;
 
 use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
 
 use crossbeam_channel::{Receiver, Sender};
 use tributary_chain::{Certificate, Header};
@@ -39,6 +41,13 @@ use crate::measure;
 
 /// Most blocks stored in one write.
 const BLOCKS_PER_WRITE_MAX: usize = 64;
+/// A write costs much the same for one small block as for many. So after blocks with fewer bytes
+/// than this, the thread pauses and lets the next ones gather.
+const LARGE_BLOCK_BYTES_MIN: usize = 64 << 10;
+/// The pause for each place in the queue. Fewer than 25,000 jobs a second cannot fill the queue
+/// during a pause, whatever its size.
+const PAUSE_PER_PLACE: Duration = Duration::from_micros(40);
+const PAUSE_MAX: Duration = Duration::from_millis(20);
 
 /// A job for the archive's thread.
 #[derive(Debug)]
@@ -69,12 +78,16 @@ pub fn run(
     jobs: &Receiver<ArchiveJob>,
 ) -> Result<(), StorageFault> {
     let metrics = measure::ArchiveMetrics::new();
+    let pause = pause_for(jobs.capacity());
     while let Ok(first) = jobs.recv() {
-        let mut gathered = vec![];
+        let (mut gathered, mut are_small) = (vec![], true);
         let mut next = Some(first);
         while let Some(job) = next.take() {
             match job {
-                ArchiveJob::Block { reader, block } => gathered.push((reader, block)),
+                ArchiveJob::Block { reader, block } => {
+                    are_small &= block.body.len() < LARGE_BLOCK_BYTES_MIN;
+                    gathered.push((reader, block));
+                }
                 ArchiveJob::Certificate { reader, header, certificate } => {
                     put_blocks(blocks, &mut gathered)?;
                     blocks.put_certificate(&header, &certificate)?;
@@ -93,8 +106,17 @@ pub fn run(
         }
         put_blocks(blocks, &mut gathered)?;
         metrics.depth(jobs.len());
+        if are_small && jobs.is_empty() {
+            // Not a wait on the queue: each job would wake the thread.
+            thread::sleep(pause);
+        }
     }
     Ok(())
+}
+
+fn pause_for(queue_places: Option<usize>) -> Duration {
+    let places = queue_places.and_then(|places| u32::try_from(places).ok());
+    places.map_or(PAUSE_MAX, |places| PAUSE_PER_PLACE.saturating_mul(places).min(PAUSE_MAX))
 }
 
 fn put_blocks(
@@ -123,4 +145,15 @@ fn put_blocks(
         reader.note_ids(height, times);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_short_queue_gets_a_short_pause() {
+        let pauses = [Some(1), Some(100), Some(512), Some(usize::MAX), None].map(pause_for);
+        assert_eq!(pauses.map(|it| it.as_micros()), [40, 4_000, 20_000, 20_000, 20_000]);
+    }
 }
