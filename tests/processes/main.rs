@@ -26,6 +26,7 @@ mod kills;
 mod loadtest;
 mod operations;
 mod proofs;
+mod readme;
 mod revocation;
 mod rights;
 mod shops;

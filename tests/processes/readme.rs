@@ -1,0 +1,79 @@
+//! The examples that a reader types beside a running demo print what the pages show.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use crate::cluster::{program, text};
+use crate::data::tests_folder;
+
+/// Page and heading of each section, in the order in which a reader meets them.
+const SECTIONS: [(&str, &str); 3] = [
+    ("README.md", "## First payments"),
+    ("docs/HTTP-API.md", "# "),
+    ("README.md", "## Add a chain"),
+];
+
+/// Stopped when dropped.
+struct Demo(Child);
+
+impl Drop for Demo {
+    fn drop(&mut self) {
+        let pid = Pid::from_raw(self.0.id().try_into().expect("a pid"));
+        kill(pid, Signal::SIGTERM).expect("the demo was not waited for yet");
+        self.0.wait().expect("the demo ends");
+    }
+}
+
+/// The commands in the `console` blocks of a section, each with the output shown below it.
+fn examples(page: &str, heading: &str) -> Vec<(String, String)> {
+    let page = tests_folder().join("..").join(page);
+    let page = fs::read_to_string(page).expect("the page").replace("\\\n", "");
+    let section = page.split_once(heading).expect("the heading").1.split("\n##").next();
+    let blocks =
+        section.expect("a section").split("```").filter_map(|it| it.strip_prefix("console"));
+    let examples = blocks.flat_map(|block| block.split("\n$ ").skip(1)).map(|example| {
+        let (command, shown) = example.split_once('\n').unwrap_or((example, ""));
+        (command.to_owned(), shown.to_owned())
+    });
+    examples.collect()
+}
+
+/// Whether the words of `shown` are in `printed`, in this order. The pages shorten the output.
+fn is_excerpt(shown: &str, printed: &str) -> bool {
+    let mut words = shown.split(|it: char| it.is_whitespace() || it == '…');
+    words.try_fold(printed, |rest, word| Some(rest.split_once(word)?.1)).is_some()
+}
+
+#[test]
+fn the_examples_beside_the_demo_print_what_the_pages_show() {
+    if let Err(error) = Command::new("curl").arg("--version").output() {
+        return eprintln!("left out: the examples need curl: {error}");
+    }
+    let mut demo =
+        Demo(Command::new(program()).arg("demo").stdout(Stdio::piped()).spawn().unwrap());
+    let lines = BufReader::new(demo.0.stdout.as_mut().unwrap()).lines().map(Result::unwrap);
+    let lines = lines.take_while(|line| !line.starts_with("Configuration, keys and logs"));
+    let exports: Vec<String> = lines.filter(|line| line.starts_with("  export ")).collect();
+    assert_eq!(exports.len(), 2, "the demo did not come up");
+    for (page, heading) in SECTIONS {
+        let examples = examples(page, heading);
+        assert!(!examples.is_empty(), "{page} has no example under {heading}");
+        // A load test's verdict depends on the machine's speed.
+        for (command, shown) in examples.iter().filter(|(it, _)| !it.contains("loadtest")) {
+            let script =
+                format!("{}\n{}", exports.join("\n"), command.replace("curl", "curl -sSf"));
+            let mut shell = Command::new("bash");
+            let output = shell.args(["-c", &script]).env("no_proxy", "*").output().unwrap();
+            let printed = text(&output.stdout) + &text(&output.stderr);
+            let is_refusal = shown.starts_with("Not paid");
+            assert_eq!(output.status.success(), !is_refusal, "{command}:\n{printed}");
+            // What is on its way depends on the moment of the next settlement.
+            let shown = if shown.contains("on_its_way") { "balance on_its_way" } else { shown };
+            assert!(is_excerpt(shown, &printed), "{command}:\n{printed}\nThe page shows:\n{shown}");
+        }
+    }
+}
