@@ -33,6 +33,14 @@ pub fn wait_until(what: &str, limit: Duration, mut condition: impl FnMut() -> bo
     }
 }
 
+/// Whether all threads of a process are stopped.
+fn stands_still(pid: i32) -> bool {
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).expect("its threads");
+    threads.flatten().all(|thread| {
+        std::fs::read_to_string(thread.path().join("stat")).is_ok_and(|stat| stat.contains(") T "))
+    })
+}
+
 /// A running cluster; stopped when dropped.
 pub struct Cluster {
     /// Where the cluster lies; inside `_scratch`.
@@ -172,12 +180,17 @@ impl Cluster {
         std::fs::read_to_string(path).ok()?.trim().parse().ok()
     }
 
-    /// Sends a signal to a process of the cluster; one that is being restarted
-    /// gets it when it runs.
+    /// Sends a signal to a process of the cluster; one that is being restarted gets it when it
+    /// runs. A process goes on for a moment after SIGSTOP, so that waits until it stands still.
     pub fn signal(&self, name: &str, signal: Signal) {
+        let mut signalled = None;
         wait_until(&format!("{name} is signalled"), READY_WAIT, || {
-            self.pid(name).is_some_and(|pid| kill(Pid::from_raw(pid), signal).is_ok())
+            signalled = self.pid(name).filter(|pid| kill(Pid::from_raw(*pid), signal).is_ok());
+            signalled.is_some()
         });
+        if let (Signal::SIGSTOP, Some(pid)) = (signal, signalled) {
+            wait_until(&format!("{name} stands still"), READY_WAIT, || stands_still(pid));
+        }
     }
 
     /// Waits until every process says that it is ready.

@@ -41,13 +41,6 @@ impl Cluster {
     pub fn pause<'a>(&'a self, names: &'a [&'a str]) -> Paused<'a> {
         for name in names {
             self.signal(name, Signal::SIGSTOP);
-            let threads = format!("/proc/{}/task", self.pid(name).expect("it runs"));
-            wait_until("all its threads stand still", HELD_WITHIN, || {
-                std::fs::read_dir(&threads).expect("its threads").flatten().all(|thread| {
-                    let stat = std::fs::read_to_string(thread.path().join("stat"));
-                    stat.is_ok_and(|stat| stat.contains(") T "))
-                })
-            });
         }
         Paused(self, names)
     }

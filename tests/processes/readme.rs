@@ -64,11 +64,14 @@ fn the_examples_beside_the_demo_print_what_the_pages_show() {
         assert!(!examples.is_empty(), "{page} has no example under {heading}");
         // A load test's verdict depends on the machine's speed.
         for (command, shown) in examples.iter().filter(|(it, _)| !it.contains("loadtest")) {
-            let script =
-                format!("{}\n{}", exports.join("\n"), command.replace("curl", "curl -sSf"));
+            let script = format!(
+                "exec 2>&1\n{}\n{}",
+                exports.join("\n"),
+                command.replace("curl", "curl -sSf")
+            );
             let mut shell = Command::new("bash");
             let output = shell.args(["-c", &script]).env("no_proxy", "*").output().unwrap();
-            let printed = text(&output.stdout) + &text(&output.stderr);
+            let printed = text(&output.stdout);
             let is_refusal = shown.starts_with("Not paid");
             assert_eq!(output.status.success(), !is_refusal, "{command}:\n{printed}");
             // What is on its way depends on the moment of the next settlement.
