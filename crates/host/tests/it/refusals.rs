@@ -65,10 +65,13 @@ fn a_chain_that_is_not_here_is_named() {
 fn a_changed_batch_is_refused_by_its_signature() {
     let cluster = Cluster::running(1);
     assert!(serves(&cluster));
-    // A small batch is verified in place, a full one on the pool.
-    for payments in [1, BATCH_PAYMENTS_MAX] {
-        let mut batch = open_and_issue(&cluster.genesis, 0..2);
-        batch.payments.resize(payments, batch.payments[0]);
+    let [mut fewer_operations, mut fewer_payments, mut full] =
+        [(); 3].map(|()| open_and_issue(&cluster.genesis, 0..2));
+    fewer_operations.operations.pop();
+    fewer_payments.payments.pop();
+    // Small batches are verified in place, a full one on the pool.
+    full.payments.resize(BATCH_PAYMENTS_MAX, full.payments[0]);
+    for batch in [fewer_operations, fewer_payments, full] {
         let reply = cluster.router(0).ask(&NodeRequest::Submit(Canonical(batch)));
         let Ok(NodeReply::Error(NodeError::Refused(reason))) = reply else { panic!("{reply:?}") };
         assert!(reason.contains("signature"), "{reason}");
