@@ -37,6 +37,13 @@ pub fn tests_folder() -> PathBuf {
     std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it for tests").into()
 }
 
+/// The code blocks under a heading of a page, up to the next heading. Each begins with its language.
+pub fn code_blocks(page: &str, heading: &str) -> Vec<String> {
+    let page = std::fs::read_to_string(tests_folder().join("..").join(page)).expect("the page");
+    let section = page.split_once(heading).expect("the heading").1.split("\n##").next();
+    section.expect("a section").split("```").skip(1).step_by(2).map(str::to_owned).collect()
+}
+
 /// A file of the data beside the checkout; `None`, and a message, if it is not there.
 pub fn shared(name: &str) -> Option<PathBuf> {
     let path = tests_folder().join("../../shared/data").join(name);

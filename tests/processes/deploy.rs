@@ -27,10 +27,8 @@ const COMMANDS_MAX: usize = 15;
 
 /// The commands in a section of a page, each with its comment.
 fn commands(page: &str, heading: &str) -> Vec<(String, String)> {
-    let page = fs::read_to_string(tests_folder().join("..").join(page)).expect("the page");
-    let section = page.split_once(heading).expect("the heading").1.split("\n##").next();
-    let blocks = section.expect("a section").split("```").skip(1).step_by(2);
-    let lines = blocks.flat_map(|block| block.lines().skip(1)).map(|line| {
+    let blocks = crate::data::code_blocks(page, heading);
+    let lines = blocks.iter().flat_map(|block| block.lines().skip(1)).map(|line| {
         let (command, comment) = line.split_once(" # ").expect("a comment");
         (command.trim_start_matches("$ ").trim().to_owned(), comment.to_owned())
     });

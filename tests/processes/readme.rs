@@ -1,6 +1,5 @@
 //! The examples that a reader types beside a running demo print what the pages show.
 
-use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
 
@@ -8,7 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::cluster::{program, text};
-use crate::data::tests_folder;
+use crate::data::code_blocks;
 
 /// Page and heading of each section, in the order in which a reader meets them.
 const SECTIONS: [(&str, &str); 3] = [
@@ -30,13 +29,11 @@ impl Drop for Demo {
 
 /// The commands in the `console` blocks of a section, each with the output shown below it.
 fn examples(page: &str, heading: &str) -> Vec<(String, String)> {
-    let page = tests_folder().join("..").join(page);
-    let page = fs::read_to_string(page).expect("the page").replace("\\\n", "");
-    let section = page.split_once(heading).expect("the heading").1.split("\n##").next();
-    let blocks =
-        section.expect("a section").split("```").filter_map(|it| it.strip_prefix("console"));
+    let blocks = code_blocks(page, heading);
+    let blocks = blocks.iter().filter_map(|it| it.strip_prefix("console"));
     let examples = blocks.flat_map(|block| block.split("\n$ ").skip(1)).map(|example| {
-        let (command, shown) = example.split_once('\n').unwrap_or((example, ""));
+        let example = example.replace("\\\n", "");
+        let (command, shown) = example.split_once('\n').unwrap_or((&example, ""));
         (command.to_owned(), shown.to_owned())
     });
     examples.collect()
