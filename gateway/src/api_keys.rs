@@ -5,9 +5,8 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
@@ -17,14 +16,13 @@ use dashmap::DashMap;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Semaphore;
 use tributary_client::{AccountId, TimeMs, wall_clock};
+use tributary_files::{PUBLIC_MODE, sync_directory};
 
 use crate::room::Room;
 
 /// Lets scanners of secrets recognise a key.
 const PREFIX: &str = "trb_";
 const ID_BYTES: usize = 6;
-/// A gateway often runs as another user. A hash of 256 random bits is no secret.
-const FILE_MODE: u32 = 0o644;
 
 /// A right of an institution's key. None includes another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -96,13 +94,10 @@ impl ApiKeys {
         let hash = blake3::hash(text.as_bytes()).to_string();
         let key = ApiKey { id, name: name.to_owned(), rights, created: wall_clock(), hash };
         let write = || -> io::Result<()> {
-            fs::create_dir_all(&self.directory)?;
-            let mut file = tempfile::NamedTempFile::new_in(&self.directory)?;
-            file.write_all(&serde_json::to_vec_pretty(&key)?)?;
-            file.as_file().set_permissions(fs::Permissions::from_mode(FILE_MODE))?;
-            file.as_file().sync_all()?;
-            file.persist_noclobber(self.path(&key.id))?;
-            self.sync()
+            tributary_files::create_directory(&self.directory)?;
+            let content = serde_json::to_vec_pretty(&key)?;
+            // A gateway often runs as another user. A hash of 256 random bits is no secret.
+            tributary_files::create(&self.path(&key.id), content, PUBLIC_MODE)
         };
         write().with_context(|| format!("cannot write to {}", self.directory.display()))?;
         Ok((key, text))
@@ -116,7 +111,7 @@ impl ApiKeys {
         let Some(id) = id_in(key).or(Some(key).filter(|id| is_id(id))) else {
             bail!("that is neither an API key nor its id, which has 12 hexadecimal digits");
         };
-        match fs::remove_file(self.path(id)).and_then(|()| self.sync()) {
+        match fs::remove_file(self.path(id)).and_then(|()| sync_directory(&self.directory)) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 bail!("{} has no key {id}", self.directory.display())
             }
@@ -174,10 +169,6 @@ impl ApiKeys {
 
     fn path(&self, id: &str) -> PathBuf {
         self.directory.join(format!("{id}.json"))
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        File::open(&self.directory)?.sync_all()
     }
 }
 

@@ -50,7 +50,9 @@ pub fn create(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     if root.exists() {
         fs::remove_dir(root).with_context(|| format!("cannot replace {}", root.display()))?;
     }
-    fs::rename(draft.keep(), root).with_context(|| format!("cannot create {}", root.display()))
+    let durable = tributary_files::sync_tree(draft.path());
+    let renamed = durable.and_then(|()| tributary_files::rename(&draft.keep(), root));
+    renamed.with_context(|| format!("cannot create {}", root.display()))
 }
 
 fn write_all(layout: &Layout, arguments: &UpArguments) -> anyhow::Result<()> {

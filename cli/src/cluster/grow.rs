@@ -168,10 +168,10 @@ impl LocalCluster {
             certificates::issue_for_node(layout, &process.name)?;
             let mut config = config(&topology, &process, shortcuts)?;
             if let Some(birth) = birth {
-                fs::write(directory.join(BIRTH_FILE), birth)?;
+                replace(&directory.join(BIRTH_FILE), birth, PUBLIC_MODE)?;
                 config = format!("birth = {BIRTH_FILE:?}\n{config}");
             }
-            fs::write(layout.config(&process.name), config)?;
+            replace(&layout.config(&process.name), &config, PUBLIC_MODE)?;
             match data_dir::create(&directory.join(DATA), Origin::New, []) {
                 Ok(()) | Err(DataDirError::Exists(_)) => {}
                 Err(error) => return Err(error.into()),

@@ -177,7 +177,7 @@ impl<'a> Newcomer<'a> {
                 }
                 self.hand_over(&checked.config.data_dir)?;
             }
-            let renamed = fs::rename(&draft, &config);
+            let renamed = tributary_files::rename(&draft, &config);
             renamed.with_context(|| format!("cannot write {}", config.display()))?;
         }
         Ok(())

@@ -6,14 +6,13 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, BufWriter, ErrorKind, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
 use tributary_client::AccountName;
+use tributary_files::PRIVATE_MODE;
 
 pub const FILE: &str = "display-names.tsv";
-const PRIVATE_MODE: u32 = 0o600;
 
 /// By the name of the account, at the directory's own institution.
 pub type DisplayNames = BTreeMap<AccountName, String>;
@@ -69,14 +68,12 @@ fn change(directory: &Path, edit: impl FnOnce(&mut DisplayNames)) -> io::Result<
     if names.values().any(|text| text.contains(char::is_control)) {
         return Err(io::Error::other("a display name has a control character"));
     }
-    let (path, mut options) = (directory.join(FILE), File::options());
-    let draft = path.with_extension("new");
-    options.write(true).create(true).truncate(true).mode(PRIVATE_MODE);
-    let mut out = BufWriter::new(options.open(&draft)?);
-    names.iter().try_for_each(|(account, text)| writeln!(out, "{account}\t{text}"))?;
-    out.into_inner()?.sync_all()?;
-    fs::rename(draft, path)?;
-    folder.sync_all()
+    let path = directory.join(FILE);
+    // They may have a name that is erased now.
+    tributary_files::remove_drafts(&path)?;
+    let mut lines = Vec::new();
+    names.iter().try_for_each(|(account, text)| writeln!(lines, "{account}\t{text}"))?;
+    tributary_files::replace(&path, lines, PRIVATE_MODE)
 }
 
 #[cfg(test)]

@@ -205,8 +205,7 @@ pub fn generation(data_dir: &Path) -> Result<u64, DataDirError> {
 /// # Errors
 /// [`DataDirError::Io`].
 pub fn record_generation(data_dir: &Path, generation: u64) -> Result<(), DataDirError> {
-    replace(&data_dir.join(GENERATION), &format!("{generation}\n"))?;
-    sync(&data_dir.join(LOG))
+    replace(&data_dir.join(GENERATION), &format!("{generation}\n"))
 }
 
 /// What the other nodes have told, by their names.
@@ -281,12 +280,8 @@ fn read(file: &Path) -> Result<Option<String>, DataDirError> {
     exists(file)?.then(|| fs::read_to_string(file).map_err(at(file))).transpose()
 }
 
-/// After a crash the file has its old or its new content.
 fn replace(file: &Path, content: &str) -> Result<(), DataDirError> {
-    let draft = file.with_extension("new");
-    fs::write(&draft, content).map_err(at(&draft))?;
-    sync(&draft)?;
-    fs::rename(&draft, file).map_err(at(file))
+    tributary_files::replace(file, content, tributary_files::PUBLIC_MODE).map_err(at(file))
 }
 
 /// Whether there is a database without its log: the log's disk is lost or not mounted.
@@ -337,8 +332,7 @@ fn make_file(path: &Path) -> Result<(), DataDirError> {
 }
 
 fn sync(directory: &Path) -> Result<(), DataDirError> {
-    let directory = if directory.as_os_str().is_empty() { Path::new(".") } else { directory };
-    File::open(directory).and_then(|directory| directory.sync_all()).map_err(at(directory))
+    tributary_files::sync_directory(directory).map_err(at(directory))
 }
 
 fn at(path: &Path) -> impl FnOnce(io::Error) -> DataDirError {

@@ -3,14 +3,13 @@
 //! A key file is created with mode 0600. If others may read it, the process warns and uses it. The
 //! seed never appears in an error or a log line.
 
-use std::io::Write as _;
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use thiserror::Error;
+use tributary_files::PRIVATE_MODE;
 use tributary_types::SigningKey;
 
-const KEY_FILE_MODE: u32 = 0o600;
 /// Permission bits of all users except the owner.
 const OTHERS_MODE_MASK: u32 = 0o077;
 
@@ -45,11 +44,7 @@ pub fn read_signing_key(path: &Path) -> Result<SigningKey, KeyError> {
 /// [`KeyError::Io`], also if the file exists: a key is never overwritten.
 pub fn write_seed(path: &Path, seed: &[u8; 32]) -> Result<(), KeyError> {
     let io = |source| KeyError::Io { path: path.display().to_string(), source };
-    let mut options = std::fs::OpenOptions::new();
-    let mut file =
-        options.write(true).create_new(true).mode(KEY_FILE_MODE).open(path).map_err(io)?;
-    writeln!(file, "{}", hex::encode(seed)).map_err(io)?;
-    file.sync_all().map_err(io)
+    tributary_files::create(path, hex::encode(seed) + "\n", PRIVATE_MODE).map_err(io)
 }
 
 #[cfg(test)]
@@ -64,7 +59,7 @@ mod tests {
         let key = read_signing_key(&path).unwrap();
         assert_eq!(key.public(), SigningKey::from_seed([7; 32]).public());
         let mode = std::fs::metadata(&path).unwrap().permissions().mode();
-        assert_eq!(mode & 0o777, KEY_FILE_MODE);
+        assert_eq!(mode & 0o777, PRIVATE_MODE);
     }
 
     #[test]

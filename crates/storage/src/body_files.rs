@@ -17,10 +17,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use tributary_chain::Header;
+use tributary_files::{create_directory, sync_directory};
 use tributary_replica::store::{StorageFault, StoredBlock};
 use tributary_types::{BlockHeight, ChainId, canonical};
 
-use crate::directory::{create_durably, sync_directory};
 use crate::family::Family;
 use crate::fault::{corrupt, io_fault, read_fault};
 use crate::keys::height_key;
@@ -152,7 +152,7 @@ impl BodyFiles {
             let file = match &mut files.open {
                 Some(file) => file,
                 none => {
-                    create_durably(&self.of_chain(chain))?;
+                    create_directory(&self.of_chain(chain))?;
                     none.insert(FileWriter::create(&self.path(chain, sequence))?)
                 }
             };

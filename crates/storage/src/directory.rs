@@ -8,17 +8,16 @@
 //! before the engine reads anything.
 
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
+use tributary_files::{PUBLIC_MODE, create_directory};
 use tributary_replica::store::StorageFault;
 
 use crate::fault::io_fault;
 
 const LOCK_FILE: &str = "lock";
 pub(crate) const FORMAT_FILE: &str = "format";
-/// The name of the format file while it is being written.
-const FORMAT_DRAFT: &str = "format.new";
 
 /// A directory that exists and stays locked until this is dropped.
 #[derive(Debug)]
@@ -36,7 +35,7 @@ impl LockedDirectory {
     /// be created.
     pub fn hold(path: &Path, format: u32) -> Result<Self, StorageFault> {
         let failed = |error| io_fault(format!("open directory {}", path.display()), &error);
-        create_durably(path).map_err(failed)?;
+        create_directory(path).map_err(failed)?;
         let lock = OpenOptions::new()
             .create(true)
             .truncate(false)
@@ -80,34 +79,9 @@ fn check_format(
             expected: format,
         }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            write_format(directory, format).map_err(failed)
+            let path = directory.join(FORMAT_FILE);
+            tributary_files::replace(&path, format!("{format}\n"), PUBLIC_MODE).map_err(failed)
         }
         Err(error) => Err(failed(error)),
     }
-}
-
-/// Writes the format file durably and atomically.
-fn write_format(directory: &Path, format: u32) -> io::Result<()> {
-    let draft = directory.join(FORMAT_DRAFT);
-    let mut file = File::create(&draft)?;
-    writeln!(file, "{format}")?;
-    file.sync_all()?;
-    fs::rename(draft, directory.join(FORMAT_FILE))?;
-    sync_directory(directory)
-}
-
-/// Creates a directory, and makes its name and those of new parent directories durable.
-pub(crate) fn create_durably(path: &Path) -> io::Result<()> {
-    let missing: Vec<_> = path.ancestors().take_while(|above| !above.is_dir()).collect();
-    if path.exists() && !missing.is_empty() {
-        return Err(io::ErrorKind::NotADirectory.into());
-    }
-    fs::create_dir_all(path)?;
-    missing.into_iter().filter_map(Path::parent).try_for_each(sync_directory)
-}
-
-/// Makes the file names in a directory durable.
-pub(crate) fn sync_directory(path: &Path) -> io::Result<()> {
-    let here = Path::new(".");
-    File::open(if path.as_os_str().is_empty() { here } else { path })?.sync_all()
 }

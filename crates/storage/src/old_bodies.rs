@@ -10,10 +10,10 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::SystemTime;
 
+use tributary_files::{create_directory, sync_directory};
 use tributary_replica::store::StorageFault;
 
 use crate::database::Database;
-use crate::directory::{create_durably, sync_directory};
 use crate::fault::io_fault;
 
 /// Bytes that are copied and synced at a time.
@@ -56,7 +56,7 @@ fn move_if_old(
         return Ok(0);
     }
     let (draft, link) = (target.with_extension("new"), path.with_extension("link"));
-    target.parent().map_or(Ok(()), create_durably)?;
+    target.parent().map_or(Ok(()), create_directory)?;
     let (source, mut copy) = (File::open(path)?, File::create(&draft)?);
     while io::copy(&mut (&source).take(STEP_BYTES), &mut copy)? > 0 {
         copy.sync_all()?;
@@ -64,8 +64,7 @@ fn move_if_old(
             return Err(io::ErrorKind::Interrupted.into());
         }
     }
-    fs::rename(draft, target)?;
-    target.parent().map_or(Ok(()), sync_directory)?;
+    tributary_files::rename(&draft, target)?;
     if link.is_symlink() {
         fs::remove_file(&link)?;
     }

@@ -13,12 +13,12 @@ use std::fs;
 use std::io;
 use std::path::PathBuf;
 
+use tributary_files::{create_directory, sync_directory};
 use tributary_ledger::page::PAGE_BYTES_MAX;
 use tributary_ledger::{Page, PageKey};
 use tributary_replica::store::StorageFault;
 use tributary_types::ChainId;
 
-use crate::directory::{create_durably, sync_directory};
 use crate::fault::{corrupt, io_fault, read_fault};
 use crate::keys::page_key;
 use crate::new_file::{FileReader, FileWriter, READ_AHEAD_BYTES};
@@ -41,7 +41,7 @@ impl PageFiles {
     pub(crate) fn list(&self, chain: ChainId) -> Result<BTreeMap<Segment, u64>, StorageFault> {
         let path = self.of_chain(chain);
         let failed = |error| io_fault(format!("list directory {}", path.display()), &error);
-        create_durably(&path).map_err(failed)?;
+        create_directory(&path).map_err(failed)?;
         let mut found = BTreeMap::new();
         for entry in fs::read_dir(&path).map_err(failed)? {
             let entry = entry.map_err(failed)?;

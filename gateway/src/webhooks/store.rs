@@ -100,15 +100,13 @@ impl Store {
         new.write(WEBHOOK, webhook)?;
         new.write(PROGRESS, progress)?;
         let directory = self.0.join(&new.id);
-        fs::rename(&new.directory, &directory)?;
-        File::open(&self.0)?.sync_all()?;
+        tributary_files::rename(&new.directory, &directory)?;
         Ok(Files { directory, ..new })
     }
 
     pub fn delete(&self, files: &Files) -> io::Result<()> {
         let gone = tempfile::tempdir_in(&self.0)?;
-        fs::rename(&files.directory, gone.path().join(&files.id))?;
-        File::open(&self.0)?.sync_all()?;
+        tributary_files::rename(&files.directory, &gone.path().join(&files.id))?;
         gone.close()
     }
 
@@ -183,11 +181,8 @@ impl Files {
     }
 
     fn write(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
-        let mut file = tempfile::NamedTempFile::new_in(&self.directory)?;
-        file.write_all(&serde_json::to_vec(value)?)?;
-        file.as_file().sync_all()?;
-        file.persist(self.directory.join(name))?;
-        File::open(&self.directory)?.sync_all()
+        let (path, content) = (self.directory.join(name), serde_json::to_vec(value)?);
+        tributary_files::replace(&path, content, tributary_files::PRIVATE_MODE)
     }
 }
 

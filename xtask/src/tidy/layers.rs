@@ -9,8 +9,9 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 29] = [
+const LAYERS: [(&str, u8); 30] = [
     ("tributary-types", 0),
+    (FILES, 0),
     ("tributary-chain", 1),
     ("tributary-routing", 1),
     ("tributary-ledger", 2),
@@ -50,6 +51,9 @@ const PURE_MAX: u8 = 3;
 /// The only pure crate above [`PURE_MAX`].
 const DECISIONS: &str = "tributary-decisions";
 
+/// The only crate up to [`PURE_MAX`] that is not pure. Pure crates must not import it.
+const FILES: &str = "tributary-files";
+
 const TEST_DATA: &str = "tributary-testing";
 /// Programs that only test: they may contain [`TEST_DATA`].
 const TEST_PROGRAMS: [&str; 2] = [SIMULATOR, "tributary-fuzz"];
@@ -73,6 +77,10 @@ fn check_package(package: &Package, layers: &BTreeMap<&str, u8>) -> Vec<Finding>
             if !dependency.is_dev && !TEST_PROGRAMS.contains(&name) {
                 findings.push(finding(format!("{name} imports {TEST_DATA}, which is for tests")));
             }
+            continue;
+        }
+        if dependency.name == FILES && (own <= PURE_MAX || [SIMULATOR, DECISIONS].contains(&name)) {
+            findings.push(finding(format!("{name} is pure and imports {FILES}")));
             continue;
         }
         let is_sideways = other == own && dependency.is_dev && own != SERVICES;
@@ -130,6 +138,14 @@ mod tests {
         assert!(check_one("tributary-sim", &["tributary-decisions"]).is_empty());
         assert_eq!(check_one("tributary-sim", &["tributary-transport"]).len(), 1);
         assert_eq!(check_one("tributary-sim", &["tributary-host"]).len(), 1);
+    }
+
+    #[test]
+    fn pure_crates_write_no_files() {
+        assert!(check_one("tributary-storage", &["tributary-files"]).is_empty());
+        for pure in ["tributary-ledger", "tributary-decisions", "tributary-sim"] {
+            assert_eq!(check_one(pure, &["tributary-files"]).len(), 1, "{pure}");
+        }
     }
 
     #[test]

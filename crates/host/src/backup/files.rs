@@ -10,10 +10,11 @@
 //! never written again. An interrupted run may leave files that nothing refers to.
 
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use tributary_files::PUBLIC_MODE;
 use tributary_types::{BlockHeight, ChainId, Hash};
 use tributary_wire::node::ArchivedBlock;
 
@@ -107,14 +108,8 @@ impl Backup {
         let unique = Nonce::assume_unique_for_key(nonce);
         self.key.seal_in_place_append_tag(unique, Aad::from(name), &mut content).map_err(system)?;
         let written = || -> io::Result<()> {
-            let draft = path.with_extension("new");
-            path.parent().map_or(Ok(()), fs::create_dir_all)?;
-            let mut file = File::create(&draft)?;
-            [MARK, &nonce, &content].into_iter().try_for_each(|part| file.write_all(part))?;
-            file.sync_all()?;
-            fs::rename(&draft, &path)?;
-            let mut folders = path.ancestors().skip(1).take(name.split('/').count());
-            folders.try_for_each(|folder| File::open(folder)?.sync_all())
+            path.parent().map_or(Ok(()), tributary_files::create_directory)?;
+            tributary_files::replace(&path, [MARK, &nonce, &content].concat(), PUBLIC_MODE)
         };
         written().map_err(at(&path))
     }

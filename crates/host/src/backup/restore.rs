@@ -3,10 +3,11 @@
 //! Every replica of a chain gets the same checkpoint and an empty log, as if all had just received one
 //! snapshot. The data are built beside their place, and moved there once the whole backup is verified.
 
-use std::fs::{self, File};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use tributary_chain::{Certificate, Header};
+use tributary_files::PUBLIC_MODE;
 use tributary_ledger::{Genesis, Ledger};
 use tributary_replica::store::{Checkpoint, StorageFault, StoredBlock};
 use tributary_service::data_dir::{self, DataDirError, Origin};
@@ -99,18 +100,13 @@ impl NewData {
         drop(storage);
         let (draft, revocations) =
             (data_dir::restoring(&data_dir), data_dir::revocations(&data_dir));
-        fs::write(&revocations, &manifest.revocations).map_err(at(&revocations))?;
-        sync(&revocations)?;
+        let written = tributary_files::replace(&revocations, &manifest.revocations, PUBLIC_MODE);
+        written.map_err(at(&revocations))?;
         data_dir::record_cluster(&data_dir, &manifest.cluster)?;
         // The log is the last: without it a node does not start.
         for ((_, from), (_, to)) in data_dir::disks(&draft).iter().zip(data_dir::disks(&data_dir)) {
-            fs::rename(from, &to).map_err(at(&to))?;
-            sync(&data_dir)?;
+            tributary_files::rename(from, &to).map_err(at(&to))?;
         }
         fs::remove_dir_all(&draft).map_err(at(&draft))
     }
-}
-
-fn sync(path: &Path) -> Result<(), BackupError> {
-    File::open(path).and_then(|file| file.sync_all()).map_err(at(path))
 }

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use tributary_files::sync_directory;
 use tributary_replica::store::StorageFault;
 
 use super::listing::list;
-use crate::directory::sync_directory;
 use crate::fault::io_fault;
 
 /// Deletes all log files before the last gap. Call it right after the engine was opened, and only

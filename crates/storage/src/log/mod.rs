@@ -23,13 +23,14 @@ use std::sync::Arc;
 
 use raft::eraftpb::{Entry, EntryType};
 use raft_engine::{Command, Config, Engine, LogBatch, MessageExt, ReadableSize, RecoveryMode};
+use tributary_files::sync_directory;
 use tributary_replica::store::{LoadedLog, LogEntry, LogStore, LogWrite, StorageFault};
 use tributary_types::ChainId;
 use tributary_types::codec::{Encode, decode_exact};
 
 use self::files::{LogFileState, LogFileSystem};
 use self::listing::bytes_on_disk;
-use crate::directory::{LockedDirectory, sync_directory};
+use crate::directory::LockedDirectory;
 use crate::fault::{corrupt, io_fault, raft_engine_fault, undecodable};
 
 pub(crate) use self::record::LogRecord;

@@ -1,9 +1,8 @@
 //! Keeps the revocations of a process in a file: a checksum, then the list.
 
 use std::convert::Infallible;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use thiserror::Error;
 use tokio::task::spawn_blocking;
@@ -88,10 +87,5 @@ fn decode(bytes: &[u8]) -> Result<RevocationList, String> {
 }
 
 fn save(path: &Path, content: &[u8]) -> io::Result<()> {
-    let draft = path.with_extension("new");
-    let mut file = File::create(&draft)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&draft, path)?;
-    File::open(path.with_file_name("."))?.sync_all()
+    tributary_files::replace(path, content, tributary_files::PUBLIC_MODE)
 }
