@@ -3,6 +3,8 @@
 pub(crate) mod amount;
 pub(crate) mod date;
 pub(crate) mod field;
+pub(crate) mod reading;
+pub(crate) mod timeline;
 
 use std::collections::BTreeMap;
 use std::fs::File;

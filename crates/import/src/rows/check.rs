@@ -1,25 +1,21 @@
 //! Makes a row of each record, by the map, and checks it against the rows before it.
 
-use std::borrow::Cow;
 use std::collections::HashMap;
 
 use csv::StringRecord;
-use time::PrimitiveDateTime;
-use tributary_client::{AccountName, Amount, AssetEntry};
+use tributary_client::{AccountName, AssetEntry};
 
-use super::{
-    BadRow, Columns, IgnoredRow, Party, Row, RowKind, Rows, Span, parse_currency, skipped,
-};
+use super::{BadRow, Columns, IgnoredRow, Party, Row, RowKind, Rows, Span, skipped};
 use crate::limits::{ACCOUNTS_MAX, REFERENCE_BYTES_MAX, ROWS_MAX};
+use crate::map::Map;
 use crate::map::field::Field;
-use crate::map::{Map, Meaning, Rule, Sign, amount, date};
+use crate::map::reading::{Booking, Fault, Reading, cut, fault};
+use crate::map::timeline::Timeline;
 use crate::names::{account_of, display_name};
 use crate::source::{FileError, Record, Sink, shown, trimmed};
 
 /// The account by which money enters and leaves.
 const ISSUER: &str = "issuer";
-/// To tell the sign of an amount in a currency that the cluster does not have.
-const SCALE_OF_UNKNOWN: u8 = 4;
 const SPREADSHEET_ERRORS: [&str; 8] =
     ["#N/A", "#REF!", "#NAME?", "#VALUE!", "#DIV/0!", "#NUM!", "#NULL!", "#SPILL!"];
 
@@ -32,22 +28,7 @@ pub struct Checker<'a> {
     records: u32,
     rows: Rows,
     parties: HashMap<AccountName, u32>,
-    /// Of the first and of the latest valid row.
-    times: Option<(PrimitiveDateTime, PrimitiveDateTime)>,
-}
-
-/// What is wrong with a record.
-enum Fault {
-    /// The column and the reason.
-    Row(String, String),
-    File(String),
-}
-
-/// What a record says, before it is compared with others.
-enum Reading<'a> {
-    Row(RowKind, Amount, &'a AssetEntry),
-    /// With the index of the rule.
-    Ignored(usize, Option<(i128, &'a AssetEntry)>),
+    timeline: Timeline,
 }
 
 impl Sink for Checker<'_> {
@@ -83,21 +64,19 @@ impl Sink for Checker<'_> {
 
 impl<'a> Checker<'a> {
     pub fn new(map: Map, assets: &'a [AssetEntry]) -> Self {
-        let (header, rows, parties) = Default::default();
-        Self { map, assets, header, is_of_bad_rows: false, records: 0, rows, parties, times: None }
+        let (header, rows, parties, timeline) = Default::default();
+        Self { map, assets, header, is_of_bad_rows: false, records: 0, rows, parties, timeline }
     }
 
     pub fn finish(self, notes: Vec<String>) -> Rows {
-        let Self { map, mut rows, times, .. } = self;
-        rows.notes = notes;
-        if times.is_some_and(|(first, last)| first > last) {
+        let Self { map, mut rows, timeline, .. } = self;
+        let dates = timeline.finish(&map);
+        if dates.is_newest_first {
             rows.reverse();
-            rows.notes.push("The newest row is first, so rows are paid from the end.".to_owned());
         }
-        let reason = |(number, rule): (usize, &Rule)| {
-            rule.reason.clone().unwrap_or_else(|| format!("rule {number} of the map"))
-        };
-        rows.reasons = (1..).zip(&map.rules).map(reason).collect();
+        rows.period = dates.period;
+        rows.notes = notes.into_iter().chain(map.note()).chain(dates.notes).collect();
+        rows.reasons = map.reasons();
         let name = |field: &Field| field.column_name(&StringRecord::new()).to_owned();
         let [payment, refund] = [RowKind::Payment, RowKind::Refund].map(|it| sides(&map, it));
         rows.columns = Columns {
@@ -147,8 +126,8 @@ impl<'a> Checker<'a> {
 
     fn take(&mut self, line: u32, cells: &StringRecord) -> Result<(), Fault> {
         let (map, record) = (&self.map, self.records);
-        let (kind, amount, asset) = match self.read(cells)? {
-            Reading::Row(kind, amount, asset) => (kind, amount, asset),
+        let booking = match map.read((line, cells), self.assets, &mut self.timeline)? {
+            Reading::Row(booking) => booking,
             Reading::Ignored(reason, amount) => {
                 let reference = map.reference.value(cells, "");
                 let reference = Span::push(&mut self.rows.ignored_references, cut(&reference));
@@ -157,14 +136,13 @@ impl<'a> Checker<'a> {
                 return Ok(());
             }
         };
-        let reference = map.reference.value(cells, asset.code.as_str());
+        let Booking { kind, amount, asset, .. } = booking;
+        let reference = map.reference_of(&booking, cells)?;
         self.check_reference(&reference).map_err(|it| fault(&map.reference, cells, it))?;
         let refunded = map.refund_of.value(cells, asset.code.as_str());
         if !refunded.is_empty() && kind == RowKind::Payment {
             return Err(fault(&map.refund_of, cells, "only a refund names a payment".to_owned()));
         }
-        let time = map.time.is_set().then(|| date::parse(&map.time.value(cells, ""), map.dates));
-        let time = time.transpose().map_err(|reason| fault(&map.time, cells, reason))?;
         let [customer, merchant] = sides(map, kind);
         let customer = self.party(customer, cells, (false, asset, line))?;
         let (field, merchant) = (merchant.0, self.party(merchant, cells, (true, asset, line))?);
@@ -188,79 +166,10 @@ impl<'a> Checker<'a> {
         if !refunded.is_empty() {
             self.rows.refunded.insert(record, cut(&refunded).to_owned());
         }
-        if let Some(time) = time {
-            self.times.get_or_insert((time, time)).1 = time;
-            let (first, last) = self.rows.period.unwrap_or((time.date(), time.date()));
-            self.rows.period = Some((first.min(time.date()), last.max(time.date())));
-        }
+        self.timeline.add(&booking);
         let reference = Span::push(&mut self.rows.references, &reference);
         self.rows.add(Row { amount, line, record, customer, merchant, reference, kind });
         Ok(())
-    }
-
-    /// Kind, amount and currency. Only a row that would be paid needs a currency of the cluster.
-    fn read(&self, cells: &StringRecord) -> Result<Reading<'a>, Fault> {
-        let (map, field) = (&self.map, self.map.amount_field());
-        let text = map.currency.value(cells, "");
-        let asset = self.assets.iter().find(|it| it.code.as_str().eq_ignore_ascii_case(&text));
-        let amount = self.amount(cells, asset.map_or(SCALE_OF_UNKNOWN, |asset| asset.scale));
-        let sign =
-            amount.as_ref().ok().map(|it| if *it < 0 { Sign::Negative } else { Sign::Positive });
-        let fitting = map.rules.iter().enumerate().find(|(_, rule)| {
-            rule.sign.is_none_or(|wanted| Some(wanted) == sign) && rule.fits(cells)
-        });
-        if let Some((index, _)) = fitting.filter(|(_, rule)| rule.is == Meaning::Ignored) {
-            return Ok(Reading::Ignored(index, amount.ok().zip(asset)));
-        }
-        let amount = amount.map_err(|reason| fault(field, cells, reason))?;
-        let kind = match fitting {
-            Some((_, rule)) if rule.is == Meaning::Refund => RowKind::Refund,
-            Some(_) => RowKind::Payment,
-            None if !map.rules.is_empty() => return Err(self.without_rule(cells)),
-            None if map.kind.is_set() => match map.kind.value(cells, "") {
-                word if word.eq_ignore_ascii_case("payment") => RowKind::Payment,
-                word if word.eq_ignore_ascii_case("refund") => RowKind::Refund,
-                word => {
-                    let reason = format!("{} is neither payment nor refund", shown(&word));
-                    return Err(fault(&map.kind, cells, reason));
-                }
-            },
-            None if amount < 0 => RowKind::Refund,
-            None => RowKind::Payment,
-        };
-        if amount == 0 || (amount < 0 && (kind == RowKind::Payment || map.kind.is_set())) {
-            let reason = format!("amount {} is not above zero", shown(&field.value(cells, "")));
-            return Err(fault(field, cells, reason));
-        }
-        let Some(asset) = asset else {
-            let code = parse_currency(cut(&text)).map_err(|it| fault(&map.currency, cells, it))?;
-            return Err(Fault::File(format!(
-                "the cluster has no asset {code}: an operator adds it with `assets add {code} \
-                 --decimals N`"
-            )));
-        };
-        Ok(Reading::Row(kind, Amount::new(amount.unsigned_abs()), asset))
-    }
-
-    /// The first alternative that is not zero.
-    fn amount(&self, cells: &StringRecord, scale: u8) -> Result<i128, String> {
-        let parse = |text: Cow<'_, str>| match self.map.amount.is_set() {
-            true => amount::decimal(&text, self.map.decimal, scale),
-            false => amount::minor(&text),
-        };
-        let mut amounts = self.map.amount_field().values(cells, "").map(parse).peekable();
-        amounts.peek().ok_or("the amount is missing")?;
-        amounts.find(|amount| *amount != Ok(0)).unwrap_or(Ok(0))
-    }
-
-    fn without_rule(&self, cells: &StringRecord) -> Fault {
-        let first = self.map.rules.iter().flat_map(|rule| &rule.conditions).next();
-        let (column, value) =
-            first.map_or(("of the map", ""), |(it, _)| (&it.name, it.cell(cells)));
-        let amount = shown(&self.map.amount_field().value(cells, ""));
-        let reason =
-            format!("no rule of the map fits {} with amount {amount}; add one", shown(value));
-        Fault::Row(column.to_owned(), reason)
     }
 
     fn check_reference(&self, reference: &str) -> Result<(), String> {
@@ -321,15 +230,6 @@ fn sides(map: &Map, kind: RowKind) -> [(&Field, &Field); 2] {
         RowKind::Payment => [payer, payee],
         RowKind::Refund => [payee, payer],
     }
-}
-
-fn fault(field: &Field, cells: &StringRecord, reason: String) -> Fault {
-    Fault::Row(field.column_name(cells).to_owned(), reason)
-}
-
-/// At most as much of a text as a reference may have.
-fn cut(text: &str) -> &str {
-    &text[..text.floor_char_boundary(REFERENCE_BYTES_MAX)]
 }
 
 /// Refuses what a spreadsheet or a wrong encoding has made of a name or reference. It would pass
