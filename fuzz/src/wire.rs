@@ -248,6 +248,7 @@ fn queries() -> Vec<Query> {
         Query::MerchantProfiles { from: 0 },
         Query::Events { account: Some(account), from: EventsFrom::Now, limit: 5 },
         Query::Blocks { from: BlocksFrom::Newest, rows: WantedRows::Of(account), limit: 5 },
+        Query::VoidedHolds(vec![tributary_types::Position::NONE]),
         Query::Keys(vec![tributary_ledger::KeyScope {
             institution: account.institution(),
             debit: account,

@@ -81,6 +81,7 @@ impl Reader {
             // The list is filtered before it is cut into pages.
             Query::Merchants { .. }
             | Query::Events { account: None, .. }
+            | Query::VoidedHolds(_)
             | Query::Blocks { .. } => Ok(()),
             // `narrow` decides.
             Query::Payment(_)
@@ -174,6 +175,7 @@ impl Reader {
             | AnswerValue::Holds(_)
             | AnswerValue::Key(_)
             | AnswerValue::Keys(_)
+            | AnswerValue::VoidedHolds(_)
             | AnswerValue::MerchantProfiles(_)
             | AnswerValue::Withheld => true,
         };

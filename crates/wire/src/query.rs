@@ -118,6 +118,8 @@ pub enum Query {
     ProveBlock(BlockHeight),
     /// At most [`PAGE_ENTRIES_MAX`] keys of one chain.
     Keys(Vec<KeyScope>),
+    /// For each of at most [`PAGE_ENTRIES_MAX`] outcomes, the hold that it voids or tried to void.
+    VoidedHolds(Vec<Position>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -195,6 +197,8 @@ pub enum AnswerValue {
     BlockProof(Option<Box<BlockProof>>),
     /// In the order of the query.
     Keys(Vec<Option<KeptKey>>),
+    /// In the order of the query. `None` where there is no void that the caller may read.
+    VoidedHolds(Vec<Option<PaymentId>>),
 }
 
 /// One page of events.

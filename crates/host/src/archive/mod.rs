@@ -23,6 +23,7 @@ pub mod old_blocks;
 pub mod search;
 pub mod verify;
 pub mod views;
+pub mod voids;
 
 use std::sync::Arc;
 use std::thread;

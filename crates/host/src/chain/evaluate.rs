@@ -132,6 +132,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProveShape
         | Query::Blocks { .. }
         | Query::ProveBlock(_)
+        | Query::VoidedHolds(_)
         | Query::ProveRoutes => {
             return Err(NodeError::Refused("not a query of the state".to_owned()));
         }

@@ -13,7 +13,7 @@ use super::archive_reads::ArchiveReads;
 use super::{first_release, payment, prove};
 use crate::archive::history::{self, ReadError};
 use crate::archive::search::IdWindow;
-use crate::archive::{events, views};
+use crate::archive::{events, views, voids};
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
 use crate::measure;
 
@@ -126,10 +126,28 @@ impl Queries {
                     move |_: &_| views::page(&blocks, (reader, rows), from, as_of.height, limit);
                 (as_of, AnswerValue::Blocks(self.archive.run(chain, read).await?))
             }
+            Query::VoidedHolds(positions) => self.voided_holds(chain, reader, positions).await?,
             Query::ProveBlock(height) => prove::block(self, chain, height).await?,
             Query::ProveShape => prove::shape(self, chain).await?,
             Query::ProveRoutes => prove::routes(self, chain).await?,
         })
+    }
+
+    async fn voided_holds(
+        &self,
+        chain: &ChainHandle,
+        reader: Reader,
+        positions: Vec<Position>,
+    ) -> Result<(AsOf, AnswerValue), NodeError> {
+        if positions.len() > PAGE_ENTRIES_MAX as usize {
+            return Err(NodeError::Refused(format!("a read has at most {PAGE_ENTRIES_MAX} voids")));
+        }
+        let (as_of, _) = state(chain, StateRead::State(Query::Rules)).await?;
+        let (blocks, last) = (chain.reader.clone(), as_of.height);
+        let holds = self.archive.run(chain, move |wanted| {
+            voids::holds(&blocks, reader, &positions, last, &|| wanted.is_wanted())
+        });
+        Ok((as_of, AnswerValue::VoidedHolds(holds.await?)))
     }
 
     async fn history(
