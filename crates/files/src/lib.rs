@@ -7,7 +7,7 @@
 use std::ffi::OsString;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown};
 use std::path::Path;
 
 use tempfile::NamedTempFile;
@@ -17,10 +17,12 @@ pub const PUBLIC_MODE: u32 = 0o644;
 /// For secrets and personal data.
 pub const PRIVATE_MODE: u32 = 0o600;
 
+const ROOT: u32 = 0;
 const DRAFT_SUFFIX: &str = ".draft";
 const DRAFT_RANDOM_CHARACTERS: usize = 6;
 
-/// Creates or replaces a file. It gets exactly `mode`, whatever the umask.
+/// Creates or replaces a file. It gets exactly `mode`, whatever the umask. If root replaces the file
+/// of another user, such as a service's, it stays that user's.
 ///
 /// # Errors
 /// If it cannot be written. It then has its old or its new content.
@@ -111,6 +113,13 @@ fn draft(path: &Path, content: &[u8], mode: u32) -> io::Result<NamedTempFile> {
         .suffix(DRAFT_SUFFIX)
         .tempfile_in(parent(path))?;
     draft.as_file_mut().write_all(content)?;
+    if draft.as_file().metadata()?.uid() == ROOT {
+        match fs::symlink_metadata(path) {
+            Ok(old) => fchown(draft.as_file(), Some(old.uid()), Some(old.gid()))?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            Err(error) => return Err(error),
+        }
+    }
     draft.as_file().set_permissions(Permissions::from_mode(mode))?;
     draft.as_file().sync_all()?;
     Ok(draft)
@@ -156,6 +165,21 @@ mod tests {
             assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, mode);
         }
         assert_eq!(names(directory.path()), ["key.pem"]);
+    }
+
+    /// Only root can give a file away. For other users the file is their own before and after.
+    #[test]
+    fn a_replaced_file_keeps_its_owner() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("names");
+        let owner = || fs::metadata(&path).map(|it| (it.uid(), it.gid())).unwrap();
+        replace(&path, "old", PRIVATE_MODE).unwrap();
+        if owner().0 == ROOT {
+            std::os::unix::fs::chown(&path, Some(4_711), Some(4_712)).unwrap();
+        }
+        let before = owner();
+        replace(&path, "new", PRIVATE_MODE).unwrap();
+        assert_eq!(owner(), before);
     }
 
     #[test]
