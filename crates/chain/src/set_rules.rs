@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use tributary_types::{ChainId, Decode, DecodeError, Encode, Reader, canonical};
 
 /// The versions of the rules that a running chain can switch to.
-pub const SETTABLE_VERSIONS: RangeInclusive<u64> = 6..=7;
+pub const SETTABLE_VERSIONS: RangeInclusive<u64> = 6..=8;
 
 const DAY_MS: u64 = 24 * 3_600 * 1_000;
 

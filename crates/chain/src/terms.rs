@@ -22,8 +22,6 @@ pub struct Terms {
     pub purpose: Purpose,
 }
 
-canonical!(Terms { key: Option<CallerKey>, purpose: Purpose });
-
 /// The terms of one payment of a batch or request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PaymentTerms {
@@ -42,9 +40,13 @@ pub struct CallerKey {
     pub hash: u128,
     /// Block time for which the chain keeps the key.
     pub keep_ms: u64,
+    /// The hash of another text that means the same key, from version 8 of the rules on. If the
+    /// chain does not keep `hash`, it looks for this one. A new key is kept under `hash` alone.
+    ///
+    /// It is no part of [`Terms::content`], so a router can remove it for a chain with older rules,
+    /// and the owner's signature still holds.
+    pub alias: Option<u128>,
 }
-
-canonical!(CallerKey { hash: u128, keep_ms: u64 });
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Purpose {
@@ -108,7 +110,22 @@ canonical!(ProvedPayment {
 impl CallerKey {
     #[must_use]
     pub fn new(text: &str, keep_ms: u64) -> Self {
-        Self { hash: Domain::CallerKey.hash(text.as_bytes()).short(), keep_ms }
+        Self { hash: Self::hash_of(text), keep_ms, alias: None }
+    }
+
+    /// The same key, which a chain also finds under this other text.
+    #[must_use]
+    pub fn with_alias(self, text: &str) -> Self {
+        Self { alias: Some(Self::hash_of(text)), ..self }
+    }
+
+    /// The hashes under which a chain looks for the key, in that order.
+    pub fn hashes(self) -> impl Iterator<Item = u128> {
+        std::iter::once(self.hash).chain(self.alias)
+    }
+
+    fn hash_of(text: &str) -> u128 {
+        Domain::CallerKey.hash(text.as_bytes()).short()
     }
 }
 
@@ -123,11 +140,24 @@ impl Terms {
         }
     }
 
+    #[must_use]
+    pub const fn has_key_alias(&self) -> bool {
+        matches!(self.key, Some(CallerKey { alias: Some(_), .. }))
+    }
+
+    /// For a chain or a program that does not know version 8 of the rules.
+    pub const fn remove_key_alias(&mut self) {
+        if let Some(key) = &mut self.key {
+            key.alias = None;
+        }
+    }
+
     /// The canonical bytes of these terms in a batch, at most.
     #[must_use]
     pub fn bytes_max(&self) -> usize {
         const FIXED_BYTES: usize = 48;
         FIXED_BYTES
+            + if self.has_key_alias() { u128::BYTES_MIN } else { 0 }
             + match &self.purpose {
                 Purpose::Split(legs) => legs.len() * Leg::BYTES_MIN,
                 Purpose::Refund(refund) => refund.to_bytes().len(),
@@ -152,8 +182,14 @@ impl Terms {
     /// the time for which the key is kept, and the proof of a refunded payment.
     #[must_use]
     pub fn content(&self, record: &PaymentRecord) -> Hash {
+        self.content_under(self.key.map(|key| key.hash), record)
+    }
+
+    /// The [`content`](Self::content) of the same payment if its key had this hash.
+    #[must_use]
+    pub fn content_under(&self, key_hash: Option<u128>, record: &PaymentRecord) -> Hash {
         let mut bytes = record.to_bytes();
-        self.key.map(|key| key.hash).encode(&mut bytes);
+        key_hash.encode(&mut bytes);
         if let Purpose::Refund(refund) = &self.purpose {
             bytes.push(REFUND);
             (refund.refunded_before, refund.original.record).encode(&mut bytes);
@@ -209,6 +245,55 @@ pub fn is_in_order(list: &[PaymentTerms], payments: usize) -> bool {
 pub fn find(list: &[PaymentTerms], index: u32) -> Option<&Terms> {
     let place = list.binary_search_by_key(&index, |entry| entry.payment).ok()?;
     Some(&list[place].terms)
+}
+
+const NO_KEY: u8 = 0;
+const KEY: u8 = 1;
+const KEY_AND_ALIAS: u8 = 2;
+
+impl Encode for Terms {
+    fn encode(&self, out: &mut Vec<u8>) {
+        match self.key {
+            None => out.push(NO_KEY),
+            Some(key @ CallerKey { alias: None, .. }) => (KEY, key).encode(out),
+            Some(key @ CallerKey { alias: Some(alias), .. }) => {
+                ((KEY_AND_ALIAS, key), alias).encode(out);
+            }
+        }
+        self.purpose.encode(out);
+    }
+}
+
+impl Decode for Terms {
+    const BYTES_MIN: usize = 1 + Purpose::BYTES_MIN;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let key = match u8::decode(reader)? {
+            NO_KEY => None,
+            KEY => Some(CallerKey::decode(reader)?),
+            KEY_AND_ALIAS => {
+                let key = CallerKey::decode(reader)?;
+                Some(CallerKey { alias: Some(u128::decode(reader)?), ..key })
+            }
+            other => return Err(DecodeError::Invalid { what: "form of key", value: other.into() }),
+        };
+        Ok(Self { key, purpose: Purpose::decode(reader)? })
+    }
+}
+
+/// Without the alias, which [`Terms`] encodes after it.
+impl Encode for CallerKey {
+    fn encode(&self, out: &mut Vec<u8>) {
+        (self.hash, self.keep_ms).encode(out);
+    }
+}
+
+impl Decode for CallerKey {
+    const BYTES_MIN: usize = u128::BYTES_MIN + u64::BYTES_MIN;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { hash: u128::decode(reader)?, keep_ms: u64::decode(reader)?, alias: None })
+    }
 }
 
 const PLAIN: u8 = 0;

@@ -92,6 +92,11 @@ pub enum AdmissionError {
          of payments: an operator must run `tributary rules upgrade`"
     )]
     OldRules { chain: ChainId, version: u64 },
+    #[error(
+        "chain {chain} has rules version {version}, which lacks aliases of keys: an operator must \
+         run `tributary rules upgrade`"
+    )]
+    NoKeyAliases { chain: ChainId, version: u64 },
     #[error("the rules are not changed ({0}): {reason}", reason = .0.reason())]
     RulesChange(OutcomeCode),
     #[error(
@@ -244,9 +249,14 @@ impl Ledger {
                 checked.map_err(|refusal| AdmissionError::RulesChange(refusal.code))?;
             }
         }
+        let (chain, version) = (self.chain(), self.core.rules.state.get().version);
         if !batch.terms.is_empty() && !self.core.rules.version.has_terms {
-            let (chain, version) = (self.chain(), self.rules().version);
             return Err(AdmissionError::OldRules { chain, version });
+        }
+        if !self.core.rules.version.has_key_aliases
+            && batch.terms.iter().any(|entry| entry.terms.has_key_alias())
+        {
+            return Err(AdmissionError::NoKeyAliases { chain, version });
         }
         if !terms::is_in_order(&batch.terms, batch.payments.len()) {
             return Err(AdmissionError::Terms);

@@ -15,6 +15,8 @@ pub const RULES_FIRST: u64 = 1;
 pub const RULES_OF_NEW_GENESIS: u64 = 5;
 /// The first version of a chain that is added to a running cluster.
 pub const RULES_OF_ADDED_CHAIN: u64 = 7;
+/// The first version that knows the alias of a key. Routers send none to older chains.
+pub const RULES_WITH_KEY_ALIASES: u64 = 8;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 
@@ -49,6 +51,10 @@ pub(crate) struct RulesVersion {
     /// Chains can be added and slots can move. The key of an issuer's payment to a user holds for
     /// these two, so that it moves with the user.
     pub(crate) has_shape: bool,
+    /// A payment's key can have an alias, under which the chain looks for it too.
+    pub(crate) has_key_aliases: bool,
+    /// A user cannot be closed while a refund or payout to it waits for the merchant's money.
+    pub(crate) keeps_refunded_users_open: bool,
 }
 
 impl RulesVersion {
@@ -66,6 +72,8 @@ impl RulesVersion {
             has_terms: version >= 6,
             restricts_reads: version >= 6,
             has_shape: version >= 7,
+            has_key_aliases: version >= RULES_WITH_KEY_ALIASES,
+            keeps_refunded_users_open: version >= 8,
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Executes payments with [`Terms`].
 //!
 //! ```text
-//! key known? → id known? → room for the key? → purpose → remember id and key
+//! key or alias known? → id known? → room for the key? → purpose → remember id and key
 //! ```
 //!
 //! The key comes first, so that it answers also for an id that has left the window.
@@ -39,7 +39,8 @@ impl Ledger {
         terms: &Terms,
         is_proved: bool,
     ) -> Result<Receipt, Refusal> {
-        if !self.core.rules.version.has_terms {
+        let version = &self.core.rules.version;
+        if !version.has_terms || terms.has_key_alias() && !version.has_key_aliases {
             return Err(OutcomeCode::Malformed.into());
         }
         let (id, content) = (context.payment.id, terms.content(context.record));
@@ -56,9 +57,9 @@ impl Ledger {
             self.core.check_slot(item.account)?;
         }
         if let Some(key) = &key
-            && let Some(first) = self.core.terms.keys.get(key.tag)
+            && let Some(answer) = self.core.answer_by_key(key, terms, context)
         {
-            return first.answer_to(key);
+            return answer;
         }
         if has_moves {
             self.core.check_ownership(block, &item)?;

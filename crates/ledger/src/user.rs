@@ -17,6 +17,8 @@ pub(crate) mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tributary_types::AccountId;
+
 use crate::block::Block;
 use crate::core::Core;
 use crate::hashed::Hashed;
@@ -37,6 +39,8 @@ pub(crate) struct UserChain {
     pub(crate) waiting: BTreeMap<u32, Queue<WaitingRefund>>,
     /// Number of refunds in all queues.
     pub(crate) waiting_refunds: u64,
+    /// For each user with waiting refunds, their number.
+    pub(crate) waiting_payees: BTreeMap<AccountId, u32>,
     /// Proxies with `unsettled` set.
     pub(crate) unsettled: Unsettled,
     /// Proxies with `asking` set.
@@ -57,6 +61,7 @@ impl UserChain {
             proxies: Table::new(core.index_key),
             waiting: BTreeMap::new(),
             waiting_refunds: 0,
+            waiting_payees: BTreeMap::new(),
             unsettled: Unsettled::default(),
             asking: BTreeSet::new(),
             requests: 0,
@@ -107,6 +112,7 @@ impl UserChain {
     /// Fills the lists and counters that can be derived from the proxies and queues.
     pub(crate) fn derive_lists(&mut self) {
         self.waiting_refunds = self.waiting.values().map(|queue| queue.len() as u64).sum();
+        self.waiting_payees = self.derived_waiting_payees();
         let (unsettled, asking, requests) = self.derived_lists();
         self.unsettled = unsettled.into_iter().collect();
         (self.asking, self.requests) = (asking, requests);

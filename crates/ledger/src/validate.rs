@@ -122,6 +122,10 @@ impl Ledger {
                 || format!("queue of proxy {number}: {} refunds, limit {limit}", queue.len()),
             )?;
         }
+        let payees = user.derived_waiting_payees();
+        check("the users with waiting refunds are known", payees == user.waiting_payees, || {
+            format!("{payees:?} by the queues, {:?} known", user.waiting_payees)
+        })?;
         let waiting = user.proxies.rows().iter().filter(|proxy| proxy.waiting.is_some()).count();
         check("every committed queue exists", waiting == user.waiting.len(), || {
             format!("{waiting} committed, {} exist", user.waiting.len())

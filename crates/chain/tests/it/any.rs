@@ -101,7 +101,8 @@ prop_compose! {
 }
 
 fn terms() -> BoxedStrategy<Terms> {
-    let key = any::<(u128, u64)>().prop_map(|(hash, keep_ms)| CallerKey { hash, keep_ms });
+    let key = any::<(u128, u64, Option<u128>)>();
+    let key = key.prop_map(|(hash, keep_ms, alias)| CallerKey { hash, keep_ms, alias });
     let leg = (account(), amount()).prop_map(|(merchant, amount)| Leg { merchant, amount });
     let refund =
         (prop::option::of(amount()), proved_payment()).prop_map(|(refunded_before, original)| {

@@ -18,7 +18,6 @@ use crate::account::{Account, ControlTotals};
 use crate::block::Block;
 use crate::core::Core;
 use crate::limits::{FORMER_OWNERS_MAX, GROUP_ROWS_MAX};
-use crate::queue::Queue;
 use crate::terms::KeptKey;
 use crate::user::UserChain;
 
@@ -82,7 +81,7 @@ impl UserChain {
         {
             return Err(Obstacle::Channel);
         }
-        let refunded = self.waiting.values().flat_map(Queue::iter).map(|it| it.payment.credit);
+        let refunded = self.waiting_payees.keys().copied();
         if self.transfers.payers().chain(refunded).any(|account| slots.has_user(account)) {
             return Err(Obstacle::PendingPayments);
         }

@@ -4,7 +4,7 @@
 //! keys are refused. No key is forgotten before its time.
 
 use serde::{Deserialize, Serialize};
-use tributary_chain::terms::CallerKey;
+use tributary_chain::terms::{CallerKey, Terms};
 use tributary_routing::routing_account;
 use tributary_types::{
     AccountClass, AccountId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Position,
@@ -79,6 +79,11 @@ impl KeyScope {
         routing_account(self.debit, self.credit)
     }
 
+    const fn of(context: &PaymentContext<'_>, hash: u128) -> Self {
+        let PaymentContext { payment, institution, .. } = *context;
+        Self { institution, debit: payment.debit, credit: payment.credit, hash }
+    }
+
     /// The slot, then 112 bits of a hash. So the keys of a slot can be found.
     fn tag(&self, has_shape: bool) -> u128 {
         let by_issuer = !has_shape && self.debit.class() == AccountClass::Issuer;
@@ -104,8 +109,8 @@ impl KeptKey {
     }
 
     /// The answer to a later payment with this key.
-    pub(super) fn answer_to(&self, later: &Self) -> Result<Receipt, Refusal> {
-        if later.content != self.content {
+    fn answer_to(&self, later_content: u128) -> Result<Receipt, Refusal> {
+        if later_content != self.content {
             return Err(OutcomeCode::KeyReused.into());
         }
         Ok(Receipt::repeating(self.code, self.position))
@@ -127,6 +132,25 @@ impl Core {
         scope.tag(self.rules.version.has_shape && !is_old)
     }
 
+    /// The answer of the key, or else of its alias. `None` if the chain keeps neither. `own` is the
+    /// entry that the payment would get.
+    ///
+    /// The chain can keep both, from before version 8 of the rules or from a caller that sends no
+    /// alias. Each then answers for its own payment.
+    pub(super) fn answer_by_key(
+        &self,
+        own: &KeptKey,
+        terms: &Terms,
+        context: &PaymentContext<'_>,
+    ) -> Option<Result<Receipt, Refusal>> {
+        if let Some(first) = self.terms.keys.get(own.tag) {
+            return Some(first.answer_to(own.content));
+        }
+        let alias = terms.key?.alias?;
+        let first = self.terms.keys.get(self.tag_of(&KeyScope::of(context, alias)))?;
+        Some(first.answer_to(terms.content_under(Some(alias), context.record).short()))
+    }
+
     /// The entry for a payment's key, if the payment commits. It outlives the payment's id.
     pub(super) fn key_to_keep(
         &self,
@@ -136,11 +160,10 @@ impl Core {
         block: &Block,
     ) -> KeptKey {
         let PaymentContext { payment, institution, position, .. } = *context;
-        let (debit, credit) = (payment.debit, payment.credit);
         let parameters = &self.rules.parameters;
         let window_ms = parameters.id_window_back_ms + parameters.id_window_ahead_ms;
         KeptKey {
-            tag: self.tag_of(&KeyScope { institution, debit, credit, hash: key.hash }),
+            tag: self.tag_of(&KeyScope::of(context, key.hash)),
             content: content.short(),
             institution,
             id: payment.id,

@@ -48,8 +48,10 @@ impl UserChain {
         if !check_status_change(account.status, set.status)? {
             return Ok(());
         }
-        let empty = account.balance().is_zero() && !self.transfers.has_payer(account.id);
-        if set.status == AccountStatus::Closed && !empty {
+        let awaits_refund = core.rules.version.keeps_refunded_users_open
+            && self.waiting_payees.contains_key(&account.id);
+        let awaits_money = awaits_refund || self.transfers.has_payer(account.id);
+        if set.status == AccountStatus::Closed && (awaits_money || !account.balance().is_zero()) {
             return Err(OutcomeCode::AccountNotEmpty.into());
         }
         core.accounts.row_mut(number).status = set.status;

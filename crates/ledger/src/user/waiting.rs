@@ -9,9 +9,11 @@
 //! for others (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet
 //! switches", 1998, with a factor of 1).
 
+use std::collections::BTreeMap;
+
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
 use tributary_types::payment::Payment;
-use tributary_types::{Amount, OutcomeCode, PaymentRecord, Receipt};
+use tributary_types::{AccountId, Amount, OutcomeCode, PaymentRecord, Receipt};
 
 use crate::block::Block;
 use crate::core::Core;
@@ -67,6 +69,7 @@ impl UserChain {
             return Err(OutcomeCode::TooManyWaiting.into());
         }
         self.waiting_refunds += 1;
+        *self.waiting_payees.entry(refund.payment.credit).or_default() += 1;
         let queue = self.waiting.entry(proxy).or_default();
         queue.push(refund);
         let commitment = queue.commitment();
@@ -119,6 +122,7 @@ impl UserChain {
             };
             covered = covered.saturating_sub(1);
             self.pop_waiting(block, proxy, covered);
+            self.count_off(refund.payment.credit);
             core.decide(block, &refund.payment, receipt);
         }
     }
@@ -129,6 +133,23 @@ impl UserChain {
         amounts.fold(Amount::ZERO, |sum, refund| {
             sum.checked_add(refund.payment.amount).unwrap_or(Amount::new(u128::MAX))
         })
+    }
+
+    /// What `waiting_payees` must be, by the queues.
+    pub(crate) fn derived_waiting_payees(&self) -> BTreeMap<AccountId, u32> {
+        let mut payees = BTreeMap::new();
+        for refund in self.waiting.values().flat_map(Queue::iter) {
+            *payees.entry(refund.payment.credit).or_default() += 1;
+        }
+        payees
+    }
+
+    /// Notes that one refund to this user waits no longer.
+    fn count_off(&mut self, payee: AccountId) {
+        match self.waiting_payees.get_mut(&payee) {
+            Some(count @ 2..) => *count -= 1,
+            _ => drop(self.waiting_payees.remove(&payee)),
+        }
     }
 
     /// Executes the head of a queue if it can be paid.
