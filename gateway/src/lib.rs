@@ -23,6 +23,7 @@ mod tls;
 
 mod api;
 mod caller;
+mod idempotency;
 mod input;
 mod room;
 

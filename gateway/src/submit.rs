@@ -62,7 +62,7 @@ impl Identity {
     }
 
     fn key(&self) -> Option<Key> {
-        Key::new(&self.key.as_ref()?.0).ok()
+        self.key.as_ref().map(Text::to_key)
     }
 }
 
@@ -307,7 +307,7 @@ impl<'a> Running<'a> {
             .update(&payment.debit.get().to_le_bytes())
             .update(&payment.credit.get().to_le_bytes());
         match &submission.identity.key {
-            Some(Text(key)) => hasher.update(b"k").update(key.as_bytes()),
+            Some(key) => hasher.update(b"k").update(key.unquoted().as_bytes()),
             None => hasher.update(b"i").update(&payment.id.to_be_bytes()),
         };
         let hash = hasher.finalize();

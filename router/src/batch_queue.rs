@@ -23,6 +23,7 @@ use tributary_chain::batch::{
 };
 use tributary_chain::terms::{self, PaymentTerms};
 use tributary_decisions::router::request_part::{RequestPart, payment_index};
+use tributary_ledger::rules_version::RULES_WITH_KEY_ALIASES;
 use tributary_types::{Hash, InstitutionId, SigningKey};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
@@ -72,6 +73,8 @@ pub struct BatchSender {
     gauge: Gauge,
     /// Whether the chain has executed a batch with terms.
     takes_terms: bool,
+    /// Whether the chain is known to have rules with aliases of keys.
+    takes_key_aliases: bool,
 }
 
 /// Limits the payments and operations that wait or are under way.
@@ -127,6 +130,7 @@ impl BatchQueue {
             signer,
             gauge,
             takes_terms: false,
+            takes_key_aliases: false,
         };
         (Self { parts: sender, capacity }, task)
     }
@@ -175,12 +179,27 @@ impl BatchSender {
             }
             let (begin, request_count) = (Instant::now(), builder.parts.len());
             metric::set(&self.gauge, self.capacity.taken());
-            let has_terms = !builder.joined.terms.is_empty();
-            let is_executed = builder.send(&self.chain, &self.signer).await;
-            self.takes_terms |= has_terms && is_executed;
+            self.send(builder).await;
             metric::set(&self.gauge, self.capacity.taken());
             pause_end = Instant::now() + pause_after(request_count, begin.elapsed());
         }
+    }
+
+    async fn send(&mut self, mut builder: BatchBuilder) {
+        // Older rules are asked about before each batch, so that aliases count from the first
+        // payment after an upgrade.
+        if !self.takes_key_aliases && builder.joined.has_key_aliases() {
+            match self.chain.rules_version().await {
+                Ok(RULES_WITH_KEY_ALIASES..) => self.takes_key_aliases = true,
+                Ok(_) => builder.joined.remove_key_aliases(),
+                Err(error) => return builder.fail(error),
+            }
+        }
+        let has_terms = !builder.joined.terms.is_empty();
+        let is_executed = builder.send(&self.chain, &self.signer).await;
+        self.takes_terms |= has_terms && is_executed;
+        // The chain may have been restored from a backup with older rules.
+        self.takes_key_aliases &= is_executed;
     }
 
     /// Adds the waiting parts to the batch, and those that arrive before `pause_end`. Returns the
@@ -270,6 +289,11 @@ impl BatchBuilder {
             self.joined.payments.extend(part.payments);
         }
         self.parts.push(BatchedPart { operations, payments, result_sender, permit });
+    }
+
+    /// Gives every part this error, and sends nothing.
+    fn fail(self, error: RouterError) {
+        distribute(self.parts, self.joined.operations.len(), Err(error));
     }
 
     /// Returns whether the chain executed the batch.

@@ -159,6 +159,19 @@ impl ChainClient {
         self.read_for(None, None, query).await
     }
 
+    /// The version of the rules for the chain's next block.
+    ///
+    /// # Errors
+    /// [`RouterError`] if no replica answered in time.
+    pub async fn rules_version(&self) -> Result<u64, RouterError> {
+        match self.read(Query::Rules).await.map(|answer| answer.value) {
+            Ok(AnswerValue::Rules(rules)) => Ok(rules.version),
+            Ok(_) => Err(self.unexpected_reply("it is of another type")),
+            Err(RouterError::Refused(_)) => Ok(RULES_OF_FIRST_RELEASE),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Reads from the leader. With a `merchant`, the answer has only what that merchant may read.
     /// `chains` is the number of active chains that the client knows, if it tells.
     ///

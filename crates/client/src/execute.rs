@@ -88,8 +88,8 @@ impl Client {
         self.submit(times, fitting.min(), |round| encode_instructions(instructions, round)).await
     }
 
-    /// The payment that used this key first, and its latest outcome. `None` if the chain does not
-    /// keep the key.
+    /// The payment that used this key first, and its latest outcome. `None` if the chain keeps
+    /// neither the key nor its alias.
     ///
     /// # Errors
     /// [`AskError`] if the chain does not answer.
@@ -102,14 +102,18 @@ impl Client {
         self.following(|client| async move {
             // An auditor reads the keys of the payer's institution.
             let institution = client.access().institution().unwrap_or(payer.institution());
-            let hash = key.0.hash;
-            let query = Query::Key(KeyScope { institution, debit: payer, credit: payee, hash });
             let chain = client.chain_of(routing_account(payer, payee));
-            let answer = client.read_as(chain, query, "a key", |value| match value {
-                AnswerValue::Key(kept) => Some(kept),
-                _ => None,
-            });
-            Ok(answer.await?.value)
+            for hash in key.0.hashes() {
+                let query = Query::Key(KeyScope { institution, debit: payer, credit: payee, hash });
+                let answer = client.read_as(chain, query, "a key", |value| match value {
+                    AnswerValue::Key(kept) => Some(kept),
+                    _ => None,
+                });
+                if let Some(kept) = answer.await?.value {
+                    return Ok(Some(kept));
+                }
+            }
+            Ok(None)
         })
         .await
     }
@@ -127,11 +131,11 @@ impl Client {
             let mut by_chain = BTreeMap::<_, Vec<_>>::new();
             for (index, &(key, debit, credit)) in keys.iter().enumerate() {
                 let institution = client.access().institution().unwrap_or(debit.institution());
-                let scope = KeyScope { institution, debit, credit, hash: key.0.hash };
-                let chain = client.chain_of(scope.routing_account());
-                by_chain.entry(chain).or_default().push((index, scope));
+                let chain = client.chain_of(routing_account(debit, credit));
+                let scope = |hash| (index, KeyScope { institution, debit, credit, hash });
+                by_chain.entry(chain).or_default().extend(key.0.hashes().map(scope));
             }
-            let mut all = vec![None; keys.len()];
+            let mut all: Vec<Option<KeptKey>> = vec![None; keys.len()];
             for (chain, scopes) in by_chain {
                 for page in scopes.chunks(PAGE_ENTRIES_MAX as usize) {
                     let query = Query::Keys(page.iter().map(|(_, scope)| *scope).collect());
@@ -140,7 +144,7 @@ impl Client {
                         _ => None,
                     });
                     for ((index, _), kept) in page.iter().zip(answer.await?.value) {
-                        all[*index] = kept;
+                        all[*index] = all[*index].or(kept);
                     }
                 }
             }

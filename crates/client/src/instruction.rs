@@ -51,6 +51,16 @@ impl Key {
         Ok(Self(CallerKey::new(text, millis(KEY_KEPT_MIN))))
     }
 
+    /// The same key, which the chain also finds if it was first used as this other text. The
+    /// gateway so makes one key of `k` and `"k"`.
+    ///
+    /// It needs version 8 of the rules and a router that knows it. Without them the alias is left
+    /// out, and the two texts are two keys.
+    #[must_use]
+    pub fn with_alias(self, text: &str) -> Self {
+        Self(self.0.with_alias(text))
+    }
+
     /// The same key, kept this long if that is above [`KEY_KEPT_MIN`]. The operator sets the
     /// maximum. A repetition does not extend the time.
     #[must_use]
@@ -131,7 +141,9 @@ impl Instruction {
     /// Whether the first payment of a key had this instruction's content, whatever its id.
     #[must_use]
     pub fn repeats(&self, kept: &KeptKey) -> bool {
-        kept.has_content(&self.terms.content(&PaymentRecord::from(&self.payment)))
+        let record = PaymentRecord::from(&self.payment);
+        let mut hashes = self.terms.key.into_iter().flat_map(CallerKey::hashes);
+        hashes.any(|hash| kept.has_content(&self.terms.content_under(Some(hash), &record)))
     }
 
     /// Its id, accounts and amount; for a split those of the first leg.

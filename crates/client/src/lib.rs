@@ -209,6 +209,7 @@ pub mod error;
 
 mod chain_outcome;
 mod csv_cell;
+mod old_router;
 mod routers;
 mod shape;
 

@@ -14,6 +14,7 @@ use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{decode, denial, encode, outdated};
 
 use crate::error::{AskError, ConnectError};
+use crate::old_router::RouterAge;
 use crate::settings::ClientConfig;
 
 /// How long one attempt waits for a router, in ms: longer than a router retries a batch.
@@ -39,6 +40,7 @@ pub(crate) struct Routers {
 
 struct Router {
     link: PeerLink,
+    age: RouterAge,
     /// Why its host name has no address.
     lookup_failure: Option<watch::Receiver<Option<String>>>,
 }
@@ -68,13 +70,14 @@ impl Routers {
         let connect = |address: SocketAddr| endpoint.connect(address, router.clone());
         let (mut all, mut lookups) = (Vec::new(), JoinSet::new());
         for address in &config.routers {
-            all.push(Router { link: connect(*address), lookup_failure: None });
+            let link = connect(*address);
+            all.push(Router { link, age: RouterAge::default(), lookup_failure: None });
         }
         for named in &config.named_routers {
             // A link waits while its port is 0.
             let (link, (failure, failed)) = (connect(([0; 4], 0).into()), watch::channel(None));
             lookups.spawn(named.clone().follow(link.clone(), failure));
-            all.push(Router { link, lookup_failure: Some(failed) });
+            all.push(Router { link, age: RouterAge::default(), lookup_failure: Some(failed) });
         }
         Ok(Self { all, current: AtomicUsize::new(0), _lookups: lookups })
     }
@@ -85,7 +88,7 @@ impl Routers {
         let used = self.current.load(Ordering::Relaxed);
         let router = &self.all[used];
         let limit = deadline.min(Instant::now() + Duration::from_millis(ROUTER_WAIT_MS_MAX));
-        let reply = timeout_at(limit, router.link.request(request)).await;
+        let reply = timeout_at(limit, router.age.request(&router.link, request)).await;
         let attempt = match reply {
             Ok(Ok(bytes)) => match decode(&bytes) {
                 Ok(reply) if has_all_outcomes(&reply) => return Attempt::Reply(reply),

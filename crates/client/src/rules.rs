@@ -5,7 +5,7 @@ use std::fmt;
 use thiserror::Error;
 use tokio::time::Instant;
 use tributary_chain::Action;
-use tributary_chain::set_rules::{SetRules, TermLimits};
+use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules, TermLimits};
 use tributary_ledger::RulesView;
 use tributary_ledger::rules_version::RULES_MAX;
 use tributary_types::{ChainId, PaymentId};
@@ -135,6 +135,36 @@ impl Client {
         Ok(changed)
     }
 
+    /// An added chain begins with version 7 of the rules. This switches such chains to the version
+    /// that all chains of the genesis have, so that accounts lose no rule when they move there. Only
+    /// an operator may do so.
+    ///
+    /// # Errors
+    /// [`RulesError`].
+    pub async fn upgrade_added_chains(&self) -> Result<Vec<RulesChanged>, RulesError> {
+        let (first, mut added): (Vec<_>, Vec<_>) = self
+            .rules()
+            .await?
+            .into_iter()
+            .partition(|it| self.genesis().chain(it.chain).is_some());
+        let version = first.iter().map(|it| it.value.version).min().unwrap_or_default();
+        added.retain(|it| it.value.version < version);
+        let mut changed = Vec::new();
+        for AsOf { chain, .. } in added {
+            match self.check_rules_known().await {
+                Err(RulesError::Unready(mut unready)) => {
+                    unready.retain(|it| it.chain == chain);
+                    if !unready.is_empty() {
+                        return Err(RulesError::Unready(unready));
+                    }
+                }
+                checked => checked?,
+            }
+            changed.push(self.set_rules(SetRules { chain, version, limits: None }).await?);
+        }
+        Ok(changed)
+    }
+
     /// Changes the limits of keys, holds and refunds on every chain. Only an operator may do so.
     ///
     /// # Errors
@@ -148,7 +178,9 @@ impl Client {
             let mut limits = value.limits.ok_or(RulesError::NotUpgraded(chain))?;
             change(&mut limits);
             if Some(limits) != value.limits {
-                let set = SetRules { chain, version: value.version, limits: Some(limits) };
+                // A chain keeps its newer version, and every router can decode this one.
+                let version = *SETTABLE_VERSIONS.start();
+                let set = SetRules { chain, version, limits: Some(limits) };
                 changed.push(self.set_rules(set).await?);
             }
         }

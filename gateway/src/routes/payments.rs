@@ -129,9 +129,11 @@ impl NewPayment {
     pub fn with_key(self, KeyHeader(header): KeyHeader) -> Result<Self, Problem> {
         match (header, &self.idempotency_key) {
             (None, _) => Ok(self),
-            (Some(header), Some(field)) if header != *field => Err(Code::InvalidRequest
-                .because("it differs from the header")
-                .at("idempotency_key")),
+            (Some(header), Some(field)) if header.unquoted() != field.unquoted() => {
+                Err(Code::InvalidRequest
+                    .because("it differs from the header")
+                    .at("idempotency_key"))
+            }
             (idempotency_key, _) => Ok(Self { idempotency_key, ..self }),
         }
     }

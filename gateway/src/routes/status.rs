@@ -3,8 +3,8 @@
 use axum::Json;
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, AskError, Client, Key, LocatedOutcome, LookupError, OutcomeCode, OutcomeProof,
-    PaymentId, Verdict,
+    AccountId, AskError, Client, LocatedOutcome, LookupError, OutcomeCode, OutcomeProof, PaymentId,
+    Verdict,
 };
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
@@ -153,8 +153,7 @@ pub async fn get_idempotency_key(
     Query(KeyQuery { key, payer, payee }): Query<KeyQuery>,
 ) -> Result<Json<KeyUse>, Problem> {
     caller.require(Scope::Read)?;
-    let key = Key::new(&key.0).map_err(|error| Code::InvalidRequest.because(error).at("key"))?;
-    let kept = caller.client().kept_key(key, payer, payee).await?.ok_or_else(|| {
+    let kept = caller.client().kept_key(key.to_key(), payer, payee).await?.ok_or_else(|| {
         Code::NotSeen.because("no request with this key has executed in the last 24 hours")
     })?;
     let status = Status::from(kept.code);

@@ -57,6 +57,16 @@ impl RequestPart {
         self.payments.len() + terms::further_legs(&self.terms)
     }
 
+    #[must_use]
+    pub fn has_key_aliases(&self) -> bool {
+        self.terms.iter().any(|entry| entry.terms.has_key_alias())
+    }
+
+    /// For a chain with older rules, whose leader would refuse the batch.
+    pub fn remove_key_aliases(&mut self) {
+        self.terms.iter_mut().for_each(|entry| entry.terms.remove_key_alias());
+    }
+
     /// Whether a node may refuse a whole batch because of this part. It then gets a batch of its own.
     /// `takes_terms` tells whether the chain is known to have rules with terms.
     #[must_use]
