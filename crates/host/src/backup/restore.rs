@@ -4,7 +4,7 @@
 //! snapshot. The data are built beside their place, and moved there once the whole backup is verified.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use tributary_chain::{Certificate, Header};
 use tributary_files::PUBLIC_MODE;
