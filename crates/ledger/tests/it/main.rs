@@ -8,6 +8,7 @@ mod puppet;
 
 mod books;
 mod defects;
+mod documented;
 mod frozen;
 mod golden;
 mod ids;
