@@ -8,6 +8,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use flate2::read::GzDecoder;
+use tributary_testing::needs;
 
 use crate::cluster::{program, text};
 
@@ -44,18 +45,10 @@ pub fn code_blocks(page: &str, heading: &str) -> Vec<String> {
     section.expect("a section").split("```").skip(1).step_by(2).map(str::to_owned).collect()
 }
 
-/// A file of the data beside the checkout; `None`, and a message, if it is not there.
+/// A file in `../shared/data`. Where it is missing, the test counts as skipped.
+#[track_caller]
 pub fn shared(name: &str) -> Option<PathBuf> {
-    let path = tests_folder().join("../../shared/data").join(name);
-    if !path.exists() {
-        eprintln!("left out: there is no {}", path.display());
-        return None;
-    }
-    Some(path)
-}
-
-fn retail() -> PathBuf {
-    tests_folder().join("../../shared/data/retail")
+    needs::shared(&format!("data/{name}"))
 }
 
 /// The payments for a test: a slice of the retail data, or all of it in a full run. Without retail
@@ -65,12 +58,16 @@ pub fn payments(directory: &Path) -> Data {
     slice(directory, limit)
 }
 
-/// At most `limit` rows of the retail data, or of the sample if there is none.
+/// At most `limit` rows of the retail data. Without them the test goes on with the sample, and counts
+/// as skipped.
 pub fn slice(directory: &Path, limit: usize) -> Data {
-    match std::fs::File::open(retail().join("payments.csv.gz")) {
-        Ok(file) => first_rows(GzDecoder::new(file), directory, limit),
-        Err(_) => sample_rows(directory, limit),
+    let Some(retail) = shared("retail") else { return sample_rows(directory, limit) };
+    let file = std::fs::File::open(retail.join("payments.csv.gz")).expect("the retail data");
+    let data = first_rows(GzDecoder::new(file), directory, limit);
+    if limit == usize::MAX {
+        compare_with_published(&retail, &data.totals);
     }
+    data
 }
 
 /// At most `limit` rows of the sample.
@@ -96,17 +93,12 @@ fn first_rows(source: impl std::io::Read, directory: &Path, limit: usize) -> Dat
         rows += 1;
     }
     writer.flush().expect("slice is written");
-    if limit == usize::MAX {
-        compare_with_published(&totals);
-    }
     Data { path, rows, totals }
 }
 
 /// Compares the totals of the whole file with the published ones beside it.
-fn compare_with_published(totals: &Totals) {
-    let Ok(mut reader) = csv::Reader::from_path(retail().join("merchant-totals.csv")) else {
-        return;
-    };
+fn compare_with_published(retail: &Path, totals: &Totals) {
+    let mut reader = csv::Reader::from_path(retail.join("merchant-totals.csv")).expect("totals");
     let published: Totals = reader
         .records()
         .map(|record| {

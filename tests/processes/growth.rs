@@ -133,8 +133,7 @@ fn a_chain_that_never_comes_and_wrong_orders_end_in_a_sentence() {
 #[test]
 fn a_new_chain_whose_clock_is_ahead_gets_no_slots() {
     if !fs::exists(FAKETIME).unwrap() {
-        println!("left out: there is no {FAKETIME}");
-        return;
+        return tributary_testing::needs::skip(format!("there is no {FAKETIME}"));
     }
     let cluster = Cluster::up(SMALL);
     cluster.open_market();

@@ -4,7 +4,7 @@
 //! program, uses only that program and the SDK, and stops what it started by process
 //! id. The data are the retail payments beside the checkout, of which a slice
 //! is imported; with `TRIBUTARY_TEST_FULL=1` all of them. Without that data the
-//! bundled sample is used.
+//! bundled sample is used, and the test counts as skipped.
 
 mod cluster;
 mod data;

@@ -47,8 +47,8 @@ fn is_excerpt(shown: &str, printed: &str) -> bool {
 
 #[test]
 fn the_examples_beside_the_demo_print_what_the_pages_show() {
-    if let Err(error) = Command::new("curl").arg("--version").output() {
-        return eprintln!("left out: the examples need curl: {error}");
+    if !tributary_testing::needs::has_program("curl") {
+        return;
     }
     let mut demo =
         Demo(Command::new(program()).arg("demo").stdout(Stdio::piped()).spawn().unwrap());

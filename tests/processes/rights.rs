@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, SMALL, scratch, shown, text};
 use crate::commands::with_accounts;
 use crate::holder::{Holder, denials};
 use crate::institutions::add_institution_with_a_shop;
-use crate::versions::Programs;
+use crate::versions::{FIRST, Programs};
 
 /// More than a page.
 const MANY_MERCHANTS: usize = 1_100;
@@ -110,7 +110,7 @@ async fn a_payment_is_read_by_its_two_sides_whoever_else_uses_its_id() {
     let report = own.payment_status(mine.payment()).await.expect("its own payment");
     assert!(matches!(report.verdict, Verdict::NotSeen { .. }) && report.others.is_empty());
     let files = scratch();
-    let released = Programs::released(files.path());
+    let released = Programs::released(FIRST, files.path());
     let released_says = |part: &str| {
         let Some(released) = &released else { return };
         let output = released.run_raw(cluster.path(), &["payment", &mine.id().to_string()]);
@@ -165,7 +165,7 @@ async fn a_merchant_reads_itself_and_an_auditor_everything_and_neither_writes() 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_of_the_last_release_restricts_institutions_once_its_rules_are_upgraded() {
     let files = scratch();
-    let Some(released) = Programs::released(files.path()) else { return };
+    let Some(released) = Programs::released(FIRST, files.path()) else { return };
     let cluster = Cluster::in_directory(scratch());
     released.start(&cluster, SMALL);
     cluster.says("accounts open c1 --currency GBP", 0, &[]);

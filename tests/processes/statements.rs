@@ -81,7 +81,7 @@ fn check_camt(cluster: &Cluster, movements: usize) {
     let mut xmllint = Command::new("xmllint");
     match xmllint.args(["--noout", "--nonet", "--schema"]).arg(schema).arg(file).output() {
         Ok(output) => assert!(output.status.success(), "{}", text(&output.stderr)),
-        Err(error) => eprintln!("left out: the schema is checked by xmllint: {error}"),
+        Err(error) => tributary_testing::needs::skip(format!("there is no xmllint: {error}")),
     }
 }
 

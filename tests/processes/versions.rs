@@ -1,8 +1,7 @@
 //! Programs of different versions in one cluster, as while machines are upgraded one by one.
 //!
-//! The earlier version is the last release. Its programs, its stored data and a program for its SDK
-//! are in `../shared/releases`, beside the checkout. Where that folder is missing, these tests say
-//! so and check nothing.
+//! The earlier versions are the releases. Their programs, their stored data and programs for their
+//! SDKs are in `../shared/releases`, beside the checkout.
 //!
 //! | module | what it checks |
 //! | --- | --- |
@@ -22,4 +21,4 @@ mod rules;
 mod sdk;
 mod stored;
 
-pub use release::Programs;
+pub use release::{FIRST, Programs, SECOND};

@@ -131,8 +131,8 @@ fn three_machines_reach_their_first_payment_and_follow_a_changed_address() {
         "ip link add name switch up type bridge; ip link add name one type veth peer name two";
     let has_links = |it: &Namespace| it.shell(links).status().is_ok_and(|status| status.success());
     let Some(switch) = Namespace::new(site).filter(has_links) else {
-        return eprintln!(
-            "left out: this needs root, `unshare`, `ip`, and the kernel's veth and bridge"
+        return tributary_testing::needs::skip(
+            "this needs root, `unshare`, `ip`, and the kernel's veth and bridge",
         );
     };
     install_stand_ins(site);

@@ -5,7 +5,7 @@ use tributary_client::{AccountName, NewUser};
 use crate::cluster::{Cluster, SMALL, scratch, shown, text};
 use crate::data::sample_rows;
 use crate::import::check_totals;
-use crate::versions::Programs;
+use crate::versions::{FIRST, Programs};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_place_new_accounts_and_every_name_keeps_its_account() {
@@ -49,7 +49,7 @@ async fn rules_place_new_accounts_and_every_name_keeps_its_account() {
     assert_eq!(first, second);
 
     cluster.says("placement end 2", 0, &["2 ended"]);
-    if let Some(old) = Programs::released(files.path()) {
+    if let Some(old) = Programs::released(FIRST, files.path()) {
         old.run(cluster.path(), &["account", "ann"]);
         let error = text(&old.run_raw(cluster.path(), &["account", "bob"]).stderr);
         assert!(error.contains("a placement rule gave this name another account id"), "{error}");

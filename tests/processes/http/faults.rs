@@ -78,8 +78,7 @@ fn hours_later(hours: u32) -> Option<[(&'static str, String); 4]> {
 #[test]
 fn a_key_answers_the_first_outcome_after_23_hours_and_a_failover_but_not_after_25() {
     if hours_later(0).is_none() {
-        assert!(std::env::var_os("CI").is_none(), "libfaketime is missing");
-        return eprintln!("skipped: libfaketime is not installed");
+        return tributary_testing::needs::skip("libfaketime is not installed");
     }
     let mut cluster = Cluster::up(&["--chains", "1", "--replicas", "3", "--relays", "1"]);
     cluster.open_market();

@@ -106,7 +106,9 @@ fn clock_ahead(files: &Files) {
     let mut import = std::process::Command::new("faketime");
     import.args(["-f", "+3m", shown(&crate::cluster::program()), "--cluster", files.cluster.dir()]);
     import.args(["import", &files.path("qz-clock-ahead")]).env("DONT_FAKE_MONOTONIC", "1");
-    let Ok(output) = import.output() else { return eprintln!("left out: there is no faketime") };
+    let Ok(output) = import.output() else {
+        return tributary_testing::needs::skip("there is no faketime");
+    };
     let said = text(&output.stderr);
     assert!(said.contains("clock is 3m ahead of the router's, so nothing was submitted"), "{said}");
 }

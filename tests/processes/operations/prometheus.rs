@@ -24,8 +24,7 @@ fn file(name: &str) -> PathBuf {
 }
 
 fn is_installed() -> bool {
-    let found = Command::new("promtool").arg("--version").output();
-    found.inspect_err(|error| eprintln!("left out: the checks by Prometheus: {error}")).is_ok()
+    tributary_testing::needs::has_program("promtool")
 }
 
 #[track_caller]

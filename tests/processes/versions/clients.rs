@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 
-use super::release::Programs;
+use super::release::{FIRST, Programs};
 use crate::cluster::{Cluster, SMALL, scratch, shown, text};
 use crate::data::write;
 use crate::kept::{check_csv, check_json};
@@ -21,7 +21,7 @@ const MOMENTS: [&str; 3] = ["height", "certified", "time_ms"];
 #[test]
 fn old_clients_work_with_todays_cluster() {
     let files = scratch();
-    let Some(released) = Programs::released(files.path()) else { return };
+    let Some(released) = Programs::released(FIRST, files.path()) else { return };
     let today = Programs::today();
     let cluster = Cluster::in_directory(scratch());
     today.start(&cluster, SMALL);
@@ -31,7 +31,7 @@ fn old_clients_work_with_todays_cluster() {
 #[test]
 fn todays_clients_work_with_an_old_cluster() {
     let files = scratch();
-    let Some(released) = Programs::released(files.path()) else { return };
+    let Some(released) = Programs::released(FIRST, files.path()) else { return };
     let today = Programs::today();
     let cluster = Cluster::in_directory(scratch());
     released.start(&cluster, SMALL);

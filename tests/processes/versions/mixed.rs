@@ -22,7 +22,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tributary_service::Topology;
 
-use super::release::Programs;
+use super::release::{FIRST, Programs};
 use crate::cluster::{Cluster, scratch, wait_until};
 
 /// Each has a program of its own in the release.
@@ -46,7 +46,7 @@ impl MixedCluster {
     /// Creates and starts a cluster of the release. `None` where there is no release.
     pub fn up(options: &[&str]) -> Option<Self> {
         let scratch = scratch();
-        let released = Programs::released(scratch.path())?;
+        let released = Programs::released(FIRST, scratch.path())?;
         let launchers = scratch.path().join("launchers");
         let today = Programs::today();
         write_launchers(&launchers, &released, &today);

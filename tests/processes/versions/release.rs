@@ -1,24 +1,37 @@
-//! The files of the last release, and the programs of a version.
+//! The files of the releases, and the programs of a version.
 
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
+use tributary_testing::needs;
 
 use crate::cluster::{Cluster, program, shown, text};
-use crate::data::tests_folder;
 
-/// The commit of the last release. It begins the name of each of its files.
-pub const RELEASE: &str = "aee4b8e";
+/// A released version. It is shown as its commit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Release {
+    commit: &'static str,
+}
 
-/// The folder with the files of releases. `None`, with a message, where it is missing.
-pub fn releases() -> Option<PathBuf> {
-    let folder = tests_folder().join("../../shared/releases");
-    if folder.is_dir() {
-        return Some(folder);
+/// Has a program for each role, and no gateway. Its newest rules are version 5.
+pub const FIRST: Release = Release { commit: "aee4b8e" };
+/// Has all roles in `tributary`. Its newest rules are version 7.
+pub const SECOND: Release = Release { commit: "411897f" };
+
+impl Release {
+    /// The file of this release whose name ends so. Where it is missing, the test counts as skipped.
+    #[track_caller]
+    pub fn file(self, ending: &str) -> Option<PathBuf> {
+        needs::shared(&format!("releases/{self}{ending}"))
     }
-    println!("left out: {} is missing, so no release can be tested", folder.display());
-    None
+}
+
+impl fmt::Display for Release {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.commit)
+    }
 }
 
 /// Unpacks an archive into a folder.
@@ -41,11 +54,12 @@ impl Programs {
         Self { folder: folder.canonicalize().expect("the folder exists") }
     }
 
-    /// The programs of the last release, unpacked into `scratch`. `None`, with a message, where
-    /// there is no release.
-    pub fn released(scratch: &Path) -> Option<Self> {
-        unpack(&releases()?.join(format!("{RELEASE}.tar.xz")), scratch);
-        Some(Self { folder: scratch.join(RELEASE) })
+    /// The programs of a release, unpacked into `scratch`. Where they are missing, the test counts
+    /// as skipped.
+    #[track_caller]
+    pub fn released(release: Release, scratch: &Path) -> Option<Self> {
+        unpack(&release.file(".tar.xz")?, scratch);
+        Some(Self { folder: scratch.join(release.commit) })
     }
 
     /// The programs in a folder.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 
 use super::mixed::MixedCluster;
-use super::release::Programs;
+use super::release::{FIRST, Programs};
 use crate::cluster::{Cluster, SMALL, scratch, shown, text, wait_until};
 use crate::data::sample_rows;
 use crate::import::check_totals;
@@ -40,7 +40,7 @@ fn the_upgrade_waits_for_every_replica_and_old_front_ends_and_relays_go_on() {
 #[test]
 fn old_front_ends_of_a_grown_cluster_pay_and_get_no_wrong_answer() {
     let files = scratch();
-    let Some(released) = Programs::released(files.path()) else { return };
+    let Some(released) = Programs::released(FIRST, files.path()) else { return };
     let cluster = Cluster::up(SMALL);
     cluster.open_market();
     cluster.says("chain add", 0, &[]);
@@ -74,7 +74,7 @@ fn old_front_ends_of_a_grown_cluster_pay_and_get_no_wrong_answer() {
 #[test]
 fn old_front_ends_pay_and_read_after_a_change_of_validators_and_refuse_later_proofs() {
     let files = scratch();
-    let Some(released) = Programs::released(files.path()) else { return };
+    let Some(released) = Programs::released(FIRST, files.path()) else { return };
     let cluster = Cluster::up(SMALL);
     cluster.open_market();
     for chain in 1..=3 {

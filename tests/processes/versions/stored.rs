@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::load::Load;
-use super::release::{Programs, RELEASE, releases, unpack};
+use super::release::{FIRST, Programs, unpack};
 use crate::cluster::{Cluster, SMALL, scratch, shown, wait_until};
 use crate::data::write;
 use crate::kept::{check_csv, check_json};
@@ -18,7 +18,7 @@ const TIME_FOLLOWS_WITHIN: Duration = Duration::from_secs(120);
 #[test]
 fn what_the_release_imported_gets_no_money_again_and_its_double_names_are_not_paid() {
     let files = scratch();
-    let Some(released) = Programs::released(files.path()) else { return };
+    let Some(released) = Programs::released(FIRST, files.path()) else { return };
     let (cluster, path) = (Cluster::up(SMALL), files.path().join("rows.csv"));
     let week = "r-1,t,ann,acme,1000,GBP,payment\n";
     for rows in [week, "r-2,t,acme,supplier,400,GBP,payment\n"] {
@@ -32,11 +32,11 @@ fn what_the_release_imported_gets_no_money_again_and_its_double_names_are_not_pa
 
 #[test]
 fn data_of_the_last_release_open_and_are_paid_with() {
-    let Some(releases) = releases() else { return };
+    let Some(data) = FIRST.file("-data.tgz") else { return };
     let scratch = scratch();
-    unpack(&releases.join(format!("{RELEASE}-data.tgz")), scratch.path());
+    unpack(&data, scratch.path());
     let said = scratch.path().join("said");
-    std::fs::rename(scratch.path().join(format!("{RELEASE}-data")), &said).expect("renamed");
+    std::fs::rename(scratch.path().join(format!("{FIRST}-data")), &said).expect("renamed");
     std::fs::rename(said.join("cluster"), scratch.path().join("cluster")).expect("renamed");
     let cluster = Cluster::in_directory(scratch);
     // As an operator does with certificates that end.
@@ -68,7 +68,7 @@ fn data_of_the_last_release_open_and_are_paid_with() {
 fn upgrade_under_load(cluster: &Cluster) {
     let files = scratch();
     let (released, today) =
-        (Programs::released(files.path()).expect("a release"), Programs::today());
+        (Programs::released(FIRST, files.path()).expect("a release"), Programs::today());
     let paid = cluster.id_of("pay c1 m1 50");
     let load = Load::start(cluster.path(), &released, &today);
     load.wait_for_payments();

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read as _, Write as _};
-use std::path::PathBuf;
 
 use flate2::Compression;
 use flate2::read::GzDecoder;
@@ -97,11 +96,8 @@ fn every_form_gives_the_rows_of_the_clean_file() {
 
 #[test]
 fn the_retail_data_has_its_published_totals_in_every_form() {
-    let package = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
-    let retail = package.join("../../../shared/data/retail");
-    let Ok(file) = std::fs::File::open(retail.join("payments.csv.gz")) else {
-        return eprintln!("left out: there is no {}", retail.display());
-    };
+    let Some(retail) = tributary_testing::needs::shared("data/retail") else { return };
+    let file = std::fs::File::open(retail.join("payments.csv.gz")).unwrap();
     let mut clean = String::new();
     GzDecoder::new(file).read_to_string(&mut clean).unwrap();
     let clean = clean.replace("\r\n", "\n");

@@ -147,7 +147,7 @@ async fn processes_of_another_user_are_disconnected_at_once() {
         return be_the_stranger(&format!("\0{socket_name}")).await;
     }
     if !rustix::process::geteuid().is_root() {
-        return eprintln!("not run: only root can run a process of another user");
+        return tributary_testing::needs::skip("only root can run a process of another user");
     }
     let authority = Authority::new();
     let (listener, _) = listen(&authority);
