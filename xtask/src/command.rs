@@ -141,6 +141,16 @@ pub fn watch(command: &mut Command, stream: Stream, mut see: impl FnMut(&str)) -
     Ok(())
 }
 
+/// Fails with the errors of all steps that failed.
+pub fn all(outcomes: impl IntoIterator<Item = Result<()>>) -> Result<()> {
+    let errors = outcomes.into_iter().filter_map(Result::err);
+    let errors: Vec<_> = errors.map(|error| format!("{error:#}")).collect();
+    if !errors.is_empty() {
+        bail!("{}", errors.join("; "));
+    }
+    Ok(())
+}
+
 /// The command line, without the folder of the program.
 #[must_use]
 pub fn line(command: &Command) -> String {

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 
 use crate::command;
+use crate::tally::Tally;
 
 const VERSION: &str = "0.20.2";
 
@@ -22,12 +23,12 @@ pub fn check_tree() -> Result<()> {
 }
 
 /// Checks the security advisories. Skips the check if their database cannot be reached.
-pub fn check_advisories() -> Result<()> {
+pub fn check_advisories(tally: &mut Tally) -> Result<()> {
     let binary = install()?;
     let mut fetch = command::program("timeout");
     fetch.arg(FETCH_SECONDS_MAX).arg(&binary).args(["fetch", "db"]);
     if !command::succeeds(&mut fetch) {
-        println!("advisories not checked: their database cannot be reached from this machine");
+        tally.omissions.push("their database cannot be reached from this machine".to_owned());
         return Ok(());
     }
     // The database is fetched already. `--offline` avoids a second fetch that could fail.

@@ -29,6 +29,7 @@ mod scripts;
 mod sdks;
 mod setup;
 mod source;
+mod tally;
 mod test;
 mod tidy;
 
@@ -57,7 +58,7 @@ enum Task {
     /// Build `tributary` as an archive and as a Debian package
     Package(package::Options),
     /// Run everything that CI runs
-    Test,
+    Test(test::Options),
     /// Check the Python and TypeScript SDKs and the examples, with a real cluster
     Sdks(sdks::Options),
     /// Test the web pages in Chromium
@@ -95,7 +96,7 @@ fn main() -> ExitCode {
         Task::Setup { print: false } => setup::install(),
         Task::Demo { once } => demo::run(once),
         Task::Package(options) => package::run(&options),
-        Task::Test => return test::run(),
+        Task::Test(options) => return test::run(&options),
         Task::Pages(options) => pages::run_task(&options),
         Task::Sdks(options) => sdks::run_task(&options),
         Task::Tidy => tidy::run(),

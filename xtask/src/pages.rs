@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Result;
 
 use crate::command::{self, program, run};
+use crate::tally::{Runner, Tally};
 use crate::{scripts, setup};
 
 const PROGRAMS: [(&str, &str); 1] = [("chromium", "chromium")];
@@ -21,21 +22,22 @@ pub struct Options {
 
 pub fn run_task(options: &Options) -> Result<()> {
     scripts::install_programs(&PROGRAMS)?;
-    check(&scripts::program_or_built(options.program.as_deref())?, options.screenshots.as_deref())
+    let tributary = scripts::program_or_built(options.program.as_deref())?;
+    check(&tributary, options.screenshots.as_deref(), &mut Tally::default())
 }
 
 /// For `cargo xtask test`, which has built the programs.
-pub fn gate() -> Result<()> {
+pub fn gate(tally: &mut Tally) -> Result<()> {
     match scripts::install_programs(&PROGRAMS) {
         Err(error) if !setup::can_install() => {
-            println!("the pages are not tested in a browser: {error:#}");
+            tally.skip(format!("all tests: {error:#}"));
             Ok(())
         }
-        installed => installed.and_then(|()| check(&scripts::built_program()?, None)),
+        installed => installed.and_then(|()| check(&scripts::built_program()?, None, tally)),
     }
 }
 
-fn check(tributary: &Path, screenshots: Option<&Path>) -> Result<()> {
+fn check(tributary: &Path, screenshots: Option<&Path>, tally: &mut Tally) -> Result<()> {
     let tools = scripts::install_tools()?;
     let python = |words: &str| {
         let mut python = program(tools.join("venv/bin/python"));
@@ -43,13 +45,13 @@ fn check(tributary: &Path, screenshots: Option<&Path>) -> Result<()> {
         python.args(["-B", "-m"]).args(words.split(' '));
         python
     };
-    run(&mut python("ruff check --no-cache"))?;
-    run(&mut python("ruff format --no-cache --diff"))?;
+    let lints = ["ruff check --no-cache", "ruff format --no-cache --diff"];
+    let linted = command::all(lints.map(|words| run(&mut python(words))));
     let mut tests = python("unittest --verbose");
     tests.env("TRIBUTARY", tributary).env("AXE", tools.join("node_modules/axe-core/axe.min.js"));
     if let Some(folder) = screenshots {
         std::fs::create_dir_all(folder)?;
         tests.env("SCREENSHOTS", std::path::absolute(folder)?);
     }
-    run(tests.env("no_proxy", "127.0.0.1"))
+    command::all([linted, tally.run(Runner::Unittest, tests.env("no_proxy", "127.0.0.1"))])
 }

@@ -14,6 +14,7 @@ use anyhow::{Context, Result, ensure};
 use crate::command::{self, program, run};
 use crate::scripts::{self, NPM_INSTALL};
 use crate::setup;
+use crate::tally::{Runner, Tally};
 
 const PROGRAMS: [(&str, &str); 3] =
     [("php", "php-cli"), ("javac", "default-jdk-headless"), ("curl", "curl")];
@@ -34,33 +35,43 @@ pub struct Options {
 pub fn run_task(options: &Options) -> Result<()> {
     scripts::install_programs(&PROGRAMS)?;
     let tributary = scripts::program_or_built(options.program.as_deref())?;
-    check(&tributary, options.write)
+    check(&tributary, options.write, &mut Tally::default())
 }
 
 /// For `cargo xtask test`, which has built the programs.
-pub fn gate() -> Result<()> {
+pub fn gate(tally: &mut Tally) -> Result<()> {
     match scripts::install_programs(&PROGRAMS) {
         Err(error) if !setup::can_install() => {
-            println!("the SDKs and their examples are not checked: {error:#}");
+            tally.skip(format!("all tests: {error:#}"));
             Ok(())
         }
-        installed => installed.and_then(|()| check(&scripts::built_program()?, false)),
+        installed => installed.and_then(|()| check(&scripts::built_program()?, false, tally)),
     }
 }
 
-fn check(tributary: &Path, write: bool) -> Result<()> {
+/// Outdated files and lints do not keep the tests from running.
+fn check(tributary: &Path, write: bool, tally: &mut Tally) -> Result<()> {
     let scratch = Scratch::new(scripts::install_tools()?)?;
-    scratch.generate(write)?;
-    scratch.install()?;
-    scratch.lint()?;
+    let generated = scratch.generate(write);
+    let tested = scratch
+        .install()
+        .and_then(|()| command::all([scratch.lint(), test(&scratch, tributary, tally)]));
+    command::all([generated, tested])
+}
+
+fn test(scratch: &Scratch, tributary: &Path, tally: &mut Tally) -> Result<()> {
     let mut cluster = Cluster { tributary, folder: scratch.folder.join("cluster"), gateway: None };
     let (url, key) = cluster.start()?;
-    let test = |command: &mut Command| {
+    let mut test = |runner, command: &mut Command| {
         command.env("SHARED_DATA", command::root().join("../shared/data"));
-        run(command.env("API", &url).env("API_KEY", &key).env("no_proxy", "127.0.0.1"))
+        tally
+            .run(runner, command.env("API", &url).env("API_KEY", &key).env("no_proxy", "127.0.0.1"))
     };
-    test(scratch.command("node").arg("tests/out/sdk.test.mjs"))?;
-    test(scratch.python("unittest").args(["discover", "--verbose", "--start-directory", "tests"]))
+    let node = ["--test-reporter=tap", "tests/out/sdk.test.mjs"];
+    let typescript = run(scratch.node_tool("tsc").args(["--project", "tests"]))
+        .and_then(|()| test(Runner::Node, scratch.command("node").args(node)));
+    let discover = ["discover", "--verbose", "--start-directory", "tests"];
+    command::all([typescript, test(Runner::Unittest, scratch.python("unittest").args(discover))])
 }
 
 /// A temporary folder with a copy of `sdk/`. It is removed when dropped.
@@ -107,12 +118,13 @@ impl Scratch {
     }
 
     fn lint(&self) -> Result<()> {
-        run(self.python("ruff").arg("check"))?;
-        run(self.python("ruff").args(["format", "--diff"]))?;
         let sources = ["python/tributary_api", "generate.py", "examples", "tests"];
-        run(self.python("mypy").arg("--strict").args(sources))?;
-        run(self.node_tool("tsc").args(["--project", "tests"]))?;
-        run(self.node_tool("eslint").arg("--max-warnings=0"))
+        command::all([
+            run(self.python("ruff").arg("check")),
+            run(self.python("ruff").args(["format", "--diff"])),
+            run(self.python("mypy").arg("--strict").args(sources)),
+            run(self.node_tool("eslint").arg("--max-warnings=0")),
+        ])
     }
 
     fn command(&self, name: impl AsRef<Path>) -> Command {

@@ -1,183 +1,211 @@
 //! `cargo xtask test`: runs everything that CI runs.
 //!
-//! The quick gates run first, and the first failure ends the run. No file of the checkout changes.
-//! The output ends with the time of each gate and, in the last line, the number of tests.
+//! A failed gate stops only the gates that need it. No file of the checkout changes. The output ends
+//! with the time of each gate, what was left out, all failures and, in the last line, the number of
+//! tests.
 
-use std::process::{Command, ExitCode};
+mod gates;
+
+use std::fmt;
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Result, ensure};
+use clap::builder::PossibleValuesParser;
 
-use crate::command::{self, Stream};
-use crate::{chaos, deny, instructions, package, pages, readme, sdks, setup, tidy};
+use crate::tally::Tally;
+use crate::{command, readme};
+use gates::GATES;
+
+#[derive(clap::Args)]
+pub struct Options {
+    /// Run only this gate, and those that it needs; may be repeated
+    #[arg(long, value_name = "GATE", value_parser = PossibleValuesParser::new(GATES.map(|it| it.name)))]
+    only: Vec<String>,
+}
+
+/// One step of the run.
+struct Gate {
+    name: &'static str,
+    /// An earlier gate without which this one cannot run.
+    needs: Option<&'static str>,
+    run: fn(&mut Tally) -> Result<()>,
+}
 
 #[must_use]
-pub fn run() -> ExitCode {
+pub fn run(options: &Options) -> ExitCode {
     if readme::is_running() {
         println!("cargo xtask test: already running, as it tests these commands");
         return ExitCode::SUCCESS;
     }
-    let mut tally = Tally::default();
-    let mut times = Vec::new();
-    let outcome = run_gates(&mut tally, &mut times);
-    println!();
-    for (name, time) in &times {
-        println!("{:>7.1} s  {name}", time.as_secs_f64());
+    let is_ci = std::env::var_os("CI").is_some();
+    // Outside of CI, people may edit files during the run.
+    let before = is_ci.then(checkout_state);
+    let mut report = run_gates(&chosen(&GATES, &options.only), is_ci);
+    if let Some(Err(error)) = before.map(check_unchanged) {
+        report.tally.failed += 1;
+        report.tally.failures.push(format!("{error:#}"));
     }
-    let total: Duration = times.iter().map(|(_, time)| *time).sum();
-    println!("{:>7.1} s  in all", total.as_secs_f64());
-    if let Err(error) = &outcome {
-        let name = times.last().map_or("the beginning", |(name, _)| *name);
-        println!("failed at {name}: {error:#}");
-    }
-    println!("{} passed, {} failed", tally.passed, tally.failed);
-    if outcome.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    println!("\n{report}");
+    if report.tally.failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-type Gate = (&'static str, fn(&mut Tally) -> Result<()>);
-
-const GATES: [Gate; 15] = [
-    ("setup", |_| install()),
-    ("format", |_| command::run(&mut command::cargo(["fmt", "--all", "--check"]))),
-    ("tidy", |_| tidy::run()),
-    ("lints", |_| {
-        let lints = ["--all-targets", "--", "-D", "warnings"];
-        command::run(workspace("clippy").args(lints))
-    }),
-    ("licences, bans, sources", |_| deny::check_tree()),
-    ("advisories", |_| deny::check_advisories()),
-    ("programs", |_| {
-        let programs = ["--bins", "--example", "released"];
-        command::run(workspace("build").args(programs))
-    }),
-    ("SDKs", |_| sdks::gate()),
-    ("pages", |_| pages::gate()),
-    ("package", |_| package::check()),
-    ("tests", run_tests),
-    ("instructions", |_| instructions::run(&instructions::Options::default())),
-    ("documentation tests", |tally| {
-        let mut cargo = workspace("test");
-        command::watch(cargo.arg("--doc"), Stream::Stdout, |line| tally.see_cargo(line))
-    }),
-    ("documentation", |_| {
-        let mut cargo = workspace("doc");
-        command::run(cargo.arg("--no-deps").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))
-    }),
-    ("the README's commands", |_| readme::run()),
-];
-
-/// The documentation of a module may link to private items, because people also read it in the
-/// source.
-const RUSTDOC_FLAGS: &str = "-D warnings -A rustdoc::private_intra_doc_links";
-
-fn install() -> Result<()> {
-    setup::install()?;
-    chaos::install_tools()?;
-    match setup::install_tools(&[("xmllint", "libxml2-utils"), ("promtool", "prometheus")]) {
-        Err(error) if !setup::can_install() => {
-            println!("statements and alert rules are not checked by other programs: {error:#}");
-            Ok(())
+/// The named gates and those that they need, in their order. Without names, all.
+fn chosen<'a>(gates: &'a [Gate], names: &[String]) -> Vec<&'a Gate> {
+    let mut chosen: Vec<&Gate> = Vec::new();
+    for gate in gates.iter().rev() {
+        let is_needed = chosen.iter().any(|later| later.needs == Some(gate.name));
+        if is_needed || names.is_empty() || names.iter().any(|name| name == gate.name) {
+            chosen.insert(0, gate);
         }
-        installed => installed,
     }
+    chosen
 }
 
-fn run_gates(tally: &mut Tally, times: &mut Vec<(&'static str, Duration)>) -> Result<()> {
-    let before = checkout_state()?;
-    for (name, gate) in GATES {
+fn run_gates(gates: &[&Gate], is_ci: bool) -> Report {
+    let mut report = Report::default();
+    for gate in gates {
+        let name = gate.name;
+        if let Some(needed) = gate.needs.filter(|needed| report.unpassed.contains(needed)) {
+            report.tally.skip(format!("{name}: it needs the gate `{needed}`"));
+            report.unpassed.push(name);
+            continue;
+        }
         println!("\n=== {name}");
-        let start = Instant::now();
-        let outcome = gate(tally);
-        times.push((name, start.elapsed()));
-        outcome?;
+        let (start, mut tally) = (Instant::now(), Tally::default());
+        let outcome = (gate.run)(&mut tally).and_then(|()| {
+            ensure!(!is_ci || tally.skipped == 0, "CI skips no test");
+            Ok(())
+        });
+        report.times.push((name, start.elapsed()));
+        if let Err(error) = outcome {
+            // A gate that fails without a failed test counts as one.
+            tally.failed = tally.failed.max(1);
+            tally.failures.insert(0, format!("{error:#}"));
+        }
+        if tally.failed > 0 {
+            report.unpassed.push(name);
+        }
+        for line in tally.failures.iter_mut().chain(&mut tally.omissions) {
+            *line = format!("{name}: {line}");
+        }
+        report.tally.add(tally);
     }
-    if checkout_state()? != before {
-        bail!("the run changed files of the checkout; see `git status`");
-    }
-    Ok(())
+    report
 }
 
-/// The changed and new files. Empty outside of CI, where people may edit files during the run.
+/// The changed and new files.
 fn checkout_state() -> Result<String> {
-    if std::env::var_os("CI").is_none() {
-        return Ok(String::new());
-    }
     command::read(command::program("git").args(["status", "--porcelain"]))
 }
 
-/// A call of cargo on the whole workspace. All gates use the same profile.
-fn workspace(subcommand: &str) -> Command {
-    command::cargo([subcommand, "--release", "--locked", "--workspace"])
+fn check_unchanged(before: Result<String>) -> Result<()> {
+    ensure!(
+        checkout_state()? == before?,
+        "the run changed files of the checkout; see `git status`"
+    );
+    Ok(())
 }
 
-fn run_tests(tally: &mut Tally) -> Result<()> {
-    if command::succeeds(&mut command::cargo(["nextest", "--version"])) {
-        let nextest = ["nextest", "run", "--release", "--locked", "--workspace", "--no-fail-fast"];
-        let mut cargo = command::cargo(nextest);
-        return command::watch(&mut cargo, Stream::Stderr, |line| tally.see_nextest(line));
-    }
-    let mut cargo = workspace("test");
-    cargo.args(["--tests", "--no-fail-fast"]);
-    command::watch(&mut cargo, Stream::Stdout, |line| tally.see_cargo(line))
+#[derive(Default)]
+struct Report {
+    times: Vec<(&'static str, Duration)>,
+    /// Gates that failed or could not run.
+    unpassed: Vec<&'static str>,
+    tally: Tally,
 }
 
-/// The number of tests in all test runs.
-#[derive(Debug, Default, PartialEq)]
-struct Tally {
-    passed: u64,
-    failed: u64,
-}
-
-impl Tally {
-    /// Reads `test result: ok. 3 passed; 0 failed; ...`, of which each test binary prints one.
-    fn see_cargo(&mut self, line: &str) {
-        if line.starts_with("test result: ") {
-            self.add(line);
+impl fmt::Display for Report {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let total = ("in all", self.times.iter().map(|(_, time)| *time).sum());
+        for (name, time) in self.times.iter().chain([&total]) {
+            writeln!(formatter, "{:>7.1} s  {name}", time.as_secs_f64())?;
         }
-    }
-
-    /// Reads `     Summary [   0.1s] 3 tests run: 2 passed (1 slow), 1 failed, ...`.
-    fn see_nextest(&mut self, line: &str) {
-        if line.trim_start().starts_with("Summary [") {
-            self.add(line);
+        for omission in &self.tally.omissions {
+            writeln!(formatter, "left out in {omission}")?;
         }
-    }
-
-    fn add(&mut self, line: &str) {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        for pair in words.windows(2) {
-            let Ok(count) = pair[0].parse::<u64>() else { continue };
-            match pair[1].trim_end_matches([';', ',']) {
-                "passed" => self.passed += count,
-                "failed" | "timed" => self.failed += count,
-                _ => {}
-            }
+        for failure in &self.tally.failures {
+            writeln!(formatter, "failed: {failure}")?;
         }
+        if !self.unpassed.is_empty() {
+            let gates = self.unpassed.join(" --only ");
+            writeln!(formatter, "run these gates again with: cargo xtask test --only {gates}")?;
+        }
+        write!(formatter, "{}", self.tally)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use anyhow::bail;
+
     use super::*;
 
-    #[test]
-    fn results_of_all_test_binaries_are_summed() {
-        let mut tally = Tally::default();
-        tally.see_cargo("running 5 tests");
-        tally.see_cargo(
-            "test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 0 filtered out",
-        );
-        tally.see_cargo("test result: FAILED. 1 passed; 2 failed; 0 ignored; finished in 0.01s");
-        assert_eq!(tally, Tally { passed: 4, failed: 2 });
+    fn passes_two(tally: &mut Tally) -> Result<()> {
+        tally.passed += 2;
+        Ok(())
+    }
+
+    fn fails_two(tally: &mut Tally) -> Result<()> {
+        tally.failed += 2;
+        tally.failures.extend(["one", "two"].map(str::to_owned));
+        bail!("the runner failed")
+    }
+
+    fn skips(tally: &mut Tally) -> Result<()> {
+        tally.skip("there is no browser".to_owned());
+        Ok(())
+    }
+
+    /// The report, without its times.
+    fn ending(gates: &[Gate], is_ci: bool) -> String {
+        let report = run_gates(&chosen(gates, &[]), is_ci).to_string();
+        report.split_once("in all\n").unwrap().1.to_owned()
     }
 
     #[test]
-    fn the_summary_of_nextest_is_read() {
-        let mut tally = Tally::default();
-        tally.see_nextest("        PASS [   0.004s] tributary-types amount::tests::sums");
-        tally.see_nextest(
-            "     Summary [   0.1s] 9 tests run: 6 passed (1 slow), 2 failed, 1 timed out, 0 skipped",
-        );
-        assert_eq!(tally, Tally { passed: 6, failed: 3 });
+    fn a_failed_gate_stops_only_those_that_need_it_and_all_failures_are_named() {
+        let gates = [
+            Gate { name: "build", needs: None, run: |_| bail!("no compiler") },
+            Gate { name: "link", needs: Some("build"), run: passes_two },
+            Gate { name: "run", needs: Some("link"), run: passes_two },
+            Gate { name: "pages", needs: None, run: fails_two },
+            Gate { name: "docs", needs: None, run: passes_two },
+        ];
+        let expected = "left out in link: it needs the gate `build`\n\
+            left out in run: it needs the gate `link`\n\
+            failed: build: no compiler\n\
+            failed: pages: the runner failed\nfailed: pages: one\nfailed: pages: two\n\
+            run these gates again with: \
+            cargo xtask test --only build --only link --only run --only pages\n\
+            2 passed, 3 failed, 2 skipped";
+        assert_eq!(ending(&gates, false), expected);
+    }
+
+    #[test]
+    fn a_skipped_test_fails_in_ci_only() {
+        let gates = [Gate { name: "pages", needs: None, run: skips }];
+        let expected = "left out in pages: there is no browser\n0 passed, 0 failed, 1 skipped";
+        assert_eq!(ending(&gates, false), expected);
+        assert!(ending(&gates, true).ends_with("0 passed, 1 failed, 1 skipped"));
+    }
+
+    #[test]
+    fn a_chosen_gate_brings_what_it_needs() {
+        let names = |only: &[&str]| -> Vec<&str> {
+            let only: Vec<_> = only.iter().map(|name| (*name).to_owned()).collect();
+            chosen(&GATES, &only).iter().map(|gate| gate.name).collect()
+        };
+        assert_eq!(names(&["pages", "tidy"]), ["setup", "tidy", "programs", "pages"]);
+        assert_eq!(names(&["format"]), ["format"]);
+        assert_eq!(names(&[]).len(), GATES.len());
+    }
+
+    #[test]
+    fn a_gate_needs_only_an_earlier_one() {
+        for (index, gate) in GATES.iter().enumerate() {
+            let is_earlier = |needed| GATES[..index].iter().any(|earlier| earlier.name == needed);
+            assert!(gate.needs.is_none_or(is_earlier), "{}", gate.name);
+        }
     }
 }
