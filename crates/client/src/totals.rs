@@ -3,21 +3,74 @@
 use serde::Serialize;
 use tributary_ledger::{Balance, MerchantView};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId};
+use tributary_types::{AccountClass, AccountId, Link, OutcomeCode, PaymentKind};
 
 use crate::accounts::MerchantReport;
+
+/// What a payment does with money. [`PaymentKind`] is only what its sender declared.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MovementKind {
+    /// From a customer to a merchant. Captures and legs of splits are payments.
+    Payment,
+    /// From a merchant to a customer, naming the payment that it gives back.
+    Refund,
+    /// From a merchant to a customer, naming no payment.
+    Payout,
+    /// To the issuer: the money leaves for a bank.
+    Withdrawal,
+    /// From the issuer: the money enters from a bank.
+    Deposit,
+    /// Between two merchants, or between two customers.
+    Transfer,
+}
+
+impl MovementKind {
+    /// The kind of a payment with this outcome and [link](tributary_types::Receipt::link).
+    #[must_use]
+    pub const fn of(payment: &Payment, code: OutcomeCode, link: Option<Link>) -> Self {
+        match (payment.kind, link) {
+            (PaymentKind::Payment, _) => Self::Payment,
+            (_, Some(Link::RefundOf(_))) => Self::Refund,
+            // A refusal has no link, so only the declared kind is known.
+            (PaymentKind::Refund, _) if code.is_refused() => Self::Refund,
+            (PaymentKind::Refund | PaymentKind::Payout, _) => Self::Payout,
+            (PaymentKind::Redeem, _) => Self::Withdrawal,
+            (PaymentKind::Issue, _) => Self::Deposit,
+            (PaymentKind::Transfer, _) => Self::Transfer,
+        }
+    }
+}
+
+/// The two parts of a merchant's settled balance, in minor units.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MerchantFunds {
+    /// What can be withdrawn or transferred now, unless the merchant is frozen.
+    pub available: Balance,
+    /// What is on the user chains, for refunds and payouts.
+    pub float: Balance,
+}
+
+impl MerchantFunds {
+    /// Needs only the HF chain's view of the merchant.
+    #[must_use]
+    pub fn of(merchant: &MerchantView) -> Self {
+        let available = Balance::from(merchant.available);
+        Self { available, float: merchant.balance.minus(available) }
+    }
+}
 
 /// Where a merchant's money came from and went to, in minor units.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
 #[non_exhaustive]
 pub struct MerchantTotals {
-    /// From customers.
+    /// Payments of customers.
     pub received: Balance,
-    /// To customers.
+    /// Refunds and payouts.
     pub refunded: Balance,
-    /// To the issuer and to other merchants.
+    /// Withdrawals, and transfers to other merchants.
     pub paid_out: Balance,
-    /// From the issuer, such as opening money, and from other merchants.
+    /// Deposits, such as opening money, and transfers from other merchants.
     pub paid_in: Balance,
 }
 
@@ -55,6 +108,18 @@ impl MerchantTotals {
 }
 
 impl MerchantReport {
+    /// What can be withdrawn now: the balance less the [float](Self::float).
+    #[must_use]
+    pub fn available(&self) -> Balance {
+        MerchantFunds::of(&self.merchant.value).available
+    }
+
+    /// The part of the balance that is on the user chains, for refunds and payouts.
+    #[must_use]
+    pub fn float(&self) -> Balance {
+        MerchantFunds::of(&self.merchant.value).float
+    }
+
     /// Payments less refunds that are final on the user chains and not in the balance yet.
     #[must_use]
     pub fn on_its_way(&self) -> Balance {

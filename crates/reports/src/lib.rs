@@ -13,4 +13,4 @@ mod words;
 pub use cell::Cell;
 pub use labels::{ISSUER, Labels, read_customer_names};
 pub use line::Line;
-pub use words::{currency, payment_type, sum_lines, totals_lines, word};
+pub use words::{currency, movement_word, payment_type, sum_lines, totals_lines, word};

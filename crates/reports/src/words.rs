@@ -1,5 +1,6 @@
 //! What people call currencies, payments and sums.
 
+use tributary_client::totals::MovementKind;
 use tributary_client::{
     AssetId, Balance, Client, Link, MerchantTotals, Money, Payment, PaymentId, PaymentKind, Receipt,
 };
@@ -12,6 +13,18 @@ pub fn currency(client: &Client, asset: AssetId) -> String {
 /// The word for a kind or a status.
 pub fn word(value: impl std::fmt::Debug) -> String {
     format!("{value:?}").to_lowercase()
+}
+
+/// The one word for each movement of money, on pages, in tables and in the field `movement`.
+pub const fn movement_word(kind: MovementKind) -> &'static str {
+    match kind {
+        MovementKind::Payment => "payment",
+        MovementKind::Refund => "refund",
+        MovementKind::Payout => "payout",
+        MovementKind::Withdrawal => "withdrawal",
+        MovementKind::Deposit => "deposit",
+        MovementKind::Transfer => "transfer",
+    }
 }
 
 /// What a payment is to people, and the payment, hold or split that it belongs to. A refund that
