@@ -1,5 +1,7 @@
 //! Payments with terms. The chain is restored from its checkpoint after each of them.
 
+mod aliases;
+mod closing;
 mod holds;
 mod keys;
 mod refunds;
@@ -65,6 +67,11 @@ impl Scene {
         let mut limits = TermLimits::default();
         change(&mut limits);
         assert_eq!(self.world.act(ONE, set_rules(Some(limits))), Committed);
+    }
+
+    fn upgrade_to(&mut self, version: u64) {
+        let set = SetRules { chain: ONE, version, limits: None };
+        assert_eq!(self.world.act(ONE, Action::SetRules(set)), Committed);
     }
 
     fn payment(&mut self, minor: u128) -> Payment {
