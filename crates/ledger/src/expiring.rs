@@ -148,6 +148,20 @@ impl<E: Entry> ExpiringTable<E> {
         }
     }
 
+    /// The entries of each institution that [`ExpiringTable::expire`] would leave.
+    pub(crate) fn counts_after(
+        &self,
+        through: TimeMs,
+        limit: usize,
+    ) -> BTreeMap<InstitutionId, u64> {
+        let mut counts = self.indexes.counts.clone();
+        let due = self.indexes.by_time.range(..=(through, u32::MAX)).take(limit);
+        for entry in due.filter_map(|(_, row)| self.rows[*row as usize].as_ref()) {
+            counts.entry(entry.institution()).and_modify(|count| *count -= 1);
+        }
+        counts
+    }
+
     fn push_row(&mut self) -> u32 {
         let number = u32::try_from(self.rows.len()).expect("a table has at most COUNT_MAX rows");
         self.rows.push(None);

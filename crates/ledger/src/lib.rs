@@ -51,6 +51,7 @@ mod table;
 
 pub mod balance;
 pub mod books;
+pub mod capacity;
 pub mod outgoing;
 pub mod page;
 pub mod proof;

@@ -33,7 +33,7 @@ use tributary_routing::RouteTable;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
 use tributary_types::{AccountClass, AccountId, ChainId, Slot, SlotRange, TimeMs, canonical};
 
-pub(crate) use self::former_owners::NewQuestions;
+pub(crate) use self::former_owners::{ANSWERS_OF_INSTITUTION_MAX, NewQuestions};
 pub(crate) use self::message::{ShapeMessage, TransferMoved};
 pub(crate) use self::ownership::Item;
 pub(crate) use self::state::ShapeState;

@@ -25,7 +25,7 @@ const QUESTIONS_PER_MESSAGE_MAX: usize = 4_096;
 /// To one peer. This bounds the bytes of both outboxes.
 const MESSAGES_UNANSWERED_MAX: usize = 16;
 /// So one institution cannot take the room of all.
-const ANSWERS_OF_INSTITUTION_MAX: u64 = ID_ANSWERS_MAX as u64 / 2;
+pub(crate) const ANSWERS_OF_INSTITUTION_MAX: u64 = ID_ANSWERS_MAX as u64 / 2;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct FormerOwner {

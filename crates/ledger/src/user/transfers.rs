@@ -142,7 +142,7 @@ impl Transfers {
         known
     }
 
-    fn unanswered(&self, peer: ChainId) -> usize {
+    pub(crate) fn unanswered(&self, peer: ChainId) -> usize {
         self.queues.get(&peer).map_or(0, Queue::len)
     }
 

@@ -80,7 +80,7 @@ impl UserChain {
     }
 
     /// The most refunds that one queue may hold now.
-    fn queue_limit(&self, rules: &Rules) -> u64 {
+    pub(crate) fn queue_limit(&self, rules: &Rules) -> u64 {
         let most = rules.parameters.waiting_refunds_max;
         if !rules.version.has_chain_refund_limit {
             return most;

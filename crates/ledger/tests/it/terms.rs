@@ -1,6 +1,7 @@
 //! Payments with terms. The chain is restored from its checkpoint after each of them.
 
 mod aliases;
+mod capacity;
 mod closing;
 mod holds;
 mod keys;

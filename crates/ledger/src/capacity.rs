@@ -1,0 +1,128 @@
+//! How near a chain is to each limit that refuses payments. Operators watch this.
+//!
+//! It is read from counters that execution keeps anyway, and changes nothing.
+
+use tributary_chain::ValidatorSet;
+use tributary_types::{ChainId, InstitutionId, TimeMs};
+
+use crate::expiring::{Entry, ExpiringTable};
+use crate::ledger::{ChainState, Ledger};
+use crate::limits::{EXPIRED_PER_BLOCK_MAX, OUTBOX_REQUESTS_MAX, ROWS_MAX, UNANSWERED_MAX};
+use crate::shape::ANSWERS_OF_INSTITUTION_MAX;
+use crate::user::UserChain;
+use crate::validators::Validators;
+
+/// Nothing more fits once `used` has reached `max`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Fill {
+    pub used: u64,
+    pub max: u64,
+}
+
+/// A table that has a limit for each institution, and one for all together.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TableFill {
+    /// Every registered institution.
+    pub institutions: Vec<(InstitutionId, Fill)>,
+    pub all: Fill,
+}
+
+/// A field is `None` or empty if this kind of chain, or its version of the rules, lacks the limit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Capacity {
+    pub keys: Option<TableFill>,
+    pub holds: Option<TableFill>,
+    pub refunded: Option<TableFill>,
+    /// Ids about which the former owners of slots were asked.
+    pub moved_ids: Option<TableFill>,
+    pub accounts: Fill,
+    pub merchants: Option<Fill>,
+    /// Of the merchant with the longest queue. `None` too if the genesis lets no refund wait.
+    pub waiting_refunds: Option<Fill>,
+    /// Unanswered ones, by the payee's chain.
+    pub transfers: Vec<(ChainId, Fill)>,
+    /// Unacknowledged ones, by the receiving chain.
+    pub messages: Vec<(ChainId, Fill)>,
+}
+
+impl Fill {
+    const fn of(used: usize, max: usize) -> Self {
+        Self { used: used as u64, max: max as u64 }
+    }
+}
+
+impl Ledger {
+    /// What a block at `now` would find. An idle chain still stores keys that have ended, but its
+    /// next block forgets them first.
+    #[must_use]
+    pub fn capacity(&self, now: TimeMs) -> Capacity {
+        let (core, now) = (&self.core, now.max(self.header.time));
+        let (rules, terms) = (&core.rules, &core.terms);
+        let (user, merchants) = match &self.chain_state {
+            ChainState::User(user) => (Some(&**user), None),
+            ChainState::Hf(hf) => (None, Some(Fill::of(hf.merchants.rows().len(), ROWS_MAX))),
+        };
+        let limits = rules.version.has_terms.then(|| rules.limits());
+        let of_users = limits.filter(|_| user.is_some());
+        let refund_cutoff = rules.state.get().refund_cutoff(now);
+        let oldest_id = now.minus_ms(rules.parameters.id_window_back_ms + 1);
+        let peers = || core.channels.peers().filter(|peer| !self.is_inactive(*peer));
+        let transfers = peers().filter(|peer| *peer != rules.hf_chain).filter_map(|peer| {
+            let unanswered = user?.transfers.unanswered(peer) + core.open_questions(peer);
+            Some((peer, Fill::of(unanswered, UNANSWERED_MAX)))
+        });
+        let messages = peers().filter_map(|peer| {
+            Some((peer, Fill::of(core.channels.outbox(peer)?.len(), OUTBOX_REQUESTS_MAX)))
+        });
+        Capacity {
+            keys: limits.map(|it| self.table_fill(&terms.keys, it.keys_max, now)),
+            holds: of_users.map(|it| self.table_fill(&terms.holds.table, it.holds_max, now)),
+            refunded: of_users
+                .map(|it| self.table_fill(&terms.refunded, it.refunded_max, refund_cutoff)),
+            moved_ids: (user.is_some() && rules.version.has_shape).then(|| {
+                self.table_fill(&core.shape.answers, ANSWERS_OF_INSTITUTION_MAX, oldest_id)
+            }),
+            accounts: Fill::of(core.accounts.rows().len(), ROWS_MAX),
+            merchants,
+            waiting_refunds: user
+                .filter(|_| rules.parameters.waiting_refunds_max > 0)
+                .map(|user| self.longest_queue(user)),
+            transfers: transfers.collect(),
+            messages: messages.collect(),
+        }
+    }
+
+    /// The most validators that this chain has ever had.
+    #[must_use]
+    pub fn validators_most(&self) -> usize {
+        self.validators().most(&self.core.rules.first_validators)
+    }
+
+    /// Without the entries that one block removes because their time is `ended` or earlier.
+    fn table_fill<E: Entry>(&self, table: &ExpiringTable<E>, max: u64, ended: TimeMs) -> TableFill {
+        let counts = table.counts_after(ended, EXPIRED_PER_BLOCK_MAX);
+        let fill = |id| (id, Fill { used: counts.get(&id).copied().unwrap_or(0), max });
+        TableFill {
+            institutions: self.registry().institutions().map(|entry| fill(entry.id)).collect(),
+            all: Fill { used: counts.values().sum(), max: E::COUNT_MAX as u64 },
+        }
+    }
+
+    fn longest_queue(&self, user: &UserChain) -> Fill {
+        let rules = &self.core.rules;
+        let used = user.waiting.values().map(|queue| queue.len() as u64).max().unwrap_or(0);
+        let free = user.queue_limit(rules).saturating_sub(used);
+        // Under the chain's limit, each refund that joins a queue also lowers the queue's limit.
+        let fitting = if rules.version.has_chain_refund_limit { free.div_ceil(2) } else { free };
+        Fill { used, max: used + fitting }
+    }
+}
+
+impl Validators {
+    /// The size of the largest set so far. `first` is the set with which the chain began.
+    #[must_use]
+    pub fn most(&self, first: &ValidatorSet) -> usize {
+        let later = self.successions.iter().map(|succession| succession.next.keys().len());
+        later.fold(first.keys().len(), usize::max)
+    }
+}
