@@ -10,12 +10,14 @@ use std::time::Instant;
 use dashmap::DashMap;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tributary_decisions::router::quota::Quota;
+use tributary_service::limits::{Limit, LimitUse};
 use tributary_transport::{FairLimit, FairPermit, Identity, RefusalLog, Role};
 use tributary_types::PaymentRecord;
 use tributary_wire::router::RouterError;
 
 use crate::batch_queue::OVERLOADED_RETRY_MS;
 use crate::metric;
+use crate::rate::Rate;
 use crate::settings::RouterLimits;
 
 /// Most front-ends with a remembered quota. One more resets all quotas.
@@ -41,7 +43,7 @@ pub struct AdmissionControl {
     chain_payments_max: usize,
     payments_per_second_max: Option<u32>,
     /// By name of the front-end. Requests of different front-ends do not wait for each other.
-    quotas: DashMap<String, Quota>,
+    quotas: DashMap<String, (Quota, Rate)>,
     started: Instant,
     refusals: RefusalLog,
 }
@@ -127,12 +129,27 @@ impl AdmissionControl {
         if !self.quotas.contains_key(&peer.name) && self.quotas.len() >= FRONT_ENDS_MAX {
             self.quotas.clear();
         }
-        let quota = self.quotas.entry(peer.name.clone());
-        let mut quota = quota.or_insert_with(|| Quota::new(payments_per_second));
+        let entry = self.quotas.entry(peer.name.clone());
+        let mut entry = entry.or_insert_with(|| (Quota::new(payments_per_second), Rate::default()));
+        let (quota, rate) = &mut *entry;
+        rate.add(payments, now);
         quota.take(payments, now).map_err(|wait| {
             let retry_after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1);
             RouterError::Overloaded { retry_after_ms }
         })
+    }
+
+    /// How near the busiest front-end is to each limit.
+    #[must_use]
+    pub fn limits(&self) -> Vec<LimitUse> {
+        let now = self.started.elapsed();
+        let quota = self.payments_per_second_max.map(|max| {
+            let highest = self.quotas.iter().map(|entry| entry.1.per_second(now)).max();
+            Limit::ROUTER_QUOTA.at(highest.unwrap_or(0), max.into())
+        });
+        let requests = Limit::ROUTER_REQUESTS.of(self.requests.fullest());
+        let bytes = Limit::ROUTER_REQUEST_BYTES.of(self.large_bytes.fullest());
+        [requests, bytes].into_iter().chain(quota).collect()
     }
 
     /// Admitted requests that have no reply yet.
@@ -202,6 +219,24 @@ mod tests {
         drop((first, half));
         drop((admit(full).unwrap(), second, small));
         assert_eq!(admission.in_flight(), 0);
+    }
+
+    #[test]
+    fn the_busiest_front_end_shows_how_near_the_limits_are() {
+        let limits = RouterLimits {
+            requests_in_flight_max: 2,
+            payments_per_second_max: Some(100),
+            ..RouterLimits::default()
+        };
+        let admission = AdmissionControl::new(Role::Router(INSTITUTION), &limits, 1);
+        let peer = front_end("a");
+        let _permits = [(); 2].map(|()| admission.admit(&peer, 1).unwrap());
+        admission.take_quota(&peer, 400).unwrap();
+        admission.take_quota(&front_end("b"), 5).unwrap();
+        let found = admission.limits();
+        assert_eq!(found[0], Limit::ROUTER_REQUESTS.at(2, 2));
+        assert!(overloaded(admission.admit(&peer, 1)));
+        assert_eq!(found[2], Limit::ROUTER_QUOTA.at(80, 100));
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::Semaphore;
 use tributary_chain::SealedBatch;
+use tributary_service::limits::{Limit, LimitUse};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
 
@@ -17,6 +18,7 @@ pub struct ChainQueues {
     queues: Vec<BatchQueue>,
     /// Limits the items of forwarded batches under way.
     forward_capacity: Semaphore,
+    items_max: usize,
 }
 
 impl ChainQueues {
@@ -34,7 +36,7 @@ impl ChainQueues {
         };
         let (queues, tasks) = (0..limits.queues_per_chain.get()).filter_map(batch_queue).unzip();
         let forward_capacity = Semaphore::new(items_max as usize);
-        (Self { chain, queues, forward_capacity }, tasks)
+        (Self { chain, queues, forward_capacity, items_max: items_max as usize }, tasks)
     }
 
     #[must_use]
@@ -51,6 +53,17 @@ impl ChainQueues {
     #[must_use]
     pub fn items(&self) -> usize {
         self.queues.iter().map(BatchQueue::items).sum()
+    }
+
+    /// Of the fullest queue, and of the forwarded batches.
+    #[must_use]
+    pub fn limits(&self) -> [LimitUse; 2] {
+        let queued = self.queues.iter().map(BatchQueue::items).max().unwrap_or(0);
+        let forwarded = self.items_max.saturating_sub(self.forward_capacity.available_permits());
+        [
+            Limit::ROUTER_QUEUE.of((queued, self.items_max)),
+            Limit::ROUTER_FORWARDED.of((forwarded, self.items_max)),
+        ]
     }
 
     /// Sends a batch that its front-end signed. It does not wait in a queue.

@@ -70,5 +70,9 @@ pub mod program;
 pub mod sent_batches;
 pub mod settings;
 
+mod rate;
+mod signing_key;
+mod status;
+
 pub use process::{LoadedConfig, Router, StartError};
 pub use settings::{RouterLimits, RouterSettings};

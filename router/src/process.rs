@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Each chain has one task for each batch queue, and one that finds its leader. One more task
-//! follows the route table (`routes::follow`). All tasks run as long as the router.
+//! follows the route table (`routes::follow`), and one the signing key's entry in the registry. All tasks run as long as the router.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -31,6 +31,8 @@ use crate::frontend::FrontEndHandler;
 use crate::metric::RequestMetrics;
 use crate::routes::{self, Routes};
 use crate::settings::RouterLimits;
+use crate::signing_key::KeyWatch;
+use crate::status::StatusSources;
 
 /// Everything that a router needs to start.
 #[derive(Debug)]
@@ -75,7 +77,8 @@ pub struct Router {
     handler: Arc<FrontEndHandler>,
     address: SocketAddr,
     /// Opens the connections to nodes.
-    pub(crate) endpoint: Endpoint,
+    endpoint: Endpoint,
+    key: Option<Arc<KeyWatch>>,
 }
 
 impl Router {
@@ -91,7 +94,6 @@ impl Router {
         let cluster = genesis.hash();
         let signer = match institution {
             Some((institution, key)) if role == Role::Router(institution) => {
-                warn_of_unknown_key(&genesis, institution, &key);
                 Some(Arc::new(Signer { cluster, institution, key }))
             }
             Some((expected, _)) => return Err(StartError::OtherRole { expected, found }),
@@ -117,6 +119,8 @@ impl Router {
         let listener = Listener::bind(listen, &credentials, shortcuts, Arc::clone(&handler))?;
         let address = listener.local_addr().map_err(StartError::Address)?;
         // Nothing can fail from here on, so a failed start leaves no task behind.
+        let key =
+            signer.as_ref().map(|it| Arc::new(KeyWatch::new(it.institution, it.key.public())));
         let links = NodeLinks::new(endpoint.clone());
         let mut starter = ChainStarter {
             links,
@@ -128,13 +132,17 @@ impl Router {
         };
         starter.apply(&topology);
         let hf_client = Arc::clone(handler.queues.borrow()[&hf_chain].chain());
+        if let Some(key) = &key {
+            let follow_key = Arc::clone(key).follow(Arc::clone(&hf_client));
+            supervisor.task("signing key", async { Err::<(), Infallible>(follow_key.await) });
+        }
         let follow_routes = routes::follow(Arc::clone(&handler.routes), hf_client);
         if let Some(file) = topology_file {
             supervisor.task("topology", async { Err::<(), _>(starter.follow(file).await) });
         }
         supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
         supervisor.task("route table", async { Err::<(), Infallible>(follow_routes.await) });
-        Ok(Self { listener, handler, address, endpoint })
+        Ok(Self { listener, handler, address, endpoint, key })
     }
 
     /// Address for front-ends. It has the actual port if the settings asked for port 0.
@@ -143,10 +151,19 @@ impl Router {
         self.address
     }
 
-    /// [`FrontEndHandler::missing`] tells whether the router is ready.
+    /// [`FrontEndHandler::missing`] tells whether the router knows every leader.
     #[must_use]
     pub const fn handler(&self) -> &Arc<FrontEndHandler> {
         &self.handler
+    }
+
+    pub(crate) fn status_sources(&self) -> StatusSources {
+        StatusSources {
+            handler: Arc::clone(&self.handler),
+            endpoint: self.endpoint.clone(),
+            connections: Arc::clone(self.listener.connections()),
+            key: self.key.clone(),
+        }
     }
 
     /// Admits no further requests, waits for those under way, and closes all connections. The retry
@@ -154,14 +171,5 @@ impl Router {
     pub async fn stop(self) {
         self.handler.admission.close().await;
         tokio::join!(self.listener.shutdown(), self.endpoint.close());
-    }
-}
-
-/// Only warns: the key may have been registered after the genesis.
-fn warn_of_unknown_key(genesis: &Genesis, institution: InstitutionId, key: &SigningKey) {
-    let entry = genesis.institutions.iter().find(|entry| entry.id == institution);
-    if !entry.is_some_and(|entry| entry.keys.contains(&key.public())) {
-        let key = key.public();
-        tracing::warn!(%institution, %key, "the signing key is not in the genesis");
     }
 }

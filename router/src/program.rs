@@ -93,13 +93,10 @@ async fn serve(name: &str, config: LoadedConfig, http: SocketAddr) -> anyhow::Re
     let observer = Observer::bind(http).await?.with_revocations(move || revocations.to_text());
     let (supervisor, mut deaths) = Supervisor::new();
     let router = Router::start(config, &supervisor)?;
-    let handler = Arc::clone(router.handler());
-    let readiness = Arc::new(move || handler.missing());
-    let endpoint = router.endpoint.clone();
-    let observer = observer.named("router", name).with_details(move |status| {
-        status.certificate_ends_ms = Some(endpoint.certificate_ends_ms());
-    });
-    supervisor.task("http", observer.serve(readiness, Some(metrics)));
+    let sources = Arc::new(router.status_sources());
+    let details = Arc::clone(&sources);
+    let observer = observer.named("router", name).with_details(move |it| details.complete(it));
+    supervisor.task("http", observer.serve(sources, Some(metrics)));
     tracing::info!(address = %router.address(), "listening");
     tokio::select! {
         signal = stop_signal() => {

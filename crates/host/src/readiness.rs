@@ -34,17 +34,25 @@ impl NodeReadiness {
         let report = |(chain, published): &(ChainId, Arc<Published>)| {
             let (now, pulse) = (published.get(), published.pulse());
             let status = now.map(|it| it.status).unwrap_or_default();
+            let votes =
+                !now.is_some_and(|it| it.has_left) && pulse.is_none_or(|it| it.health.votes);
+            let problem = why_not_ready(*chain, published);
             let report = ReplicaReport {
                 leader: status.leader,
                 term: status.term,
                 height: status.height.get(),
-                votes: !now.is_some_and(|it| it.has_left) && pulse.is_none_or(|it| it.health.votes),
+                votes,
                 should_lead: pulse.is_some_and(|it| it.health.should_lead),
-                problem: why_not_ready(*chain, published),
+                ledger: published.ledger().filter(|_| votes && problem.is_none()),
+                problem,
             };
             (*chain, report)
         };
         self.chains.iter().map(report).collect()
+    }
+
+    pub fn chains(&self) -> &[(ChainId, Arc<Published>)] {
+        &self.chains
     }
 
     /// The smallest of all chains: one that is busy reads its peers' clocks late.

@@ -4,13 +4,17 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 use tributary_service::data_dir;
+use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::{Disk, NodeStatus, ProcessStatus};
-use tributary_transport::Endpoint;
+use tributary_transport::{Endpoint, FairLimit};
 
 use crate::config::NodeConfig;
 use crate::drain::Drain;
 use crate::readiness::NodeReadiness;
 use crate::topology_follower::PeerNodes;
+
+/// The limits that the node's peers share.
+pub type SharedLimits = Vec<(Limit, Arc<FairLimit>)>;
 
 pub struct StatusSources {
     pub readiness: NodeReadiness,
@@ -18,6 +22,7 @@ pub struct StatusSources {
     pub peers: watch::Receiver<PeerNodes>,
     pub config: NodeConfig,
     pub drain: Arc<Drain>,
+    pub shared_limits: SharedLimits,
 }
 
 impl StatusSources {
@@ -35,5 +40,23 @@ impl StatusSources {
             peers: peers.iter().map(|(name, link)| (name.clone(), link.is_connected())).collect(),
             replicas: self.readiness.replicas(),
         });
+        status.limits.extend(self.limits());
+    }
+
+    fn limits(&self) -> Vec<LimitUse> {
+        let (limits, chains) = (&self.config.limits, self.readiness.chains());
+        let of_replica = limits.of_replica(chains.len());
+        let shared = self.shared_limits.iter().map(|(limit, shared)| limit.of(shared.fullest()));
+        let of_chains = chains.iter().flat_map(|(chain, published)| {
+            let now = published.get().map(|it| it.status).unwrap_or_default();
+            [
+                Limit::NODE_INPUTS.of((published.waiting_inputs(), limits.chain_inputs_max)),
+                Limit::NODE_PENDING_REQUESTS
+                    .of((now.pending_requests, of_replica.pending_requests_max)),
+                Limit::NODE_PENDING_BYTES.of((now.pending_bytes, of_replica.pending_bytes_max)),
+            ]
+            .map(|it| it.for_chain(*chain))
+        });
+        shared.chain(of_chains).collect()
     }
 }

@@ -27,6 +27,7 @@ use tributary_chain::Header;
 use tributary_ledger::SignatureVerifier;
 use tributary_replica::store::BlockStore;
 use tributary_replica::{Replica, ReplicaConfig};
+use tributary_service::limits::Limit;
 use tributary_service::observe::{Observer, PAGE_THREADS};
 use tributary_service::telemetry::MetricsHandle;
 use tributary_service::topology_file::TopologyFile;
@@ -54,7 +55,7 @@ use crate::server::duplicates::COMPARE_THREADS;
 use crate::server::refusals::Refusals;
 use crate::server::{Peers, Server};
 use crate::signatures::SignaturePool;
-use crate::status::StatusSources;
+use crate::status::{SharedLimits, StatusSources};
 use crate::stop::Stop;
 use crate::storage::{self, Storage};
 use crate::topology_follower::TopologyFollower;
@@ -104,12 +105,13 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let peers = Peers { topology: follower.topology(), generations: Arc::clone(&generations) };
     let (cluster, pool) = (Arc::clone(&checked.cluster), Arc::clone(&signatures));
     let server = Server::new(cluster, peers, handles, limits, pool, refusals, Arc::clone(&stop));
-    let listener = listen(&checked, server)?;
+    let (listener, shared_limits) = listen(&checked, server)?;
     let replicas = restore(&checked, &storage, &signatures)?;
 
     let (supervisor, failures) = Supervisor::new();
     let (address, http) = (listener.local_addr()?, observer.address());
-    let observer = with_status(observer, &checked, &readiness, &endpoint, &follower, &drain);
+    let observer =
+        with_status(observer, &checked, &readiness, &endpoint, &follower, &drain, shared_limits);
     supervisor.task("drain", drain.follow());
     supervisor.task("http", observer.serve(Arc::new(readiness.clone()), metrics));
     supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
@@ -155,9 +157,13 @@ fn start_chains(
     Ok(())
 }
 
-fn listen(checked: &Checked, server: Server) -> Result<Listener, StartError> {
+fn listen(checked: &Checked, server: Server) -> Result<(Listener, SharedLimits), StartError> {
     let shortcuts = UnixSockets::from_setting(checked.config.shortcuts);
-    Ok(Listener::bind(checked.node.address, &checked.credentials, shortcuts, Arc::new(server))?)
+    let mut limits = server.limits();
+    let listener =
+        Listener::bind(checked.node.address, &checked.credentials, shortcuts, Arc::new(server))?;
+    limits.push((Limit::CONNECTIONS, Arc::clone(listener.connections())));
+    Ok((listener, limits))
 }
 
 async fn observer(checked: &Checked) -> Result<Observer, StartError> {
@@ -172,6 +178,7 @@ fn with_status(
     endpoint: &Endpoint,
     follower: &TopologyFollower,
     drain: &Arc<Drain>,
+    shared_limits: SharedLimits,
 ) -> Observer {
     let sources = StatusSources {
         readiness: readiness.clone(),
@@ -179,6 +186,7 @@ fn with_status(
         peers: follower.peers(),
         drain: Arc::clone(drain),
         config: checked.config.clone(),
+        shared_limits,
     };
     let observer = observer.named(&checked.node.role.to_string(), &checked.node.name);
     observer.with_details(move |status| sources.complete(status))

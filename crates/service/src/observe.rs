@@ -20,6 +20,7 @@ use thiserror::Error;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
+use crate::limits::Limit;
 use crate::readiness_log::ReadinessLog;
 use crate::status::{self, ProcessStatus, Usage};
 use crate::telemetry::MetricsHandle;
@@ -177,7 +178,10 @@ struct Shared {
 impl Shared {
     fn status(&self) -> ProcessStatus {
         let (reasons, usage) = (self.readiness.missing(), Usage::measure());
-        let mut status = ProcessStatus { reasons, usage, ..self.constant.clone() };
+        let files =
+            usage.and_then(|it| Some(Limit::OPEN_FILES.at(it.open_files, it.open_files_max?)));
+        let limits = files.into_iter().collect();
+        let mut status = ProcessStatus { reasons, usage, limits, ..self.constant.clone() };
         (self.details)(&mut status);
         ProcessStatus { clock_ms: wall_clock().get(), ..status }
     }

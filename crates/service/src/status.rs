@@ -6,7 +6,9 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
-use tributary_types::ChainId;
+use tributary_types::{ChainId, InstitutionId, PublicKey};
+
+use crate::limits::LimitUse;
 
 /// Linux reports CPU time in hundredths of a second.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -29,6 +31,25 @@ pub struct ProcessStatus {
     pub certificate_ends_ms: Option<u64>,
     pub usage: Option<Usage>,
     pub node: Option<NodeStatus>,
+    /// Of a router that signs batches.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub signer: Option<SignerStatus>,
+    /// Of a router or gateway: whether it reaches each chain that payments need.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub reaches: BTreeMap<ChainId, bool>,
+    /// Of a process with several certificates: the end of each, as Unix time in ms.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub certificates: BTreeMap<String, u64>,
+    /// The limits of the process itself. Those of a chain are in its [`LedgerReport`].
+    pub limits: Vec<LimitUse>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SignerStatus {
+    pub institution: InstitutionId,
+    pub key: PublicKey,
+    /// Whether the registry has the key. `None` until the HF chain has answered.
+    pub is_registered: Option<bool>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
@@ -74,6 +95,25 @@ pub struct ReplicaReport {
     pub should_lead: bool,
     /// Why it is not ready.
     pub problem: Option<String>,
+    /// `None` unless the replica is ready and votes: another one may have an outdated state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ledger: Option<LedgerReport>,
+}
+
+/// What an operator must know of a chain's state.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LedgerReport {
+    /// Whether its rules are too old for keys, holds, splits and refunds of payments.
+    pub lacks_terms: bool,
+    /// Their numbers.
+    pub validators: Vec<u16>,
+    /// The most validators that it has ever had.
+    pub validators_most: usize,
+    /// The chains whose messages it no longer takes, because they have broken a rule.
+    pub frozen: Vec<ChainId>,
+    /// Of a limit for each institution or other chain, only the fullest ones.
+    pub limits: Vec<LimitUse>,
 }
 
 /// Names the program's version, such as `0.1.0 (1413a52 2026-12-21)`. The first call counts.
@@ -91,6 +131,21 @@ fn split_version(text: &str) -> (&str, Option<&str>) {
     match text.split_once(" (") {
         Some((version, rest)) => (version, rest.split([' ', ')']).next()),
         None => (text, None),
+    }
+}
+
+impl SignerStatus {
+    /// Why the router can submit nothing, and what to do.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        let Self { institution, key, is_registered } = self;
+        (*is_registered == Some(false)).then(|| {
+            format!(
+                "its signing key {key} is not registered for institution {institution}, so every \
+                 payment is refused. Give it a key that `tributary institutions add-key` has \
+                 registered"
+            )
+        })
     }
 }
 

@@ -4,7 +4,10 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use crate::status::{NodeStatus, ProcessStatus};
+use tributary_types::ChainId;
+
+use crate::limits::LimitUse;
+use crate::status::{LedgerReport, NodeStatus, ProcessStatus};
 
 /// Text in the Prometheus format.
 struct Page<'a>(&'a mut String);
@@ -23,6 +26,10 @@ pub(crate) fn add(text: &mut String, status: &ProcessStatus) {
         let help = "When the first certificate of the process or its CA ends, as Unix time.";
         page.one("tributary_certificate_end_timestamp_seconds", help, seconds(ends_ms));
     }
+    let ends =
+        status.certificates.iter().map(|(name, ms)| (label("certificate", name), seconds(*ms)));
+    let help = "When each certificate of a process with several ends, as Unix time.";
+    page.many("tributary_named_certificate_end_timestamp_seconds", help, ends);
     if let Some(usage) = status.usage {
         page.one("process_resident_memory_bytes", "Resident memory.", usage.memory_bytes);
         page.one("process_cpu_seconds_total", "User and system CPU time.", usage.cpu_seconds);
@@ -32,7 +39,36 @@ pub(crate) fn add(text: &mut String, status: &ProcessStatus) {
     }
     if let Some(node) = &status.node {
         page.node(node);
+        page.ledgers(node);
     }
+    if let Some(signer) = status.signer {
+        let institution = label("institution", signer.institution);
+        let series = [(institution, u8::from(signer.is_registered != Some(false)))];
+        let help = "0 if the registry lacks the key with which this router signs batches.";
+        page.many("tributary_signing_key_registered", help, series);
+    }
+    let reached = status.reaches.iter().map(|(chain, it)| (label("chain", chain), u8::from(*it)));
+    page.many(
+        "tributary_chain_reachable",
+        "1 if this router or gateway reaches the chain.",
+        reached,
+    );
+    page.limits(status);
+}
+
+fn ledgers(node: &NodeStatus) -> impl Iterator<Item = (ChainId, &LedgerReport)> {
+    node.replicas.iter().filter_map(|(chain, replica)| Some((*chain, replica.ledger.as_ref()?)))
+}
+
+fn limit_labels(scope: &str, chain: Option<ChainId>, it: &LimitUse) -> String {
+    let labels = [
+        Some(label("limit", &it.limit)),
+        Some(label("scope", scope)),
+        chain.map(|chain| label("chain", chain)),
+        it.institution.map(|institution| label("institution", institution)),
+        it.peer.map(|peer| label("peer", peer)),
+    ];
+    labels.into_iter().flatten().collect::<Vec<_>>().join(",")
 }
 
 impl Page<'_> {
@@ -52,11 +88,37 @@ impl Page<'_> {
         let peers = node.peers.iter().map(|(name, is_up)| (label("peer", name), u8::from(*is_up)));
         self.many("tributary_peer_connected", "1 if this node is connected to that one.", peers);
         let voters = node.replicas.iter().filter(|(_, replica)| replica.votes);
-        let commits = voters.map(|(chain, replica)| {
-            (label("chain", &chain.to_string()), u8::from(replica.problem.is_none()))
-        });
+        let commits = voters
+            .map(|(chain, replica)| (label("chain", chain), u8::from(replica.problem.is_none())));
         let help = "1 if this replica is up to date, and its chain commits as far as it knows.";
         self.many("tributary_chain_commits", help, commits);
+    }
+
+    fn ledgers(&mut self, node: &NodeStatus) {
+        let all = || ledgers(node).map(|(chain, ledger)| (label("chain", chain), ledger));
+        let now = all().map(|(chain, ledger)| (chain, ledger.validators.len()));
+        self.many("tributary_chain_validators", "The validators that the chain has.", now);
+        let most = all().map(|(chain, ledger)| (chain, ledger.validators_most));
+        let help = "The most validators that the chain has ever had.";
+        self.many("tributary_chain_validators_most", help, most);
+        let frozen = all().map(|(chain, ledger)| (chain, ledger.frozen.len()));
+        let help = "Chains whose messages this chain no longer takes, because they broke a rule.";
+        self.many("tributary_chain_frozen_channels", help, frozen);
+        let old = all().map(|(chain, ledger)| (chain, u8::from(ledger.lacks_terms)));
+        let help = "1 if the chain's rules are too old for keys, holds, splits and refunds.";
+        self.many("tributary_chain_lacks_terms", help, old);
+    }
+
+    fn limits(&mut self, status: &ProcessStatus) {
+        let own = status.limits.iter().map(|it| (limit_labels("process", it.chain, it), it));
+        let of_chains = status.node.iter().flat_map(ledgers).flat_map(|(chain, ledger)| {
+            ledger.limits.iter().map(move |it| (limit_labels("chain", Some(chain), it), it))
+        });
+        let all: Vec<_> = own.chain(of_chains).collect();
+        let used = all.iter().map(|(labels, it)| (labels.clone(), it.used));
+        self.many("tributary_limit_used", "How much of a limit is taken.", used);
+        let max = all.into_iter().map(|(labels, it)| (labels, it.max));
+        self.many("tributary_limit_max", "Work is refused once this much is taken.", max);
     }
 
     fn one(&mut self, name: &str, help: &str, value: impl Display) {
@@ -81,8 +143,8 @@ impl Page<'_> {
     }
 }
 
-fn label(key: &str, value: &str) -> String {
-    let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+fn label(key: &str, value: impl Display) -> String {
+    let value = value.to_string().replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
     format!("{key}=\"{value}\"")
 }
 
@@ -93,6 +155,8 @@ fn seconds(ms: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::limits::Limit;
+    use crate::status::ReplicaReport;
 
     #[test]
     fn a_name_stays_one_label_and_a_late_clock_is_negative() {
@@ -103,5 +167,24 @@ mod tests {
         assert!(text.contains(r#"tributary_build_info{process="a\"\n\\",role="#), "{text}");
         assert!(text.contains("\ntributary_clock_offset_seconds -2.5\n"), "{text}");
         assert!(!text.contains("tributary_peer_connected"), "{text}");
+    }
+
+    #[test]
+    fn limits_of_the_process_and_of_its_chains_are_one_metric() {
+        let institution = Some(tributary_types::InstitutionId::new(2));
+        let limits = vec![LimitUse { institution, ..Limit::KEYS.at(8, 10) }];
+        let ledger = Some(LedgerReport { limits, ..LedgerReport::default() });
+        let replicas = [(ChainId::new(1), ReplicaReport { ledger, ..Default::default() })].into();
+        let status = ProcessStatus {
+            node: Some(NodeStatus { replicas, ..NodeStatus::default() }),
+            limits: vec![Limit::NODE_INPUTS.at(3, 4).for_chain(ChainId::new(7))],
+            ..ProcessStatus::default()
+        };
+        let mut text = String::new();
+        add(&mut text, &status);
+        let expected = "# TYPE tributary_limit_used gauge\n\
+            tributary_limit_used{limit=\"node_inputs\",scope=\"process\",chain=\"7\"} 3\n\
+            tributary_limit_used{limit=\"keys\",scope=\"chain\",chain=\"1\",institution=\"2\"} 8\n";
+        assert!(text.contains(expected), "{text}");
     }
 }

@@ -152,6 +152,12 @@ impl Credentials {
         Some(format!("the certificate of {whose} expires on {date} and must be replaced"))
     }
 
+    /// When the first of the certificates ends, as Unix time.
+    #[must_use]
+    pub fn ends_ms(&self) -> u64 {
+        u64::try_from(self.expires().unix_timestamp()).unwrap_or(0) * 1_000
+    }
+
     /// When the first of the certificates expires.
     pub(crate) fn expires(&self) -> OffsetDateTime {
         let ends = self.periods.iter().map(|period| period.validity.not_after);

@@ -34,6 +34,16 @@ impl FairLimit {
         self.taken().size
     }
 
+    /// What the peer with the largest share holds, and the most that it could hold just now.
+    #[must_use]
+    pub fn fullest(&self) -> (usize, usize) {
+        let taken = self.taken();
+        let held = taken.by_peer.values().copied().max().unwrap_or(0);
+        // Whatever it takes is also no longer free.
+        let more = taken.size.saturating_sub(taken.all).saturating_sub(held) / 2;
+        (held, (held + more).max(1))
+    }
+
     /// What peers hold stays theirs, also above the new size.
     pub fn resize(&self, size: usize) {
         self.taken().size = size;
@@ -107,7 +117,11 @@ mod tests {
     #[test]
     fn a_single_peer_gets_half_and_the_next_a_quarter() {
         let limit = FairLimit::new(1_024);
+        let some = limit.acquire(&peer("a"), 100);
+        assert_eq!(limit.fullest(), (100, 512));
+        drop(some);
         let first = fill(&limit, &peer("a"));
+        assert_eq!(limit.fullest(), (512, 512));
         assert_eq!(first.len(), 32);
         assert!(limit.acquire(&peer("a"), 1).is_none());
         let second = fill(&limit, &peer("b"));

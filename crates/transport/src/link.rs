@@ -148,7 +148,7 @@ impl Endpoint {
     /// When the first of the certificates in use ends, as Unix time.
     #[must_use]
     pub fn certificate_ends_ms(&self) -> u64 {
-        u64::try_from(self.credentials().expires().unix_timestamp()).unwrap_or(0) * 1_000
+        self.credentials().ends_ms()
     }
 
     /// Counters of all links.

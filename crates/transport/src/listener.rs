@@ -89,6 +89,7 @@ pub struct Listener {
     writers: Arc<Semaphore>,
     stats: Arc<TransportStats>,
     revocations: Revocations,
+    connections: Arc<FairLimit>,
 }
 
 /// Replaces the credentials of a listener.
@@ -158,12 +159,13 @@ impl Listener {
         let stats = Arc::new(TransportStats::default());
         let writers = Arc::new(Semaphore::new(WRITERS_MAX));
         let (closing, is_closing) = watch::channel(false);
+        let connections = FairLimit::new(CONNECTIONS_MAX);
         let service = Arc::new(Service {
             handler,
             stats: Arc::clone(&stats),
             refusals: RefusalLog::default(),
             revocations: credentials.revocations().clone(),
-            connections: FairLimit::new(CONNECTIONS_MAX),
+            connections: Arc::clone(&connections),
             handshakes: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
             acceptor: Arc::default(),
             closing: is_closing,
@@ -175,6 +177,7 @@ impl Listener {
             closing,
             writers,
             stats,
+            connections,
             revocations: credentials.revocations().clone(),
         })
     }
@@ -191,6 +194,12 @@ impl Listener {
     #[must_use]
     pub fn stats(&self) -> &Arc<TransportStats> {
         &self.stats
+    }
+
+    /// The limit on the connections of peers.
+    #[must_use]
+    pub const fn connections(&self) -> &Arc<FairLimit> {
+        &self.connections
     }
 
     /// Uses other credentials for handshakes from now on.

@@ -22,6 +22,7 @@ use super::effects::Progress;
 use super::input::{
     AsOf, Completion, DeliveryResult, Found, PeerInput, ReplySender, Request, StateRead,
 };
+use super::ledger_report::LedgerReporter;
 use super::published::{CertifiedView, Published};
 use crate::archive::ArchiveJob;
 use crate::archive::blocks::BlockReader;
@@ -132,6 +133,7 @@ pub struct ChainDriver {
     pub(super) writes_under_way: usize,
     pub(super) captures: Captures,
     pub(super) metrics: ChainMetrics,
+    pub(super) reporter: LedgerReporter,
     /// A whole state that is being saved: its raft index and its header. It may be one that
     /// was received.
     pub(super) saving: Option<(u64, Header)>,
@@ -184,6 +186,7 @@ impl ChainDriver {
             validators_revision: replica.ledger().validators().revision,
             unplaced: Vec::new(),
             metrics: ChainMetrics::new(replica.ledger()),
+            reporter: LedgerReporter::default(),
             replica,
             queues,
             outputs,

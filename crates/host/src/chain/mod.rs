@@ -24,6 +24,7 @@ mod evaluate;
 mod handle;
 mod inline_run;
 mod input;
+mod ledger_report;
 mod proof;
 mod published;
 mod pulse;

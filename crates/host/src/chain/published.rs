@@ -1,13 +1,15 @@
 //! What a chain publishes, so that other threads can read it without a request.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use tributary_chain::merkle::{MerklePath, TreeCommitment};
 use tributary_chain::succession::Succession;
 use tributary_chain::{Certificate, ChannelLeaf, Header};
 use tributary_replica::{Health, ReplicaStatus};
+use tributary_service::status::LedgerReport;
 use tributary_types::{ChainId, TimeMs};
 
 use super::pulse::Pulse;
@@ -17,6 +19,9 @@ use super::pulse::Pulse;
 pub struct Published {
     inner: Mutex<Option<PublishedStatus>>,
     pulse: Mutex<Option<Pulse>>,
+    /// In an `Arc`, so that the chain never waits for a reader's copy.
+    ledger: Mutex<Option<Arc<LedgerReport>>>,
+    waiting_inputs: AtomicUsize,
 }
 
 /// The status of a replica at one moment.
@@ -44,6 +49,26 @@ impl Published {
     #[must_use]
     pub fn pulse(&self) -> Option<Pulse> {
         *self.pulse.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn set_ledger(&self, report: LedgerReport) {
+        *self.ledger.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(report));
+    }
+
+    #[must_use]
+    pub fn ledger(&self) -> Option<LedgerReport> {
+        let shared = self.ledger.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        shared.map(Arc::unwrap_or_clone)
+    }
+
+    pub fn set_waiting_inputs(&self, count: usize) {
+        self.waiting_inputs.store(count, Ordering::Relaxed);
+    }
+
+    /// Requests in the queue to the chain's thread.
+    #[must_use]
+    pub fn waiting_inputs(&self) -> usize {
+        self.waiting_inputs.load(Ordering::Relaxed)
     }
 
     /// `None` until the chain's thread has begun.

@@ -6,11 +6,14 @@ use super::driver::ChainDriver;
 use super::published::PublishedStatus;
 
 impl ChainDriver {
-    pub(super) fn publish(&self) {
+    pub(super) fn publish(&mut self) {
         let (status, ledger) = (self.replica.status(), self.replica.ledger());
         let (time, restricts_reads) = (ledger.header().time, ledger.restricts_reads());
         let has_left =
             ledger.validators().has_left(self.validator) || !self.outputs.network.is_placed();
+        if let Some(report) = self.reporter.report_if_due(ledger) {
+            self.outputs.published.set_ledger(report);
+        }
         self.outputs.published.set(PublishedStatus { status, time, restricts_reads, has_left });
     }
 
@@ -19,6 +22,7 @@ impl ChainDriver {
         self.replica.handle_lead_policy(self.outputs.drain.policy());
         self.metrics.measure(&self.replica, &self.queues);
         self.outputs.published.take_pulse(self.replica.health(), self.replica.status().commit, now);
+        self.outputs.published.set_waiting_inputs(self.queues.requests.len());
         self.report_unplaced_validators();
     }
 

@@ -23,6 +23,7 @@ use bytes::Bytes;
 use tokio::sync::watch;
 use tributary_decisions::rights::Reader;
 use tributary_replica::PeerMessage;
+use tributary_service::limits::Limit;
 use tributary_service::{Topology, wall_clock};
 use tributary_transport::{FairLimit, FairPermit, Handler, Identity, Role};
 use tributary_types::ChainId;
@@ -44,6 +45,7 @@ use crate::server::query::Queries;
 use crate::server::refusals::Refusals;
 use crate::server::submit::Admission;
 use crate::signatures::SignaturePool;
+use crate::status::SharedLimits;
 use crate::stop::{Stop, StopState};
 
 /// Requests up to this size do not count towards the limit on bytes. As many as one connection may
@@ -104,6 +106,14 @@ impl Server {
             generations,
             stop,
         }
+    }
+
+    /// The limits that refuse batches.
+    pub fn limits(&self) -> SharedLimits {
+        vec![
+            (Limit::NODE_REQUEST_BYTES, Arc::clone(&self.bytes)),
+            (Limit::NODE_BATCHES, Arc::clone(&self.admission.in_progress)),
+        ]
     }
 
     async fn answer(

@@ -28,7 +28,7 @@ pub struct Admission {
     cluster: Hash,
     signatures: Arc<SignaturePool>,
     /// Bounds the batches that are being verified or executed; each is held in memory.
-    in_progress: Arc<FairLimit>,
+    pub(super) in_progress: Arc<FairLimit>,
     duplicates: DuplicateCheck,
 }
 

@@ -193,7 +193,7 @@ fn by_router(
     };
     let (leader, term) = (seen.value.leader, seen.value.term);
     Some((
-        ReplicaReport { leader, term, height, votes: true, should_lead: false, problem },
+        ReplicaReport { leader, term, height, votes: true, problem, ..Default::default() },
         highest,
     ))
 }

@@ -1,0 +1,105 @@
+//! Reads from a chain's state what its operator must know: validators, frozen channels, and limits.
+
+use std::cmp::Reverse;
+use std::time::{Duration, Instant};
+
+use tributary_ledger::Ledger;
+use tributary_ledger::capacity::{Capacity, Fill};
+use tributary_service::limits::{Limit, LimitUse};
+use tributary_service::status::LedgerReport;
+use tributary_service::wall_clock;
+use tributary_types::BlockHeight;
+
+/// Of a limit for each institution or other chain, this many of the fullest are reported.
+const FULLEST_MAX: usize = 16;
+/// A report follows a new block this soon.
+const PAUSE_MIN: Duration = Duration::from_millis(10);
+/// Keys also end while no block is executed.
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause is at least this many times as long as the report took. So reports take a thousandth
+/// of the chain's time at most, however many institutions there are.
+const PAUSE_FACTOR: u32 = 1_000;
+/// A thread that was preempted during a report must not put the next one off for long.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// Makes a report whenever one is due.
+#[derive(Default)]
+pub(super) struct LedgerReporter {
+    /// The height of the last report, when it was made, and the pause after it.
+    last: Option<(BlockHeight, Instant, Duration)>,
+}
+
+impl LedgerReporter {
+    pub(super) fn report_if_due(&mut self, ledger: &Ledger) -> Option<LedgerReport> {
+        let (height, began) = (ledger.header().height, Instant::now());
+        if let Some((reported, at, pause)) = self.last
+            && began - at < if reported == height { IDLE_INTERVAL } else { pause }
+        {
+            return None;
+        }
+        let frozen = ledger.channel_status().into_iter().filter(|it| it.frozen.is_some());
+        let report = LedgerReport {
+            lacks_terms: ledger.rules().limits.is_none(),
+            validators: ledger.validators().numbers.clone(),
+            validators_most: ledger.validators_most(),
+            frozen: frozen.map(|channel| channel.peer).collect(),
+            limits: limits(ledger.capacity(wall_clock())),
+        };
+        let pause = began.elapsed().saturating_mul(PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
+        self.last = Some((height, began, pause));
+        Some(report)
+    }
+}
+
+fn limits(capacity: Capacity) -> Vec<LimitUse> {
+    // Without `..`: a new limit of the ledger must get its row in the table.
+    let Capacity {
+        keys,
+        holds,
+        refunded,
+        moved_ids,
+        accounts,
+        merchants,
+        waiting_refunds,
+        transfers,
+        messages,
+    } = capacity;
+    let at = |limit: Limit, fill: Fill| limit.at(fill.used, fill.max);
+    let mut all = Vec::new();
+    for (table, of_one, of_all) in [
+        (keys, Limit::KEYS, Limit::ALL_KEYS),
+        (holds, Limit::HOLDS, Limit::ALL_HOLDS),
+        (refunded, Limit::REFUNDED, Limit::ALL_REFUNDED),
+        (moved_ids, Limit::MOVED_IDS, Limit::ALL_MOVED_IDS),
+    ] {
+        let Some(table) = table else { continue };
+        let each = fullest(table.institutions);
+        all.extend(each.map(|(id, fill)| LimitUse { institution: Some(id), ..at(of_one, fill) }));
+        all.push(at(of_all, table.all));
+    }
+    all.push(at(Limit::ACCOUNTS, accounts));
+    all.extend(merchants.map(|fill| at(Limit::MERCHANTS, fill)));
+    all.extend(waiting_refunds.map(|fill| at(Limit::WAITING_REFUNDS, fill)));
+    for (peers, limit) in [(transfers, Limit::TRANSFERS), (messages, Limit::MESSAGES)] {
+        all.extend(fullest(peers).map(|(id, fill)| LimitUse { peer: Some(id), ..at(limit, fill) }));
+    }
+    all
+}
+
+/// All of them have the same `max`.
+fn fullest<K>(mut fills: Vec<(K, Fill)>) -> impl Iterator<Item = (K, Fill)> {
+    fills.sort_by_key(|(_, fill)| Reverse(fill.used));
+    fills.into_iter().take(FULLEST_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn of_many_institutions_the_fullest_are_reported() {
+        let fills = (0..100).map(|id| (id, Fill { used: id % 50, max: 50 })).collect();
+        let reported: Vec<_> = fullest(fills).map(|(id, _)| id).collect();
+        assert_eq!((reported.len(), &reported[..3]), (FULLEST_MAX, &[49, 99, 48][..]));
+    }
+}

@@ -1,0 +1,58 @@
+//! Finds out whether the registry has the key with which the router signs batches. Without it, every
+//! chain refuses the router's payments.
+
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tributary_service::status::SignerStatus;
+use tributary_types::{InstitutionId, PublicKey};
+use tributary_wire::query::{AnswerValue, Query};
+use tributary_wire::router::RouterError;
+
+use crate::chain_client::ChainClient;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Nodes of the first release refuse the question, and log that.
+const REFUSED_INTERVAL: Duration = Duration::from_secs(600);
+
+/// What the HF chain has last said about the key.
+#[derive(Debug)]
+pub struct KeyWatch(Mutex<SignerStatus>);
+
+impl KeyWatch {
+    pub const fn new(institution: InstitutionId, key: PublicKey) -> Self {
+        Self(Mutex::new(SignerStatus { institution, key, is_registered: None }))
+    }
+
+    pub fn status(&self) -> SignerStatus {
+        *self.lock()
+    }
+
+    /// Never returns. While the HF chain does not answer, its last answer stays.
+    pub async fn follow(self: Arc<Self>, hf_chain: Arc<ChainClient>) -> Infallible {
+        let SignerStatus { institution, key, .. } = self.status();
+        let after = institution.get().checked_sub(1).map(InstitutionId::new);
+        loop {
+            let mut pause = CHECK_INTERVAL;
+            match hf_chain.read(Query::Institutions { after }).await.map(|answer| answer.value) {
+                Ok(AnswerValue::Institutions(page)) => {
+                    let own = page.iter().find(|entry| entry.id == institution);
+                    self.lock().is_registered = Some(own.is_some_and(|it| it.keys.contains(&key)));
+                }
+                Ok(_) => tracing::warn!("the HF chain gave another answer than its institutions"),
+                Err(error) => {
+                    tracing::debug!(%error, "the HF chain has not told the registered keys");
+                    if matches!(error, RouterError::Refused(_)) {
+                        pause = REFUSED_INTERVAL;
+                    }
+                }
+            }
+            tokio::time::sleep(pause).await;
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, SignerStatus> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

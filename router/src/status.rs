@@ -1,0 +1,43 @@
+//! A router's part of `/readyz` and `/status`.
+
+use std::sync::Arc;
+
+use tributary_service::limits::Limit;
+use tributary_service::observe::Readiness;
+use tributary_service::status::ProcessStatus;
+use tributary_transport::{Endpoint, FairLimit};
+
+use crate::frontend::FrontEndHandler;
+use crate::signing_key::KeyWatch;
+
+pub struct StatusSources {
+    pub handler: Arc<FrontEndHandler>,
+    pub endpoint: Endpoint,
+    pub connections: Arc<FairLimit>,
+    /// An auditor's router signs nothing.
+    pub key: Option<Arc<KeyWatch>>,
+}
+
+impl StatusSources {
+    pub fn complete(&self, status: &mut ProcessStatus) {
+        status.certificate_ends_ms = Some(self.endpoint.certificate_ends_ms());
+        status.signer = self.key.as_ref().map(|key| key.status());
+        status.limits.push(Limit::CONNECTIONS.of(self.connections.fullest()));
+        status.limits.extend(self.handler.admission.limits());
+        let chains = self.handler.queues.borrow().clone();
+        for (chain, queues) in chains {
+            status.limits.extend(queues.limits().map(|it| it.for_chain(chain)));
+            if self.handler.routes.needs(chain) {
+                status.reaches.insert(chain, queues.chain().leader().is_some());
+            }
+        }
+    }
+}
+
+impl Readiness for StatusSources {
+    fn missing(&self) -> Vec<String> {
+        let mut reasons = self.handler.missing();
+        reasons.extend(self.key.as_ref().and_then(|key| key.status().problem()));
+        reasons
+    }
+}
