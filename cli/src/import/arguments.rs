@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::Args;
-use clap::builder::PossibleValuesParser;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use tributary_client::{Amount, Genesis, TimeMs};
 use tributary_import::Opening;
-use tributary_import::map::{BUILT_IN, Map};
+use tributary_import::map::{BUILT_IN, CAMT_NAMES, First, Map, Mark};
 use tributary_import::source::{Form, parse_encoding};
 
 use crate::cluster::LOCAL_CLUSTER_NAME;
@@ -21,7 +21,8 @@ const NEW_CLUSTERS_SINCE: TimeMs = TimeMs::new(1_798_261_200_000);
 
 #[derive(Debug, Clone, Default, Args)]
 pub struct ImportArguments {
-    /// CSV, a workbook (xlsx) or a bank statement (camt.053). It may be gzip-compressed.
+    /// CSV, a workbook (xlsx) or a bank statement (camt.052, .053, .054). It may be in a zip or
+    /// gzip file.
     #[arg(required_unless_present = "print_map")]
     pub file: Option<PathBuf>,
     /// Show the report that the import would have, and change nothing.
@@ -33,9 +34,18 @@ pub struct ImportArguments {
     /// The merchant of every row, instead of the map's.
     #[arg(long, value_name = "NAME", requires = "map")]
     pub merchant: Option<String>,
+    /// The decimal mark of the amounts, instead of the map's. It decides whether 1.250 is above a
+    /// thousand.
+    #[arg(long, value_name = "MARK", requires = "map", alias = "decimal")]
+    #[arg(value_parser = one_of([("point", Mark::Point), ("comma", Mark::Comma)]))]
+    pub decimal_mark: Option<Mark>,
+    /// The order of dates such as 03/04/2026, instead of the map's.
+    #[arg(long, value_name = "ORDER", requires = "map")]
+    #[arg(value_parser = one_of([("day-first", First::Day), ("month-first", First::Month)]))]
+    pub dates: Option<First>,
     /// Write a built-in map to stdout, as the start of your own.
-    #[arg(long, value_name = "NAME", conflicts_with = "file")]
-    #[arg(value_parser = PossibleValuesParser::new(BUILT_IN.map(|(name, _)| name)))]
+    #[arg(long, value_name = "NAME", conflicts_with = "file", ignore_case = true)]
+    #[arg(value_parser = map_names())]
     pub print_map: Option<String>,
     /// Money to create for each customer: an amount in minor units, once; or with auto what its
     /// unpaid rows spend. The default is auto on clusters of `cluster up` and on those from before
@@ -55,7 +65,7 @@ pub struct ImportArguments {
     /// The encoding of text that has no byte order mark, such as windows-1250.
     #[arg(long, value_name = "NAME")]
     pub encoding: Option<String>,
-    /// The sheet of a workbook, if several have payments.
+    /// The sheet of a workbook, if several have payments or it is hidden.
     #[arg(long, value_name = "NAME")]
     pub sheet: Option<String>,
     /// Do not ask if rows may have been paid by an import that left no references in the cluster.
@@ -68,6 +78,12 @@ impl ImportArguments {
         let mut map = self.map.as_deref().map(Map::load).transpose()?.unwrap_or_default();
         if let Some(merchant) = &self.merchant {
             map.set_merchant(merchant)?;
+        }
+        if let Some(mark) = self.decimal_mark {
+            map.set_decimal(mark)?;
+        }
+        if let Some(first) = self.dates {
+            map.set_dates(first)?;
         }
         let encoding = self.encoding.as_deref().map(parse_encoding).transpose();
         let encoding = encoding.map_err(|error| anyhow::anyhow!("--encoding: {error}"))?;
@@ -97,6 +113,20 @@ pub(super) fn default_opening(genesis: &Genesis) -> Opening {
         true => Opening::Auto,
         false => Opening::Fixed(Amount::ZERO),
     }
+}
+
+fn map_names() -> PossibleValuesParser {
+    let own = BUILT_IN.map(|(name, _)| PossibleValue::new(name));
+    let others = CAMT_NAMES.map(|name| PossibleValue::new(name).hide(true));
+    PossibleValuesParser::new(own.into_iter().chain(others))
+}
+
+/// Reads one of two words.
+fn one_of<T: Copy + Send + Sync + 'static>(
+    [first, second]: [(&'static str, T); 2],
+) -> impl TypedValueParser<Value = T> {
+    let value = move |word: String| if word == first.0 { first.1 } else { second.1 };
+    PossibleValuesParser::new([first.0, second.0]).map(value)
 }
 
 fn parse_kept_period(text: &str) -> Result<Duration, String> {

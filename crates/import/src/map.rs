@@ -3,7 +3,9 @@
 pub(crate) mod amount;
 pub(crate) mod date;
 pub(crate) mod field;
+pub(crate) mod layout;
 pub(crate) mod reading;
+pub(crate) mod rule;
 pub(crate) mod timeline;
 
 use std::collections::BTreeMap;
@@ -12,14 +14,14 @@ use std::io::Read as _;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use csv::StringRecord;
 use serde::Deserialize;
 
-use self::amount::Mark;
-use self::date::First;
+pub use self::amount::Mark;
+pub use self::date::First;
 use self::field::{Column, Field, OneOrMany};
+use self::layout::Layout;
+use self::rule::{Lists, Rule};
 use crate::limits::MAP_BYTES_MAX;
-use crate::source::column_key;
 
 /// The maps that come with the program, by name. The first one is the default.
 pub const BUILT_IN: [(&str, &str); 7] = [
@@ -31,6 +33,9 @@ pub const BUILT_IN: [(&str, &str); 7] = [
     ("sumup", include_str!("../maps/sumup.toml")),
     ("camt.053", include_str!("../maps/camt.053.toml")),
 ];
+
+/// Further names of the map `camt.053`.
+pub const CAMT_NAMES: [&str; 6] = ["camt", "camt.052", "camt.054", "camt052", "camt053", "camt054"];
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -64,40 +69,28 @@ pub struct Map {
     #[serde(default)]
     pub(crate) time: Field,
     pub(crate) decimal: Option<Mark>,
+    /// Decides an amount that has two readings, where there is no `decimal`.
+    usual_decimal: Option<Mark>,
+    /// The column that has the currency of a column of amounts.
+    #[serde(default, deserialize_with = "field::column_pairs")]
+    currency_of: Vec<(Column, Column)>,
     #[serde(default)]
     pub(crate) dates: First,
+    /// A row is bad unless the rules name its value in each of these.
+    #[serde(default)]
+    known: Vec<Column>,
+    #[serde(default)]
+    lists: Lists,
     #[serde(default, rename = "rule")]
     pub(crate) rules: Vec<Rule>,
-}
-
-/// Says what a row is. The first rule that fits a row decides.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Rule {
-    /// Each column must have one of its values.
+    #[serde(default, rename = "layout")]
+    layouts: Vec<Layout>,
+    /// Kinds of files that the map does not read, and the columns that tell them.
     #[serde(default)]
-    when: BTreeMap<String, OneOrMany>,
-    pub sign: Option<Sign>,
-    pub is: Meaning,
-    /// What the report says of an ignored row.
-    pub reason: Option<String>,
+    unread: BTreeMap<String, Vec<String>>,
+    /// Of the layout that the file has.
     #[serde(skip)]
-    pub conditions: Vec<(Column, Vec<String>)>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Sign {
-    Positive,
-    Negative,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Meaning {
-    Payment,
-    Refund,
-    Ignored,
+    note: Option<String>,
 }
 
 impl Default for Map {
@@ -138,11 +131,17 @@ impl Map {
             _ => bail!("give either customer and merchant, or payer and payee"),
         }
         ensure!(map.reference.columns().next().is_some(), "reference needs a column: \"{{Name}}\"");
-        for rule in &mut map.rules {
-            let lower = |values: &OneOrMany| values.0.iter().map(|it| it.to_lowercase()).collect();
-            let conditions =
-                rule.when.iter().map(|(name, values)| (Column::new(name), lower(values)));
-            rule.conditions = conditions.collect();
+        let of_layouts = map.layouts.iter_mut().flat_map(|layout| &mut layout.rules);
+        for rule in map.rules.iter_mut().chain(of_layouts) {
+            rule.prepare(&map.lists).map_err(anyhow::Error::msg)?;
+            let has_column = !rule.reference.is_set() || rule.reference.columns().next().is_some();
+            ensure!(has_column, "the reference of a rule needs a column: \"{{Name}}\"");
+            ensure!(map.time.is_set() || !rule.reference.has_time(), "{{$time}} needs time");
+        }
+        ensure!(!map.fields().any(Field::has_time), "{{$time}} is for the reference of a rule");
+        for column in &map.known {
+            let is_named = map.rules.iter().any(|rule| rule.condition_on(column).is_some());
+            ensure!(is_named, "known has the column {}, but no rule has", column.name);
         }
         Ok(map)
     }
@@ -153,6 +152,21 @@ impl Map {
         self.merchant =
             Field::try_from(OneOrMany(vec![text.to_owned()])).map_err(anyhow::Error::msg)?;
         self.merchant_name = Field::default();
+        Ok(())
+    }
+
+    /// Replaces the map's decimal mark.
+    pub fn set_decimal(&mut self, mark: Mark) -> Result<()> {
+        ensure!(self.amount.is_set(), "--decimal-mark needs amounts with decimals: see --map");
+        self.decimal = Some(mark);
+        Ok(())
+    }
+
+    /// Replaces the map's order of dates, in every layout.
+    pub fn set_dates(&mut self, first: First) -> Result<()> {
+        ensure!(self.time.is_set(), "--dates needs a map with a time: see --map");
+        self.dates = first;
+        self.layouts.iter_mut().for_each(|layout| layout.dates = None);
         Ok(())
     }
 
@@ -168,8 +182,7 @@ impl Map {
         if self.amount.is_set() { &self.amount } else { &self.amount_minor }
     }
 
-    /// Each of them once.
-    pub(crate) fn required_columns(&self) -> Vec<&str> {
+    fn fields(&self) -> impl Iterator<Item = &Field> {
         let fields = [
             [&self.reference, &self.payer, &self.payee, &self.customer, &self.merchant],
             [&self.amount, &self.amount_minor, &self.currency, &self.kind, &self.refund_of],
@@ -181,20 +194,19 @@ impl Map {
                 &self.time,
             ],
         ];
-        let conditions = self.rules.iter().flat_map(|rule| &rule.conditions);
-        let columns = fields.into_iter().flatten().flat_map(Field::columns);
-        let mut names: Vec<&str> = Vec::new();
-        for column in columns.chain(conditions.map(|(column, _)| column)) {
-            if !column.is_optional && !names.contains(&&*column.name) {
-                names.push(&column.name);
-            }
-        }
-        names
+        fields.into_iter().flatten()
     }
 
-    /// Finds each column in the header.
-    pub(crate) fn bind(&mut self, header: &StringRecord) {
-        let keys: Vec<_> = header.iter().map(column_key).collect();
+    /// Every column that the map reads, some more than once.
+    fn columns(&self) -> impl Iterator<Item = &Column> {
+        let references = self.rules.iter().map(|rule| &rule.reference);
+        let conditions = self.rules.iter().flat_map(|rule| &rule.conditions);
+        let of_fields = self.fields().chain(references).flat_map(Field::columns);
+        let currencies = self.currency_of.iter().map(|(_, currency)| currency);
+        of_fields.chain(conditions.map(|condition| &condition.column)).chain(currencies)
+    }
+
+    fn columns_mut(&mut self) -> impl Iterator<Item = &mut Column> {
         let fields = [
             &mut self.reference,
             &mut self.currency,
@@ -212,31 +224,17 @@ impl Map {
             &mut self.refund_of,
             &mut self.time,
         ];
-        let conditions = self.rules.iter_mut().flat_map(|rule| &mut rule.conditions);
-        let columns = fields.into_iter().flat_map(Field::columns_mut);
-        for column in columns.chain(conditions.map(|(column, _)| column)) {
-            let key = column_key(&column.name);
-            column.index = keys.iter().position(|other| *other == key);
-        }
-    }
-}
-
-impl Rule {
-    /// Whether the cells fit, whatever the sign. A value that ends in `*` fits all that begin so.
-    pub(crate) fn fits(&self, cells: &StringRecord) -> bool {
-        self.conditions.iter().all(|(column, values)| {
-            let cell = column.cell(cells).to_lowercase();
-            values.iter().any(|value| match value.strip_suffix('*') {
-                Some(start) => cell.starts_with(start),
-                None => cell == *value,
-            })
-        })
+        let of_fields = fields.into_iter().flat_map(Field::columns_mut);
+        let of_rules = self.rules.iter_mut().flat_map(Rule::columns_mut);
+        let currencies = self.currency_of.iter_mut().map(|(_, currency)| currency);
+        of_fields.chain(of_rules).chain(currencies).chain(&mut self.known)
     }
 }
 
 /// The text of a built-in map.
 pub fn built_in(name: &str) -> Option<&'static str> {
-    let name = if matches!(name, "camt" | "camt053") { "camt.053" } else { name };
+    let is_camt = CAMT_NAMES.iter().any(|other| other.eq_ignore_ascii_case(name));
+    let name = if is_camt { "camt.053" } else { name };
     BUILT_IN.iter().find(|(own, _)| own.eq_ignore_ascii_case(name)).map(|(_, text)| *text)
 }
 
@@ -250,10 +248,16 @@ mod tests {
             assert!(Map::parse(text).is_ok(), "{name}");
         }
         let start = "reference = '{id}'\ncurrency = 'GBP'\namount = '{sum}'\n";
+        let (parties, rule) = ("customer = 'c'\nmerchant = 'm'\n", "[[rule]]\nis = 'payment'\n");
         for (rest, expected) in [
             ("customer = '{buyer}'", "give either customer and merchant"),
             ("payer = '{a}'\npayee = '{b}'", "need kind or rules"),
             ("customer = '{buyer'\nmerchant = 'm'", "never closed"),
+            (&format!("{parties}known = ['Type']"), "known has the column Type, but no rule"),
+            (&format!("{parties}lists.a = []\n{rule}when.Type = '@b'"), "no list is @b"),
+            (&format!("{parties}{rule}reference = 'x'"), "of a rule needs a column"),
+            (&format!("{parties}{rule}reference = '{{id}}{{$time}}'"), "{$time} needs time"),
+            ("customer = '{$time}'\nmerchant = 'm'", "is for the reference of a rule"),
             ("costumer = '{buyer}'", "unknown field `costumer`"),
         ] {
             let error = Map::parse(&format!("{start}{rest}")).unwrap_err().to_string();

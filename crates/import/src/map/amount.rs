@@ -38,10 +38,8 @@ pub fn minor(text: &str) -> Result<i128, String> {
 /// An amount in major units of a currency with `scale` decimals. Without `mark`, either is read.
 pub fn decimal(text: &str, mark: Option<Mark>, scale: u8) -> Result<i128, String> {
     let wrong = |why: &str| format!("amount {} {why}", shown(text));
-    let in_brackets = || text.strip_prefix('(')?.strip_suffix(')');
-    let negative = text.strip_prefix(['-', '−']).or(text.strip_suffix('-')).or_else(in_brackets);
-    let number = negative.or(text.strip_prefix('+')).unwrap_or(text);
-    let two_readings = "has two readings; say in the map: decimal = \"point\" or \"comma\"";
+    let (number, is_negative) = without_sign(text);
+    let two_readings = "has two readings; say which with --decimal-mark point or comma";
     let (mark, other) =
         match mark.or_else(|| only_mark(number)).ok_or_else(|| wrong(two_readings))? {
             Mark::Point => ('.', ','),
@@ -64,7 +62,25 @@ pub fn decimal(text: &str, mark: Option<Mark>, scale: u8) -> Result<i128, String
     if fraction.len() > scale {
         return Err(wrong(&format!("has more than the {scale} decimals of its currency")));
     }
-    signed(text, &format!("{}{fraction:0<scale$}", groups.concat()), negative.is_some())
+    signed(text, &format!("{}{fraction:0<scale$}", groups.concat()), is_negative)
+}
+
+/// The mark of an amount that has two readings, such as `1.250`, in the export of a provider that
+/// mostly writes `usual`. The currency must agree: three digits are decimals only if it has as many.
+pub fn usual_mark(text: &str, usual: Mark, scale: u8) -> Option<Mark> {
+    let are_decimals = text.contains(if usual == Mark::Point { '.' } else { ',' });
+    (has_two_readings(text) && are_decimals == (scale >= 3)).then_some(usual)
+}
+
+pub fn has_two_readings(text: &str) -> bool {
+    only_mark(without_sign(text).0).is_none()
+}
+
+/// The number, and whether it is negative.
+fn without_sign(text: &str) -> (&str, bool) {
+    let in_brackets = || text.strip_prefix('(')?.strip_suffix(')');
+    let negative = text.strip_prefix(['-', '−']).or(text.strip_suffix('-')).or_else(in_brackets);
+    (negative.or(text.strip_prefix('+')).unwrap_or(text), negative.is_some())
 }
 
 /// The decimal mark, if the number has one reading.

@@ -6,10 +6,15 @@ use csv::StringRecord;
 
 use super::{FileError, shown, trimmed};
 use crate::limits::COLUMNS_MAX;
-use crate::map::Map;
+use crate::map::layout::Header;
+use crate::map::{self, Map};
 
 /// A line with fewer filled cells is never taken for a payment.
 const ROW_CELLS_MIN: usize = 3;
+/// Of a file without the header, so many lines are compared with the headers of other exports.
+const LINES_COMPARED_MAX: usize = 32;
+/// The built-in maps whose header tells what the amounts mean.
+const PROVIDERS: [&str; 4] = ["stripe", "paypal", "adyen", "sumup"];
 
 /// What is compared of a column's name: neither letter case nor the kind of gap between words.
 pub fn column_key(name: &str) -> String {
@@ -19,19 +24,26 @@ pub fn column_key(name: &str) -> String {
 
 pub struct Search<'a> {
     map: &'a Map,
-    /// The line that lacks the fewest columns, and these.
+    first_line: Option<u32>,
+    /// Of the lines that have a column of the map: the one that lacks the fewest, and these.
     nearest: Option<(u32, Vec<&'a str>)>,
+    /// The first lines that have several cells.
+    wide: Vec<Header>,
 }
 
 impl<'a> Search<'a> {
     pub const fn new(map: &'a Map) -> Self {
-        Self { map, nearest: None }
+        Self { map, first_line: None, nearest: None, wide: Vec::new() }
     }
 
     pub fn is_header(&mut self, line: u32, cells: &StringRecord) -> bool {
-        let keys: Vec<_> = cells.iter().map(column_key).collect();
-        let mut missing = self.map.required_columns();
-        missing.retain(|column| !keys.contains(&column_key(column)));
+        self.first_line.get_or_insert(line);
+        let header = Header::of(cells);
+        let missing = self.map.missing_columns(&header);
+        if cells.len() >= ROW_CELLS_MIN && self.wide.len() < LINES_COMPARED_MAX {
+            self.wide.push(header);
+        }
+        let Some(missing) = missing else { return false };
         let is_header = missing.is_empty();
         if self.nearest.as_ref().is_none_or(|(_, known)| missing.len() < known.len()) {
             self.nearest = Some((line, missing));
@@ -41,15 +53,41 @@ impl<'a> Search<'a> {
 
     /// Why no line was the header.
     pub fn failure(self) -> FileError {
-        let Some((line, missing)) = self.nearest else { return FileError::Empty };
-        let what = match &missing[..] {
-            [one] => format!("column {one} is missing"),
-            all if all.len() == self.map.required_columns().len() => {
-                format!("there is no header with the columns {}", all.join(", "))
+        let Some(first_line) = self.first_line else { return FileError::Empty };
+        let way_out = self.other_export();
+        let way_out =
+            way_out.as_deref().unwrap_or("correct the header, or name the columns with --map");
+        let (line, what) = match self.nearest {
+            None => {
+                let all = self.map.required_columns().join(", ");
+                (first_line, format!("there is no header with the columns {all}"))
             }
-            several => format!("the columns {} are missing", several.join(", ")),
+            Some((line, missing)) => match &missing[..] {
+                [one] => (line, format!("column {one} is missing")),
+                several => (line, format!("the columns {} are missing", several.join(", "))),
+            },
         };
-        FileError::at(line, format!("{what}; correct the header, or name the columns with --map"))
+        FileError::at(line, format!("{what}; {way_out}"))
+    }
+
+    /// Says what the file is, if a provider's map or this one knows its header.
+    fn other_export(&self) -> Option<String> {
+        let built_in = |name| Some((name, Map::parse(map::built_in(name)?).ok()?));
+        let providers: Vec<_> = PROVIDERS.into_iter().filter_map(built_in).collect();
+        self.wide.iter().find_map(|header| {
+            let reads = |map: &Map| map.missing_columns(header).is_some_and(|it| it.is_empty());
+            if let Some((name, _)) = providers.iter().find(|(_, map)| reads(map)) {
+                return Some(format!("this is an export that --map {name} reads"));
+            }
+            let providers = providers.iter().map(|(name, map)| (*name, map));
+            let mut maps = providers.chain([("NAME", self.map)]);
+            let (name, kind) =
+                maps.find_map(|(name, map)| Some((name, map.unread_kind(header)?)))?;
+            Some(format!(
+                "this is {kind}, which is not read: export another report, or start a map of \
+                 your own with `import --print-map {name}`"
+            ))
+        })
     }
 }
 
