@@ -22,6 +22,10 @@ use crate::shape::{KnownShape, Pinned};
 
 /// How long `connect` waits for the list of assets.
 const ASSETS_WAIT: Duration = Duration::from_secs(1);
+/// Where several chains can answer, how long one may take before others are asked too.
+pub(crate) const NEXT_CHAIN_AFTER: Duration = Duration::from_millis(200);
+/// How long a call that can do without the HF chain waits for it.
+const HF_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A client of one cluster, for one institution. Clones share the connections and can be used at
 /// the same time.
@@ -122,6 +126,11 @@ impl Client {
     #[must_use]
     pub const fn deadline(&self) -> Duration {
         self.deadline
+    }
+
+    /// How long a call that can do without the HF chain waits for it. It leaves time to go on.
+    pub(crate) fn hf_wait(&self) -> Duration {
+        HF_WAIT_MAX.min(self.deadline / 3)
     }
 
     /// The genesis of the cluster. The client verifies all proofs against it.

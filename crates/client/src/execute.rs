@@ -62,18 +62,17 @@ impl Client {
             .await
             .map_err(|_| unknown("the chain did not tell its first outcome in time".to_owned()))?
             .map_err(|error| unknown(error.to_string()))?;
-        let outcome = first.map_err(|error| PayError::NotAccepted {
-            id,
-            reason: error.to_string(),
-            outcome: None,
-        })?;
+        let outcome = first.map_err(|error| PayError::not_submitted(id, error.to_string()))?;
         if outcome.receipt.code.is_hold_or_void() {
             return Ok(Done { id, outcome });
         }
         let outcome = self.final_or_pending(id, outcome, deadline).await;
         let total = instruction.legs().fold(0, |sum, leg| leg.amount.get().saturating_add(sum));
         let whole = Payment { id, amount: Amount::new(total), ..*instruction.payment() };
-        self.conclude(&whole, outcome).map(|Paid { id, outcome }| Done { id, outcome })
+        match self.conclude(&whole, outcome) {
+            Ok(Paid { id, outcome }) => Ok(Done { id, outcome }),
+            Err(error) => Err(self.naming_first_use(instruction, error, deadline).await),
+        }
     }
 
     /// Submits many instructions, as [`Client::pay`] does with payments. **`Ok` can be a refusal.**

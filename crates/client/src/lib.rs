@@ -52,6 +52,7 @@
 //! | [`Client::pay_one`] | makes one payment; `Ok` means paid |
 //! | [`Client::execute`], [`Client::execute_all`] | keys, refunds, holds and splits: see below |
 //! | [`Client::refundable`], [`Client::find_hold`], [`Client::holds`], [`Client::kept_key`] | reads their state |
+//! | [`Client::hold_after`], [`Client::released`], [`Client::other_legs`] | what a hold has left, what a void released, what a refund leaves out |
 //! | [`Client::rules`], [`Client::upgrade_rules`], [`Client::change_limits`] | the rules of the chains |
 //! | [`Client::apply`] | opens or changes one account, or changes the registry; `Ok` means done |
 //! | [`Client::pay`], [`Client::operate`] | executes many; one receipt each, order per payer kept |
@@ -67,6 +68,7 @@
 //! | [`Client::events`], [`Client::event_cursor`] | what became of payments, oldest first: nothing lost, nothing twice |
 //! | [`Client::merchant`], [`Client::merchants`] | one merchant on all chains; your merchants |
 //! | [`Client::merchant_profile`], [`Client::merchant_profiles`] | merchants of all institutions |
+//! | [`Client::payable_merchant`] | a merchant to pay, also while the HF chain is down |
 //! | [`Client::wait_until_settled`] | waits until what is committed now has reached the HF chain |
 //! | [`Client::wait_until_announced`] | waits until all user chains know the merchants opened now |
 //! | [`Client::books`] | checks over all chains that no money is lost or made |
@@ -179,6 +181,7 @@ mod lookup;
 pub mod operations;
 pub mod order;
 pub mod paid;
+mod reasons;
 pub mod refunds;
 pub mod submit;
 pub mod undecided;
@@ -194,6 +197,7 @@ pub mod holds;
 pub mod money;
 pub mod named_router;
 pub mod names;
+mod payable;
 pub mod payment_list;
 pub mod payments;
 pub mod proofs;
@@ -202,6 +206,7 @@ pub mod rules;
 pub mod settled;
 pub mod totals;
 pub mod validators;
+mod voids;
 #[doc(inline)]
 pub use tributary_decisions::sdk::verdict;
 
@@ -230,13 +235,14 @@ pub use execute::Done;
 pub use holds::HoldReport;
 pub use id::{new_payment_id, new_payment_ids, wall_clock};
 pub use instruction::{EmptyKey, Instruction, KEY_KEPT_MIN, Key};
-pub use lookup::LookupError;
+pub use lookup::{LookupError, OtherPayer};
 pub use money::{AmountText, AmountTextError, Money};
 pub use named_router::{NamedRouter, NamedRouterError};
 pub use names::NewUser;
 pub use operations::{operation, status_change};
 pub use order::{Order, reference_of};
 pub use paid::{Paid, PayError};
+pub use payable::PayableMerchant;
 pub use payment_list::{InvalidCursor, PaymentCursor, PaymentPage};
 pub use proofs::{verify_balance, verify_outcome};
 pub use refunds::Refundable;

@@ -70,7 +70,7 @@ impl Client {
         self.resolve(AccountClass::User, name).await?.ok_or(ResolveError::Unknown(*name))
     }
 
-    /// The merchant of this name at the client's institution.
+    /// The merchant of this name at the client's institution. It needs no HF chain.
     ///
     /// # Errors
     /// [`ResolveError::Unknown`] if there is none.
@@ -148,7 +148,7 @@ impl Client {
 
     async fn existing(&self, account: AccountId) -> Result<Option<AccountId>, AskError> {
         Ok(match account.class() {
-            AccountClass::Hf => self.merchant_profile(account).await?.map(|_| account),
+            AccountClass::Hf => self.payable_merchant(account).await?.map(|_| account),
             _ => self.placed_account(account).await?.map(|found| found.value.account),
         })
     }

@@ -14,7 +14,7 @@ use tributary_wire::router::Outcome;
 use crate::client::Client;
 use crate::error::OperationError;
 use crate::id::new_payment_id;
-use crate::paid::reason;
+use crate::reasons::reason;
 use crate::undecided::{ItemError, ItemResult};
 
 /// An operation with a new id.

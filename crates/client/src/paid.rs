@@ -6,11 +6,10 @@ use thiserror::Error;
 use tokio::time::{Instant, sleep, timeout_at};
 use tributary_ledger::is_remembered;
 use tributary_types::payment::Payment;
-use tributary_types::{Detail, OutcomeCode, PaymentId, Receipt};
+use tributary_types::{OutcomeCode, PaymentId, Receipt};
 use tributary_wire::router::Outcome;
 
 use crate::client::Client;
-use crate::clock::ClockOffset;
 use crate::draft::PaymentDraft;
 use crate::error::AskError;
 use crate::undecided::{ItemError, ItemResult};
@@ -82,7 +81,16 @@ pub enum PayError {
         reason: String,
         /// The chain's answer, if the request reached one.
         outcome: Option<Outcome>,
+        /// For `key_reused`: the payment that used the key first, if the chain has told it.
+        first: Option<PaymentId>,
     },
+}
+
+impl PayError {
+    /// For a request that reached no chain.
+    pub(crate) const fn not_submitted(id: PaymentId, reason: String) -> Self {
+        Self::NotAccepted { id, reason, outcome: None, first: None }
+    }
 }
 
 impl Client {
@@ -122,10 +130,10 @@ impl Client {
                     return Err(unknown(format!("its status cannot be read, after: {reason}")));
                 };
                 let earlier = report.verdict.outcome().map(replay);
-                earlier.ok_or(PayError::NotAccepted { id, reason, outcome: None })?
+                earlier.ok_or(PayError::not_submitted(id, reason))?
             }
             Err(error @ ItemError::Malformed { .. }) => {
-                return Err(PayError::NotAccepted { id, reason: error.to_string(), outcome: None });
+                return Err(PayError::not_submitted(id, error.to_string()));
             }
         };
         if may_hide_earlier_outcome(outcome.receipt.code) {
@@ -189,35 +197,12 @@ impl Client {
         if code.is_pending() {
             return Err(PayError::Pending { id, outcome });
         }
-        let reason = match outcome.receipt.detail() {
-            Detail::Available(available) => {
-                let available = self.money(available, payment.asset);
-                let needed = self.money(payment.amount, payment.asset);
-                format!("the payer has {available} and needs {needed}")
-            }
-            Detail::Remaining(rest) => {
-                format!("{}: {} is left", code.reason(), self.money(rest, payment.asset))
-            }
-            Detail::Refunded(sum) => {
-                format!("{} of the payment is refunded so far", self.money(sum, payment.asset))
-            }
-            _ => reason(id, &outcome.receipt),
-        };
+        let reason = self.refusal_reason(payment, &outcome.receipt);
         Err(if is_remembered(code) || code == OutcomeCode::Expired {
             PayError::Refused { id, code, reason, outcome }
         } else {
-            PayError::NotAccepted { id, reason, outcome: Some(outcome) }
+            PayError::NotAccepted { id, reason, outcome: Some(outcome), first: None }
         })
-    }
-}
-
-/// Why a payment or operation was refused, in words.
-pub(crate) fn reason(id: PaymentId, receipt: &Receipt) -> String {
-    match receipt.detail() {
-        Detail::BlockTime(time) => {
-            format!("its time is {} the chain's clock", ClockOffset::between(id.time(), time))
-        }
-        _ => receipt.code.reason().to_owned(),
     }
 }
 

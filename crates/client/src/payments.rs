@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
+use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, PaymentId};
+use tributary_types::{AccountClass, AccountId, ChainId, PaymentId};
 
-use crate::chain_outcome::withheld;
+use crate::chain_outcome::{ChainOutcome, withheld};
 use crate::client::Client;
 use crate::error::{AskError, FinalError};
 use crate::verdict::{LocatedOutcome, PaymentReport, judge};
@@ -15,6 +16,22 @@ use crate::verdict::{LocatedOutcome, PaymentReport, judge};
 const FINAL_POLL_INTERVAL_MS: u64 = 20;
 /// Payments that one call polls at the same time.
 const POLLS_MAX: usize = 64;
+
+/// Whether the status of an id waits for the HF chain.
+#[derive(Clone, Copy)]
+enum HfChain {
+    Needed,
+    /// The id alone is asked for, so a user chain that has committed it gives the answer.
+    NeededUnlessCommitted,
+    /// It can only have other payments under the id.
+    Optional,
+}
+
+impl HfChain {
+    fn for_payments_of(account: AccountId) -> Self {
+        if account.class() == AccountClass::User { Self::Optional } else { Self::Needed }
+    }
+}
 
 impl Client {
     /// The status of a payment or operation by its id: committed, refused, pending, never
@@ -24,10 +41,23 @@ impl Client {
     /// chain. If you have the payment itself, ask [`Client::payment_status`].
     ///
     /// # Errors
-    /// [`AskError`] if any chain does not answer: the status needs all of them.
+    /// [`AskError`] if a chain does not answer. The HF chain need not if a user chain has committed
+    /// the id.
     /// [`AskError::Denied`] if the id is known only from payments between other parties.
     pub async fn payment(&self, id: PaymentId) -> Result<PaymentReport, AskError> {
-        self.judge(id, None).await
+        self.judge(id, None, HfChain::NeededUnlessCommitted).await
+    }
+
+    /// As [`Client::payment`], for an id that `payer` has used. A user's needs no HF chain.
+    ///
+    /// # Errors
+    /// As [`Client::payment`].
+    pub async fn payment_of(
+        &self,
+        id: PaymentId,
+        payer: AccountId,
+    ) -> Result<PaymentReport, AskError> {
+        self.judge(id, None, HfChain::for_payments_of(payer)).await
     }
 
     /// The status of exactly this payment, whatever else was submitted under its id. For the
@@ -40,9 +70,10 @@ impl Client {
     /// [`Verdict::NeverExecuted`]: crate::Verdict::NeverExecuted
     ///
     /// # Errors
-    /// [`AskError`] if any chain does not answer: the status needs all of them.
+    /// [`AskError`] if a chain does not answer. The HF chain need not for a payment from or to a user.
     pub async fn payment_status(&self, payment: &Payment) -> Result<PaymentReport, AskError> {
-        self.judge(payment.id, Some(payment)).await
+        let routing = routing_account(payment.debit, payment.credit);
+        self.judge(payment.id, Some(payment), HfChain::for_payments_of(routing)).await
     }
 
     /// The old name of [`Client::payment_status`].
@@ -58,15 +89,10 @@ impl Client {
         &self,
         id: PaymentId,
         wanted: Option<&Payment>,
+        hf_chain: HfChain,
     ) -> Result<PaymentReport, AskError> {
         self.following(|client| async move {
-            let mut reads = JoinSet::new();
-            for chain in client.chain_ids() {
-                let client = client.clone();
-                reads.spawn(async move { client.payment_on(chain, id).await });
-            }
-            let answers: Result<Vec<_>, AskError> = reads.join_all().await.into_iter().collect();
-            let answers = answers?;
+            let answers = client.outcomes_on_all_chains(id, hf_chain).await?;
             // A withheld outcome is never that of a payment which this client may read.
             let is_own = wanted.is_some_and(|it| {
                 client.access().covers(it.debit) || client.access().covers(it.credit)
@@ -83,6 +109,38 @@ impl Client {
             Ok(report)
         })
         .await
+    }
+
+    /// Leaves out an HF chain that is late and not needed.
+    async fn outcomes_on_all_chains(
+        &self,
+        id: PaymentId,
+        hf_chain: HfChain,
+    ) -> Result<Vec<ChainOutcome>, AskError> {
+        let (mut of_users, mut of_hf) = (JoinSet::new(), JoinSet::new());
+        for chain in self.chain_ids() {
+            let reads = if chain == self.genesis().hf_chain() { &mut of_hf } else { &mut of_users };
+            let client = self.clone();
+            reads.spawn(async move { client.payment_on(chain, id).await });
+        }
+        let answers: Result<Vec<_>, AskError> = of_users.join_all().await.into_iter().collect();
+        let mut answers = answers?;
+        let mut found = answers.iter().filter_map(|it| it.answer.found.as_ref());
+        let is_needed = match hf_chain {
+            HfChain::Needed => true,
+            HfChain::NeededUnlessCommitted => !found.any(|it| it.receipt.code.is_committed()),
+            HfChain::Optional => false,
+        };
+        let of_hf = match is_needed {
+            true => of_hf.join_all().await,
+            false => timeout(self.hf_wait(), of_hf.join_all()).await.unwrap_or_default(),
+        };
+        for answer in of_hf {
+            if is_needed || !matches!(answer, Err(AskError::Unreachable { .. })) {
+                answers.push(answer?);
+            }
+        }
+        Ok(answers)
     }
 
     /// Waits until payments that are `awaiting_funds` or `in_transit` are final. Returns their

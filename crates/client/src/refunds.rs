@@ -1,8 +1,8 @@
 //! Refunds that name their payment. The chain makes sure that they never exceed it.
 
-use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
+use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms, SPLIT_LEGS_MAX};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, OutcomeCode, PaymentId, PaymentKind};
+use tributary_types::{AccountId, Amount, ChainId, Link, OutcomeCode, PaymentId, PaymentKind};
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::client::Client;
@@ -18,6 +18,9 @@ pub struct Refundable {
     pub payment: Payment,
     /// The sum of its committed and waiting refunds when it was read.
     pub refunded: Amount,
+    /// If it is a leg: the id of its split, which is also the id of the first leg.
+    pub leg_of: Option<PaymentId>,
+    chain: ChainId,
     proved: ProvedPayment,
 }
 
@@ -51,11 +54,36 @@ impl Client {
         id: PaymentId,
         customer: Option<AccountId>,
     ) -> Result<Refundable, LookupError> {
-        let (chain, payment, _) = self.look_up(id, customer, OutcomeCode::Committed).await?;
+        let (chain, payment, receipt) = self.look_up(id, customer, OutcomeCode::Committed).await?;
         let proved = self.prove_on(chain, id).await?.and_then(|proof| proof.into_payment());
         let proved = proved.ok_or(AskError::OtherAnswer { asked: "the proof of a payment" })?;
         let refunded = self.refunded(payment.debit, id).await?;
-        Ok(Refundable { payment, refunded, proved })
+        let leg_of = match receipt.link() {
+            Some(Link::LegOf(split)) => Some(split),
+            _ => None,
+        };
+        Ok(Refundable { payment, refunded, leg_of, chain, proved })
+    }
+
+    /// The other legs of a payment's split, as far as the certificate may read them. A refund gives
+    /// back one leg, and none of these. Nothing is read for a payment that is no leg.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn other_legs(&self, of: &Refundable) -> Result<Vec<Payment>, AskError> {
+        let Some(split) = of.leg_of else { return Ok(Vec::new()) };
+        let ids = (0..).take(SPLIT_LEGS_MAX).map(|number| split.leg(number));
+        let mut legs = Vec::new();
+        for id in ids.filter(|id| *id != of.payment.id) {
+            let outcome = self.read_outcome(of.chain, Query::Outcome(id)).await?;
+            let found = outcome.answer.found;
+            match found.filter(|it| it.receipt.link() == Some(Link::LegOf(split))) {
+                Some(leg) => legs.extend(leg.payment),
+                None if outcome.is_withheld => {}
+                None => break,
+            }
+        }
+        Ok(legs)
     }
 
     /// The sum of a payment's committed and waiting refunds. `payer` is its debit account. After

@@ -3,7 +3,6 @@
 //! An asset never changes or disappears, so the client keeps those that it has seen.
 
 use std::sync::OnceLock;
-use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::sleep;
@@ -12,11 +11,8 @@ use tributary_ledger::limits::{ASSETS_MAX, INSTITUTIONS_MAX};
 use tributary_types::{AssetCode, AssetId, ChainId};
 use tributary_wire::query::{AnswerValue, PAGE_ENTRIES_MAX, Query};
 
-use crate::client::Client;
+use crate::client::{Client, NEXT_CHAIN_AFTER};
 use crate::error::AskError;
-
-/// How long a chain may take to list the assets before the next chain is asked too.
-const NEXT_CHAIN_AFTER: Duration = Duration::from_millis(200);
 
 /// A list that only grows, so that its entries can be borrowed while others are added.
 pub(crate) struct KnownAssets(Box<[OnceLock<AssetEntry>]>);

@@ -122,16 +122,36 @@ impl Client {
             let Some(used) = outdated.filter(|_| Instant::now() < deadline) else { return result };
             let has_newer = || self.known_shape().height() > used.shape.height();
             if !has_newer() {
-                match Box::pin(self.prove_shape()).await {
+                match Box::pin(self.learn_newer_shape(&used.shape)).await {
                     // The router is too old. The first error says why that matters.
                     Err(AskError::Refused(_)) => return result,
-                    fetched => drop(fetched?),
+                    learnt => learnt?,
                 }
             }
             // The first group leaves before the table changes.
             self.latest_shape().send_modify(|known| Arc::make_mut(known).has_moves = true);
             backoff.wait(0, deadline).await;
         }
+    }
+
+    /// Fetches the proved shape. A new client need not wait for the HF chain: the route table that
+    /// the router proved names every chain that has slots. If that leaves one out, the chains refuse
+    /// the next attempt too.
+    async fn learn_newer_shape(&self, outdated: &KnownShape) -> Result<(), AskError> {
+        if outdated.has_moves {
+            return self.prove_shape().await.map(drop);
+        }
+        match self.with_deadline(self.hf_wait()).prove_shape().await {
+            Err(AskError::Unreachable { .. }) => {}
+            fetched => return fetched.map(drop),
+        }
+        self.latest_shape().send_modify(|known| {
+            let KnownShape { chains, routes, .. } = Arc::make_mut(known);
+            chains.extend(routes.user_chains());
+            chains.sort_unstable();
+            chains.dedup();
+        });
+        Ok(())
     }
 
     /// For calls that concern every chain, also one that has no slots yet.
@@ -151,7 +171,9 @@ impl Client {
         let known = self.known_shape();
         match self.genesis().chain(chain) {
             Some(_) => Ok(None),
-            None if known.chains.contains(&chain) => Ok(known.proof.clone()),
+            None if known.proof.is_some() && known.chains.contains(&chain) => {
+                Ok(known.proof.clone())
+            }
             None => self.prove_shape().await,
         }
     }

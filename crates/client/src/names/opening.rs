@@ -10,7 +10,7 @@ use tributary_chain::{Action, Operation};
 use tributary_transport::Backoff;
 use tributary_types::{AccountId, AccountName, AssetId, OutcomeCode, PublicKey};
 
-use crate::paid::reason;
+use crate::reasons::reason;
 use crate::{Client, ItemError, ItemResult, OperationError, operation};
 
 /// A user account for [`Client::open_users`].
