@@ -124,10 +124,7 @@ async fn resolve(
 
 /// An account that a path names and that does not exist is not found.
 pub fn in_path(problem: Problem) -> Problem {
-    match problem.0.kind.code {
-        "unknown_account" => no_such_account(),
-        _ => problem,
-    }
+    if problem.is(Code::UnknownAccount) { no_such_account() } else { problem }
 }
 
 pub fn no_such_account() -> Problem {

@@ -1,16 +1,20 @@
 //! An event as the API shows it, and the wait for new ones. Pages, streams and webhooks share both.
 
+use std::collections::{BTreeMap, HashMap};
+
 use serde::Serialize;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
-use tributary_client::{AskError, ChainId, Client, EventCursor, EventFilter, HistoryEntry};
+use tributary_client::{
+    AskError, ChainId, Client, EventCursor, EventFilter, HistoryEntry, PaymentId, Position,
+};
 use tributary_reports::times::iso;
 use tributary_reports::word;
 use utoipa::ToSchema;
 
 use crate::accounts::currency;
 use crate::limits::{EVENT_INTERVAL, WAIT_MIN};
-use crate::payment::Payment;
+use crate::payment::{Payment, may_be_void};
 
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub struct Event {
@@ -47,11 +51,13 @@ pub async fn page(
 ) -> Result<Page, AskError> {
     let page = Box::pin(client.events(filter, after, count)).await?;
     let (mut events, mut cursor) = (Vec::with_capacity(page.entries.len()), after.clone());
+    let holds = Box::pin(voided_holds(client, &page.entries)).await?;
     for (chain, entry) in &page.entries {
         cursor.pass(*chain, entry);
         let HistoryEntry { position, time, payment, receipt } = entry;
-        let data =
+        let mut data =
             Payment::recorded(payment, currency(client, payment.asset).await?, receipt, *time);
+        data.void_of = holds.get(&(*chain, *position)).copied();
         events.push(Event {
             id: format!("evt_{chain}_{}_{}", position.height(), position.index()),
             r#type: format!("payment.{}", word(data.status)),
@@ -62,6 +68,25 @@ pub async fn page(
         });
     }
     Ok(Page { events, next: page.next, has_more: page.has_more })
+}
+
+/// The hold of each void among the events. It takes one read for each chain that has a void.
+async fn voided_holds(
+    client: &Client,
+    events: &[(ChainId, HistoryEntry)],
+) -> Result<HashMap<(ChainId, Position), PaymentId>, AskError> {
+    let mut voids = BTreeMap::<_, Vec<_>>::new();
+    for (chain, event) in events.iter().filter(|(_, it)| may_be_void(it.receipt.code)) {
+        voids.entry(*chain).or_default().push(event.position);
+    }
+    let mut holds = HashMap::new();
+    for (chain, positions) in voids {
+        let found = client.voided_holds(chain, &positions).await?;
+        holds.extend(
+            positions.into_iter().zip(found).filter_map(|(at, it)| Some(((chain, at), it?))),
+        );
+    }
+    Ok(holds)
 }
 
 impl Newest {

@@ -10,16 +10,20 @@ use axum::body::{Bytes, HttpBody};
 use axum::extract::{FromRequest, FromRequestParts, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
-use serde::de::{DeserializeOwned, Visitor};
+use serde::de::{DeserializeOwned, IgnoredAny, Visitor};
 use serde::{Deserialize, Deserializer};
 
 use crate::caller::too_large;
 use crate::catalogue::Code;
 use crate::limits::{BODY_BYTES_MAX, READ_TIME_MAX, TEXT_CHARACTERS_MAX};
 use crate::problem::Problem;
+use crate::wording;
 
 /// A body that was declared as JSON.
 pub struct JsonBody(Vec<u8>);
+
+/// As [`JsonBody`], for a request whose fields are all optional. No body counts as `{}`.
+pub struct OptionalBody(pub JsonBody);
 
 pub struct Query<T>(pub T);
 
@@ -46,15 +50,39 @@ impl<S: Sync> FromRequest<S> for JsonBody {
     }
 }
 
+impl<S: Sync> FromRequest<S> for OptionalBody {
+    type Rejection = Problem;
+
+    async fn from_request(request: Request, _: &S) -> Result<Self, Problem> {
+        let declared = check_media_type(request.headers());
+        let body = JsonBody::read_any(request).await?;
+        if body.0.trim_ascii().is_empty() {
+            return Ok(Self(JsonBody(b"{}".into())));
+        }
+        declared.map(|()| Self(body))
+    }
+}
+
+fn check_media_type(headers: &HeaderMap) -> Result<(), Problem> {
+    let declared = headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
+    let media_type = declared.and_then(|it| it.split(';').next()).unwrap_or_default();
+    if !media_type.trim().eq_ignore_ascii_case("application/json") {
+        return Err(Code::NotJson.because("send the header `Content-Type: application/json`"));
+    }
+    Ok(())
+}
+
 impl JsonBody {
     pub async fn read(
         request: Request<impl HttpBody<Data = Bytes> + Unpin>,
     ) -> Result<Self, Problem> {
-        let declared = request.headers().get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
-        let media_type = declared.and_then(|it| it.split(';').next()).unwrap_or_default();
-        if !media_type.trim().eq_ignore_ascii_case("application/json") {
-            return Err(Code::NotJson.because("send the header `Content-Type: application/json`"));
-        }
+        check_media_type(request.headers())?;
+        Self::read_any(request).await
+    }
+
+    async fn read_any(
+        request: Request<impl HttpBody<Data = Bytes> + Unpin>,
+    ) -> Result<Self, Problem> {
         let mut body = request.into_body();
         // The caller has taken room for this many bytes.
         let declared = body.size_hint().lower().try_into().unwrap_or(0);
@@ -100,13 +128,20 @@ impl JsonBody {
         parsed.map_err(|error| {
             let mut again = serde_json::Deserializer::from_slice(&self.0);
             let tracked = serde_path_to_error::deserialize::<_, T>(&mut again).err();
-            invalid(&error, tracked.as_ref().map(serde_path_to_error::Error::path))
+            let mut message = error.to_string();
+            // For a choice of texts, the parser reports a value of any other type as a missing one.
+            if let Some(place) = message.strip_prefix("expected value")
+                && serde_json::from_slice::<IgnoredAny>(&self.0).is_ok()
+            {
+                message = format!("expected a string{place}");
+            }
+            invalid(&message, tracked.as_ref().map(serde_path_to_error::Error::path))
         })
     }
 }
 
 fn invalid(error: &dyn fmt::Display, path: Option<&serde_path_to_error::Path>) -> Problem {
-    let problem = Code::InvalidRequest.because(error.to_string());
+    let problem = Code::InvalidRequest.because(wording::plain(&error.to_string()));
     match path.filter(|path| path.iter().next().is_some()) {
         Some(path) => problem.at(path),
         None => problem,

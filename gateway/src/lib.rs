@@ -26,9 +26,11 @@ mod caller;
 mod idempotency;
 mod input;
 mod room;
+mod wording;
 
 mod accounts;
 mod join;
+mod parties;
 mod routes;
 mod submit;
 

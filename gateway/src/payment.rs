@@ -1,11 +1,16 @@
 //! A payment as the API shows it.
 
 use serde::{Deserialize, Serialize};
+use tributary_client::totals::MovementKind;
 use tributary_client::{
-    AccountId, Amount, AssetCode, Link, OutcomeCode, PaymentId, PaymentKind, Receipt, TimeMs,
+    AccountId, Amount, AssetCode, Detail, HoldReport, Link, OutcomeCode, PaymentId, PaymentKind,
+    Receipt, TimeMs,
 };
+use tributary_reports::movement_word;
 use tributary_reports::times::iso;
 use utoipa::ToSchema;
+
+use crate::parties::AccountType;
 
 /// Only `committed` means that the money has moved. Only `pending` can still change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -37,14 +42,19 @@ pub struct Payment {
     pub status: Status,
     /// The ledger's outcome. For `pending` and `refused` it is the reason.
     pub code: &'static str,
-    /// `payment`, `refund`, `payout`, `transfer`, `issue` or `redeem`.
+    /// As its sender declared it: `payment`, `refund`, `payout`, `transfer`, `issue` or `redeem`.
     #[schema(value_type = String)]
     pub kind: PaymentKind,
+    /// As pages and statements call it: `payment`, `refund`, `payout`, `transfer`, `deposit` or
+    /// `withdrawal`. Money from a merchant to a customer is a payout unless it names a payment.
+    pub movement: &'static str,
     #[schema(value_type = String)]
     pub payer: AccountId,
+    pub payer_type: AccountType,
     #[schema(value_type = String)]
     pub payee: AccountId,
-    /// In minor units.
+    pub payee_type: AccountType,
+    /// In minor units. A void has the full amount of its hold: see `released`.
     #[schema(value_type = String, example = "250")]
     pub amount: Amount,
     #[schema(value_type = String, example = "GBP")]
@@ -67,9 +77,42 @@ pub struct Payment {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub leg_of: Option<PaymentId>,
+    /// For a void: its hold.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub void_of: Option<PaymentId>,
+    /// For `voided`: what the hold had left, and the payer can spend again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    pub released: Option<Amount>,
+    /// For `held`: whether something can still be captured now. Not in events.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub is_open: Option<bool>,
+    /// For `held`: what can still be captured now. Not in events.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    pub remaining: Option<Amount>,
+    /// For `held`: when the hold ends at the latest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime)]
+    pub until: Option<String>,
+    /// In the reply to a refund of one leg of a split: the legs that it does not give back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_legs: Option<Vec<OtherLeg>>,
     /// For `pending`: tells what becomes of it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
+}
+
+/// A payment of the same split. Each is refunded by its own id.
+#[derive(Debug, Clone, Serialize, ToSchema)]
+pub struct OtherLeg {
+    #[schema(value_type = String, format = "uuid")]
+    pub id: PaymentId,
+    #[schema(value_type = String)]
+    pub payee: AccountId,
+    #[schema(value_type = String, pattern = "^[0-9]+$")]
+    pub amount: Amount,
 }
 
 impl Payment {
@@ -84,8 +127,11 @@ impl Payment {
             status: code.into(),
             code: code.as_str(),
             kind: payment.kind,
+            movement: movement_word(MovementKind::of(payment, code, link)),
             payer: payment.debit,
+            payer_type: AccountType::of(payment.debit),
             payee: payment.credit,
+            payee_type: AccountType::of(payment.credit),
             amount: payment.amount,
             currency,
             reference: payment.reference.to_string(),
@@ -94,6 +140,12 @@ impl Payment {
             refund_of: None,
             capture_of: None,
             leg_of: None,
+            void_of: None,
+            released: None,
+            is_open: None,
+            remaining: None,
+            until: None,
+            other_legs: None,
             url: code.is_pending().then(|| url_of(payment.id, payment.debit)),
         };
         match link {
@@ -112,8 +164,25 @@ impl Payment {
         receipt: &Receipt,
         time: TimeMs,
     ) -> Self {
-        Self { time: Some(iso(time)), ..Self::new(payment, currency, receipt.code, receipt.link()) }
+        let mut shown = Self::new(payment, currency, receipt.code, receipt.link());
+        match (shown.status, receipt.detail()) {
+            (Status::Voided, Detail::Remaining(released)) => shown.released = Some(released),
+            (Status::Held, Detail::HeldUntil(until)) => shown.until = Some(iso(until)),
+            _ => {}
+        }
+        Self { time: Some(iso(time)), ..shown }
     }
+
+    /// A hold stays `held` for ever. This adds what has become of it.
+    pub fn with_hold(self, hold: &HoldReport) -> Self {
+        let (is_open, remaining) = (Some(hold.is_open()), Some(hold.remaining));
+        Self { is_open, remaining, until: Some(iso(hold.until)), ..self }
+    }
+}
+
+/// Whether an outcome can be that of a void. Only a further read tells its hold.
+pub const fn may_be_void(code: OutcomeCode) -> bool {
+    matches!(code, OutcomeCode::Voided | OutcomeCode::HoldNotOpen)
 }
 
 /// With the payer, because another institution can use the same id.

@@ -6,10 +6,11 @@ use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use tributary_client::{AskError, LookupError, OperationError, PaymentId};
+use tributary_client::{AskError, OperationError, PaymentId};
 use utoipa::ToSchema;
 
 use crate::catalogue::{Code, ProblemType};
+use crate::payment::OtherLeg;
 
 pub const MEDIA_TYPE: &str = "application/problem+json";
 /// The SDK has already repeated for as long as the caller waits.
@@ -34,7 +35,7 @@ pub struct Document {
     pub detail: String,
     /// The field or header that is wrong.
     #[serde(skip_serializing_if = "Option::is_none")]
-    field: Option<String>,
+    pub field: Option<String>,
     /// Of a refused payment.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
@@ -42,6 +43,13 @@ pub struct Document {
     /// Tells what becomes of a payment whose outcome is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub url: Option<String>,
+    /// For `key_reused`: the payment that used the key first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, format = "uuid")]
+    pub first_id: Option<PaymentId>,
+    /// For a refund that exceeds one leg of a split: the other legs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub other_legs: Option<Vec<OtherLeg>>,
 }
 
 impl Code {
@@ -54,7 +62,18 @@ impl Problem {
     pub fn new(kind: impl Into<ProblemType>, detail: impl Display) -> Self {
         let (kind, detail) = (kind.into(), shortened(detail));
         let r#type = format!("/v1/problems/{}", kind.code);
-        Self(Box::new(Document { r#type, kind, detail, field: None, id: None, url: None }))
+        let (field, id, url, first_id, other_legs) = Default::default();
+        Self(Box::new(Document { r#type, kind, detail, field, id, url, first_id, other_legs }))
+    }
+
+    pub fn is(&self, kind: impl Into<ProblemType>) -> bool {
+        self.0.kind.code == kind.into().code
+    }
+
+    /// Adds the next step to the detail.
+    pub fn and(mut self, advice: impl Display) -> Self {
+        self.0.detail = format!("{}; {advice}", self.0.detail);
+        self
     }
 
     pub fn at(mut self, field: impl Display) -> Self {
@@ -103,15 +122,6 @@ impl From<AskError> for Problem {
             AskError::Refused(reason) => Code::ClusterRefused.because(reason),
             AskError::Unreachable { .. } => unanswered(Code::NoAnswer, &error),
             _ => unanswered(Code::Unavailable, &error),
-        }
-    }
-}
-
-impl From<LookupError> for Problem {
-    fn from(error: LookupError) -> Self {
-        match error {
-            LookupError::Ask(error) => error.into(),
-            _ => Code::UnknownPayment.because(error),
         }
     }
 }

@@ -1,37 +1,22 @@
-//! Submits payments, and turns each result of the SDK into a payment or a problem.
-//!
-//! | SDK | status | `outcome` |
-//! | --- | --- | --- |
-//! | `Ok` | 201 | |
-//! | `Pending` | 202 | |
-//! | `Refused` | 402 | `refused` |
-//! | `NotAccepted` | 400, 403, 422, 429 | `not_accepted` |
-//! | `Unknown` | 503, 504 | `unknown` |
+//! Submits payments, alone, joined or as a batch.
+
+mod reply;
 
 use std::sync::PoisonError;
 
-use axum::body::Body;
-use axum::http::{HeaderValue, StatusCode, header};
-use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt as _, stream};
-use tokio::time::Instant;
 use tributary_client::{
-    AssetCode, Client, Instruction, ItemError, ItemResult, Key, Outcome, OutcomeCode, PayError,
-    PaymentDraft, PaymentId, Purpose, Reference,
+    AssetCode, Client, Instruction, ItemResult, Key, Outcome, PaymentDraft, PaymentId, Purpose,
 };
 use tributary_types::Signature;
-use uuid::Uuid;
 
 use crate::api::Api;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::Text;
 use crate::limits::{JOIN_ABOVE, READS_AT_ONCE_MAX};
-use crate::payment::{Payment, Status, url_of};
-use crate::problem::{Problem, unanswered};
-
-/// Enough for a usual payment.
-const PAYMENT_JSON_BYTES: usize = 384;
+use crate::payment::Payment;
+use crate::problem::Problem;
 
 /// What makes a repeated request the same payment.
 pub struct Identity {
@@ -110,6 +95,13 @@ impl Submission {
         }
     }
 
+    pub fn purpose(&self) -> &Purpose {
+        match &self.content {
+            Content::Plain(_) => &Purpose::Plain,
+            Content::WithTerms(instruction) => &instruction.terms().purpose,
+        }
+    }
+
     /// Only a split has more than one.
     pub fn legs(&self) -> Vec<tributary_client::Payment> {
         match &self.content {
@@ -145,14 +137,14 @@ impl Submission {
         };
         match paid_now(&result) {
             Some(outcome) => Ok(self.shown(self.payment().id, outcome)),
-            None => Box::pin(self.conclude(&client, result, deadline)).await,
+            None => Box::pin(self.conclude(caller, result, deadline)).await,
         }
     }
 
     /// The payments of one payer execute in order, if all have terms or none. Returns the results of
     /// those that were not simply paid now, each with its index, ascending.
     pub async fn send_all(all: &[Self], caller: &Caller) -> Vec<(usize, Result<Payment, Problem>)> {
-        let (client, deadline) = (&caller.client(), caller.deadline());
+        let (client, deadline) = (caller.client(), caller.deadline());
         let (mut drafts, mut instructions) = (Vec::with_capacity(all.len()), Vec::new());
         for submission in all {
             match &submission.content {
@@ -171,7 +163,7 @@ impl Submission {
             let result = result.expect("the SDK has a result for each item");
             if paid_now(&result).is_none() {
                 open.push(
-                    async move { (index, submission.conclude(client, result, deadline).await) },
+                    async move { (index, submission.conclude(caller, result, deadline).await) },
                 );
             }
         }
@@ -179,110 +171,6 @@ impl Submission {
             stream::iter(open).buffer_unordered(READS_AT_ONCE_MAX).collect().await;
         others.sort_unstable_by_key(|(index, _)| *index);
         others
-    }
-
-    /// Appends the [`Payment`] of a new, committed payment that belongs to no other. It is the
-    /// usual result in a batch, and this saves building and escaping it.
-    pub fn write_paid(&self, out: &mut Vec<u8>) {
-        let tributary_client::Payment { id, kind, debit, credit, amount, reference, .. } =
-            self.payment();
-        let mut write = |before: &str, text: &[u8]| {
-            out.extend_from_slice(before.as_bytes());
-            out.extend_from_slice(text);
-        };
-        write(
-            r#"{"id":""#,
-            Uuid::from_u128(id.get()).hyphenated().encode_lower(&mut [0; 36]).as_bytes(),
-        );
-        write(r#"","status":"committed","code":"committed","payer":""#, &debit.to_ascii());
-        write(r#"","payee":""#, &credit.to_ascii());
-        write(r#"","amount":""#, itoa::Buffer::new().format(amount.get()).as_bytes());
-        write(r#"","currency":""#, self.currency.as_str().as_bytes());
-        write(r#"","replayed":false,"kind":"#, b"");
-        serde_json::to_writer(&mut *out, kind).expect("memory can be written");
-        out.extend_from_slice(br#","reference":"#);
-        if *reference == Reference::default() {
-            out.extend_from_slice(br#""""#);
-        } else {
-            serde_json::to_writer(&mut *out, &reference.to_string())
-                .expect("memory can be written");
-        }
-        out.push(b'}');
-    }
-
-    async fn conclude(
-        &self,
-        client: &Client,
-        result: ItemResult,
-        deadline: Instant,
-    ) -> Result<Payment, Problem> {
-        if let Err(error @ ItemError::Unanswered { may_have_executed: false, last, .. }) = &result {
-            let code = if error.is_overloaded() { Code::Overloaded } else { Code::Unavailable };
-            return Err(self.with_url(unanswered(code, last)));
-        }
-        let concluded = match &self.content {
-            Content::Plain(draft) => {
-                let paid = Box::pin(client.conclude_payment(draft, result, deadline)).await;
-                paid.map(|paid| (paid.id, paid.outcome))
-            }
-            Content::WithTerms(it) => {
-                let done = Box::pin(client.conclude_instruction(it, result, deadline)).await;
-                done.map(|done| (done.id, done.outcome))
-            }
-        };
-        match concluded {
-            Ok((id, outcome)) | Err(PayError::Pending { id, outcome, .. }) => {
-                Ok(self.shown(id, &outcome))
-            }
-            Err(error) => Err(self.problem(error)),
-        }
-    }
-
-    fn problem(&self, error: PayError) -> Problem {
-        let (id, reason, outcome) = match error {
-            PayError::Refused { id, reason, outcome, .. } => (Some(id), reason, outcome),
-            PayError::NotAccepted { reason, outcome: Some(outcome), .. } => (None, reason, outcome),
-            PayError::NotAccepted { reason, .. } => return Code::ClusterRefused.because(reason),
-            _ => return self.with_url(unanswered(Code::NoAnswer, &error)),
-        };
-        let code = outcome.receipt.code;
-        // The gateway made this id. The key stays free, and can still pay by another gateway.
-        if self.identity.id.is_none()
-            && matches!(code, OutcomeCode::Expired | OutcomeCode::FromFuture)
-        {
-            tracing::error!("this machine's clock and a chain's time differ: {reason}");
-            let detail = "the gateway's clock and the chain's time differ";
-            return self.with_url(Code::Unavailable.because(detail));
-        }
-        let mut problem = Problem::new(code, reason);
-        problem.0.id = id;
-        problem
-    }
-
-    fn shown(&self, id: PaymentId, outcome: &Outcome) -> Payment {
-        let link = match &self.content {
-            Content::Plain(_) => None,
-            Content::WithTerms(instruction) => instruction.terms().link(id),
-        };
-        let payment = tributary_client::Payment { id, ..*self.payment() };
-        let shown = Payment::new(&payment, self.currency, outcome.receipt.code, link);
-        Payment { replayed: Some(outcome.receipt.replay), ..shown }
-    }
-
-    /// With a key, the id of this submission tells nothing about an earlier one.
-    fn with_url(&self, mut problem: Problem) -> Problem {
-        let tributary_client::Payment { id, debit, credit, .. } = *self.payment();
-        problem.0.url = Some(match (&self.identity.key, &self.content) {
-            (Some(Text(key)), _) => {
-                let key: String = form_urlencoded::byte_serialize(key.as_bytes()).collect();
-                format!("/v1/idempotency-keys?key={key}&payer={debit}&payee={credit}")
-            }
-            (None, Content::WithTerms(it)) if let Purpose::Void(hold) = it.terms().purpose => {
-                format!("/v1/holds/{hold}?customer={debit}")
-            }
-            (None, _) => url_of(id, debit),
-        });
-        problem
     }
 }
 
@@ -322,55 +210,5 @@ impl<'a> Running<'a> {
 impl Drop for Running<'_> {
     fn drop(&mut self) {
         self.api.running.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.hash);
-    }
-}
-
-impl Payment {
-    pub const fn http_status(&self) -> StatusCode {
-        match self.status {
-            Status::Pending => StatusCode::ACCEPTED,
-            _ => StatusCode::CREATED,
-        }
-    }
-
-    /// As the reply to its submission.
-    pub fn submitted(self) -> Response {
-        let (status, mut body) = (self.http_status(), Vec::with_capacity(PAYMENT_JSON_BYTES));
-        serde_json::to_writer(&mut body, &self).expect("memory can be written");
-        let location = self.url.map(|url| [(header::LOCATION, url)]);
-        let json = [(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))];
-        (status, location, json, Body::from(body)).into_response()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tributary_client::{
-        AccountClass, AccountId, Amount, AssetId, InstitutionId, Slot, reference_of,
-    };
-
-    use super::*;
-
-    #[test]
-    fn a_paid_payment_is_written_as_serde_would_write_it() {
-        let account = |class, name: &str| {
-            AccountId::named(
-                class,
-                InstitutionId::new(1),
-                &name.parse().unwrap(),
-                Slot::new(7).unwrap(),
-            )
-        };
-        let (ann, shop) = (account(AccountClass::User, "ann"), account(AccountClass::Hf, "shop"));
-        let draft = PaymentDraft::between(ann, shop, Amount::new(u128::MAX), AssetId::new(1));
-        let currency = "X-GOLD".parse().unwrap();
-        for reference in [Reference::default(), reference_of("\"a\\"), reference_of("é")] {
-            let (draft, mut written) = (draft.with_reference(reference), Vec::new());
-            let identity = Identity::new(Some(draft.id()), None).unwrap();
-            Submission::plain(draft, currency, identity).write_paid(&mut written);
-            let shown = Payment::new(draft.payment(), currency, OutcomeCode::Committed, None);
-            let expected = serde_json::json!(Payment { replayed: Some(false), ..shown });
-            assert_eq!(serde_json::from_slice::<serde_json::Value>(&written).unwrap(), expected);
-        }
     }
 }

@@ -7,6 +7,8 @@ mod events;
 mod faults;
 mod input;
 mod money;
+mod outage;
+mod replies;
 mod statements;
 mod webhooks;
 
@@ -132,6 +134,17 @@ impl Reply {
             status,
             &json!({"status": status, "code": code, "type": format!("/v1/problems/{code}")}),
         )
+    }
+
+    /// Checks a problem's `field`, and a part of its `detail`.
+    #[track_caller]
+    fn blames(self, field: &str, said: &str) -> Self {
+        assert!(
+            self.field("field") == field && self.field("detail").contains(said),
+            "{}",
+            self.text
+        );
+        self
     }
 
     #[track_caller]

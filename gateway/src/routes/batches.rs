@@ -23,7 +23,7 @@ use crate::submit::Submission;
 
 /// A larger batch gets all its memory at once, which saves copies.
 const SMALL_BATCH: usize = 1_024;
-const RESULT_BYTES_USUAL: usize = 320;
+const RESULT_BYTES_USUAL: usize = 400;
 
 #[derive(ToSchema)]
 #[expect(dead_code, reason = "it only describes the reply")]

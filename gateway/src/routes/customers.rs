@@ -4,7 +4,8 @@ use axum::Json;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, AccountName, AccountStatus, Amount, AssetCode, Balance, NewUser, PublicKey,
+    AccountId, AccountName, AccountStatus, Amount, AssetCode, Balance, NewUser, OutcomeCode,
+    PublicKey,
 };
 use utoipa::ToSchema;
 
@@ -39,6 +40,21 @@ pub struct Opened {
     pub name: AccountName,
     #[schema(value_type = String)]
     pub currency: AssetCode,
+    /// `open`, or `frozen` for an account that existed.
+    #[schema(value_type = String)]
+    pub status: AccountStatus,
+}
+
+impl Opened {
+    /// The ledger takes the opening of an account that exists as done, also if that is closed.
+    pub fn into_reply(self) -> Result<(StatusCode, Json<Self>), Problem> {
+        if self.status == AccountStatus::Closed {
+            let detail = format!("{} is closed, and a closed account stays closed", self.name);
+            let problem = Problem::new(OutcomeCode::StatusConflict, detail);
+            return Err(problem.and("choose another name").at("name"));
+        }
+        Ok((StatusCode::CREATED, Json(self)))
+    }
 }
 
 #[derive(Serialize, ToSchema)]
@@ -61,7 +77,8 @@ pub struct Customer {
 
 /// Open a customer's account
 ///
-/// Opening it again with the same content changes nothing. Scope `admin`.
+/// Opening it again with the same content changes nothing. The name of a closed account is
+/// refused. Scope `admin`.
 #[utoipa::path(post, path = "/v1/customers", tag = "accounts", request_body = NewCustomer, responses(
     (status = 201, body = Opened, description = "It exists."),
 ))]
@@ -75,7 +92,8 @@ pub async fn create_customer(
     check_name(&name)?;
     let user = NewUser { name, asset: caller.asset(currency).await?, owner, purpose };
     let id = caller.client().open_users(&[user]).await.remove(0)?;
-    Ok((StatusCode::CREATED, Json(Opened { id, name, currency })))
+    let status = caller.client().account(id).await?.ok_or_else(no_such_account)?.value.status;
+    Opened { id, name, currency, status }.into_reply()
 }
 
 /// The command line could not name such an account.

@@ -1,10 +1,12 @@
 //! `/v1/dry-runs`: checks the request for a payment, hold or split, and moves nothing.
 
+use std::time::Duration;
+
 use axum::Json;
 use serde::Serialize;
 use tributary_client::{
     AccountClass, AccountId, AccountStatus, AskError, AssetId, Balance, Client, Hash, OutcomeCode,
-    Payment, PaymentId, new_payment_id,
+    Payment, PaymentId, Purpose, new_payment_id,
 };
 use utoipa::ToSchema;
 
@@ -14,6 +16,7 @@ use super::splits::NewSplit;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::input::{JsonBody, KeyHeader, Nothing, Query};
+use crate::parties::AccountType;
 use crate::problem::Problem;
 use crate::submit::Submission;
 
@@ -24,8 +27,10 @@ pub struct DryRun {
     id: PaymentId,
     #[schema(value_type = String)]
     payer: AccountId,
+    payer_type: AccountType,
     #[schema(value_type = String)]
     payee: AccountId,
+    payee_type: AccountType,
     /// The 32 bytes that the account's owner signs, in hexadecimal. They cover id and key.
     #[schema(value_type = String)]
     signing_hash: Hash,
@@ -68,7 +73,15 @@ pub async fn dry_run_hold(
 ) -> Result<Json<DryRun>, Problem> {
     let mut request = body.object::<NewHold>()?;
     request.id.get_or_insert_with(new_payment_id);
-    check(&caller, &request.prepare(&caller, key).await?).await
+    let hold = request.prepare(&caller, key).await?;
+    if let Purpose::Hold { duration_ms } = *hold.purpose()
+        && let Some(limit) = caller.client().longest_hold(hold.payment().debit).await?
+        && Duration::from_millis(duration_ms) > limit
+    {
+        let rule = format!("a hold lasts at most {} seconds", limit.as_secs());
+        return Err(Problem::new(OutcomeCode::PeriodTooLong, rule).at("seconds"));
+    }
+    check(&caller, &hold).await
 }
 
 /// Check a split without making it
@@ -101,7 +114,8 @@ async fn check(caller: &Caller, submission: &Submission) -> Result<Json<DryRun>,
     }
     let (signing_hash, refusal) =
         (submission.signing_hash(&client), refusal.map(OutcomeCode::as_str));
-    Ok(Json(DryRun { id, payer, payee, signing_hash, is_covered, refusal }))
+    let (payer_type, payee_type) = (AccountType::of(payer), AccountType::of(payee));
+    Ok(Json(DryRun { id, payer, payer_type, payee, payee_type, signing_hash, is_covered, refusal }))
 }
 
 async fn refusal_of_accounts(
@@ -136,7 +150,7 @@ async fn refusal_of(
     [unknown, frozen, closed]: [OutcomeCode; 3],
 ) -> Result<Option<OutcomeCode>, AskError> {
     let found = match account.class() {
-        AccountClass::Hf => client.merchant_profile(account).await?.map(|it| (it.asset, it.status)),
+        AccountClass::Hf => client.payable_merchant(account).await?.map(|it| (it.asset, it.status)),
         AccountClass::User if client.access().covers(account) => {
             client.account(account).await?.map(|it| (it.value.asset, it.value.status))
         }
@@ -146,7 +160,7 @@ async fn refusal_of(
         None => Some(unknown),
         Some((own, _)) if own != asset => Some(OutcomeCode::AssetMismatch),
         Some((_, AccountStatus::Frozen)) => Some(frozen),
-        // A closed merchant can still pay out what it has.
+        // A closed merchant can still give back or withdraw what it has.
         Some(_)
             if account.class() == AccountClass::Hf && closed == OutcomeCode::DebitAccountClosed =>
         {

@@ -13,12 +13,13 @@ use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
 
 use super::payments::{Headers, reference};
-use super::refunds::{check_currency, optional_customer};
+use super::refunds::{check_currency, lookup_problem, optional_customer};
 use crate::accounts::Account;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
-use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Segment, Text};
+use crate::input::{JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Segment, Text};
+use crate::parties::AccountType;
 use crate::payment::Payment;
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
@@ -30,16 +31,20 @@ pub struct NewHold {
     /// A customer's name or id.
     #[schema(value_type = String)]
     payer: Parsed<Account>,
+    /// If given, `customer`.
+    payer_type: Option<AccountType>,
     /// A merchant's name or id.
     #[schema(value_type = String)]
     payee: Parsed<Account>,
+    /// If given, `merchant`.
+    payee_type: Option<AccountType>,
     #[schema(value_type = String, pattern = "^[0-9]+$")]
     amount: Amount,
     #[schema(value_type = String)]
     currency: AssetCode,
-    /// After this time, what is left is released.
-    #[schema(value_type = u64, minimum = 1, maximum = 4294967295_u32)]
-    seconds: u32,
+    /// After this time, what is left is released. The operator sets the limit: by default 31 days.
+    #[schema(minimum = 1, maximum = 4294967295_u32)]
+    seconds: u64,
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
     #[schema(value_type = Option<String>, format = "uuid")]
@@ -82,13 +87,17 @@ pub struct Hold {
     id: PaymentId,
     #[schema(value_type = String)]
     payer: AccountId,
+    payer_type: AccountType,
     #[schema(value_type = String)]
     payee: AccountId,
+    payee_type: AccountType,
     #[schema(value_type = String)]
     amount: Amount,
     /// What can still be captured. Zero once the hold has ended.
     #[schema(value_type = String)]
     remaining: Amount,
+    /// `false` once it is captured in full, voided or over.
+    is_open: bool,
     #[schema(value_type = String)]
     currency: AssetCode,
     #[schema(format = DateTime)]
@@ -99,7 +108,7 @@ pub struct Hold {
 ///
 /// Scope `pay`.
 #[utoipa::path(post, path = "/v1/holds", tag = "holds", params(Headers), request_body = NewHold, responses(
-    (status = 201, body = Payment, description = "Reserved, not paid: the status is `held`."),
+    (status = 201, body = Payment, description = "Reserved, not paid: the status is `held`. A repetition has that status also when the hold has ended: read `is_open` and `remaining`."),
 ))]
 pub async fn create_hold(
     caller: Caller,
@@ -119,12 +128,14 @@ impl NewHold {
                 .because("a hold lasts at least a second")
                 .at("seconds"));
         }
+        AccountType::Customer.check(self.payer_type, "payer_type")?;
+        AccountType::Merchant.check(self.payee_type, "payee_type")?;
         let asset = caller.asset(self.currency).await?;
         let payer = caller.customer(self.payer.0).await.map_err(|it| it.at("payer"))?;
         let payee = caller.merchant(self.payee.0).await.map_err(|it| it.at("payee"))?;
         let draft = PaymentDraft::between(payer, payee, self.amount, asset);
         let draft = draft.with_reference(reference(self.reference.as_ref()));
-        let hold = Instruction::hold(&draft, Duration::from_secs(self.seconds.into()));
+        let hold = Instruction::hold(&draft, Duration::from_secs(self.seconds));
         Submission::with_terms(hold, self.currency, identity).signed(self.owner_signature)
     }
 }
@@ -145,14 +156,27 @@ pub async fn get_hold(
     };
     let found = match caller.client().find_hold(id, customer).await {
         Ok(found) if merchant.is_none_or(|own| own == found.payment.credit) => found,
-        Err(error @ LookupError::Ask(_)) => return Err(error.into()),
-        Err(error) if merchant.is_none() => return Err(Code::NotFound.because(error)),
+        Err(LookupError::Ask(error)) => return Err(error.into()),
+        Err(error) if merchant.is_none() => {
+            return Err(lookup_problem(&caller, Code::NotFound, error, customer).await);
+        }
         _ => return Err(Code::NotFound.because("the merchant has no such hold")),
     };
     let tributary_client::Payment { debit: payer, credit: payee, amount, asset, .. } =
         found.payment;
     let (currency, until) = (caller.currency(asset).await?, iso(found.until));
-    Ok(Json(Hold { id, payer, payee, amount, remaining: found.remaining, currency, until }))
+    Ok(Json(Hold {
+        id,
+        payer,
+        payer_type: AccountType::of(payer),
+        payee,
+        payee_type: AccountType::of(payee),
+        amount,
+        remaining: found.remaining,
+        is_open: found.is_open(),
+        currency,
+        until,
+    }))
 }
 
 /// Pay out of a hold
@@ -179,16 +203,16 @@ pub async fn capture_hold(
 
 /// Release the rest of a hold
 ///
-/// Scope `pay`.
-#[utoipa::path(post, path = "/v1/holds/{id}/void", tag = "holds", params(("id" = String, Path, format = "uuid"), OfCustomer, Headers), request_body = NewVoid, responses(
-    (status = 201, body = Payment, description = "Released: the status is `voided`. The amount is the hold's."),
+/// It needs no body. Scope `pay`.
+#[utoipa::path(post, path = "/v1/holds/{id}/void", tag = "holds", params(("id" = String, Path, format = "uuid"), OfCustomer, Headers), request_body = Option<NewVoid>, responses(
+    (status = 201, body = Payment, description = "The status is `voided`. `void_of` is the hold, `amount` its full amount, and `released` what it had left."),
 ))]
 pub async fn void_hold(
     caller: Caller,
     Segment(id): Segment<PaymentId>,
     Query(query): Query<OfCustomer>,
     KeyHeader(key): KeyHeader,
-    body: JsonBody,
+    OptionalBody(body): OptionalBody,
 ) -> Result<Response, Problem> {
     caller.require(Scope::Pay)?;
     let identity = Identity::new(body.object::<NewVoid>()?.id, key)?;
@@ -206,5 +230,8 @@ async fn held_payment(
     query: OfCustomer,
 ) -> Result<tributary_client::Payment, Problem> {
     let customer = optional_customer(caller, query.customer).await?;
-    Ok(caller.client().find_hold(id, customer).await?.payment)
+    match caller.client().find_hold(id, customer).await {
+        Ok(hold) => Ok(hold.payment),
+        Err(error) => Err(lookup_problem(caller, Code::UnknownPayment, error, customer).await),
+    }
 }

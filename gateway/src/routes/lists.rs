@@ -5,9 +5,13 @@ use std::str::FromStr;
 use axum::Json;
 use axum::http::{Uri, header};
 use axum::response::{IntoResponse as _, Response};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::{Deserialize, Serialize};
-use tributary_client::{HistoryEntry, PaymentCursor, TimeMs, csv_cell, reference_of};
+use tributary_client::{
+    AccountId, ChainId, HistoryEntry, PaymentCursor, TimeMs, csv_cell, reference_of,
+};
 use tributary_reports::times::parse_time;
+use tributary_reports::word;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::accounts::Account;
@@ -16,9 +20,12 @@ use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::{Parsed, Query, Text};
 use crate::limits::{PAGE_ENTRIES_DEFAULT, PAGE_ENTRIES_MAX};
+use crate::parties::AccountType;
 use crate::payment::{Payment, Status};
 use crate::problem::Problem;
 
+/// Each can make a node search its archive.
+const OUTCOMES_AT_ONCE_MAX: usize = 16;
 const COLUMNS: [&str; 12] = [
     "id",
     "time",
@@ -50,6 +57,7 @@ pub struct Filter {
     /// Before this block time.
     #[param(value_type = Option<String>, format = DateTime, nullable = false)]
     before: Option<Parsed<Time>>,
+    /// `committed` or `pending`. Only the events have what is refused, held or voided.
     #[param(inline, nullable = false)]
     status: Option<Status>,
     /// As it was sent, or as it is shown.
@@ -84,8 +92,8 @@ pub struct PaymentList {
 
 /// List the payments of a customer or merchant
 ///
-/// Newest first. Payments that come after the first page change no later page. Refused payments and
-/// holds moved nothing and are in no list. Scope `read`, or the merchant's key.
+/// Newest first. Payments that come after the first page change no later page. Holds, voids and
+/// payments that are refused at once moved nothing, and are only in the events. Scope `read`, or the merchant's key.
 #[utoipa::path(get, path = "/v1/payments", tag = "payments", params(Filter), responses(
     (status = 200, description = "One page.", content((PaymentList = "application/json"), (String = "text/csv"))),
 ))]
@@ -103,28 +111,27 @@ pub async fn list_payments(
         _ => return Err(Code::InvalidRequest.because("give either `customer` or `merchant`")),
     };
     let limit = page_limit(filter.limit)?;
+    check_status(filter.status, account)?;
     let time =
         |given: Option<Parsed<Time>>, otherwise| given.map_or(TimeMs::new(otherwise), |it| it.0.0);
     let period = time(filter.from, 0)..time(filter.before, u64::MAX);
     let reference = filter.reference.map(|Text(text)| (reference_of(&text), text));
     let is_wanted = |entry: &HistoryEntry| {
         let own = entry.payment.reference;
-        filter.status.is_none_or(|status| status == entry.receipt.code.into())
+        let code = entry.receipt.code;
+        // A refusal in a history returns the money of a transfer, which has an entry of its own.
+        !code.is_refused()
+            && (code.is_pending() || filter.status.is_none_or(|status| status == code.into()))
             && reference
                 .as_ref()
                 .is_none_or(|(sent, shown)| own == *sent || own.to_string() == *shown)
     };
     let (client, cursor) = (caller.client(), filter.cursor.as_ref().map(|it| &it.0));
     let page = client.payment_page(account, cursor, &period, limit, &is_wanted).await?;
-    let mut data = Vec::new();
-    for (_, HistoryEntry { payment, receipt, time, .. }) in page.entries {
-        data.push(Payment::recorded(
-            &payment,
-            caller.currency(payment.asset).await?,
-            &receipt,
-            time,
-        ));
-    }
+    let rows = page.entries.into_iter().map(|(chain, entry)| row(&caller, chain, entry));
+    let rows = stream::iter(rows.collect::<Vec<_>>()).buffered(OUTCOMES_AT_ONCE_MAX);
+    let mut data: Vec<_> = rows.try_collect().await?;
+    data.retain(|it| filter.status.is_none_or(|status| status == it.status));
     let next = page.next.map(|cursor| with_cursor(&uri, &cursor.to_string()));
     let link = next.as_ref().map(|url| [(header::LINK, format!("<{url}>; rel=\"next\""))]);
     Ok(match filter.format {
@@ -134,6 +141,31 @@ pub async fn list_payments(
         }
         _ => (link, Json(PaymentList { data, next })).into_response(),
     })
+}
+
+/// An empty list would say that there are no such payments.
+fn check_status(status: Option<Status>, account: AccountId) -> Result<(), Problem> {
+    let Some(status @ (Status::Refused | Status::Held | Status::Voided)) = status else {
+        return Ok(());
+    };
+    let (status, whose) = (word(status), AccountType::of(account).as_str());
+    let rule = format!(
+        "a list has only what moved money: read the events of type `payment.{status}` at \
+         /v1/events?{whose}={account}"
+    );
+    Err(Code::InvalidRequest.because(rule).at("status"))
+}
+
+/// The payer's history has a transfer to another chain as it left. Its chain tells how it ended.
+async fn row(caller: &Caller, chain: ChainId, entry: HistoryEntry) -> Result<Payment, Problem> {
+    let HistoryEntry { payment, mut receipt, time, .. } = entry;
+    if receipt.code.is_pending()
+        && let Some(latest) = Box::pin(caller.client().outcome_on(chain, payment.id)).await?
+        && latest.payment == Some(payment)
+    {
+        receipt = latest.receipt;
+    }
+    Ok(Payment::recorded(&payment, caller.currency(payment.asset).await?, &receipt, time))
 }
 
 pub fn page_limit(given: Option<usize>) -> Result<usize, Problem> {

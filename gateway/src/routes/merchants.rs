@@ -3,6 +3,7 @@
 use axum::Json;
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
+use tributary_client::totals::MerchantFunds;
 use tributary_client::{
     AccountId, AccountName, AccountStatus, AssetCode, Balance, FloatPolicy, MerchantTotals,
     MerchantView,
@@ -39,19 +40,29 @@ pub struct Merchant {
     /// `open`, `frozen` or `closed`.
     #[schema(value_type = String)]
     status: AccountStatus,
-    /// What is settled: received − refunded − paid out + paid in.
+    /// What is settled: `received` − `refunded` − `paid_out` + `paid_in`. It is `available` + `float`.
     #[schema(value_type = String)]
     balance: Balance,
+    /// What can be withdrawn or transferred now, unless the merchant is frozen.
+    #[schema(value_type = String)]
+    available: Balance,
+    /// What is on the user chains, for refunds and payouts.
+    #[schema(value_type = String)]
+    float: Balance,
     /// Final payments less refunds that the next settlement adds. Not in lists.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     on_its_way: Option<Balance>,
+    /// Payments of customers.
     #[schema(value_type = String)]
     received: Balance,
+    /// Refunds and payouts to customers.
     #[schema(value_type = String)]
     refunded: Balance,
+    /// Withdrawals, and transfers to other merchants. Payouts are in `refunded`.
     #[schema(value_type = String)]
     paid_out: Balance,
+    /// Deposits, and transfers from other merchants.
     #[schema(value_type = String)]
     paid_in: Balance,
 }
@@ -78,7 +89,8 @@ pub struct MerchantList {
 
 /// Open a merchant
 ///
-/// Opening it again with the same content changes nothing. Scope `admin`.
+/// Opening it again with the same content changes nothing. The name of a closed account is
+/// refused. Scope `admin`.
 #[utoipa::path(post, path = "/v1/merchants", tag = "accounts", request_body = NewMerchant, responses(
     (status = 201, body = Opened, description = "It can be paid on every chain."),
 ))]
@@ -93,7 +105,8 @@ pub async fn create_merchant(
     let (asset, client) = (caller.asset(currency).await?, caller.client());
     client.apply(client.merchant_opening(&name, asset, FloatPolicy::default())).await?;
     let id = client.place_merchant(&name, asset);
-    Ok((StatusCode::CREATED, Json(Opened { id, name, currency })))
+    let status = client.merchant_profile(id).await?.ok_or_else(no_such_account)?.status;
+    Opened { id, name, currency, status }.into_reply()
 }
 
 /// Read a merchant's balance
@@ -139,6 +152,7 @@ pub async fn list_merchants(
 async fn shown(caller: &Caller, view: &MerchantView) -> Result<Merchant, Problem> {
     let MerchantView { account: id, name, status, balance, .. } = *view;
     let MerchantTotals { received, refunded, paid_out, paid_in, .. } = MerchantTotals::of(view);
+    let MerchantFunds { available, float, .. } = MerchantFunds::of(view);
     let currency = caller.currency(view.asset).await?;
     Ok(Merchant {
         id,
@@ -146,6 +160,8 @@ async fn shown(caller: &Caller, view: &MerchantView) -> Result<Merchant, Problem
         currency,
         status,
         balance,
+        available,
+        float,
         on_its_way: None,
         received,
         refunded,

@@ -8,6 +8,7 @@ mod holds;
 mod refunds;
 mod splits;
 
+mod first_uses;
 mod lists;
 mod statements;
 mod status;
@@ -44,7 +45,7 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(payments::create_payment, lists::list_payments))
         .routes(routes!(status::get_payment))
         .routes(routes!(status::get_payment_proof))
-        .routes(routes!(status::get_idempotency_key))
+        .routes(routes!(first_uses::get_idempotency_key))
         .routes(routes!(dry_runs::dry_run))
         .routes(routes!(dry_runs::dry_run_split))
         .routes(routes!(refunds::create_refund))

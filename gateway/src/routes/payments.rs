@@ -7,8 +7,8 @@ use axum::response::{IntoResponse as _, Response};
 use hyper::body::Incoming;
 use serde::Deserialize;
 use tributary_client::{
-    AccountClass, AccountId, Amount, AssetCode, AssetId, PaymentDraft, PaymentId, PaymentKind,
-    Reference, new_payment_id, reference_of,
+    AccountId, Amount, AssetCode, AssetId, PaymentDraft, PaymentId, Reference, new_payment_id,
+    reference_of,
 };
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
@@ -20,25 +20,12 @@ use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
+use crate::parties::{AccountType, Kind, Party, Side, check_same_type};
 use crate::payment::Payment;
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
 
 pub const PATH: &str = "/v1/payments";
-
-/// It decides what the names mean. `payment`: from a customer to a merchant. `payout`: from a
-/// merchant to a customer. `transfer`: between customers. `issue`: money enters, for a customer.
-/// `redeem`: money of a customer leaves. The last three also take the ids of merchants.
-#[derive(Debug, Clone, Copy, Default, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum Kind {
-    #[default]
-    Payment,
-    Payout,
-    Transfer,
-    Issue,
-    Redeem,
-}
 
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, expecting = "a payment")]
@@ -49,9 +36,13 @@ pub struct NewPayment {
     /// A name or an id. An `issue` has none.
     #[schema(value_type = Option<String>)]
     payer: Option<Parsed<Account>>,
+    /// Whose name `payer` is. It matters for a `transfer` and a `redeem`: the default is `customer`.
+    payer_type: Option<AccountType>,
     /// A name or an id. A `redeem` has none.
     #[schema(value_type = Option<String>)]
     payee: Option<Parsed<Account>>,
+    /// Whose name `payee` is. It matters for a `transfer` and an `issue`: the default is `customer`.
+    payee_type: Option<AccountType>,
     /// In minor units.
     #[schema(value_type = String, pattern = "^[0-9]+$")]
     amount: Amount,
@@ -140,21 +131,18 @@ impl NewPayment {
 
     pub async fn prepare(&self, caller: &Caller) -> Result<Submission, Problem> {
         let identity = Identity::new(self.id, self.idempotency_key.clone())?;
-        caller.require(self.scope())?;
+        let (payer, payee) = self.parties();
+        caller.require(scope(self.kind, payer))?;
+        if self.kind == Kind::Transfer {
+            check_same_type(payer, payee)?;
+        }
         let asset = caller.asset(self.currency).await?;
-        let payer = self.account(caller, true).await.map_err(|it| it.at("payer"))?;
-        let payee = self.account(caller, false).await.map_err(|it| it.at("payee"))?;
+        let (payer, payee) =
+            (payer.find(caller, self.kind).await?, payee.find(caller, self.kind).await?);
         let (payer, payee) = with_issuer(caller, payer, payee, asset);
-        let kind = match self.kind {
-            Kind::Payment => PaymentKind::Payment,
-            Kind::Payout => PaymentKind::Payout,
-            Kind::Transfer => PaymentKind::Transfer,
-            Kind::Issue => PaymentKind::Issue,
-            Kind::Redeem => PaymentKind::Redeem,
-        };
         let draft = PaymentDraft::from(tributary_client::Payment {
             id: self.id.unwrap_or_else(new_payment_id),
-            kind,
+            kind: self.kind.into(),
             debit: payer,
             credit: payee,
             amount: self.amount,
@@ -168,34 +156,21 @@ impl NewPayment {
         }
     }
 
-    fn scope(&self) -> Scope {
-        match (self.kind, &self.payer) {
-            (Kind::Issue | Kind::Redeem, _) => Scope::Admin,
-            (Kind::Payout, _) => Scope::Refund,
-            (_, Some(Parsed(Account::Id(id)))) if id.class() == AccountClass::Hf => Scope::Refund,
-            _ => Scope::Pay,
-        }
+    fn parties(&self) -> (Party, Party) {
+        let account = |given: &Option<Parsed<Account>>| given.as_ref().map(|it| it.0);
+        (
+            Party { side: Side::Payer, account: account(&self.payer), sent_type: self.payer_type },
+            Party { side: Side::Payee, account: account(&self.payee), sent_type: self.payee_type },
+        )
     }
+}
 
-    /// `None` stands for the issuer.
-    async fn account(&self, caller: &Caller, is_payer: bool) -> Result<Option<AccountId>, Problem> {
-        let given = if is_payer { &self.payer } else { &self.payee };
-        let is_issuer =
-            matches!((self.kind, is_payer), (Kind::Issue, true) | (Kind::Redeem, false));
-        let account = match (given, is_issuer) {
-            (None, true) => return Ok(None),
-            (Some(Parsed(account)), false) => *account,
-            (None, false) => return Err(Code::InvalidRequest.because("the field is missing")),
-            (Some(_), true) => {
-                return Err(Code::InvalidRequest.because("leave it out: it is the issuer"));
-            }
-        };
-        let found = match (self.kind, is_payer) {
-            (Kind::Payment, false) | (Kind::Payout, true) => caller.merchant(account).await,
-            (Kind::Payment | Kind::Payout, _) => caller.customer(account).await,
-            _ => caller.customer_or_merchant(account).await,
-        };
-        found.map(Some)
+fn scope(kind: Kind, payer: Party) -> Scope {
+    match kind {
+        Kind::Issue | Kind::Redeem => Scope::Admin,
+        Kind::Payout => Scope::Refund,
+        Kind::Transfer if payer.is_merchant() => Scope::Refund,
+        Kind::Transfer | Kind::Payment => Scope::Pay,
     }
 }
 

@@ -2,7 +2,9 @@
 
 use axum::response::Response;
 use serde::Deserialize;
-use tributary_client::{AccountId, Amount, AssetCode, AssetId, PaymentId};
+use tributary_client::{
+    AccountId, Amount, AssetCode, AssetId, LookupError, OutcomeCode, PaymentId, Refundable,
+};
 use utoipa::ToSchema;
 
 use super::payments::{Headers, reference};
@@ -11,14 +13,14 @@ use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
-use crate::payment::Payment;
+use crate::payment::{OtherLeg, Payment};
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewRefund {
-    /// The id of a committed payment, capture or leg of a split.
+    /// The id of a committed payment, capture or leg of a split. A split's id is that of its first leg.
     #[schema(value_type = String, format = "uuid")]
     payment: PaymentId,
     /// Its payer. With it, only one chain has to answer.
@@ -41,7 +43,8 @@ pub struct NewRefund {
 
 /// Refund a payment
 ///
-/// Its refunds together never exceed it. Scope `refund`.
+/// Its refunds together never exceed it. Of a split it gives back one leg, and `other_legs` names
+/// the rest. Scope `refund`.
 #[utoipa::path(post, path = "/v1/refunds", tag = "payments", params(Headers), request_body = NewRefund, responses(
     (status = 201, body = Payment, description = "Refunded, exactly once."),
     (status = 202, body = Payment, description = "It waits for the merchant's money; `url` tells."),
@@ -56,13 +59,54 @@ pub async fn create_refund(
     let request: NewRefund = body.object()?;
     let identity = Identity::new(request.id, key)?;
     let customer = optional_customer(&caller, request.customer).await?;
-    let found = caller.client().refundable(request.payment, customer).await?;
+    let found = match caller.client().refundable(request.payment, customer).await {
+        Ok(found) => found,
+        Err(error) => {
+            let problem = lookup_problem(&caller, Code::UnknownPayment, error, customer).await;
+            let is_of_id = problem.is(Code::UnknownPayment) && problem.0.field.is_none();
+            return Err(if is_of_id { problem.at("payment") } else { problem });
+        }
+    };
     check_currency(&caller, request.currency, found.payment.asset).await?;
     let mut refund = found.refund(request.amount, request.refunded_before);
     if request.reference.is_some() {
         refund = refund.with_reference(reference(request.reference.as_ref()));
     }
-    Ok(Submission::with_terms(refund, request.currency, identity).send(&caller).await?.submitted())
+    let other_legs = other_legs(&caller, &found).await?;
+    match Submission::with_terms(refund, request.currency, identity).send(&caller).await {
+        Ok(refund) => Ok(Payment { other_legs, ..refund }.submitted()),
+        Err(mut problem)
+            if other_legs.is_some() && problem.is(OutcomeCode::RefundExceedsPayment) =>
+        {
+            problem.0.other_legs = other_legs;
+            Err(problem.and("it is one leg of a split: refund each of `other_legs` by its own id"))
+        }
+        Err(problem) => Err(problem),
+    }
+}
+
+/// `None` for a payment that is no leg of a split.
+async fn other_legs(caller: &Caller, of: &Refundable) -> Result<Option<Vec<OtherLeg>>, Problem> {
+    let legs = caller.client().other_legs(of).await?.into_iter();
+    let legs = legs.map(|leg| OtherLeg { id: leg.id, payee: leg.credit, amount: leg.amount });
+    Ok(of.leg_of.map(|_| legs.collect()))
+}
+
+/// For an id that leads to no payment or hold. `customer` is the one that the request names.
+pub async fn lookup_problem(
+    caller: &Caller,
+    code: Code,
+    error: LookupError,
+    customer: Option<AccountId>,
+) -> Problem {
+    if let Some(other) = Box::pin(caller.client().other_payer(&error, customer)).await {
+        return code.because(other).at("customer");
+    }
+    match error {
+        LookupError::Ask(error) => error.into(),
+        LookupError::Ambiguous(..) => code.because(error).at("customer"),
+        _ => code.because(error),
+    }
 }
 
 pub async fn optional_customer(

@@ -15,6 +15,7 @@ use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
+use crate::parties::AccountType;
 use crate::payment::Payment;
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
@@ -26,6 +27,8 @@ pub struct NewSplit {
     /// A customer's name or id.
     #[schema(value_type = String)]
     payer: Parsed<Account>,
+    /// If given, `customer`.
+    payer_type: Option<AccountType>,
     /// To different merchants.
     #[schema(min_items = 2, max_items = 64)]
     legs: Vec<NewLeg>,
@@ -46,6 +49,8 @@ struct NewLeg {
     /// A merchant's name or id.
     #[schema(value_type = String)]
     payee: Parsed<Account>,
+    /// If given, `merchant`.
+    payee_type: Option<AccountType>,
     #[schema(value_type = String, pattern = "^[0-9]+$")]
     amount: Amount,
 }
@@ -91,10 +96,12 @@ impl NewSplit {
             let rule = format!("a split has 2 to {SPLIT_LEGS_MAX} legs");
             return Err(Code::InvalidRequest.because(rule).at("legs"));
         }
+        AccountType::Customer.check(self.payer_type, "payer_type")?;
         let asset = caller.asset(self.currency).await?;
         let payer = caller.customer(self.payer.0).await.map_err(|it| it.at("payer"))?;
         let mut legs = Vec::new();
-        for (index, NewLeg { payee, amount }) in self.legs.into_iter().enumerate() {
+        for (index, NewLeg { payee, payee_type, amount }) in self.legs.into_iter().enumerate() {
+            AccountType::Merchant.check(payee_type, &format!("legs[{index}].payee_type"))?;
             let merchant = caller.merchant(payee.0).await;
             let merchant = merchant.map_err(|it| it.at(format!("legs[{index}].payee")))?;
             legs.push(Leg { merchant, amount });

@@ -1,19 +1,16 @@
-//! What became of a payment: by its id or its idempotency key, and as a proof.
+//! What became of a payment: by its id, and as a proof.
 
 use axum::Json;
 use serde::{Deserialize, Serialize};
-use tributary_client::{
-    AccountId, AskError, Client, LocatedOutcome, LookupError, OutcomeCode, OutcomeProof, PaymentId,
-    Verdict,
-};
+use tributary_client::{AccountId, LocatedOutcome, OutcomeCode, OutcomeProof, PaymentId, Verdict};
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
-use crate::api_keys::Scope;
+use super::refunds::lookup_problem;
 use crate::caller::Caller;
 use crate::catalogue::Code;
-use crate::input::{Nothing, Query, Segment, Text};
-use crate::payment::{Payment, Status, url_of};
+use crate::input::{Nothing, Query, Segment};
+use crate::payment::{Payment, may_be_void};
 use crate::problem::Problem;
 
 #[derive(Deserialize, IntoParams)]
@@ -26,42 +23,13 @@ pub struct OfPayer {
     payer: Option<AccountId>,
 }
 
-#[derive(Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub struct KeyQuery {
-    #[param(value_type = String, min_length = 1, max_length = 255)]
-    key: Text,
-    /// An account's id.
-    #[param(value_type = String)]
-    payer: AccountId,
-    /// An account's id.
-    #[param(value_type = String)]
-    payee: AccountId,
-}
-
-/// The first request with a key.
-#[derive(Serialize, ToSchema)]
-pub struct KeyUse {
-    #[schema(value_type = String, format = "uuid")]
-    id: PaymentId,
-    status: Status,
-    code: &'static str,
-    /// From then on, the key may make a new payment.
-    #[schema(format = DateTime)]
-    kept_until: String,
-    /// Of the payment, whose content may differ from that of a later request. A void has none.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    url: Option<String>,
-}
-
 #[derive(Serialize, ToSchema)]
 pub struct ProofFile {
     #[schema(value_type = Object)]
     outcome: OutcomeProof,
 }
 
-/// Read a payment
+/// Read a payment, hold or void
 ///
 /// Status 200 does not mean paid: read `status`. Scope `read`, or the merchant's key.
 #[utoipa::path(get, path = "/v1/payments/{id}", tag = "payments", params(("id" = String, Path, format = "uuid"), OfPayer), responses(
@@ -74,7 +42,17 @@ pub async fn get_payment(
 ) -> Result<Json<Payment>, Problem> {
     let (payment, at) = find(&caller, id, payer).await?;
     let currency = caller.currency(payment.asset).await?;
-    Ok(Json(Payment::recorded(&payment, currency, &at.receipt, at.time)))
+    let (client, mut shown) =
+        (caller.client(), Payment::recorded(&payment, currency, &at.receipt, at.time));
+    if at.receipt.code == OutcomeCode::Held {
+        shown = match client.find_hold(id, Some(payment.debit)).await {
+            Ok(hold) => shown.with_hold(&hold),
+            Err(error) => return Err(lookup_problem(&caller, Code::NotFound, error, None).await),
+        };
+    } else if may_be_void(at.receipt.code) {
+        shown.void_of = client.voided_holds(at.chain, &[at.position]).await?.pop().flatten();
+    }
+    Ok(Json(shown))
 }
 
 async fn find(
@@ -87,16 +65,20 @@ async fn find(
         payer.is_none_or(|payer| payer == it.debit)
             && merchant.is_none_or(|own| own == it.debit || own == it.credit)
     };
-    let mut report = client.payment(id).await?;
+    let mut report = match payer {
+        Some(payer) => client.payment_of(id, payer).await?,
+        None => client.payment(id).await?,
+    };
     if !report.payment.as_ref().is_some_and(is_wanted)
         && let Some(other) = report.others.iter().find(|it| is_wanted(it))
     {
         report = client.payment_status(other).await?;
     }
-    // Chains report a hold like an operation: as committed, and without its accounts.
-    if let (None, Verdict::Committed(at)) = (report.payment, &mut report.verdict) {
-        at.receipt.code = OutcomeCode::Held;
-        report.payment = held_payment(&client, id, payer).await?;
+    // That report has a hold or void like an operation: as committed, and without its accounts.
+    if let (None, Verdict::Committed(at)) = (report.payment, &mut report.verdict)
+        && let Some(exact) = client.outcome_on(at.chain, id).await?
+    {
+        (report.payment, at.receipt) = (exact.payment, exact.receipt);
     }
     match (report.payment.filter(is_wanted), report.verdict) {
         (Some(it), Verdict::Committed(at) | Verdict::Refused(at) | Verdict::Pending(at)) => {
@@ -107,17 +89,6 @@ async fn find(
             Err(Code::NotSeen.because(format!("it can execute until {}", iso(until))))
         }
         _ => Err(Code::NotFound.because("the id was used for something else")),
-    }
-}
-
-async fn held_payment(
-    client: &Client,
-    id: PaymentId,
-    payer: Option<AccountId>,
-) -> Result<Option<tributary_client::Payment>, AskError> {
-    match client.find_hold(id, payer).await {
-        Err(LookupError::Ask(error)) => Err(error),
-        found => Ok(found.ok().map(|hold| hold.payment)),
     }
 }
 
@@ -140,29 +111,4 @@ pub async fn get_payment_proof(
     let proof = proof.filter(|proof| proof.header.chain == at.chain);
     let outcome = proof.ok_or_else(|| Code::NotFound.because("several payments have this id"))?;
     Ok(Json(ProofFile { outcome }))
-}
-
-/// Find the first request with an idempotency key
-///
-/// Scope `read`. Without it, repeat the request itself.
-#[utoipa::path(get, path = "/v1/idempotency-keys", tag = "payments", params(KeyQuery), responses(
-    (status = 200, body = KeyUse, description = "The chain keeps the key."),
-))]
-pub async fn get_idempotency_key(
-    caller: Caller,
-    Query(KeyQuery { key, payer, payee }): Query<KeyQuery>,
-) -> Result<Json<KeyUse>, Problem> {
-    caller.require(Scope::Read)?;
-    let kept = caller.client().kept_key(key.to_key(), payer, payee).await?.ok_or_else(|| {
-        Code::NotSeen.because("no request with this key has executed in the last 24 hours")
-    })?;
-    let status = Status::from(kept.code);
-    let url = (status != Status::Voided).then(|| url_of(kept.id, payer));
-    Ok(Json(KeyUse {
-        id: kept.id,
-        status,
-        code: kept.code.as_str(),
-        kept_until: iso(kept.until),
-        url,
-    }))
 }

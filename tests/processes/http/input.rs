@@ -22,15 +22,30 @@ fn a_wrong_request_is_told_its_field_and_line_and_pays_nothing() {
         ("payer", json!("a b"), "invalid_request", "blanks"),
         ("payer", json!("bob"), "unknown_account", "no customer is named bob"),
         ("payee", json!("ann"), "unknown_account", "no merchant is named ann"),
+        ("payer", json!({}), "invalid_request", "invalid type: object, expected a string"),
+        ("payer_type", json!("merchant"), "invalid_request", "does not fit `kind`"),
+        ("payee_type", json!("shop"), "invalid_request", "unknown value `shop`, expected one of"),
+        ("kind", json!(5), "invalid_request", "expected a string"),
         ("currency", json!("XTS"), "unknown_currency", "XTS"),
     ] {
         let reply = api.pay("k", &with(payment(1), &json!({field: value}))).has_problem(400, code);
-        assert!(
-            reply.field("field") == field && reply.field("detail").contains(said),
-            "{}",
-            reply.text
-        );
-        assert!(reply.text.len() < 2_000);
+        assert!(reply.blames(field, said).text.len() < 2_000);
+    }
+    for (seconds, code, said) in [
+        (json!("60"), "invalid_request", "expected a whole number"),
+        (json!(-1), "invalid_request", "expected a whole number"),
+        (json!(2_678_401), "period_too_long", "2678400 seconds"),
+        (json!(u64::MAX), "period_too_long", "2678400 seconds"),
+    ] {
+        for path in ["/v1/holds", "/v1/dry-runs/holds"] {
+            let hold = with(payment(1), &json!({"seconds": seconds}));
+            api.post(path, "k", &hold).has_problem(400, code).blames("seconds", said);
+        }
+    }
+    api.get("/v1/events?chain=x").blames("chain", "expected a whole number");
+    for status in ["refused", "held", "voided"] {
+        let listed = api.get(&format!("/v1/payments?customer=ann&status={status}"));
+        listed.has_problem(400, "invalid_request").blames("status", "/v1/events?customer=");
     }
     let raw =
         |headers: &[(&str, &str)], body: &str| api.send("POST", "/v1/payments", headers, body);

@@ -1,0 +1,231 @@
+//! Turns each result of the SDK into a payment or a problem.
+//!
+//! | SDK | status | `outcome` |
+//! | --- | --- | --- |
+//! | `Ok` | 201 | |
+//! | `Pending` | 202 | |
+//! | `Refused` | 402 | `refused` |
+//! | `NotAccepted` | 400, 403, 422, 429 | `not_accepted` |
+//! | `Unknown` | 503, 504 | `unknown` |
+
+use axum::body::Body;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use tokio::time::Instant;
+use tributary_client::totals::MovementKind;
+use tributary_client::{
+    Client, ItemError, ItemResult, LookupError, Outcome, OutcomeCode, PayError, PaymentId, Purpose,
+    Reference,
+};
+use tributary_reports::movement_word;
+use uuid::Uuid;
+
+use super::{Content, Submission};
+use crate::api_keys::Scope;
+use crate::caller::Caller;
+use crate::catalogue::Code;
+use crate::input::Text;
+use crate::parties::AccountType;
+use crate::payment::{Payment, Status, url_of};
+use crate::problem::{Problem, unanswered};
+
+/// Enough for a usual payment.
+const PAYMENT_JSON_BYTES: usize = 448;
+
+impl Submission {
+    /// Appends the [`Payment`] of a new, committed payment that belongs to no other. It is the
+    /// usual result in a batch, and this saves building and escaping it.
+    pub fn write_paid(&self, out: &mut Vec<u8>) {
+        let tributary_client::Payment { id, kind, debit, credit, amount, reference, .. } =
+            self.payment();
+        let mut write = |before: &str, text: &[u8]| {
+            out.extend_from_slice(before.as_bytes());
+            out.extend_from_slice(text);
+        };
+        write(
+            r#"{"id":""#,
+            Uuid::from_u128(id.get()).hyphenated().encode_lower(&mut [0; 36]).as_bytes(),
+        );
+        write(r#"","status":"committed","code":"committed","payer":""#, &debit.to_ascii());
+        write(r#"","payee":""#, &credit.to_ascii());
+        write(r#"","payer_type":""#, AccountType::of(*debit).as_str().as_bytes());
+        write(r#"","payee_type":""#, AccountType::of(*credit).as_str().as_bytes());
+        let movement = MovementKind::of(self.payment(), OutcomeCode::Committed, None);
+        write(r#"","movement":""#, movement_word(movement).as_bytes());
+        write(r#"","amount":""#, itoa::Buffer::new().format(amount.get()).as_bytes());
+        write(r#"","currency":""#, self.currency.as_str().as_bytes());
+        write(r#"","replayed":false,"kind":"#, b"");
+        serde_json::to_writer(&mut *out, kind).expect("memory can be written");
+        out.extend_from_slice(br#","reference":"#);
+        if *reference == Reference::default() {
+            out.extend_from_slice(br#""""#);
+        } else {
+            serde_json::to_writer(&mut *out, &reference.to_string())
+                .expect("memory can be written");
+        }
+        out.push(b'}');
+    }
+
+    pub(super) async fn conclude(
+        &self,
+        caller: &Caller,
+        result: ItemResult,
+        deadline: Instant,
+    ) -> Result<Payment, Problem> {
+        if let Err(error @ ItemError::Unanswered { may_have_executed: false, last, .. }) = &result {
+            let code = if error.is_overloaded() { Code::Overloaded } else { Code::Unavailable };
+            return Err(self.with_url(unanswered(code, last)));
+        }
+        let client = caller.client();
+        let concluded = match &self.content {
+            Content::Plain(draft) => {
+                let paid = Box::pin(client.conclude_payment(draft, result, deadline)).await;
+                paid.map(|paid| (paid.id, paid.outcome))
+            }
+            Content::WithTerms(it) => {
+                let done = Box::pin(client.conclude_instruction(it, result, deadline)).await;
+                done.map(|done| (done.id, done.outcome))
+            }
+        };
+        match concluded {
+            Ok((id, outcome)) | Err(PayError::Pending { id, outcome, .. }) => {
+                // The request has been carried out. No failure of a read may suggest otherwise.
+                let shown = Box::pin(self.with_effect(&client, id, &outcome)).await;
+                shown.map_err(|error| self.with_url(unanswered(Code::NoAnswer, &error)))
+            }
+            Err(error) if caller.require(Scope::Read).is_ok() => Err(self.problem(error)),
+            Err(error) => Err(self.problem(error.without_balance(self.payment().debit))),
+        }
+    }
+
+    /// The payment, with what a hold has left or a void has released.
+    async fn with_effect(
+        &self,
+        client: &Client,
+        id: PaymentId,
+        outcome: &Outcome,
+    ) -> Result<Payment, LookupError> {
+        let (shown, payment) =
+            (self.shown(id, outcome), tributary_client::Payment { id, ..*self.payment() });
+        Ok(match *self.purpose() {
+            Purpose::Hold { .. } => shown.with_hold(&client.hold_after(&payment, outcome).await?),
+            Purpose::Void(hold) => {
+                let released = Some(client.released(&payment, outcome).await?);
+                Payment { void_of: Some(hold), released, ..shown }
+            }
+            _ => shown,
+        })
+    }
+
+    fn problem(&self, error: PayError) -> Problem {
+        let (id, first_id, reason, outcome) = match error {
+            PayError::Refused { id, reason, outcome, .. } => (Some(id), None, reason, outcome),
+            PayError::NotAccepted { reason, outcome: Some(outcome), first, .. } => {
+                (None, first, reason, outcome)
+            }
+            PayError::NotAccepted { reason, .. } => return Code::ClusterRefused.because(reason),
+            _ => return self.with_url(unanswered(Code::NoAnswer, &error)),
+        };
+        let code = outcome.receipt.code;
+        // The gateway made this id. The key stays free, and can still pay by another gateway.
+        if self.identity.id.is_none()
+            && matches!(code, OutcomeCode::Expired | OutcomeCode::FromFuture)
+        {
+            tracing::error!("this machine's clock and a chain's time differ: {reason}");
+            let detail = "the gateway's clock and the chain's time differ";
+            return self.with_url(Code::Unavailable.because(detail));
+        }
+        let mut problem = Problem::new(code, reason);
+        (problem.0.id, problem.0.first_id) = (id, first_id);
+        match (code, self.purpose()) {
+            (OutcomeCode::PeriodTooLong, Purpose::Hold { .. }) => problem.at("seconds"),
+            (OutcomeCode::OwnerSignatureMissing | OutcomeCode::OwnerSignatureInvalid, _) => {
+                problem.at("owner_signature")
+            }
+            _ => problem,
+        }
+    }
+
+    pub(super) fn shown(&self, id: PaymentId, outcome: &Outcome) -> Payment {
+        let link = match &self.content {
+            Content::Plain(_) => None,
+            Content::WithTerms(instruction) => instruction.terms().link(id),
+        };
+        let payment = tributary_client::Payment { id, ..*self.payment() };
+        let shown = Payment::new(&payment, self.currency, outcome.receipt.code, link);
+        Payment { replayed: Some(outcome.receipt.replay), ..shown }
+    }
+
+    /// With a key, the id of this submission tells nothing about an earlier one.
+    pub(super) fn with_url(&self, mut problem: Problem) -> Problem {
+        let tributary_client::Payment { id, debit, credit, .. } = *self.payment();
+        problem.0.url = Some(match (&self.identity.key, &self.content) {
+            (Some(Text(key)), _) => {
+                let key: String = form_urlencoded::byte_serialize(key.as_bytes()).collect();
+                format!("/v1/idempotency-keys?key={key}&payer={debit}&payee={credit}")
+            }
+            (None, Content::WithTerms(it)) if let Purpose::Void(hold) = it.terms().purpose => {
+                format!("/v1/holds/{hold}?customer={debit}")
+            }
+            (None, _) => url_of(id, debit),
+        });
+        problem
+    }
+}
+
+impl Payment {
+    pub const fn http_status(&self) -> StatusCode {
+        match self.status {
+            Status::Pending => StatusCode::ACCEPTED,
+            _ => StatusCode::CREATED,
+        }
+    }
+
+    /// As the reply to its submission.
+    pub fn submitted(self) -> Response {
+        let (status, mut body) = (self.http_status(), Vec::with_capacity(PAYMENT_JSON_BYTES));
+        serde_json::to_writer(&mut body, &self).expect("memory can be written");
+        let location = self.url.map(|url| [(header::LOCATION, url)]);
+        let json = [(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))];
+        (status, location, json, Body::from(body)).into_response()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_client::{
+        AccountClass, AccountId, Amount, AssetId, InstitutionId, PaymentDraft, Slot, reference_of,
+    };
+
+    use super::*;
+    use crate::submit::Identity;
+
+    #[test]
+    fn a_paid_payment_is_written_as_serde_would_write_it() {
+        let account = |class, name: &str| {
+            AccountId::named(
+                class,
+                InstitutionId::new(1),
+                &name.parse().unwrap(),
+                Slot::new(7).unwrap(),
+            )
+        };
+        let (ann, shop) = (account(AccountClass::User, "ann"), account(AccountClass::Hf, "shop"));
+        let asset = AssetId::new(1);
+        let issuer = AccountId::issuer(ann.institution(), asset, tributary_client::ChainId::new(1));
+        let currency = "X-GOLD".parse().unwrap();
+        for (payer, payee, reference) in [
+            (ann, shop, Reference::default()),
+            (shop, issuer, reference_of("\"a\\")),
+            (issuer, ann, reference_of("é")),
+        ] {
+            let draft = PaymentDraft::between(payer, payee, Amount::new(u128::MAX), asset);
+            let (draft, mut written) = (draft.with_reference(reference), Vec::new());
+            let identity = Identity::new(Some(draft.id()), None).unwrap();
+            Submission::plain(draft, currency, identity).write_paid(&mut written);
+            let shown = Payment::new(draft.payment(), currency, OutcomeCode::Committed, None);
+            let expected = serde_json::json!(Payment { replayed: Some(false), ..shown });
+            assert_eq!(serde_json::from_slice::<serde_json::Value>(&written).unwrap(), expected);
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! A payment to a merchant never needs the HF chain.
+
+use nix::sys::signal::Signal;
+use serde_json::json;
+use tributary_client::{AccountId, PaymentId, TimeMs};
+
+use super::{Api, market, payment, with};
+use crate::cluster::Cluster;
+
+#[test]
+fn a_new_gateway_pays_merchants_by_name_while_the_hf_chain_stands() {
+    let (api, cluster) = market();
+    let ann: AccountId = api.get("/v1/customers/ann").field("id").parse().unwrap();
+    pay_without_hf_chain(&cluster, "before");
+    let (slot, other) = (ann.slot_field(), if ann.slot_field() < 8_192 { 2 } else { 1 });
+    cluster.says(&format!("chain move --slots {slot} --to {other}"), 0, &[]);
+    pay_without_hf_chain(&cluster, "after");
+    cluster.run(&["merchants", "--settled"]);
+    api.get("/v1/merchants/shop").is(200, &json!({"balance": "284"}));
+    api.ann_has(10_000 - 286);
+}
+
+/// The shop gets 142, and the platform 1.
+fn pay_without_hf_chain(cluster: &Cluster, round: &str) {
+    cluster.signal("hf-1", Signal::SIGSTOP);
+    let api = Api::start(cluster, &[]);
+    let (key, ok) = (|name| format!("{round} {name}"), json!({}));
+    api.post("/v1/dry-runs", &key("p"), &payment(100)).is(200, &json!({"refusal": null}));
+    let paid = api.pay(&key("p"), &payment(100)).is(201, &ok);
+    api.get(&format!("/v1/payments/{}", paid.field("id"))).is(200, &json!({"status": "committed"}));
+    let old = json!({"id": PaymentId::new(TimeMs::new(1_700_000_000_000), [7; 10])});
+    api.pay("", &with(payment(1), &old)).has_problem(402, "expired");
+
+    let legs = json!([{"payee": "shop", "amount": "9"}, {"payee": "platform", "amount": "1"}]);
+    let split = json!({"payer": "ann", "currency": "GBP", "legs": legs});
+    api.post("/v1/splits", &key("s"), &split).is(201, &ok);
+    let hold = api.post("/v1/holds", &key("h"), &with(payment(50), &json!({"seconds": 600})));
+    let hold = format!("/v1/holds/{}", hold.is(201, &ok).field("id"));
+    let capture = json!({"amount": "30", "currency": "GBP"});
+    api.post(&format!("{hold}/captures"), &key("c"), &capture).is(201, &ok);
+    api.post(&format!("{hold}/void"), &key("v"), &ok).is(201, &json!({"released": "20"}));
+
+    let batch = ["nobody", "shop"]
+        .map(|payee| with(payment(3), &json!({"payee": payee, "idempotency_key": key(payee)})));
+    let results = api.pay("", &json!(batch)).is(207, &ok).json["results"].take();
+    assert_eq!([&results[0]["status"], &results[1]["status"]], [400, 201], "{results}");
+    cluster.signal("hf-1", Signal::SIGCONT);
+}
