@@ -9,7 +9,6 @@ use std::sync::Arc;
 use tributary_chain::terms::ProvedPayment;
 use tributary_chain::{Body, Certificate, Header};
 use tributary_ledger::outcome::Subject;
-use tributary_ledger::rules_version::RULES_MAX;
 use tributary_ledger::{Ledger, OutcomeProof};
 use tributary_replica::ExecutedBlock;
 use tributary_types::codec::decode_exact;
@@ -20,6 +19,9 @@ use tributary_types::{
 use tributary_wire::query::PaymentFound;
 
 use crate::check::outcomes::{Origin, with_terms};
+
+/// The first version of the rules under which every kind of order is possible.
+pub const UPGRADED: u64 = 7;
 
 /// The lists of payments are in the order of their certificates.
 #[derive(Default)]
@@ -38,7 +40,9 @@ pub struct Archive {
 struct ArchivedChain {
     height: BlockHeight,
     uncertified: Vec<ExecutedBlock>,
-    /// When a replica first had the newest rules after a block.
+    /// The newest version of the rules that a replica has had.
+    version: u64,
+    /// When a replica first had upgraded rules after a block.
     upgraded_at_us: Option<u64>,
 }
 
@@ -64,7 +68,8 @@ impl Archive {
         if block.header.height > chain.height {
             chain.height = block.header.height;
             chain.uncertified.push(block.clone());
-            if ledger.rules().version == RULES_MAX {
+            chain.version = chain.version.max(ledger.rules().version);
+            if chain.version >= UPGRADED {
                 chain.upgraded_at_us.get_or_insert(now_us);
             }
         }
@@ -83,12 +88,23 @@ impl Archive {
         }
     }
 
+    /// The chains that have executed a block.
+    pub fn chain_ids(&self) -> impl Iterator<Item = ChainId> {
+        self.chains.keys().copied()
+    }
+
+    /// The version of a chain's rules; 0 before its first block.
+    #[must_use]
+    pub fn version(&self, chain: ChainId) -> u64 {
+        self.chains.get(&chain).map_or(0, |chain| chain.version)
+    }
+
     #[must_use]
     pub fn is_upgraded(&self, chain: ChainId) -> bool {
         self.upgraded_at_us(&[chain]).is_some()
     }
 
-    /// Since when all of these chains have the newest rules.
+    /// Since when all of these chains have [`UPGRADED`] rules or newer ones.
     #[must_use]
     pub fn upgraded_at_us(&self, chains: &[ChainId]) -> Option<u64> {
         let later = |latest: u64, chain| Some(latest.max(self.chains.get(chain)?.upgraded_at_us?));

@@ -152,7 +152,7 @@ fn print_outcome(outcome: &Outcome, args: &Args, elapsed: Duration) {
     println!(
         "{seeds} seeds from {} in {minutes:.1} minutes, {:.0} a minute, {blocks} blocks, {orders} orders; \
          {hours:.2} virtual hours, {faulty_hours:.2} with faults, \
-         {upgraded_hours:.2} with the newest rules on all chains, {:.2} a minute",
+         {upgraded_hours:.2} with upgraded rules on all chains, {:.2} a minute",
         args.seed,
         count(*seeds) / minutes,
         hours / minutes,

@@ -13,7 +13,7 @@ mod shape;
 mod terms;
 mod validators;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
@@ -48,6 +48,8 @@ pub struct Workload {
     directory: Directory,
     /// The last orders, oldest first.
     recent: Vec<OrderNumber>,
+    /// Orders that follow an earlier one, each at the next opportunity.
+    planned: VecDeque<Order>,
     /// When the operator next changes the rules of each chain.
     rules_due_us: BTreeMap<ChainId, u64>,
     /// When the operator next looks at the shape.
@@ -90,6 +92,7 @@ impl Workload {
             prng: prng.fork("workload"),
             directory: Directory::new(context),
             recent: Vec::new(),
+            planned: VecDeque::new(),
             rules_due_us: operator::schedule(client, &mut prng.fork("operator"), context),
             shape_due_us: 0,
             validators_due_us: 0,
@@ -111,6 +114,8 @@ impl Workload {
             if is_first { self.issue_to_all_accounts(context) } else { Vec::new() }
         } else if context.scenario.calm > 1 && self.prng.below(context.scenario.calm) > 0 {
             Vec::new()
+        } else if let Some(order) = self.planned.pop_front() {
+            vec![order]
         } else {
             let count =
                 if self.prng.happens(BURST) { self.prng.between(2, BURST_ORDERS) } else { 1 };

@@ -7,7 +7,7 @@ use super::chain::{Chain, Refused};
 use super::rules::Version;
 
 /// The versions that an operator can set.
-const SETTABLE: [u64; 2] = [6, 7];
+const SETTABLE: [u64; 3] = [6, 7, 8];
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct CurrentRules {

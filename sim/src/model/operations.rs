@@ -56,11 +56,14 @@ impl Chain {
         }
     }
 
-    /// An account can be closed only if it is empty and no transfer may come back to it.
+    /// An account can be closed only if it is empty and neither a transfer nor a refund may come to it.
     fn set_account_status(&mut self, by: InstitutionId, set: &SetStatus) -> Result<(), Refused> {
         self.check_sponsor(AccountClass::User, by, set.account)?;
         let mut in_transit = self.in_transit.values().flatten();
-        let expects = in_transit.any(|payment| payment.debit == set.account);
+        let mut waiting = self.proxies.values().flat_map(|proxy| &proxy.waiting);
+        let expects = in_transit.any(|payment| payment.debit == set.account)
+            || self.version().closing_awaits_refunds
+                && waiting.any(|refund| refund.credit == set.account);
         let account = self.accounts.get_mut(&set.account);
         let account = account.ok_or(OutcomeCode::UnknownDebitAccount)?;
         check_status(account.status, set.status)?;

@@ -42,6 +42,10 @@ pub struct Version {
     pub(super) payment_max: u128,
     /// Payments can have keys, name a payment to refund, hold money, and have several legs.
     pub(super) has_terms: bool,
+    /// A key can have an alias.
+    pub(super) has_aliases: bool,
+    /// A user to whom a refund waits cannot be closed.
+    pub(super) closing_awaits_refunds: bool,
 }
 
 impl Version {
@@ -54,6 +58,8 @@ impl Version {
             fund_requests_max: UNANSWERED_MAX - if is_before_5 { 0 } else { STATEMENT_PLACES },
             payment_max: if is_before_5 { u128::MAX } else { PAYMENT_MAX },
             has_terms: number >= 6,
+            has_aliases: number >= 8,
+            closing_awaits_refunds: number >= 8,
         }
     }
 }

@@ -63,7 +63,8 @@ impl Chain {
         signed: SignedPayment<'_>,
         terms: &Terms,
     ) -> Result<Receipt, Refused> {
-        if !self.version().has_terms {
+        let has_alias = terms.key.is_some_and(|key| key.alias.is_some());
+        if !self.version().has_terms || has_alias && !self.version().has_aliases {
             return Err(OutcomeCode::Malformed.into());
         }
         let (id, request) = (signed.payment.id, Request::new(signed.payment, terms));

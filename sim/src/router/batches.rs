@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tributary_chain::Batch;
 use tributary_decisions::router::request_part::RequestPart;
 use tributary_decisions::router::retry_state::{NextStep, RetryState};
+use tributary_ledger::rules_version::RULES_WITH_KEY_ALIASES;
 use tributary_types::{ChainId, Encode, InstitutionId};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::{Outcome, RouterError};
@@ -22,6 +23,8 @@ const ATTEMPT_US: u64 = 1_200_000;
 const ATTEMPTS_MAX: u32 = 8;
 /// Longest pause between two attempts.
 const PAUSE_US_MAX: u64 = 150_000;
+/// One of so many batches keeps the aliases of its keys, whatever the rules of its chain.
+const ALIASES_KEPT_EVERY: u64 = 16;
 
 /// A batch without a final answer.
 pub(super) struct PendingBatch {
@@ -53,9 +56,16 @@ impl Router {
         origin: Origin,
         chain: ChainId,
         institution: InstitutionId,
-        part: RequestPart,
+        mut part: RequestPart,
         context: &mut Context,
     ) {
+        // Now and then it forgets to, and the leader must refuse the batch.
+        if part.has_key_aliases()
+            && context.archive.version(chain) < RULES_WITH_KEY_ALIASES
+            && !self.last_task.is_multiple_of(ALIASES_KEPT_EVERY)
+        {
+            part.remove_key_aliases();
+        }
         let RequestPart { operations, payments, owner_signatures, terms } = part;
         let empty = Batch::empty(chain, institution);
         let batch = Batch { operations, payments, owner_signatures, terms, ..empty };

@@ -5,7 +5,7 @@ use tributary_chain::operation::{
     OpenMerchant, RegistryChange, SetFloat, SetStatus,
 };
 use tributary_chain::{Action, Operation};
-use tributary_types::{Amount, AssetId, ChainId, InstitutionId};
+use tributary_types::{AccountId, Amount, AssetId, ChainId, InstitutionId, PaymentKind};
 
 use super::{Workload, asset_of, owner_of};
 use crate::clock::true_time;
@@ -45,11 +45,28 @@ impl Workload {
             2 => return self.open_placed(context),
             _ => {}
         }
+        self.open_next_user(context).map(|(_, order)| order)
+    }
+
+    /// A new user gets a payout that is likely to wait, and is closed at once.
+    pub(super) fn open_refund_and_close(&mut self, context: &mut Context) -> Option<Order> {
+        let (account, open) = self.open_next_user(context)?;
+        let (merchant, _) = self.directory.some_merchant(&mut self.prng)?;
+        let pence = FLOAT_PENCE_MAX + 1;
+        let payout = self.payment(context, PaymentKind::Payout, merchant, account, pence);
+        let close = Action::SetAccountStatus(SetStatus { account, status: AccountStatus::Closed });
+        let close = self.operation(context, open.chain, account.institution(), close);
+        let payout = self.order(context, &payout);
+        self.planned.extend([payout, close]);
+        Some(open)
+    }
+
+    fn open_next_user(&mut self, context: &Context) -> Option<(AccountId, Order)> {
         let chain = self.directory.some_chain(&mut self.prng)?;
         let (number, account) = self.directory.next_user(chain, &mut self.prng)?;
         let owner = owner_of(chain, number).map(|key| key.public());
         let action = Action::OpenAccount(OpenAccount { account, asset: asset_of(account), owner });
-        Some(self.operation(context, chain, account.institution(), action))
+        Some((account, self.operation(context, chain, account.institution(), action)))
     }
 
     fn open_placed(&mut self, context: &Context) -> Option<Order> {

@@ -1,4 +1,5 @@
-//! The operator upgrades each chain at a random moment. Later it raises and lowers the limits.
+//! The operator upgrades each chain at a random moment, in one step or in two. Later it raises and
+//! lowers the limits. Added chains are upgraded too.
 
 use std::collections::BTreeMap;
 
@@ -8,6 +9,7 @@ use tributary_ledger::rules_version::RULES_MAX;
 use tributary_types::ChainId;
 
 use super::Workload;
+use crate::archive::UPGRADED;
 use crate::cluster::{BANK, SHOPS};
 use crate::context::Context;
 use crate::orders::{Order, OrderNumber};
@@ -19,6 +21,8 @@ const UPGRADE_US_MAX: u64 = 40_000_000;
 const RETRY_US_MAX: u64 = 8_000_000;
 /// A limit is so small that a run reaches it.
 const SMALL: Chance = Chance::percent(35);
+/// An order names the version before the newest, so that chains of both versions work together.
+const OLDER: Chance = Chance::percent(30);
 
 /// When the first order for each chain is due. Only the first front-end is the operator's.
 pub(super) fn schedule(client: u16, prng: &mut Prng, context: &Context) -> BTreeMap<ChainId, u64> {
@@ -30,6 +34,7 @@ pub(super) fn schedule(client: u16, prng: &mut Prng, context: &Context) -> BTree
 impl Workload {
     /// The changes of rules that are due. After the faults only missing upgrades are ordered.
     pub fn operator_orders(&mut self, context: &mut Context) -> Vec<OrderNumber> {
+        self.schedule_added_chains(context);
         let due = self.rules_due_us.iter().filter(|(_, due_us)| **due_us <= context.now_us);
         let chains: Vec<_> = due.map(|(chain, _)| *chain).collect();
         let mut numbers = Vec::new();
@@ -45,6 +50,16 @@ impl Workload {
             numbers.push(self.remember(order, context));
         }
         numbers
+    }
+
+    fn schedule_added_chains(&mut self, context: &Context) {
+        if self.rules_due_us.is_empty() {
+            return;
+        }
+        for chain in context.archive.chain_ids().filter(|chain| context.is_active(*chain)) {
+            let due_us = || context.now_us + self.prng.below(RETRY_US_MAX);
+            self.rules_due_us.entry(chain).or_insert_with(due_us);
+        }
     }
 
     /// A change of rules by an institution that is no operator, or sent to another chain.
@@ -67,6 +82,7 @@ impl Workload {
             refund_period_ms: draw(6_000, usual.refund_period_ms),
         };
         let limits = (prng.below(5) > 0).then_some(limits);
-        Action::SetRules(SetRules { chain, version: RULES_MAX, limits })
+        let version = if prng.happens(OLDER) { UPGRADED } else { RULES_MAX };
+        Action::SetRules(SetRules { chain, version, limits })
     }
 }

@@ -24,10 +24,13 @@ const LONG_HOLD_MS: u64 = 86_400_000;
 const KEY_MS_MAX: u64 = 40_000;
 /// A refund, hold, capture, void or split has a key.
 const KEYED: Chance = Chance::percent(25);
+const WITH_ALIAS: Chance = Chance::percent(50);
+/// An order is repeated with the alias as its key, and the key as its alias.
+const OTHER_SPELLING: Chance = Chance::percent(35);
 /// An order with terms is placed although its chain has old rules.
 const TOO_EARLY: Chance = Chance::percent(5);
 
-const TERMS_KINDS: [OrderKind; 14] = [
+const TERMS_KINDS: [OrderKind; 15] = [
     (30, Workload::with_key),
     (20, Workload::same_key),
     (44, Workload::refund_payment),
@@ -42,6 +45,7 @@ const TERMS_KINDS: [OrderKind; 14] = [
     (14, Workload::mistake_with_terms),
     (2, Workload::terms_changed_after_signing),
     (1, Workload::wrong_rules_change),
+    (4, Workload::open_refund_and_close),
 ];
 
 impl Workload {
@@ -179,11 +183,18 @@ impl Workload {
     /// One text is frequent, so that different payers use it.
     fn key(&mut self) -> CallerKey {
         let number = if self.prng.below(6) == 0 { 0 } else { self.prng.bits() };
-        CallerKey::new(&format!("order {number}"), self.prng.below(KEY_MS_MAX))
+        let key = CallerKey::new(&format!("order {number}"), self.prng.below(KEY_MS_MAX));
+        CallerKey { alias: self.prng.happens(WITH_ALIAS).then_some(!key.hash), ..key }
     }
 
+    /// Sometimes in the key's other spelling, whose hash is the complement of the first.
     fn earlier_with_key(&mut self, context: &Context) -> Option<(Payment, Terms)> {
-        parts(context.orders.get(*self.mostly_recent(context.orders.with_keys())?)?)
+        let earlier = *self.mostly_recent(context.orders.with_keys())?;
+        let (payment, mut terms) = parts(context.orders.get(earlier)?)?;
+        if let Some(key) = terms.key.as_mut().filter(|_| self.prng.happens(OTHER_SPELLING)) {
+            (key.hash, key.alias) = (!key.hash, Some(key.hash));
+        }
+        Some((payment, terms))
     }
 
     /// Often all or half, so that parts sum to exactly the whole.

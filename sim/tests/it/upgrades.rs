@@ -26,7 +26,9 @@ fn a_swarm_with_upgrades_uses_every_feature_and_ends_after_its_virtual_time() {
     let wanted = codes.map(|code| code.as_str()).chain([
         "rules: id repeated across the upgrade",
         "rules: limits changed",
+        "rules: upgraded from 7",
         "key: repeated, new id",
+        "key: repeated by its alias",
         "refund: a further part",
         "refund: failed after waiting",
         "refund: of a capture",

@@ -1,5 +1,5 @@
 //! A key executes once in the time that its caller stated. The same content gets the first outcome,
-//! and other content is refused.
+//! and other content is refused. That holds also for a payment that has the key as its alias.
 
 use std::collections::BTreeMap;
 
@@ -70,30 +70,39 @@ impl Keys {
         let Outcome { payment, receipt, institution, terms } = *outcome;
         let Some((terms, key)) = terms.and_then(|it| Some((it, it.key?))) else { return Ok(()) };
         let (id, code) = (payment.id, receipt.code);
-        let content = terms.content(&PaymentRecord::from(&payment));
+        let record = PaymentRecord::from(&payment);
         let routing = routing_account(payment.debit, payment.credit);
-        let scope = (institution, payment.debit, routing, key.hash);
-        let uses = self.uses.get(&scope).map_or(&[][..], Vec::as_slice);
+        let scope = |hash| (institution, payment.debit, routing, hash);
+        // The uses of the key, then of its alias, each with what this payment's content is there.
+        let mut uses = Vec::new();
+        for hash in key.hashes() {
+            let content = terms.content_under(Some(hash), &record);
+            let of_hash = self.uses.get(&scope(hash)).into_iter().flatten();
+            uses.extend(of_hash.map(|first| (*first, hash, first.content == content)));
+        }
         let wrong = || format!("{id} gets {receipt:?}; the key's first use is one of {uses:?}");
         if receipt.replay {
             let ended_so = |first: &FirstUse| {
                 code == first.code || self.late.get(&(first.id, payment.debit)) == Some(&code)
             };
-            let first = uses.iter().find(|first| first.content == content && ended_so(first));
-            let first = first.ok_or_else(wrong)?;
-            tally.count(if id == first.id { "key: repeated" } else { "key: repeated, new id" });
+            let first = uses.iter().find(|(first, _, is_same)| *is_same && ended_so(first));
+            tally.count(match first.ok_or_else(wrong)? {
+                (_, hash, _) if *hash != key.hash => "key: repeated by its alias",
+                (first, ..) if first.id == id => "key: repeated",
+                _ => "key: repeated, new id",
+            });
         } else if code == OutcomeCode::KeyReused {
-            uses.iter().find(|first| first.content != content).ok_or_else(wrong)?;
+            uses.iter().find(|(.., is_same)| !is_same).ok_or_else(wrong)?;
             tally.count("key: refused, other content");
-        } else if uses.iter().any(|first| time < first.until)
+        } else if uses.iter().any(|(first, ..)| time < first.until)
             // The receiver of a slot answers `moved` while the keys are on their way.
             && !matches!(code, OutcomeCode::UnknownKey | OutcomeCode::Moved)
         {
             return Err(wrong());
         } else if is_kept(code) {
             tally.count(if uses.is_empty() { "key: kept" } else { "key: kept again after expiry" });
-            let until = time.plus_ms(key.keep_ms);
-            self.uses.insert(scope, vec![FirstUse { id, content, code, until }]);
+            let (content, until) = (terms.content(&record), time.plus_ms(key.keep_ms));
+            self.uses.insert(scope(key.hash), vec![FirstUse { id, content, code, until }]);
         } else if code == OutcomeCode::TooManyKeys {
             tally.count("key: refused, no room");
         }

@@ -1,6 +1,7 @@
-//! Only the operator changes a chain's rules. No block before the upgrade contains terms, at which
-//! an older program would stop.
+//! Only the operator changes a chain's rules. No block before the upgrade contains terms or
+//! aliases, at which an older program would stop.
 
+use tributary_chain::terms::Terms;
 use tributary_chain::{Action, Body, Header, Operation};
 use tributary_ledger::outcome::Subject;
 use tributary_ledger::{BlockOutcomes, Ledger};
@@ -11,6 +12,7 @@ use crate::cluster::BANK;
 use crate::tally::Tally;
 
 const FIRST_WITH_TERMS: u64 = 6;
+const FIRST_WITH_ALIASES: u64 = 8;
 
 #[derive(Debug)]
 pub struct Rules {
@@ -37,6 +39,9 @@ impl Rules {
         for (subject, receipt, origin) in with_terms(body, outcomes) {
             if origin.terms.is_some() && version < FIRST_WITH_TERMS {
                 return Err(format!("terms in a block of version {version}"));
+            }
+            if origin.terms.is_some_and(Terms::has_key_alias) && version < FIRST_WITH_ALIASES {
+                return Err(format!("the alias of a key in a block of version {version}"));
             }
             if receipt.first().is_some_and(|first| first.height() <= since) {
                 tally.count("rules: id repeated across the upgrade");
@@ -76,6 +81,7 @@ const fn upgraded_from(version: u64) -> &'static str {
         2 => "rules: upgraded from 2",
         3 => "rules: upgraded from 3",
         4 => "rules: upgraded from 4",
-        _ => "rules: upgraded from 5",
+        5 => "rules: upgraded from 5",
+        _ => "rules: upgraded from 7",
     }
 }

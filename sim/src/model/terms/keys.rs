@@ -38,15 +38,16 @@ fn scope(signed: SignedPayment<'_>, key: CallerKey) -> Scope {
 }
 
 impl Chain {
-    /// `None` if the key is new.
+    /// `None` if the key and its alias are new.
     pub(super) fn answer_by_key(
         &self,
         signed: SignedPayment<'_>,
         key: CallerKey,
         request: &Request,
     ) -> Option<Receipt> {
-        let first = self.terms.keys.get(&scope(signed, key))?;
-        Some(if first.request == *request {
+        let kept = |hash| Some((hash, self.terms.keys.get(&Scope { hash, ..scope(signed, key) })?));
+        let (hash, first) = kept(key.hash).or_else(|| kept(key.alias?))?;
+        Some(if first.request == (Request { key: Some(hash), ..request.clone() }) {
             replay(first.code, first.position)
         } else {
             Refused::from(OutcomeCode::KeyReused).receipt()
