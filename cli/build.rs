@@ -21,8 +21,8 @@ fn main() {
 
 fn archived() -> Option<String> {
     let text = fs::read_to_string("commit.txt").ok()?;
-    // In a checkout the file has the placeholder.
-    (!text.starts_with('$')).then(|| text.trim().to_owned())
+    // In a checkout the file has placeholders. Its second line is for `cargo xtask package`.
+    text.lines().next().filter(|line| !line.starts_with('$')).map(str::to_owned)
 }
 
 fn checked_out() -> Option<String> {

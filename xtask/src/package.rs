@@ -1,9 +1,12 @@
 //! `cargo xtask package`: `tributary` as an archive and as a Debian package.
 //!
 //! Both have the same files: the program, a link to it for each program that it replaced, the
-//! systemd unit, manual pages, shell completions, the licence and an example configuration. The
+//! systemd unit, manual pages, shell completions, the licence, the guides and an example
+//! configuration. The
 //! archive works wherever it is unpacked. Debian's own tools build the Debian package, because
 //! cargo-deb would have to be compiled first.
+
+mod version;
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -25,6 +28,11 @@ const COMPLETIONS: [(&str, &str); 3] = [
 ];
 
 const UNIT: &str = "tributary@.service";
+/// The pages of `deploy`. Messages of the program refer to the first one.
+const GUIDES: [&str; 4] = ["README.md", "BACKUP.md", "MONITORING.md", "SIZING.md"];
+const SCRIPTS: [&str; 2] = ["postinst", "postrm"];
+/// Programs of the scripts and the unit that a minimal Debian lacks, with their packages.
+const NEEDED: [(&str, &str); 2] = [("useradd", "passwd"), ("kill", "procps")];
 
 struct Packages {
     archive: PathBuf,
@@ -74,6 +82,13 @@ fn try_packages(packages: &Packages, folder: &Path) -> Result<()> {
     command::run(tar.arg("--file").arg(&packages.archive))?;
     try_installed(&unpacked).context("the archive")?;
     let Some(debian) = &packages.debian else { return Ok(()) };
+    let field =
+        |name| command::read(command::program("dpkg-deb").arg("--field").arg(debian).arg(name));
+    version::check_order(field("Version")?.trim())?;
+    let depends = field("Depends")?;
+    for (program, package) in NEEDED {
+        ensure!(depends.contains(package), "the package needs {package} for {program}: {depends}");
+    }
     let extracted = folder.join("debian");
     command::run(command::program("dpkg-deb").arg("--extract").arg(debian).arg(&extracted))?;
     try_installed(&extracted.join("usr")).context("the Debian package")
@@ -82,7 +97,7 @@ fn try_packages(packages: &Packages, folder: &Path) -> Result<()> {
 fn create() -> Result<Packages> {
     let program = target_dir()?.join("release/tributary");
     let text = command::read(command::program(&program).arg("--version"))?;
-    let version = package_version(&text).with_context(|| format!("no version: {text}"))?;
+    let version = version::of_program(&text)?;
     let folder = target_dir()?.join("package");
     if folder.exists() {
         fs::remove_dir_all(&folder).with_context(|| folder.display().to_string())?;
@@ -111,17 +126,6 @@ fn create() -> Result<Packages> {
     Ok(Packages { archive, debian: Some(debian) })
 }
 
-/// `tributary 0.1.0 (1413a52 2026-12-21)` becomes `0.1.0+20261221.1413a52`. By the date, apt sees
-/// which of two packages is newer.
-fn package_version(text: &str) -> Option<String> {
-    let words: Vec<_> = text.split_whitespace().map(|word| word.trim_matches(['(', ')'])).collect();
-    match words[..] {
-        [_, version] => Some(version.to_owned()),
-        [_, version, commit, date] => Some(format!("{version}+{}.{commit}", date.replace('-', ""))),
-        _ => None,
-    }
-}
-
 /// Writes all files below `prefix`, which stands for `/usr` or `/usr/local`.
 fn install(program: &Path, prefix: &Path) -> Result<()> {
     let manual = prefix.join("share/man/man1");
@@ -148,7 +152,8 @@ fn install(program: &Path, prefix: &Path) -> Result<()> {
     fs::copy(root.join("LICENSE"), documents.join("copyright")).context("LICENSE")?;
     let mut copy = command::program("cp");
     let examples = ["three-institutions", "monitoring", "container"].map(|name| deploy.join(name));
-    command::run(copy.arg("--recursive").args(examples).arg(&documents))
+    let guides = GUIDES.map(|name| deploy.join(name));
+    command::run(copy.arg("--recursive").args(examples).args(guides).arg(&documents))
 }
 
 fn create_debian(root: &Path, version: &str) -> Result<PathBuf> {
@@ -157,14 +162,16 @@ fn create_debian(root: &Path, version: &str) -> Result<PathBuf> {
     let architecture = architecture.trim();
     let fields = fs::read_to_string(templates.join("control")).context("deploy/debian/control")?;
     fs::create_dir(&control)?;
-    let libraries = libraries(root)?;
+    let (libraries, programs) = (libraries(root)?, NEEDED.map(|it| it.1).join(", "));
     fs::create_dir_all(root.join("etc/tributary"))?;
     let text = format!(
-        "{}\nVersion: {version}\nArchitecture: {architecture}\nDepends: {libraries}\n",
+        "{}\nVersion: {version}\nArchitecture: {architecture}\nDepends: {libraries}, {programs}\n",
         fields.trim_end()
     );
     fs::write(control.join("control"), text)?;
-    fs::copy(templates.join("postinst"), control.join("postinst")).context("postinst")?;
+    for script in SCRIPTS {
+        fs::copy(templates.join(script), control.join(script)).context(script)?;
+    }
     let package = root.with_file_name(format!("tributary_{version}_{architecture}.deb"));
     let mut dpkg = command::program("dpkg-deb");
     // The default, xz, takes four times as long.
@@ -218,17 +225,4 @@ fn check_unit(prefix: &Path) -> Result<()> {
     fs::write(&unit, text.replace("=tributary run", &program))?;
     let mut verify = command::program("systemd-analyze");
     command::run(verify.args(["verify", "--man=no"]).arg(unit))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_later_build_has_a_higher_version() {
-        let version = |text| package_version(text).unwrap();
-        assert_eq!(version("tributary 0.1.0 (1413a52 2026-12-21)\n"), "0.1.0+20261221.1413a52");
-        assert_eq!(version("tributary 0.1.0\n"), "0.1.0");
-        assert_eq!(package_version(""), None);
-    }
 }
