@@ -11,6 +11,7 @@ mod certificates;
 mod cluster;
 mod commands;
 mod connect;
+mod currencies;
 mod demo;
 mod deploy;
 mod exit;

@@ -1,6 +1,7 @@
 //! The commands of deploy/README.md and docs/GROWTH.md work as written, and the example
 //! configuration is one that the programs take.
 
+mod currencies;
 mod machine;
 mod namespaces;
 

@@ -14,11 +14,9 @@ use tributary_service::keys::write_seed;
 
 use super::manage::apply;
 use crate::connect::connect;
+use crate::currencies::{self, DECIMALS_MAX};
 use crate::names::parse_currency;
 use crate::output::{Format, Rows, print, print_line};
-
-/// With more, the largest payment would be less than a million units.
-const DECIMALS_MAX: i64 = 18;
 
 #[derive(Debug, Subcommand)]
 pub enum AssetsCommand {
@@ -26,12 +24,13 @@ pub enum AssetsCommand {
     List,
     /// Add an asset. It can never be changed or removed.
     Add {
-        /// Its code, such as JPY.
+        /// Its code of ISO 4217, such as JPY, or a private one, such as X-MILES.
         #[arg(value_parser = parse_currency)]
         code: AssetCode,
-        /// Decimal places of its minor unit: 2 for GBP, 0 for JPY.
-        #[arg(long, alias = "scale", value_parser = clap::value_parser!(u8).range(..=DECIMALS_MAX))]
-        decimals: u8,
+        /// Decimal places of its minor unit: 2 for GBP, 0 for JPY. By default those of ISO 4217.
+        #[arg(long, alias = "scale")]
+        #[arg(value_parser = clap::value_parser!(u8).range(..=i64::from(DECIMALS_MAX)))]
+        decimals: Option<u8>,
     },
 }
 
@@ -68,12 +67,15 @@ pub enum InstitutionsCommand {
 pub async fn assets(client: &Client, command: Option<AssetsCommand>, format: Format) -> Result<()> {
     let mut assets = client.assets().await.map_err(unreadable)?;
     if let Some(AssetsCommand::Add { code, decimals }) = command {
-        let id = match assets.iter().find(|known| known.code == code) {
-            Some(known) if known.scale == decimals => known.id,
+        let (id, given) = match assets.iter().find(|known| known.code == code) {
+            Some(known) if decimals.is_none_or(|it| it == known.scale) => {
+                (known.id, Some(known.scale))
+            }
             Some(known) => bail!("{code} exists with {} decimals, which never change", known.scale),
-            None => AssetId::new(next_number(assets.iter().map(|known| known.id.get()))?),
+            None => (AssetId::new(next_number(assets.iter().map(|it| it.id.get()))?), decimals),
         };
-        let asset = AssetEntry { id, code, scale: decimals };
+        let asset =
+            AssetEntry { id, code, scale: currencies::decimals(code, given, "--decimals N")? };
         apply(client, operation(Action::Register(RegistryChange::Asset(asset.clone())))).await?;
         assets = vec![asset];
     }

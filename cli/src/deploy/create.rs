@@ -17,8 +17,10 @@ use tributary_transport::authority::CertificateAuthority;
 
 use super::files::{Bundle, CA, CA_KEY, Holder, Issuer, Request, write_json};
 use crate::arguments::parse_replicas;
+use crate::cluster::LOCAL_CLUSTER_NAME;
 use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, replace};
 use crate::cluster::layout::Layout;
+use crate::currencies::{self, DECIMALS_MAX};
 use crate::exit::tell;
 use crate::names::parse_currency;
 use crate::output::Format;
@@ -33,10 +35,11 @@ pub struct CreateArguments {
     /// The cluster's name, for people.
     #[arg(long, default_value = "tributary")]
     name: String,
-    /// A currency and its decimal places, such as GBP:2 or JPY:0. Repeat the option for several.
-    #[arg(long = "currency", required = true, value_name = "CODE:DECIMALS")]
+    /// A currency such as GBP, with the decimal places of ISO 4217, or with others, such as X-MILES:0.
+    /// Repeat the option for several.
+    #[arg(long = "currency", required = true, value_name = "CODE[:DECIMALS]")]
     #[arg(value_parser = parse_asset)]
-    currencies: Vec<(AssetCode, u8)>,
+    currencies: Vec<(AssetCode, Option<u8>)>,
     #[command(flatten)]
     files: Files,
 }
@@ -62,6 +65,12 @@ pub fn run(layout: &Layout, arguments: &CreateArguments, format: Format) -> Resu
     let counted = parse_replicas(&requests.len().to_string());
     counted.map_err(anyhow::Error::msg).context("the number of machines")?;
     let genesis = genesis(arguments, &requests)?;
+    if genesis.cluster == LOCAL_CLUSTER_NAME {
+        tell(&format!(
+            "warning: {LOCAL_CLUSTER_NAME:?} is the name of clusters for development. On these, \
+             `import` creates the money that customers lack without being asked."
+        ));
+    }
     let issuer = issuer(arguments.files.ca.clone().unwrap_or_else(|| layout.ca()), &genesis)?;
     let ca = issuer.authority.certificate_pem().to_owned();
     let mut bundle = Bundle::new(genesis, Topology::default(), ca);
@@ -100,12 +109,15 @@ fn genesis(arguments: &CreateArguments, requests: &[Request]) -> Result<Genesis>
         kind: if id == hf_chain { ChainKind::Hf } else { ChainKind::User },
         validators: requests.iter().map(|request| request.validator_keys[id]).collect(),
     };
-    let asset = |(number, &(code, scale))| AssetEntry { id: AssetId::new(number), code, scale };
+    let asset = |(number, &(code, given)): (u32, &(AssetCode, Option<u8>))| {
+        let scale = currencies::decimals(code, given, &format!("--currency {code}:N"))?;
+        Ok(AssetEntry { id: AssetId::new(number), code, scale })
+    };
     let genesis = Genesis {
         cluster: arguments.name.clone(),
         created: wall_clock(),
         chains: ids.iter().map(chain).collect(),
-        assets: (1..).zip(&arguments.currencies).map(asset).collect(),
+        assets: (1..).zip(&arguments.currencies).map(asset).collect::<Result<_>>()?,
         institutions,
         routes: RouteTable::even(1, user_chains, *hf_chain)?,
         parameters: Parameters::default(),
@@ -147,9 +159,11 @@ fn add_machine(
     bundle.certify(issuer, request, Holder::FrontEnd, Role::Institution(institution))
 }
 
-fn parse_asset(text: &str) -> Result<(AssetCode, u8), String> {
-    let form = || "expected a currency and at most 18 decimal places, such as GBP:2".to_owned();
-    let (code, decimals) = text.split_once(':').ok_or_else(form)?;
-    let decimals = decimals.parse().ok().filter(|decimals| *decimals <= 18).ok_or_else(form)?;
-    Ok((parse_currency(code)?, decimals))
+fn parse_asset(text: &str) -> Result<(AssetCode, Option<u8>), String> {
+    let Some((code, decimals)) = text.split_once(':') else {
+        return Ok((parse_currency(text)?, None));
+    };
+    let form = || format!("expected at most {DECIMALS_MAX} decimal places, such as GBP:2");
+    let decimals = decimals.parse().ok().filter(|it| *it <= DECIMALS_MAX).ok_or_else(form)?;
+    Ok((parse_currency(code)?, Some(decimals)))
 }
