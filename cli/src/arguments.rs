@@ -39,7 +39,7 @@ use crate::status::StatusArguments;
 #[command(name = "tributary", bin_name = "tributary")]
 #[command(version = env!("TRIBUTARY_VERSION"), propagate_version = true)]
 pub struct Arguments {
-    /// Directory of the cluster to talk to.
+    /// Directory of the cluster to talk to. On a deployed machine, /etc/tributary by default.
     #[arg(long, global = true, env = "TRIBUTARY_CLUSTER", value_name = "DIR")]
     pub cluster: Option<PathBuf>,
 
@@ -92,7 +92,7 @@ pub enum Command {
 /// Commands of users and operators. They share their logger and runtime.
 #[derive(Debug, Subcommand)]
 pub enum UserCommand {
-    /// Run a cluster on this machine.
+    /// Run a whole cluster on this machine, to try and to develop. Not for machines of `deploy`.
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// Set up a cluster on several machines. --cluster is /etc/tributary by default.

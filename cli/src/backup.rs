@@ -1,12 +1,14 @@
 //! `backup`: copies a running cluster, verifies the copy, and restores nodes from it.
 
+use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{ClientConfig, load_genesis};
-use tributary_host::backup::{self, Backup, Manifest};
+use tributary_host::NodeConfig;
+use tributary_host::backup::{self, Backup, BackupError, Manifest};
 use tributary_service::Topology;
 use tributary_service::keys::write_seed;
 use tributary_transport::Role;
@@ -15,6 +17,7 @@ use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::node::local_config;
 use crate::output::{Format, Rows, print};
+use crate::owner::Owner;
 use crate::status::topology;
 use crate::times::iso;
 
@@ -27,6 +30,8 @@ pub enum BackupCommand {
     /// Execute the whole backup again, and check its signatures and books. It needs only the genesis.
     Verify(Place),
     /// Make the data of this machine's nodes from a backup. Only for a cluster whose nodes are all lost.
+    ///
+    /// Run it as root. It gives the data to the user who owns the nodes' keys.
     Restore {
         #[command(flatten)]
         place: Place,
@@ -50,7 +55,6 @@ pub async fn run(layout: Layout, command: BackupCommand, format: Format) -> Resu
 }
 
 fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Result<()> {
-    let open = |place: &Place| Backup::open(&place.directory, &place.key);
     let genesis = || load_genesis(&layout.genesis()).context("see --cluster");
     let (manifest, done) = match command {
         BackupCommand::NewKey { file } => {
@@ -67,12 +71,35 @@ fn run_blocking(layout: &Layout, command: &BackupCommand, format: Format) -> Res
             let own = all.iter().filter_map(|node| local_config(layout, node).transpose());
             let own = own.collect::<Result<Vec<_>>>()?;
             ensure!(!own.is_empty(), "{} has no node's configuration", layout.root().display());
-            (backup::restore(&open(place)?, id, &genesis()?, &own)?, "is restored on this machine")
+            let restored = backup::restore(&open(place)?, id, &genesis()?, &own);
+            // Also after a failure: an interrupted run may have completed the data of a node.
+            let handed_over = own.iter().try_for_each(hand_over);
+            let manifest = restored?;
+            handed_over?;
+            (manifest, "is restored on this machine")
         }
     };
     print_tips(&manifest, format)?;
     tell(&format!("Backup {} {done}.", manifest.id()));
     Ok(())
+}
+
+fn open(place: &Place) -> Result<Backup> {
+    Backup::open(&place.directory, &place.key).map_err(|error| match &error {
+        BackupError::Io { source, .. } if source.kind() == ErrorKind::PermissionDenied => anyhow!(
+            "{error}: run the command with plain `sudo`. A restore then gives the data to the user \
+             of the nodes"
+        ),
+        _ => error.into(),
+    })
+}
+
+/// Root can read any key and backup, but a node must own its data. Its user is the owner of its
+/// signing keys, or else of the directory above its data.
+fn hand_over(node: &NodeConfig) -> Result<()> {
+    let keys = node.replicas.iter().map(|replica| replica.key.as_path());
+    let owner = keys.chain(node.data_dir.parent()).find_map(Owner::of);
+    owner.map_or(Ok(()), |owner| owner.give_if_roots(&node.data_dir))
 }
 
 fn create(layout: &Layout, backup: &Backup) -> Result<Manifest> {

@@ -7,6 +7,7 @@ use anyhow::{Context, Result, anyhow};
 use tributary_client::{AskError, Client, ClientConfig, ConnectError};
 
 use crate::cluster::layout::Layout;
+use crate::directory;
 use crate::exit::tell;
 
 /// How long to wait for a router: enough for one that restarts, and a turn for each.
@@ -22,17 +23,14 @@ pub async fn connect(root: &Path) -> Result<Client> {
 
 /// Waits for a router no longer than `limit`.
 pub async fn connect_within(root: &Path, limit: Duration) -> Result<Client> {
-    let up = format!("`tributary cluster up --dir {}`", quoted(root));
-    let config = ClientConfig::load(&Layout::new(root).client()).map_err(|error| {
-        let next = if root.exists() { String::new() } else { format!(" ({up} creates one)") };
-        anyhow!("{} holds no cluster{next}: {error}", root.display())
-    })?;
+    let config = ClientConfig::load(&Layout::new(root).client())
+        .map_err(|error| anyhow!("{}: {error}", directory::without_client(root)))?;
     let (deadline, routers) = (config.deadline, u32::try_from(config.router_count())?);
     let wait = limit.min(CONNECT_WAIT + CONNECT_WAIT_PER_ROUTER * routers);
     let client = match Client::connect(ClientConfig { deadline: wait, ..config }).await {
         Err(error @ ConnectError::Ask(AskError::Unreachable { .. })) => {
-            let down = format!("the cluster is down or out of reach ({up} starts a local one)");
-            return Err(error).context(down);
+            let advice = directory::advice_if_down(root);
+            return Err(error).context(format!("the cluster is down or out of reach ({advice})"));
         }
         connected => connected?,
     };

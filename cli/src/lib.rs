@@ -14,12 +14,14 @@ mod connect;
 mod currencies;
 mod demo;
 mod deploy;
+mod directory;
 mod exit;
 mod import;
 mod names;
 mod node;
 mod old_names;
 mod output;
+mod owner;
 mod run;
 mod sample;
 mod signals;
@@ -62,9 +64,7 @@ pub fn main() -> ExitCode {
     }
     match command {
         Command::Run(role) => run::run(&role),
-        Command::Loadtest(load) => {
-            tributary_loadtest::main_of(&tributary_loadtest::Arguments { cluster, load })
-        }
+        Command::Loadtest(load) => loadtest(cluster, load),
         Command::User(UserCommand::Api(ApiCommand::Serve(it))) => {
             tributary_gateway::program::main_with(
                 &it.settings(&required(cluster)),
@@ -74,6 +74,22 @@ pub fn main() -> ExitCode {
         }
         Command::User(command) => run_user_command(cluster, output, command),
     }
+}
+
+/// A load leaves accounts and money in the ledger, so its cluster has no default.
+fn loadtest(cluster: Option<PathBuf>, load: tributary_loadtest::Load) -> ExitCode {
+    if cluster.is_none() && load.run.merge.is_empty() && directory::installed().is_some() {
+        misused(&format!(
+            "a load test leaves accounts and money in the ledger for good. To run it on this \
+             machine's cluster, give --cluster {}",
+            directory::INSTALLED
+        ));
+    }
+    let advice = cluster.as_deref().map(directory::advice_if_down);
+    tributary_loadtest::main_with(
+        &tributary_loadtest::Arguments { cluster, load },
+        advice.as_deref(),
+    )
 }
 
 fn run_user_command(cluster: Option<PathBuf>, format: Format, command: UserCommand) -> ExitCode {
@@ -159,7 +175,8 @@ async fn execute(
 }
 
 fn required(cluster: Option<PathBuf>) -> PathBuf {
-    cluster.unwrap_or_else(|| misused("which cluster? Give --cluster DIR"))
+    let root = cluster.or_else(directory::installed);
+    root.unwrap_or_else(|| misused("which cluster? Give --cluster DIR"))
 }
 
 /// Exits like clap does for wrong arguments.
@@ -168,7 +185,7 @@ fn misused(question: &str) -> ! {
 }
 
 fn verify(proof: &Path, genesis: Option<PathBuf>, cluster: Option<PathBuf>) -> Result<String> {
-    let genesis = match (genesis, cluster) {
+    let genesis = match (genesis, cluster.or_else(directory::installed)) {
         (Some(genesis), _) => genesis,
         (None, Some(root)) => cluster::layout::Layout::new(&root).genesis(),
         (None, None) => misused("against which genesis? Give --genesis or --cluster"),

@@ -52,7 +52,7 @@ const SENDING: [&str; 23] = [
 #[derive(Debug, Parser)]
 #[command(name = "loadtest", version)]
 pub struct Arguments {
-    /// Directory of the cluster, as given to `tributary cluster up`.
+    /// Directory with the cluster's client.toml.
     #[arg(long, env = "TRIBUTARY_CLUSTER", value_name = "DIR")]
     pub cluster: Option<PathBuf>,
 
@@ -106,7 +106,7 @@ pub struct Load {
     pub in_flight: usize,
 
     /// Which key signs.
-    #[arg(long, value_enum, default_value = "front-end")]
+    #[arg(long, value_enum, default_value = "auto")]
     pub signed: Signed,
 
     /// Percentage of payments that are refunds by merchants.
@@ -218,6 +218,9 @@ pub enum Setup {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Signed {
+    /// As front-end if client.toml names a `signing_key` and nothing is ready-made, else as
+    /// institution.
+    Auto,
     /// The load generator signs each request as a batch for one chain. The router forwards it
     /// unchanged.
     FrontEnd,
@@ -236,6 +239,18 @@ impl Load {
             None => BATCH_PAYMENTS_MAX,
         };
         self.batch.unwrap_or(default.clamp(1, BATCH_PAYMENTS_MAX))
+    }
+
+    /// The same load, with the choice that `--signed auto` stands for.
+    #[must_use]
+    pub fn for_client(&self, config: &ClientConfig) -> Self {
+        let can_sign = config.signing_key.is_some() && self.ready_made.is_none();
+        let signed = match self.signed {
+            Signed::Auto if can_sign => Signed::FrontEnd,
+            Signed::Auto => Signed::Institution,
+            chosen => chosen,
+        };
+        Self { signed, ..self.clone() }
     }
 
     /// The key that signs batches; `None` if the router signs them.

@@ -166,7 +166,7 @@ impl RequestSource {
         let ready_made = load.ready_made.map(|count| workload.next(&parties.all_payers(), count));
         let payers = match load.signed {
             Signed::FrontEnd => parties.payers_by_chain(),
-            Signed::Institution | Signed::Owner => vec![parties.all_payers()],
+            Signed::Auto | Signed::Institution | Signed::Owner => vec![parties.all_payers()],
         };
         let left = load.schedule().map_or(u64::MAX, |schedule| schedule.payments);
         Self { workload, payers, turn, ready_made, batch: load.batch(), left }

@@ -46,6 +46,7 @@ use std::process::ExitCode;
 
 use anyhow::{Context, Result, ensure};
 use tracing_subscriber::EnvFilter;
+use tributary_client::{AskError, ClientConfig, ConnectError};
 use tributary_service::runtime;
 use tributary_service::with_causes;
 
@@ -63,6 +64,12 @@ const EXIT_USAGE: u8 = 2;
 /// Runs the load and prints the results.
 #[must_use]
 pub fn main_of(arguments: &Arguments) -> ExitCode {
+    main_with(arguments, None)
+}
+
+/// As [`main_of`]. `advice` says what to do if no router answers.
+#[must_use]
+pub fn main_with(arguments: &Arguments, advice: Option<&str>) -> ExitCode {
     let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("warn"));
     tracing_subscriber::fmt()
         .with_env_filter(filter)
@@ -72,6 +79,10 @@ pub fn main_of(arguments: &Arguments) -> ExitCode {
         .init();
     let fail = |error: anyhow::Error, code| {
         progress(&format!("error: {}", with_causes(error.as_ref())));
+        if let Some(ConnectError::Ask(AskError::Unreachable { .. })) = error.downcast_ref() {
+            let advice = advice.unwrap_or("`tributary status` shows what runs");
+            progress(&format!("The cluster is down or out of reach: {advice}."));
+        }
         code
     };
     match arguments.check() {
@@ -104,7 +115,9 @@ fn run(Arguments { cluster, load }: &Arguments) -> Result<ExitCode> {
 
 /// Runs the load or the search. `None` with `--setup only`.
 async fn measure(cluster: &Path, load: &Load) -> Result<Option<LoadResult>> {
-    let runner = Runner::prepare(cluster, load).await?;
+    let config = ClientConfig::load(&cluster.join("client.toml"))?;
+    let load = &load.for_client(&config);
+    let runner = Runner::prepare(cluster, &config, load).await?;
     if load.setup == Setup::Only {
         return Ok(None);
     }

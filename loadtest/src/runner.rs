@@ -32,16 +32,13 @@ pub struct Runner {
 
 impl Runner {
     /// Connects, and does what `--setup` says.
-    pub async fn prepare(cluster: &Path, load: &Load) -> Result<Self> {
-        let config = ClientConfig::load(&cluster.join("client.toml"))?;
-        let signer = load.signer(&config)?.map(Arc::new);
+    pub async fn prepare(cluster: &Path, config: &ClientConfig, load: &Load) -> Result<Self> {
+        let signer = load.signer(config)?.map(Arc::new);
         let deadline = CONNECT_WAIT_PER_ROUTER * u32::try_from(config.router_count())?;
         let mut clients = Vec::new();
         for _ in 0..load.connections {
             let client = Client::connect(ClientConfig { deadline, ..config.clone() }).await;
-            let client =
-                client.context("cannot connect (`tributary cluster up` starts a cluster)")?;
-            clients.push(client.with_deadline(ANSWER_WAIT));
+            clients.push(client.context("cannot connect")?.with_deadline(ANSWER_WAIT));
         }
         let parties = Arc::new(setup::open(&clients, load).await?);
         Ok(Self { cluster: cluster.to_owned(), clients, signer, parties })

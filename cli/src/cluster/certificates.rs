@@ -15,6 +15,7 @@ use tributary_transport::{Identity, Role};
 use super::create::INSTITUTION;
 use super::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
 use super::layout::{Layout, Process, ProcessRole, processes};
+use crate::directory::{LocalAction, check_local};
 
 pub const VALIDITY_DAYS: u32 = 365;
 /// The command line uses the certificate of this front-end.
@@ -33,6 +34,7 @@ pub fn create(layout: &Layout, cluster: &str, topology: &Topology) -> anyhow::Re
 /// Replaces certificates and keys of the named processes. Without names, replaces those of all
 /// processes and the front-end, and the CA's certificate. The CA's key stays.
 pub fn renew(root: &Path, names: &[String], days: u32) -> anyhow::Result<()> {
+    check_local(root, LocalAction::Renew)?;
     let layout = Layout::new(root);
     let topology = Topology::load(&layout.topology())?;
     let mut identities = identities(&topology);

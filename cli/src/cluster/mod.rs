@@ -21,6 +21,7 @@ use tributary_service::Topology;
 
 use crate::arguments::{ClusterCommand, UpArguments};
 use crate::connect::connect;
+use crate::directory::{LocalAction, check_local, installed};
 use crate::output::Format;
 use layout::{Layout, SUPERVISOR};
 
@@ -38,12 +39,12 @@ pub async fn run(
     cluster: Option<PathBuf>,
     format: Format,
 ) -> anyhow::Result<()> {
-    let directory = |dir: Option<PathBuf>| {
-        let given = dir.or(cluster.clone());
+    let required = |given: Option<PathBuf>| {
         given.unwrap_or_else(|| crate::misused("which cluster? Give --dir or --cluster"))
     };
+    let directory = |dir: Option<PathBuf>| required(dir.or(cluster.clone()).or_else(installed));
     match command {
-        ClusterCommand::Up(arguments) => up(&directory(arguments.dir.clone()), &arguments).await,
+        ClusterCommand::Up(it) => up(&required(it.dir.clone().or(cluster.clone())), &it).await,
         ClusterCommand::Status { dir } => status::print(&directory(dir), format).await,
         ClusterCommand::Down { dir } => down(&directory(dir)).await,
         ClusterCommand::Renew { processes, dir, days } => {
@@ -56,6 +57,7 @@ pub async fn run(
 /// Creates the cluster if it does not exist, starts the processes that are not running, and waits
 /// until all are ready. After an error, running processes continue.
 pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
+    check_local(root, LocalAction::Start)?;
     let layout = Layout::new(root);
     let exists = layout.topology().is_file();
     if exists {
@@ -137,6 +139,7 @@ fn running(layout: &Layout) -> anyhow::Result<Vec<u32>> {
 
 /// Stops every process of a cluster, also without a supervisor.
 pub async fn down(root: &Path) -> anyhow::Result<()> {
+    check_local(root, LocalAction::Stop)?;
     let root = root.canonicalize().with_context(|| format!("cannot find {}", root.display()))?;
     let layout = Layout::new(&root);
     let deadline = Instant::now() + STOP_WAIT;

@@ -18,6 +18,7 @@ use tributary_service::with_causes;
 
 use super::layout::{Layout, Process, ProcessRole, SUPERVISOR, processes};
 use super::processes;
+use crate::directory::{LocalAction, check_local};
 
 /// How often processes are checked.
 const POLL_MS: u64 = 100;
@@ -34,6 +35,7 @@ const STOP_WAIT_MS: u64 = 15_000;
 
 /// Runs until SIGTERM or SIGINT, then stops every process. Fails if another supervisor runs.
 pub async fn run(root: &Path) -> anyhow::Result<()> {
+    check_local(root, LocalAction::Start)?;
     let layout = Layout::new(root);
     let topology = Topology::load(&layout.topology())?;
     // An upgrade may replace the file later. From then on its old path cannot be read any more.

@@ -3,8 +3,7 @@
 //! A later bundle replaces only topology and birth file. A node's data are created just before its
 //! configuration, so never for a node that has run: a lost disk is not mistaken for a new one.
 
-use std::fs;
-use std::os::unix::fs::{MetadataExt as _, chown};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -12,6 +11,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use tributary_client::{ClockOffset, Genesis, load_genesis, wall_clock};
 use tributary_host::survey::create_data;
+use tributary_reports::display_names;
 use tributary_service::Topology;
 use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_transport::Credentials;
@@ -20,10 +20,12 @@ use super::check::load_node;
 use super::files::{
     BIRTH, Bundle, CA, Holder, INSTITUTION_SEED, MACHINE, Request, read_json, seed_file, write_json,
 };
-use crate::cluster::files::{PUBLIC_MODE, read, replace};
+use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
 use crate::cluster::layout::{Layout, processes};
 use crate::connect::CLOCK_OFFSET_MAX;
+use crate::directory;
 use crate::exit::tell;
+use crate::owner::Owner;
 
 #[derive(Debug, Args)]
 pub struct JoinArguments {
@@ -67,6 +69,7 @@ pub async fn run(layout: &Layout, arguments: &JoinArguments) -> Result<()> {
         }
         None => tell(&format!("This machine has the bundle's topology of cluster {cluster}.")),
     }
+    prepare_gateway(layout)?;
     start(layout, arguments.start)
 }
 
@@ -231,23 +234,28 @@ impl<'a> Newcomer<'a> {
 
     /// Gives a file or a whole directory to the user of the processes.
     fn hand_over(&self, path: &Path) -> Result<()> {
-        let failed = || format!("cannot give {} to the owner of --data", path.display());
-        let (owner, file) = (self.data.metadata()?, path.metadata().with_context(failed)?);
-        if file.is_dir() {
-            for entry in path.read_dir().with_context(failed)? {
-                self.hand_over(&entry?.path())?;
-            }
-        }
-        if file.uid() != owner.uid() {
-            chown(path, Some(owner.uid()), Some(owner.gid())).with_context(failed)?;
-        }
-        Ok(())
+        Owner::of(&self.data).map_or(Ok(()), |owner| owner.give(path))
     }
 }
 
+/// A gateway runs as the user of the router, and reads the command line's key and names. The files
+/// of names are created now, because they keep their owner.
+fn prepare_gateway(layout: &Layout) -> Result<()> {
+    let root = layout.root();
+    let owner = Owner::of(&root.join(Holder::Router.key()));
+    let Some(owner) = owner.filter(|_| root.join(MACHINE).exists()) else { return Ok(()) };
+    for names in [layout.customer_names(), root.join(display_names::FILE)] {
+        match tributary_files::create(&names, "", PRIVATE_MODE) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+            created => created.with_context(|| format!("cannot write {}", names.display()))?,
+        }
+        owner.give_if_roots(&names)?;
+    }
+    owner.give_if_roots(&root.join(Holder::FrontEnd.key()))
+}
+
 fn start(layout: &Layout, is_wanted: bool) -> Result<()> {
-    let own = Holder::PROCESSES.into_iter().filter(|it| layout.root().join(it.config()).exists());
-    let units: Vec<_> = own.map(|it| format!("tributary@{}", it.stem())).collect();
+    let units = directory::units(layout.root());
     let line = format!("systemctl enable --now {}", units.join(" "));
     if !is_wanted {
         tell(&format!("To start what does not run yet: {line}"));

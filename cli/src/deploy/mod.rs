@@ -9,7 +9,7 @@
 mod admit;
 mod check;
 mod create;
-mod files;
+pub mod files;
 mod init;
 mod join;
 
@@ -19,9 +19,8 @@ use anyhow::Result;
 use clap::Subcommand;
 
 use crate::cluster::layout::Layout;
+use crate::directory::INSTALLED;
 use crate::output::Format;
-
-const DIRECTORY: &str = "/etc/tributary";
 
 #[derive(Debug, Subcommand)]
 pub enum DeployCommand {
@@ -41,7 +40,7 @@ pub enum DeployCommand {
 
 /// For an operator's commands, which know the directory of the package.
 pub fn layout(root: Option<PathBuf>) -> Layout {
-    Layout::new(&root.unwrap_or_else(|| DIRECTORY.into()))
+    Layout::new(&root.unwrap_or_else(|| INSTALLED.into()))
 }
 
 pub async fn run(root: Option<PathBuf>, command: DeployCommand, format: Format) -> Result<()> {
