@@ -1,5 +1,6 @@
 //! An operator adds chains and moves slots while a cluster runs.
 
+mod drains;
 mod import;
 mod placement;
 mod validators;
@@ -9,7 +10,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use tributary_client::{Amount, Instruction, Key, PaymentDraft, SigningKey, Verdict};
+use tributary_client::{Amount, Instruction, Key, PaymentDraft, RULES_MAX, SigningKey, Verdict};
 use tributary_service::Topology;
 
 use crate::cluster::{Cluster, SMALL, program, scratch, shown, text, wait_until};
@@ -75,7 +76,9 @@ async fn clients_from_before_follow_a_new_chain_and_its_new_address() {
     let draft = || PaymentDraft::between(ann, shop, Amount::new(7), payer.genesis().assets[0].id);
     let (old, keyed) = (draft(), Instruction::keyed(&draft(), Key::new("k").unwrap()));
     cluster.says("pay ann shop 1", 0, &[]);
-    cluster.says("chain add", 0, &[]);
+    cluster.says("chain add", 0, &["Chain 4 now has the rules"]);
+    let rules = cluster.client().await.rules().await.unwrap();
+    assert_eq!(rules.iter().map(|it| it.value.version).collect::<Vec<_>>(), [RULES_MAX; 4]);
     cluster.says("chain move --slots 0-16383 --to 4", 0, &[]);
 
     let path = cluster.path().join("topology.toml");

@@ -6,6 +6,7 @@
 //! D/topology.toml           addresses of all processes; the last file to be written
 //! D/client.toml             the command line's configuration
 //! D/api-keys/               hashes of the keys of the HTTP API
+//! D/drains.json             the chains that an operator has begun to drain
 //! D/ca/                     the development CA; copies of its certificates in issued/
 //! D/keys/                   validators' and institutions' signing keys
 //! D/<process>/              config.toml, certificate.pem, key.pem, data/
@@ -36,6 +37,7 @@ fixed_paths! {
     topology = "topology.toml",
     client = "client.toml",
     customer_names = "customer-names.txt",
+    drains = "drains.json",
     api_keys = "api-keys",
     webhooks = "webhooks",
     ca = "ca",

@@ -106,7 +106,7 @@ async fn dry_run(client: &Client, root: &Path) -> Result<()> {
     Ok(())
 }
 
-fn explain(error: RulesError, root: &Path) -> anyhow::Error {
+pub fn explain(error: RulesError, root: &Path) -> anyhow::Error {
     match error {
         RulesError::Unready(replicas) => {
             // A front-end may have no topology. Then the replicas have numbers only.

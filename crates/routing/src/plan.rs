@@ -38,6 +38,15 @@ pub fn drain(table: &RouteTable, giver: ChainId, receivers: &[ChainId]) -> Optio
     Some(SlotRange::join(slots.into_iter().zip(owners)))
 }
 
+/// Whether a chain has lost the first of the slots that it had `before`, and still has the last one.
+/// A drain moves the lowest slots first, and [`share`] takes the highest.
+#[must_use]
+pub fn seems_partly_drained(before: &RouteTable, now: &RouteTable, chain: ChainId) -> bool {
+    let slots = slots_of(before, chain);
+    let ends = slots.first().zip(slots.last());
+    ends.is_some_and(|(first, last)| !now.owns(chain, *first) && now.owns(chain, *last))
+}
+
 /// The user slots of a chain, ascending.
 #[must_use]
 pub fn slots_of(table: &RouteTable, chain: ChainId) -> Vec<Slot> {
@@ -72,5 +81,19 @@ mod tests {
         assert_eq!(counts(&drained), [5_461, 0, 5_462, 5_461]);
         assert_eq!(drain(&drained, two, &CHAINS), Some(Vec::new()));
         assert_eq!(drain(&split, two, &[two]), None);
+    }
+
+    #[test]
+    fn a_part_of_a_drain_is_told_from_a_split() {
+        let [_, two, _, five] = CHAINS;
+        let first = RouteTable::even(1, &CHAINS[..3], ChainId::new(4)).unwrap();
+        let seems = |moved: &[SlotRange]| {
+            CHAINS.map(|chain| seems_partly_drained(&first, &first.with(moved).unwrap(), chain))
+        };
+        let whole = drain(&first, two, &CHAINS[..3]).unwrap();
+        assert_eq!(seems(&whole[..1]), [false, true, false, false]);
+        for moved in [whole, share(&first, &[two], five), share(&first, &CHAINS, five), vec![]] {
+            assert_eq!(seems(&moved), [false; 4]);
+        }
     }
 }

@@ -10,10 +10,12 @@ use tributary_client::{
 };
 use tributary_reports::progress;
 
+use super::drains::Drains;
 use super::moves::{self, Wanted};
-use super::{Options, check_rules, order, read, watch};
+use super::{Options, check_rules, not_started_here, order, read, upgrade_added_chains, watch};
 use crate::arguments::parse_replicas;
 use crate::cluster::grow::LocalCluster;
+use crate::directory::Kind;
 use crate::exit::tell;
 use crate::output::Format;
 
@@ -28,7 +30,7 @@ pub struct AddArguments {
     /// Public keys of nodes that you start yourself, in order. The command then only registers.
     #[arg(long, value_name = "KEYS", value_delimiter = ',', conflicts_with = "take_share")]
     validators: Vec<PublicKey>,
-    /// Then move slots from the fullest chains, until the new one has as many.
+    /// On a local cluster: then move slots from the fullest chains, until the new one has as many.
     #[arg(long)]
     take_share: bool,
     #[command(flatten)]
@@ -43,8 +45,9 @@ pub async fn run(
 ) -> Result<()> {
     let shape = read(client).await?.value;
     check_rules(client).await?;
-    let remote = "`cluster up` does not run this cluster here: give the keys by --validators";
-    let local = arguments.validators.is_empty().then(|| LocalCluster::open(root)?.context(remote));
+    let remote = || not_started_here(root, "give the keys of the new nodes by --validators");
+    let is_local = arguments.validators.is_empty();
+    let local = is_local.then(|| LocalCluster::open(root)?.with_context(remote));
     let local = local.transpose()?;
     let (id, known) = arguments.chain(client, &shape, local.as_ref())?;
     let usual = known.map_or(&client.genesis().chains[0].validators[..], |it| it.validators.keys());
@@ -54,8 +57,9 @@ pub async fn run(
     };
     if arguments.options.dry_run {
         tell(&format!("Chain {id} would join. Validators: {count}."));
-        let share = arguments.take_share.then_some(Wanted::Share(id));
-        return moves::show_plan(&shape, share.as_ref(), format);
+        let plan = || Wanted::Share(id).plan(&shape, &client.genesis().routes, &Drains::read(root));
+        let ranges = arguments.take_share.then(plan).transpose()?;
+        return moves::show_plan(&shape, &ranges.unwrap_or_default(), format);
     }
     let keys = match &local {
         Some(local) => {
@@ -71,8 +75,15 @@ pub async fn run(
     );
     order(client, ShapeChange::AddChain(NewChain { id, validators })).await?;
     let Some(local) = local else {
+        let next = match Kind::of(root) {
+            Kind::Deployed => {
+                "Run `deploy admit` with its machines' requests, then `deploy join` on every \
+                 machine. By hand: write"
+            }
+            _ => "Write",
+        };
         tell(&format!(
-            "Chain {id} is registered. Write its birth file with `chain birth FILE`, add its nodes \
+            "Chain {id} is registered. {next} its birth file with `chain birth FILE`, add its nodes \
              to topology.toml on every machine, and start them."
         ));
         return moves::show_slots(client, format).await;
@@ -81,8 +92,9 @@ pub async fn run(
     local.add_nodes(id, count, &birth(client).await?)?;
     local.unlock()?;
     wait_until_active(client, &local, id).await?;
+    upgrade_added_chains(client, root, &[]).await?;
     match arguments.take_share {
-        true => moves::run(client, &Wanted::Share(id), &arguments.options, format).await?,
+        true => moves::run(client, root, &Wanted::Share(id), &arguments.options, format).await?,
         false => moves::show_slots(client, format).await?,
     }
     local.set_unfinished(None)

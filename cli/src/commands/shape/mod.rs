@@ -3,6 +3,7 @@
 //! A command only gives a chain an order and watches. It may be killed and repeated.
 
 mod add;
+mod drains;
 mod moves;
 mod operations;
 mod placement;
@@ -14,12 +15,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand};
 use tributary_client::{
-    AsOf, ChainId, ChainKind, ChainStatus, Client, ItemError, OperationError, ShapeChange,
-    ShapeView, Slot,
+    AsOf, ChainId, ChainKind, ChainStatus, Client, ItemError, OperationError, OutcomeCode,
+    RulesError, ShapeChange, ShapeView, Slot,
 };
 
 use self::moves::Wanted;
 pub use self::placement::check_purpose;
+use crate::directory::Kind;
 use crate::exit::{OutcomeUnknown, tell};
 use crate::output::Format;
 
@@ -28,6 +30,8 @@ const POLL: Duration = Duration::from_millis(100);
 const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// A chain that is down must not keep the others from being shown or mended.
 const CHAIN_WAIT: Duration = Duration::from_secs(3);
+/// A router reaches the leader of a new chain before its followers.
+const REPLICAS_WAIT: Duration = Duration::from_secs(10);
 const RULES_NEEDED: u64 = 7;
 const OLD_RULES: &str =
     "chains and slots are fixed: upgrade all programs, then run `tributary rules upgrade`";
@@ -77,7 +81,8 @@ pub enum ChainCommand {
     /// Move all slots and money of a chain to the others. It keeps its history.
     Drain {
         chain: ChainId,
-        /// The chains that take them. By default all that have slots.
+        /// The chains that take them. By default all that have slots, except those whose own drain was
+        /// aborted.
         #[arg(long, value_name = "CHAINS", value_delimiter = ',')]
         into: Vec<ChainId>,
         #[command(flatten)]
@@ -114,7 +119,9 @@ pub async fn run(
         ShapeCommand::Chain(command) => chain(client, root, command, format).await,
         ShapeCommand::Validator(command) => validators::run(client, root, command, format).await,
         ShapeCommand::Placement(command) => placement::run(client, root, command, format).await,
-        ShapeCommand::Operations { command } => operations::run(client, command, format).await,
+        ShapeCommand::Operations { command } => {
+            operations::run(client, root, command, format).await
+        }
     }
 }
 
@@ -131,7 +138,20 @@ async fn chain(client: &Client, root: &Path, command: ChainCommand, format: Form
         ChainCommand::Move { slots, to, options } => (Wanted::Slots { slots, to }, options),
         ChainCommand::Drain { chain, into, options } => (Wanted::Drain { chain, into }, options),
     };
-    moves::run(client, &wanted, &options, format).await
+    moves::run(client, root, &wanted, &options, format).await
+}
+
+/// Why a command cannot start nodes. `instead` names its option for keys.
+fn not_started_here(root: &Path, instead: &str) -> String {
+    match Kind::of(root) {
+        Kind::Local => {
+            format!("`cluster up` does not run this cluster now: start it, or {instead}")
+        }
+        _ => format!(
+            "this command starts no nodes on other machines: run `deploy init NAME --address ADDRESS \
+             --for-chain CHAIN` on each new one, and {instead}"
+        ),
+    }
 }
 
 async fn read(client: &Client) -> Result<AsOf<ShapeView>> {
@@ -147,6 +167,40 @@ async fn check_rules(client: &Client) -> Result<()> {
             "chain {chain} has rules version {version}: run `tributary rules upgrade` first"
         );
     }
+    Ok(())
+}
+
+/// An added chain begins with older rules than the cluster may have. Fails only if one of `receivers`
+/// keeps them, so that a chain with a lost replica can still be drained.
+async fn upgrade_added_chains(client: &Client, root: &Path, receivers: &[ChainId]) -> Result<()> {
+    let deadline = Instant::now() + REPLICAS_WAIT;
+    let error = loop {
+        match client.upgrade_added_chains().await {
+            Ok(changed) => {
+                for chain in changed.iter().map(|it| it.outcome.chain) {
+                    tell(&format!("Chain {chain} now has the rules of the other chains."));
+                }
+                return Ok(());
+            }
+            Err(RulesError::Unready(_)) if Instant::now() < deadline => {
+                tokio::time::sleep(POLL).await;
+            }
+            // The order that follows is refused for the same reason.
+            Err(RulesError::Operation(
+                _,
+                OperationError::Refused { code: OutcomeCode::Unauthorized, .. },
+            )) => return Ok(()),
+            Err(error) => break super::rules::explain(error, root),
+        }
+    };
+    let rules = client.rules().await?;
+    let first = rules.iter().filter(|it| client.genesis().chain(it.chain).is_some());
+    let version = first.map(|it| it.value.version).min().unwrap_or_default();
+    let mut behind = rules.iter().filter(|it| it.value.version < version).map(|it| it.chain);
+    if let Some(chain) = behind.find(|chain| receivers.contains(chain)) {
+        return Err(error.context(format!("chain {chain} needs rules version {version} for slots")));
+    }
+    tell(&format!("warning: an added chain keeps older rules until `rules upgrade`: {error:#}"));
     Ok(())
 }
 

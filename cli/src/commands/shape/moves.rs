@@ -4,6 +4,7 @@
 //! nothing new, and only waits.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::json;
@@ -14,7 +15,8 @@ use tributary_client::{
 use tributary_reports::progress;
 use tributary_routing::{RouteTable, plan};
 
-use super::{Options, check_rules, order, read, user_chains, watch};
+use super::drains::{Drains, Wish, emptied};
+use super::{Options, check_rules, order, read, upgrade_added_chains, user_chains, watch};
 use crate::commands::word;
 use crate::connect::CLOCK_OFFSET_MAX;
 use crate::exit::tell;
@@ -37,14 +39,20 @@ impl Wanted {
         }
     }
 
-    /// What must be ordered besides the moves under way.
-    fn plan(&self, shape: &ShapeView) -> Result<Vec<SlotRange>> {
+    /// What must be ordered besides the moves under way. `first` is the genesis' table.
+    pub fn plan(
+        &self,
+        shape: &ShapeView,
+        first: &RouteTable,
+        drains: &Drains,
+    ) -> Result<Vec<SlotRange>> {
         ensure!(
             shape.step.is_none_or(|step| shape.moves.iter().any(|it| it.number == step.order)),
             "the last group of an aborted move is on its way: see `operations`, then repeat"
         );
         let future = future_table(shape)?;
         let owners = future.user_chains();
+        let mut remarks = Vec::new();
         let ranges = match self {
             Self::Share(chain) => plan::share(&future, &owners, *chain),
             Self::Split { chain, into } => plan::share(&future, &[*chain], *into),
@@ -56,7 +64,12 @@ impl Wanted {
                 SlotRange::join(others.map(|slot| (slot, *to)))
             }
             Self::Drain { chain, into } => {
-                plan::drain(&future, *chain, if into.is_empty() { &owners } else { into })
+                let receivers;
+                (receivers, remarks) = match into.is_empty() {
+                    true => default_receivers(*chain, first, &future, drains),
+                    false => (into.clone(), Vec::new()),
+                };
+                plan::drain(&future, *chain, &receivers)
                     .context("no other chain has slots: name one by --into")?
             }
         };
@@ -67,7 +80,29 @@ impl Wanted {
                  `operations abort {number}`"
             );
         }
+        if !ranges.is_empty() {
+            remarks.iter().for_each(|remark| tell(remark));
+        }
         Ok(ranges)
+    }
+
+    /// The chains that this order shows to be wanted: those that the operator names as receivers, and
+    /// those that give single slots outside a drain.
+    fn wishes(
+        &self,
+        now: &RouteTable,
+        ranges: &[SlotRange],
+        drains: &Drains,
+    ) -> Vec<(ChainId, Wish)> {
+        let kept = match self {
+            Self::Share(chain) | Self::Split { into: chain, .. } => vec![*chain],
+            Self::Drain { into, .. } => into.clone(),
+            Self::Slots { to, .. } => {
+                let givers = now.misplaced(ranges).map(|(giver, _)| giver);
+                givers.filter(|giver| drains.wish(*giver).is_none()).chain([*to]).collect()
+            }
+        };
+        kept.into_iter().map(|chain| (chain, Wish::Keep)).collect()
     }
 
     /// Whether a move takes slots of a drained chain to one that the drain does not name.
@@ -78,8 +113,33 @@ impl Wanted {
     }
 }
 
+/// The other chains that have slots, without those that were being drained, unless all were. Also
+/// returns what the operator should know of that choice.
+fn default_receivers(
+    giver: ChainId,
+    first: &RouteTable,
+    future: &RouteTable,
+    drains: &Drains,
+) -> (Vec<ChainId>, Vec<String>) {
+    let mut others = future.user_chains();
+    others.retain(|chain| *chain != giver);
+    let objection = |chain: &ChainId| Some((*chain, drains.objection(first, future, *chain)?));
+    let avoided: Vec<_> = others.iter().filter_map(objection).collect();
+    let has_choice = avoided.len() < others.len();
+    others.retain(|chain| !has_choice || avoided.iter().all(|it| it.0 != *chain));
+    let remark = |(chain, reason): (ChainId, &str)| match has_choice {
+        true => format!("Chain {chain} gets no slots, because {reason}. --into can name it."),
+        false => format!(
+            "warning: no other chain that stays has slots, so chain {chain} takes them although \
+             {reason}. --into can name a chain without slots, and `chain add` adds one."
+        ),
+    };
+    (others, avoided.into_iter().map(remark).collect())
+}
+
 pub async fn run(
     client: &Client,
+    root: &Path,
     wanted: &Wanted,
     options: &Options,
     format: Format,
@@ -95,10 +155,11 @@ pub async fn run(
         }
     }
     check_rules(client).await?;
-    let ranges = wanted.plan(&shape)?;
+    let mut drains = Drains::read(root);
+    let ranges = wanted.plan(&shape, &client.genesis().routes, &drains)?;
     check_clocks(client, &ranges).await?;
     if options.dry_run {
-        return show_plan(&shape, Some(wanted), format);
+        return show_plan(&shape, &ranges, format);
     }
     let future = future_table(&shape)?.with(&ranges)?;
     let changes = shape.routes.misplaced(future.user_ranges());
@@ -108,6 +169,11 @@ pub async fn run(
         tell("No further slots need to move.");
     } else {
         let accounts_per_second = options.rate;
+        let receivers: Vec<_> = ranges.iter().map(|range| range.chain).collect();
+        upgrade_added_chains(client, root, &receivers).await?;
+        // Before the order, whose outcome may stay unknown.
+        drains.note(wanted.wishes(&shape.routes, &ranges, &drains));
+        drains.note(emptied(&shape.routes, &future));
         order(client, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second })).await?;
     }
     if !options.no_wait {
@@ -174,10 +240,9 @@ pub fn future_table(shape: &ShapeView) -> Result<RouteTable> {
     Ok(shape.routes.with(&ordered)?)
 }
 
-pub fn show_plan(shape: &ShapeView, wanted: Option<&Wanted>, format: Format) -> Result<()> {
-    let ranges = wanted.map(|wanted| wanted.plan(shape)).transpose()?.unwrap_or_default();
+pub fn show_plan(shape: &ShapeView, ranges: &[SlotRange], format: Format) -> Result<()> {
     let (mut rows, mut documents) = (Rows::new(&["slots", "count", "from", "to"]), Vec::new());
-    for (from, slots) in shape.routes.misplaced(&ranges) {
+    for (from, slots) in shape.routes.misplaced(ranges) {
         let (text, count, to) = (slots.to_string(), slots.count(), slots.chain);
         documents.push(json!({ "slots": text, "count": count, "from": from, "to": to }));
         rows.push(vec![text, count.to_string(), from.to_string(), to.to_string()]);

@@ -1,11 +1,15 @@
 //! `operations`: the chains that join, the slots that move and the validators that change,
 //! and what each waits for.
 
+use std::path::Path;
+
 use anyhow::{Context, Result};
 use clap::Subcommand;
 use tributary_client::{Client, Move, MoveSlots, ShapeChange};
 use tributary_reports::progress::{active_chains, of_shape, of_validators};
 
+use super::drains::{Drains, emptied};
+use super::moves::future_table;
 use super::{CHAIN_WAIT, order, read};
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
@@ -27,11 +31,12 @@ pub enum OperationsCommand {
 
 pub async fn run(
     client: &Client,
+    root: &Path,
     command: Option<OperationsCommand>,
     format: Format,
 ) -> Result<()> {
     if let Some(command) = command {
-        change(client, command).await?;
+        change(client, root, command).await?;
     }
     let shape = read(client).await?.value;
     let mut all = of_shape(&shape);
@@ -60,7 +65,7 @@ pub async fn run(
     print(format, &rows, &all)
 }
 
-async fn change(client: &Client, command: OperationsCommand) -> Result<()> {
+async fn change(client: &Client, root: &Path, command: OperationsCommand) -> Result<()> {
     let (number, rate, change) = match command {
         OperationsCommand::Pause { number } => (number, None, ShapeChange::PauseMove(number)),
         OperationsCommand::Resume { number, rate } => {
@@ -68,10 +73,15 @@ async fn change(client: &Client, command: OperationsCommand) -> Result<()> {
         }
         OperationsCommand::Abort { number } => (number, None, ShapeChange::AbortMove(number)),
     };
-    let open = read(client).await?.value.moves.into_iter().find(|open| open.number == number);
+    let shape = read(client).await?.value;
+    let open = shape.moves.iter().find(|open| open.number == number).cloned();
     let others = "`chain cancel` ends a join, and `validator abort` a change of validators";
     let Move { ranges, .. } =
         open.with_context(|| format!("no move {number} is under way; {others}"))?;
+    if matches!(change, ShapeChange::AbortMove(_)) {
+        // The drain may have been ordered from another directory.
+        Drains::read(root).note(emptied(&shape.routes, &future_table(&shape)?));
+    }
     if let Some(accounts_per_second) = rate {
         order(client, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second })).await?;
     }

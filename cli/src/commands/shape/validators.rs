@@ -13,8 +13,9 @@ use tributary_client::{
 use tributary_reports::progress::{active_chains, heights, of_validators};
 use tributary_service::topology::ReplicaPlace;
 
-use super::{CHAIN_WAIT, add, check_rules, read, recorded, watch};
+use super::{CHAIN_WAIT, add, check_rules, not_started_here, read, recorded, watch};
 use crate::cluster::grow::LocalCluster;
+use crate::directory::Kind;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
 
@@ -123,9 +124,9 @@ pub async fn run(
     }
     let joining = new.zip(number);
     if let Some((NewArguments { key: None, node, .. }, validator)) = &joining {
-        let remote = "`cluster up` does not run this cluster here: give the new key by --key";
+        let remote = || not_started_here(root, "give the new key by --key");
         let (local, place) =
-            (local.as_ref().context(remote)?, ReplicaPlace { chain, validator: *validator });
+            (local.as_ref().with_context(remote)?, ReplicaPlace { chain, validator: *validator });
         node.as_ref().map(|name| local.check_host(name, place)).transpose()?;
     }
     if options.dry_run {
@@ -141,7 +142,7 @@ pub async fn run(
     let change = ValidatorChange { add, remove: leaving };
     recorded(client.change_validators(chain, ValidatorOrder::Change(change)).await)?;
     if let Some((new, validator)) = joining.filter(|it| !now.is_member(it.1)) {
-        new.start(client, local.as_ref(), ReplicaPlace { chain, validator }).await?;
+        new.start(client, root, local.as_ref(), ReplicaPlace { chain, validator }).await?;
     }
     if !options.no_wait {
         finish(client, local, chain, change).await?;
@@ -153,13 +154,21 @@ impl NewArguments {
     async fn start(
         &self,
         client: &Client,
+        root: &Path,
         local: Option<&LocalCluster>,
         place: ReplicaPlace,
     ) -> Result<()> {
         let ReplicaPlace { chain, validator } = place;
         let Some(local) = local.filter(|_| self.key.is_none()) else {
+            let next = match Kind::of(root) {
+                Kind::Deployed => &format!(
+                    "Run `deploy admit REQUEST --validator {validator}`, then `deploy join` on every \
+                     machine. By hand: add"
+                ),
+                _ => "Add",
+            };
             tell(&format!(
-                "Validator {validator} of chain {chain} is registered. Add its node to topology.toml \
+                "Validator {validator} of chain {chain} is registered. {next} its node to topology.toml \
                  on every machine, and start it."
             ));
             return Ok(());
