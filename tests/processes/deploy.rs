@@ -2,6 +2,7 @@
 //! configuration is one that the programs take.
 
 mod currencies;
+mod guide;
 mod machine;
 mod namespaces;
 
@@ -30,7 +31,7 @@ const COMMANDS_MAX: usize = 15;
 fn commands(page: &str, heading: &str) -> Vec<(String, String)> {
     let blocks = crate::data::code_blocks(page, heading);
     let lines = blocks.iter().flat_map(|block| block.lines().skip(1)).map(|line| {
-        let (command, comment) = line.split_once(" # ").expect("a comment");
+        let (command, comment) = line.split_once(" # ").unwrap_or((line, ""));
         (command.trim_start_matches("$ ").trim().to_owned(), comment.to_owned())
     });
     lines.collect()
@@ -57,7 +58,8 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
 
     let mut new = NEWCOMERS.map(|name| site.machine(name));
     add_chain(&mut old, &mut new);
-    old[0].says("tributary chain split 1 --into 5", 0, "5 active 2730");
+    let split = old[0].says("tributary chain split 1 --into 5", 0, "5 active 2730");
+    assert!(split.contains("Chain 5 now has the rules"), "{split}");
     let golf = add_validator(&mut old, site.machine("golf"));
     old[1].says("tributary books", 0, "");
     old[1].says("tributary deploy join first.json", 1, "the bundle lacks delta-shard");
@@ -122,7 +124,7 @@ fn add_chain<'a>(old: &mut [Machine<'a>], new: &mut [Machine<'a>]) {
     };
     let keys = new.iter_mut().map(key).collect::<Vec<_>>().join(",");
     let add = add.0.replace("KEY,KEY,KEY", &keys);
-    old[0].says(&admit.0, 1, add.trim_start_matches("tributary "));
+    old[0].says(&admit.0, 1, add.trim_start_matches("sudo tributary "));
     old[0].says(&add, 0, "");
     old[0].says("tributary deploy admit delta.json", 1, "also needs the request with the key");
     old[0].says(&admit.0, 0, "");

@@ -1,54 +1,88 @@
-//! The commands of "Set up", exactly as written, on three machines with a network and files of their
-//! own. Only `sudo`, `apt` and `systemctl` are stand-ins. A shared file of hosts stands for DNS.
+//! Machines with a network, users and files of their own. Only `sudo`, `apt` and `systemctl` are
+//! stand-ins; `apt` runs the package's own script. A shared file of hosts stands for DNS, a shared
+//! working directory for the files that operators send, and a shared `/srv` for a backup's disk.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use super::{COMMANDS_MAX, FOUNDERS, commands};
-use crate::cluster::{program, scratch, shown, text, wait_until};
+use crate::cluster::{program, shown, text, wait_until};
 use crate::data::tests_folder;
 
+/// The user who types, and has no rights without `sudo`.
+const OPERATOR: &str = "operator";
 const STAND_INS: [(&str, &str); 3] = [
-    ("sudo", r#"exec "$@""#),
-    ("apt", "mkdir /etc/tributary /var/lib/tributary"),
-    ("systemctl", r#"[ "$1 $2" = 'enable --now' ] && shift 2 && echo "$@" > /etc/units"#),
+    (
+        "sudo",
+        r#"[ "$1" = -u ] || exec "$@"
+           user=$2; shift 2; exec setpriv --reuid "$user" --regid "$user" --clear-groups "$@""#,
+    ),
+    ("apt", r#"mkdir -p /etc/tributary && "${0%/*}/postinst" configure "$OLD_VERSION""#),
+    (
+        "systemctl",
+        r#"[ "$1" = daemon-reload ] && exit
+           [ "$1 $2" = 'enable --now' ] && shift 2 && echo "$@" >> /etc/units"#,
+    ),
 ];
 
 /// A network and mounts. They end with the last process in them.
-struct Namespace {
+pub struct Namespace {
     site: PathBuf,
-    /// The first one only keeps the namespace.
-    processes: Vec<Child>,
+    pub name: &'static str,
+    keeper: Child,
+    /// With their roles.
+    units: Vec<(String, Child)>,
 }
 
 impl Namespace {
     /// `None` where namespaces are not permitted.
-    fn new(site: &Path) -> Option<Self> {
+    fn new(site: &Path, name: &'static str) -> Option<Self> {
         let mut unshare = Command::new("unshare");
         unshare.args(["--net", "--mount", "sh", "-c", "echo inside && exec cat"]);
         let mut keeper = unshare.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().ok()?;
         let said = BufReader::new(keeper.stdout.take().expect("piped")).lines().next();
-        let namespace = Self { site: site.to_owned(), processes: vec![keeper] };
+        let namespace = Self { site: site.to_owned(), name, keeper, units: Vec::new() };
         said.map(|_| namespace)
     }
 
-    /// Plugged into the switch, with an `/etc` and a `/var/lib` of its own.
-    fn machine(switch: &Self, name: &str, ip: &str) -> Self {
-        let machine = Self::new(&switch.site).expect("a further namespace");
-        let (site, pid) = (shown(&switch.site), machine.processes[0].id());
-        switch.run(&format!(
+    /// What connects the machines of a site. `None` where they cannot be had.
+    pub fn switch(site: &Path) -> Option<Self> {
+        let needs = "ip link add name switch up type bridge; ip link add name one type veth peer \
+                     name two; for tool in useradd setpriv curl dpkg; do command -v $tool; done";
+        let has_all = |it: &Self| it.shell(needs).output().is_ok_and(|it| it.status.success());
+        let switch = Self::new(site, "switch").filter(has_all)?;
+        let bin = site.join("bin");
+        fs::create_dir(&bin).expect("created");
+        for (name, script) in STAND_INS {
+            fs::write(bin.join(name), format!("#!/bin/sh\n{script}\n")).expect("written");
+        }
+        let script = tests_folder().join("../deploy/debian/postinst");
+        fs::copy(script, bin.join("postinst")).expect("copied");
+        fs::set_permissions(site, fs::Permissions::from_mode(0o755)).expect("set");
+        switch.run("mkdir srv; touch bin/tributary; chmod -R 755 bin srv");
+        Some(switch)
+    }
+
+    /// Plugged into this switch. The program is mounted, because its own path may be root's alone.
+    pub fn machine(&self, name: &'static str, ip: &str) -> Self {
+        let machine = Self::new(&self.site, name).expect("a further namespace");
+        let (site, pid, program) = (shown(&self.site), machine.keeper.id(), program());
+        self.run(&format!(
             "ip link add name {name} type veth peer name eth0 netns {pid}
              ip link set {name} master switch up"
         ));
         machine.run(&format!(
             "ip link set lo up; ip link set eth0 up; ip address add {ip}/16 dev eth0
-             cd {site}; mkdir -p {name}/etc {name}/lib; ln -s {site}/hosts {name}/etc/hosts
-             echo 'hosts: files' > {name}/etc/nsswitch.conf
-             mount --bind {name}/lib /var/lib; mount --bind {name}/etc /etc"
+             mount --bind {} bin/tributary; mount --bind srv /srv
+             mkdir -p {name}/etc {name}/lib {name}/log; cd {name}; ln -s {site}/hosts etc/hosts
+             printf '%s: files\\n' hosts passwd group > etc/nsswitch.conf
+             printf '%s\\n' root:x:0:0::/:/bin/sh {OPERATOR}:x:1000:1000::/:/bin/sh > etc/passwd
+             printf '%s\\n' root:x:0: {OPERATOR}:x:1000: > etc/group
+             mount --bind lib /var/lib; mount --bind log /var/log; mount --bind etc /etc",
+            shown(&program)
         ));
         machine
     }
@@ -57,120 +91,85 @@ impl Namespace {
         let path = format!("{}/bin:/usr/sbin:/usr/bin:/sbin:/bin", shown(&self.site));
         let mut command = Command::new("nsenter");
         command.env_clear().env("PATH", path).stdin(Stdio::null());
-        command.args(["--net", "--mount", "--target", &self.processes[0].id().to_string()]);
-        command.args(["sh", "-ec", &format!("cd {}; {line}", shown(&self.site))]);
+        command.args(["--net", "--mount", "--target", &self.keeper.id().to_string()]);
+        command.args(["bash", "-ec", &format!("umask 022; cd {}; {line}", shown(&self.site))]);
         command
     }
 
+    /// Runs a script as root.
     #[track_caller]
-    fn run(&self, line: &str) -> String {
-        let output = self.shell(line).output().expect("nsenter runs");
-        let said = text(&output.stdout) + &text(&output.stderr);
-        assert!(output.status.success(), "{line}\n{said}");
+    pub fn run(&self, script: &str) -> String {
+        self.ends_with(script, 0)
+    }
+
+    /// Types a command as the operator, and checks its exit code and a part of its output. Returns
+    /// the output. Units that it has enabled are started.
+    #[track_caller]
+    pub fn says(&mut self, line: &str, code: i32, part: &str) -> String {
+        let user = if line.starts_with("sudo ") { "" } else { &format!("sudo -u {OPERATOR} ") };
+        let said = self.ends_with(&format!("{user}{line}"), code);
+        assert!(said.contains(part), "{line} on {} does not say {part:?}:\n{said}", self.name);
+        self.start_units();
         said
     }
 
-    /// Starts a gateway. Returns a command that reads from the cluster through it.
-    fn start_gateway(&mut self) -> String {
-        let api = "tributary --cluster /etc/tributary api";
-        let key = self.run(&format!("{api} keys create shop --scopes read 2> /dev/null"));
-        let serve = format!("exec {api} serve --listen 127.0.0.1:8080 2> gateway.log");
-        self.processes.push(self.shell(&serve).spawn().expect("it starts"));
-        let head = format!("GET /v1/merchants HTTP/1.0\\r\\nAuthorization: Bearer {}", key.trim());
-        let ask = format!("exec 3<> /dev/tcp/127.0.0.1/8080; printf \"{head}\\r\\n\\r\\n\" >&3");
-        format!("bash -c '{ask}; head -1 <&3' | grep '200 OK'")
+    #[track_caller]
+    fn ends_with(&self, script: &str, code: i32) -> String {
+        let output = self.shell(script).output().expect("nsenter runs");
+        let said = text(&output.stdout) + &text(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{script} on {}\n{said}", self.name);
+        said
     }
 
-    fn wait_for(&self, what: &str, line: &str) {
+    pub fn wait_for(&self, what: &str, line: &str) {
         let succeeds = || self.shell(line).output().expect("nsenter runs").status.success();
         wait_until(what, Duration::from_secs(60), succeeds);
     }
 
-    /// Starts what `systemctl` was told to, by the unit's own command.
-    fn start_units(&mut self, name: &str) {
+    pub fn log(&self, role: &str) -> String {
+        fs::read_to_string(self.site.join(format!("{}-{role}.log", self.name))).expect("a log")
+    }
+
+    /// One of the unit's commands, with the unit's user.
+    pub fn unit_command(setting: &str, role: &str) -> String {
         let unit = fs::read_to_string(tests_folder().join("../deploy/systemd/tributary@.service"));
         let unit = unit.expect("the unit");
-        let start = unit.lines().find_map(|line| line.strip_prefix("ExecStart=")).expect("a start");
-        for unit in self.run("cat /etc/units").split_whitespace() {
+        let value = |name: &str| {
+            unit.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).expect("set")
+        };
+        format!("sudo -u {} {}", value("User"), value(setting).replace("%i", role))
+    }
+
+    /// Starts what `systemctl` was told to, as systemd would.
+    #[track_caller]
+    fn start_units(&mut self) {
+        let wanted = self.site.join(self.name).join("etc/units");
+        for unit in fs::read_to_string(wanted).unwrap_or_default().split_whitespace() {
             let role = unit.strip_prefix("tributary@").expect("a unit of the package");
-            let line = format!("exec {} 2> {name}-{role}.log", start.replace("%i", role));
-            self.processes.push(self.shell(&line).spawn().expect("it starts"));
+            if self.units.iter().all(|(running, _)| running != role) {
+                self.run(&Self::unit_command("ExecStartPre", role));
+                let start = Self::unit_command("ExecStart", role);
+                let line = format!("exec {start} 2> {}-{role}.log", self.name);
+                self.units.push((role.to_owned(), self.shell(&line).spawn().expect("it starts")));
+            }
+        }
+    }
+
+    /// Kills and disables all units.
+    pub fn stop(&mut self) {
+        for (_, mut child) in self.units.drain(..) {
+            child.kill().and_then(|()| child.wait()).expect("the process ends");
+        }
+        let wanted = self.site.join(self.name).join("etc/units");
+        if wanted.exists() {
+            fs::remove_file(wanted).expect("removed");
         }
     }
 }
 
 impl Drop for Namespace {
     fn drop(&mut self) {
-        for child in &mut self.processes {
-            child.kill().and_then(|()| child.wait()).expect("the process ends");
-        }
+        self.stop();
+        self.keeper.kill().and_then(|()| self.keeper.wait()).expect("the process ends");
     }
-}
-
-fn install_stand_ins(site: &Path) {
-    let bin = site.join("bin");
-    fs::create_dir(&bin).expect("created");
-    symlink(program(), bin.join("tributary")).expect("linked");
-    for (name, script) in STAND_INS {
-        fs::write(bin.join(name), format!("#!/bin/sh\n{script}\n")).expect("written");
-        fs::set_permissions(bin.join(name), fs::Permissions::from_mode(0o755)).expect("set");
-    }
-}
-
-fn publish(site: &Path, ips: [&str; 3]) {
-    let lines = ips.iter().zip(FOUNDERS).map(|(ip, name)| format!("{ip} {name}.example\n"));
-    fs::write(site.join("hosts.new"), lines.collect::<String>()).expect("written");
-    fs::rename(site.join("hosts.new"), site.join("hosts")).expect("renamed");
-}
-
-#[test]
-fn three_machines_reach_their_first_payment_and_follow_a_changed_address() {
-    let folder = scratch();
-    let site = folder.path();
-    let links =
-        "ip link add name switch up type bridge; ip link add name one type veth peer name two";
-    let has_links = |it: &Namespace| it.shell(links).status().is_ok_and(|status| status.success());
-    let Some(switch) = Namespace::new(site).filter(has_links) else {
-        return tributary_testing::needs::skip(
-            "this needs root, `unshare`, `ip`, and the kernel's veth and bridge",
-        );
-    };
-    install_stand_ins(site);
-    let mut ips = ["10.20.1.10", "10.20.2.10", "10.20.3.10"];
-    publish(site, ips);
-    let mut machines = [0, 1, 2].map(|at| Namespace::machine(&switch, FOUNDERS[at], ips[at]));
-    let (mut typed, mut said) = (0, String::new());
-    for (line, comment) in commands("deploy/README.md", "## Set up") {
-        for (machine, name) in machines.iter_mut().zip(FOUNDERS) {
-            if comment == "on each" || comment == format!("on {name}") {
-                (typed, said) = (typed + 1, machine.run(&line));
-                line.contains(" --start").then(|| machine.start_units(name));
-            }
-        }
-    }
-    assert!(typed <= COMMANDS_MAX, "{typed} commands");
-    assert!(said.contains("committed"), "{said}");
-
-    // Without charlie, nothing commits unless alpha finds bravo at its new address.
-    let [alpha, mut bravo, charlie] = machines;
-    let read = bravo.start_gateway();
-    bravo.wait_for("its gateway serves", &read);
-    charlie.run("sudo tributary status --wait 60");
-    drop(charlie);
-    ips[1] = "10.20.9.10";
-    bravo.run(&format!("ip address flush dev eth0; ip address add {}/16 dev eth0", ips[1]));
-    publish(site, ips);
-    wait_until("alpha's processes follow bravo", Duration::from_secs(60), || {
-        ["shard-node", "router", "relay"].iter().all(|role| {
-            let log = fs::read_to_string(site.join(format!("alpha-{role}.log"))).expect("a log");
-            let after = log.split_once("the host name bravo.example now stands for 10.20.9.10");
-            after.is_some_and(|(_, later)| later.contains("bravo-shard is back after"))
-        })
-    });
-    let paid = alpha.run("sudo tributary --cluster /etc/tributary pay issuer ann 1.00");
-    assert!(paid.contains("committed"), "{paid}");
-    bravo.wait_for("its gateway follows its router", &read);
-    fs::write(site.join("hosts"), "").expect("written");
-    let said = alpha.run("! sudo tributary --cluster /etc/tributary account ann");
-    assert!(said.contains("cannot look up the host name alpha.example"), "{said}");
 }
