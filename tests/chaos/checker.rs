@@ -9,8 +9,8 @@
 //! | `current` | a read includes all payments acknowledged before it, and none that were not submitted yet |
 //! | `order` | payments of one payer are executed in the order in which they were made |
 //! | `home` | a payment is executed by the chain that had its payer at that time |
-//! | `time` | no new id is refused as expired, or as from the future unless a clock is behind |
-//! | `rights` | own reads are never denied; foreign reads, writes without a right and revoked certificates are never answered |
+//! | `time` | no new id is refused as expired, or as from the future unless a validator is away and the clock of another is behind |
+//! | `rights` | own reads, and those that old rules allow, are never denied; foreign reads, writes without a right and revoked certificates are never answered |
 //! | `books` | the books of all chains balance |
 //! | `enough` | payments were acknowledged, reads answered, every right tested, and faults injected; in a long run, every possible kind |
 
@@ -18,8 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use tributary_client::{OutcomeCode, PaymentId};
+use tributary_client::PaymentId;
 
+use crate::block_time;
 use crate::history::{
     Answer, FinalOutcome, History, Kind, Micros, PAID, Place, Probe, Read, Reply, Right, Subject,
     Submission,
@@ -52,7 +53,7 @@ pub fn check(history: &History) -> Vec<Violation> {
         ("current", current),
         ("order", order),
         ("home", home),
-        ("time", time),
+        ("time", block_time::check),
         ("rights", rights),
         ("books", |history| history.books.iter().cloned().collect()),
         ("enough", enough),
@@ -63,30 +64,11 @@ pub fn check(history: &History) -> Vec<Violation> {
     violations.collect()
 }
 
-/// The clocks of clients are correct, and clients do not repeat old ids. But a chain's time stands
-/// still while one validator is away and the clock of another is behind.
-fn time(history: &History) -> Vec<String> {
-    let wrong = [OutcomeCode::Expired, OutcomeCode::FromFuture].map(|code| code.to_string());
-    let found = history.submissions.iter().filter_map(|one| match &one.answer {
-        answer if answer.is_from_future() && was_a_clock_behind(history, one) => None,
-        Answer::Refused(why) if wrong.contains(why) => Some(format!("{}: {why}", one.id)),
-        _ => None,
-    });
-    found.collect()
-}
-
-fn was_a_clock_behind(history: &History, submission: &Submission) -> bool {
-    let ends = history.clock_changes.iter().skip(1).map(|(at, _)| *at).chain([Micros::MAX]);
-    history.clock_changes.iter().zip(ends).any(|((begin, is_behind), end)| {
-        *is_behind && *begin <= submission.completed && submission.invoked <= end
-    })
-}
-
 fn rights(history: &History) -> Vec<String> {
     let is_wrong = |probe: &&Probe| match (probe.right, &probe.reply) {
         (_, Reply::Absent) => true,
-        (Right::OwnRead, reply) => matches!(reply, Reply::Denied(_)),
-        (Right::ReadBeforeUpgrade, _) => false,
+        (Right::OwnRead | Right::ReadBeforeUpgrade, reply) => matches!(reply, Reply::Denied(_)),
+        (Right::ReadDuringUpgrade, _) => false,
         (Right::ForeignRead | Right::ForeignWrite | Right::Revoked, reply) => {
             *reply == Reply::Answered
         }
@@ -108,7 +90,8 @@ fn enough(history: &History) -> Vec<String> {
     let missed = history.faults.iter().filter(|fault| fault.is_due && fault.struck == 0);
     let missed = missed.map(|fault| format!("no {} struck in a long run", fault.kind));
     let untested = Right::ALL.into_iter().filter(|(right, _)| {
-        *right != Right::ReadBeforeUpgrade && matches!(history.replies(*right), [0, 0, _])
+        !matches!(right, Right::ReadBeforeUpgrade | Right::ReadDuringUpgrade)
+            && matches!(history.replies(*right), [0, 0, _])
     });
     let untested = untested.map(|(_, name)| format!("no {name} got a reply"));
     lacking.map(|(_, what)| what.to_owned()).chain(missed).chain(untested).collect()
@@ -140,7 +123,9 @@ fn definite(history: &History) -> Vec<String> {
         by_id(history).into_keys().filter_map(|id| match history.final_outcomes.get(&id) {
             Some(FinalOutcome::Undecided(why)) => Some(format!("{id}: {why}")),
             None => Some(format!("{id}: there is no outcome")),
-            Some(FinalOutcome::Committed(_) | FinalOutcome::Refused(_)) => None,
+            Some(
+                FinalOutcome::Committed(_) | FinalOutcome::Refused(_) | FinalOutcome::NeverExecuted,
+            ) => None,
         });
     undecided.collect()
 }
@@ -153,11 +138,19 @@ fn acknowledged(history: &History) -> Vec<String> {
             // A refund that waited has two positions: where it began to wait, and where it was
             // paid.
             (Answer::Committed(told), Some(FinalOutcome::Committed(place))) => {
-                told == place || *kind == Kind::Refund && told.0 == place.0
+                told == place || *kind == Kind::Refund && told.0 == place.0 && told < place
             }
-            (Answer::Committed(_), _) => false,
-            (Answer::Refused(_), Some(FinalOutcome::Committed(_))) => answer.is_from_future(),
-            _ => true,
+            (Answer::Committed(_), _) | (Answer::Refused(_), Some(FinalOutcome::Committed(_))) => {
+                false
+            }
+            // Block time never goes back, so the id was not executed before.
+            (Answer::FromFuture(told), Some(FinalOutcome::Committed(place))) => {
+                told.0 != place.0 || told < place
+            }
+            (Answer::Pending, end) => {
+                *kind == Kind::Refund && end != Some(&FinalOutcome::NeverExecuted)
+            }
+            (Answer::FromFuture(_) | Answer::Refused(_) | Answer::Unanswered(_), _) => true,
         };
         if !holds {
             found.push(format!("{id}: told {answer:?}, in the end {final_outcome:?}"));

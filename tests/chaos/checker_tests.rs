@@ -50,7 +50,6 @@ fn good() -> History {
             read(Subject::Payer(0), (72, 75), 20),
             read(Subject::Payer(0), (76, 78), 30),
         ],
-        clock_changes: Vec::new(),
         probes: vec![
             probe(Right::OwnRead, Reply::Answered),
             probe(Right::ForeignRead, denied()),
@@ -62,7 +61,7 @@ fn good() -> History {
             (id(2), FinalOutcome::Committed(place(101))),
             (id(3), FinalOutcome::Committed(place(110))),
             (id(4), FinalOutcome::Committed(place(111))),
-            (id(5), FinalOutcome::Refused("never executed".to_owned())),
+            (id(5), FinalOutcome::NeverExecuted),
         ]
         .into(),
         payers: vec![PayerTotals {
@@ -75,11 +74,11 @@ fn good() -> History {
         }],
         stays: vec![vec![Stay { chain: 1, from: 0, until: Micros::MAX }]],
         merchants: vec![MerchantTotals { received: 30, refunded: 10, payments: 4 }],
-        books: None,
         faults: vec![
             FaultCount { kind: "kill".to_owned(), struck: 3, is_due: true },
             FaultCount { kind: "delay".to_owned(), struck: 0, is_due: false },
         ],
+        ..History::default()
     }
 }
 
@@ -109,8 +108,10 @@ fn a_reply_against_a_right_is_found() {
         assert_eq!(added(right, Reply::Unanswered("no answer".to_owned())), [""; 0]);
     }
     for reply in [Reply::Answered, denied()] {
-        assert_eq!(added(Right::ReadBeforeUpgrade, reply), [""; 0]);
+        assert_eq!(added(Right::ReadDuringUpgrade, reply), [""; 0]);
     }
+    assert_eq!(added(Right::ReadBeforeUpgrade, Reply::Answered), [""; 0]);
+    assert_eq!(added(Right::ReadBeforeUpgrade, denied()), ["rights"]);
 }
 
 #[test]
@@ -124,7 +125,7 @@ fn a_right_that_was_never_tested_is_found() {
 #[test]
 fn an_acknowledged_payment_that_is_lost_is_found() {
     let lost = |history: &mut History| {
-        history.final_outcomes.insert(id(2), FinalOutcome::Refused("never executed".to_owned()));
+        history.final_outcomes.insert(id(2), FinalOutcome::NeverExecuted);
         history.payers[0].debits = 20;
         history.payers[0].committed.retain(|(one, _)| *one != id(2));
         history.merchants[0].received = 20;
@@ -268,29 +269,39 @@ fn payments_of_one_request_against_the_way_of_a_move_are_found() {
 
 #[test]
 fn a_new_id_that_is_refused_for_its_time_is_found() {
-    for code in ["expired", "from_future"] {
-        let refused = |history: &mut History| {
-            history.submissions[4].answer = Answer::Refused(code.to_owned());
-        };
-        assert_eq!(broken(refused), ["time"]);
+    for answer in [Answer::Refused("expired".to_owned()), Answer::FromFuture((1, 111, 1))] {
+        assert_eq!(broken(|history| history.submissions[4].answer = answer), ["time"]);
     }
 }
 
 #[test]
-fn only_a_clock_that_is_behind_meanwhile_excuses_from_future() {
-    for (code, is_over, expected) in [
-        ("from_future", false, vec![]),
-        ("from_future", true, vec!["time"]),
-        ("expired", false, vec!["time"]),
-    ] {
-        let found = broken(|history| {
-            let submission = &mut history.submissions[4];
-            submission.answer = Answer::Refused(code.to_owned());
-            let end = if is_over { submission.invoked - 1 } else { submission.completed };
-            history.clock_changes = vec![(0, true), (end, false)];
-        });
-        assert_eq!(found, expected);
-    }
+fn an_id_from_the_future_can_only_be_executed_later() {
+    let refused_at = |height| {
+        broken(|history| history.submissions[3].answer = Answer::FromFuture((1, height, 0)))
+    };
+    assert_eq!(refused_at(110), ["time"]);
+    assert_eq!(refused_at(112), ["acknowledged", "time"]);
+}
+
+#[test]
+fn a_refund_is_paid_where_it_began_to_wait_or_later() {
+    let told = |place| broken(|history| history.submissions[2].answer = Answer::Committed(place));
+    assert_eq!(told((1, 105, 0)), [""; 0]);
+    assert_eq!(told((1, 115, 0)), ["acknowledged"]);
+    assert_eq!(told((0, 105, 0)), ["acknowledged"]);
+}
+
+#[test]
+fn only_refunds_wait_and_none_is_forgotten() {
+    assert_eq!(broken(|history| history.submissions[3].answer = Answer::Pending), ["acknowledged"]);
+    let ended = |end| {
+        broken(|history| {
+            history.submissions[4] = submission(5, Kind::Refund, (80, 90), Answer::Pending);
+            history.final_outcomes.insert(id(5), end);
+        })
+    };
+    assert_eq!(ended(FinalOutcome::Refused("insufficient_funds".to_owned())), [""; 0]);
+    assert_eq!(ended(FinalOutcome::NeverExecuted), ["acknowledged"]);
 }
 
 #[test]

@@ -15,6 +15,7 @@ use tributary_client::{
     Payment, PaymentDraft, PaymentId, new_payment_id,
 };
 
+use crate::history::FromFuture;
 use crate::workload::Log;
 
 const CUSTOMERS: usize = 3;
@@ -43,6 +44,7 @@ struct Shop {
     customer: AccountId,
     merchant: AccountId,
     platform: AccountId,
+    log: Arc<Log>,
 }
 
 /// Opens the accounts and starts the shops. Each returns its number of checkouts, or a violation.
@@ -68,21 +70,22 @@ pub async fn start(clients: &[Client], log: &Arc<Log>) -> Result<JoinSet<Result<
             customer,
             merchant: open(format!("store-{number}")).await?,
             platform: open(format!("platform-{number}")).await?,
+            log: Arc::clone(log),
         };
         let early = PaymentDraft::between(customer, shop.merchant, Amount::new(EARLY), asset);
-        shops.spawn(shop.run(client.pay_one(&early).await?.id, Arc::clone(log)));
+        shops.spawn(shop.run(client.pay_one(&early).await?.id));
     }
     Ok(shops)
 }
 
 impl Shop {
-    async fn run(self, early: PaymentId, log: Arc<Log>) -> Result<u128> {
-        while log.upgraded().is_none() {
+    async fn run(self, early: PaymentId) -> Result<u128> {
+        while self.log.upgraded().is_none() {
             sleep(PAUSE).await;
         }
         self.refund_once(early, EARLY, "early").await?;
         let mut count = 0;
-        while count == 0 || !log.is_over() {
+        while count == 0 || !self.log.is_over() {
             self.checkout(count).await.with_context(|| format!("checkout {count}"))?;
             count += 1;
         }
@@ -135,23 +138,34 @@ impl Shop {
 
     async fn race(&self, instruction: &Instruction, keys: [Key; 2]) -> Result<[Decision; 2]> {
         let side = |index: usize| {
-            decide(&self.front_ends[index], instruction.clone().with_key(keys[index]))
+            decide(&self.front_ends[index], instruction.clone().with_key(keys[index]), &self.log)
         };
         Ok(tokio::try_join!(side(0), side(1))?.into())
     }
 }
 
-async fn decide(client: &Client, instruction: Instruction) -> Result<Decision> {
+async fn decide(client: &Client, instruction: Instruction, log: &Log) -> Result<Decision> {
     let begin = Instant::now();
     loop {
-        match client.execute(&instruction.clone().with_id(new_payment_id())).await {
+        let (id, invoked) = (new_payment_id(), log.now());
+        match client.execute(&instruction.clone().with_id(id)).await {
             Ok(done) => return Ok(Ok(done.id)),
-            // A chain with a wrong time refuses the id, and the key stays free.
-            Err(PayError::Refused { code, .. }) if code != OutcomeCode::Expired => {
-                return Ok(Err(code));
-            }
+            Err(PayError::Refused { code, .. }) => return Ok(Err(code)),
             Err(error) if begin.elapsed() > STEP_WITHIN => return Err(error.into()),
-            Err(_) => sleep(PAUSE).await,
+            // The key stays free. The checker decides whether the chain's time could stand still.
+            Err(PayError::NotAccepted { outcome: Some(outcome), .. })
+                if outcome.receipt.code == OutcomeCode::FromFuture =>
+            {
+                let (chain, completed) = (outcome.chain.get(), log.now());
+                log.history().checkouts_from_future.push(FromFuture {
+                    id,
+                    chain,
+                    invoked,
+                    completed,
+                });
+            }
+            Err(_) => {}
         }
+        sleep(PAUSE).await;
     }
 }

@@ -10,6 +10,7 @@ use nix::unistd::Pid;
 use tributary_service::{Topology, data_dir};
 
 use crate::clocks;
+use crate::history::Validator;
 
 /// Last lines of each log that are printed when a run fails.
 const LOG_LINES_SHOWN: usize = 5;
@@ -114,6 +115,16 @@ impl Cluster {
         let nodes = nodes.iter().map(|node| node.name.clone());
         let routers = routers.iter().map(|router| router.name.clone());
         nodes.chain(routers).chain(relays.iter().map(|relay| relay.name.clone())).collect()
+    }
+
+    /// The validators on these processes. Routers and relays have none.
+    pub fn validators(&self, names: &[String]) -> Vec<Validator> {
+        let mut validators = Vec::new();
+        for node in self.topology().nodes.iter().filter(|node| names.contains(&node.name)) {
+            let chains = node.replicas.iter().map(|replica| replica.chain.get());
+            validators.extend(chains.map(|chain| Validator { chain, node: node.name.clone() }));
+        }
+        validators
     }
 
     /// The process id that the supervisor recorded. The process may have ended.

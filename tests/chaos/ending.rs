@@ -113,11 +113,10 @@ fn told(submissions: &[Submission]) -> BTreeMap<PaymentId, FinalOutcome> {
             Answer::Committed(place) => {
                 final_outcomes.insert(*id, FinalOutcome::Committed(*place));
             }
-            _ if answer.is_from_future() => {}
             Answer::Refused(why) => {
                 final_outcomes.entry(*id).or_insert_with(|| FinalOutcome::Refused(why.clone()));
             }
-            Answer::Pending | Answer::Unanswered(_) => {}
+            Answer::Pending | Answer::FromFuture(_) | Answer::Unanswered(_) => {}
         }
     }
     final_outcomes
@@ -150,9 +149,7 @@ async fn final_outcome(client: &Client, parties: &Parties, one: &Submission) -> 
         match client.payment(one.id).await.map(|report| report.verdict) {
             Ok(Verdict::Committed(at)) => return committed(at),
             Ok(Verdict::Refused(at)) => return FinalOutcome::Refused(at.receipt.code.to_string()),
-            Ok(Verdict::NeverExecuted) => {
-                return FinalOutcome::Refused("never executed".to_owned());
-            }
+            Ok(Verdict::NeverExecuted) => return FinalOutcome::NeverExecuted,
             Ok(Verdict::Pending(at)) => last = at.receipt.code.to_string(),
             Ok(Verdict::NotSeen { .. }) => {
                 "not seen".clone_into(&mut last);

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use tributary_client::{OutcomeCode, PaymentId};
+use tributary_client::PaymentId;
 
 /// Microseconds since the run began. All clients use the same monotonic clock.
 pub type Micros = u64;
@@ -43,6 +43,8 @@ pub enum Answer {
     Committed(Place),
     /// A refund that waits for the merchant's money.
     Pending,
+    /// The id is too far ahead of block time. It stays free, so a later submission can execute.
+    FromFuture(Place),
     /// No money moved.
     Refused(String),
     /// There was no reply in time. The payment may have been executed.
@@ -53,8 +55,9 @@ pub enum Answer {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FinalOutcome {
     Committed(Place),
-    /// Refused, or not executed before the id expired.
     Refused(String),
+    /// The id expired before any chain had seen it.
+    NeverExecuted,
     /// There is no final outcome, although the faults have ended.
     Undecided(String),
 }
@@ -86,6 +89,8 @@ pub enum Right {
     ForeignRead,
     /// An institution's foreign read, which the old rules allow.
     ReadBeforeUpgrade,
+    /// The same while the chains change their rules: one may allow it, and another not.
+    ReadDuringUpgrade,
     ForeignWrite,
     /// A read that the certificate could make until it was revoked.
     Revoked,
@@ -93,10 +98,11 @@ pub enum Right {
 
 impl Right {
     /// Every kind with its name in the report.
-    pub const ALL: [(Self, &'static str); 5] = [
+    pub const ALL: [(Self, &'static str); 6] = [
         (Self::OwnRead, "own reads"),
         (Self::ForeignRead, "foreign reads"),
         (Self::ReadBeforeUpgrade, "foreign reads before the upgrade"),
+        (Self::ReadDuringUpgrade, "foreign reads during the upgrade"),
         (Self::ForeignWrite, "writes without a right"),
         (Self::Revoked, "reads with a revoked certificate"),
     ];
@@ -162,8 +168,44 @@ pub struct FaultCount {
     pub is_due: bool,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Validator {
+    pub chain: u16,
+    pub node: String,
+}
+
+/// It lasts until the next change.
+#[derive(Debug, Clone)]
+pub struct ClockChange {
+    pub at: Micros,
+    /// Zero if the clocks are correct or ahead.
+    pub behind: Micros,
+    /// Those whose clocks are far off.
+    pub validators: Vec<Validator>,
+}
+
+/// A fault that keeps a validator from being heard by some of its peers.
+#[derive(Debug, Clone)]
+pub struct Absence {
+    pub validator: Validator,
+    pub from: Micros,
+    pub until: Micros,
+    /// Whether it must connect anew afterwards.
+    pub ends_connections: bool,
+}
+
+/// A chain refused an id as `from_future`.
+#[derive(Debug, Clone, Copy)]
+pub struct FromFuture {
+    pub id: PaymentId,
+    pub chain: u16,
+    pub invoked: Micros,
+    pub completed: Micros,
+}
+
 #[derive(Debug, Clone, Default)]
 pub struct History {
+    /// Those of one id are in the order in which they were made.
     pub submissions: Vec<Submission>,
     pub reads: Vec<Read>,
     pub probes: Vec<Probe>,
@@ -176,15 +218,10 @@ pub struct History {
     pub books: Option<String>,
     /// The kinds of faults that were possible.
     pub faults: Vec<FaultCount>,
-    /// Ascending: when the clocks were changed, and whether one was far behind from then on.
-    pub clock_changes: Vec<(Micros, bool)>,
-}
-
-impl Answer {
-    /// Such a refusal leaves the id free, so another submission can still execute.
-    pub fn is_from_future(&self) -> bool {
-        matches!(self, Self::Refused(why) if why == OutcomeCode::FromFuture.as_str())
-    }
+    /// Ascending.
+    pub clock_changes: Vec<ClockChange>,
+    pub absences: Vec<Absence>,
+    pub checkouts_from_future: Vec<FromFuture>,
 }
 
 impl History {

@@ -14,6 +14,7 @@
 //! The seed chooses the faults and payments, but not their exact timing, so a run cannot be
 //! replayed. Use `sim` for that. The rules are in [`checker`], the kinds of faults in [`faults`].
 
+mod block_time;
 mod checker;
 mod history;
 
@@ -158,20 +159,17 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
         workload::start(&clients, &parties, &log, seed)
     };
     let is_over = AtomicBool::new(false);
-    let mut nemesis = Nemesis::new(cluster, seed, network, &is_over);
+    let mut nemesis = Nemesis::new(cluster, &log, seed, network, &is_over);
     let faults = || run_for(arguments.length(), &mut nemesis, &is_over);
     let work =
         operate(cluster, arguments, (&clients[0], runtime.handle()), &parties, &log, faults)?;
     runtime.block_on(async { while tasks.join_next().await.is_some() {} });
     runtime.block_on(rights.finish(HEALED_WITHIN))?;
-    let mut history = std::mem::take(&mut *log.history());
     let checkouts: Result<u128> = runtime.block_on(shops.join_all()).into_iter().sum();
+    let mut history = std::mem::take(&mut *log.history());
     let client = clients[0].with_deadline(HEALED_WITHIN);
     let concluded = runtime.block_on(ending::conclude(&client, &parties, &mut history));
     history.faults = nemesis.counts(arguments.length());
-    let clock_changes = nemesis.clock_changes.iter();
-    history.clock_changes =
-        clock_changes.map(|(at, is_back)| (log.time_of(*at), *is_back)).collect();
     history.stays.clone_from(&work.stays);
     report(seed, &history, &nemesis, begin.elapsed());
     report_work(&work, arguments, &log);
@@ -233,7 +231,7 @@ fn run_for(length: Duration, nemesis: &mut Nemesis<'_>, is_over: &AtomicBool) {
     });
 }
 
-/// Writes all violations, submissions, reads and probes to `chaos.txt` in the cluster's directory.
+/// Writes all violations, faults, submissions, reads and probes to `chaos.txt` in the cluster's directory.
 fn record(directory: &Path, history: &History, violations: &[Violation]) -> Result<()> {
     let mut file = BufWriter::new(File::create(directory.join("chaos.txt"))?);
     for violation in violations {
@@ -241,6 +239,12 @@ fn record(directory: &Path, history: &History, violations: &[Violation]) -> Resu
     }
     for (payer, stays) in history.stays.iter().enumerate() {
         writeln!(file, "payer {payer}: {stays:?}")?;
+    }
+    for change in &history.clock_changes {
+        writeln!(file, "{change:?}")?;
+    }
+    for absence in &history.absences {
+        writeln!(file, "{absence:?}")?;
     }
     for submission in &history.submissions {
         writeln!(file, "{submission:?}")?;
@@ -287,6 +291,7 @@ fn report(seed: u64, history: &History, nemesis: &Nemesis<'_>, took: Duration) {
     println!("payments acknowledged: {}", history.payments_acknowledged());
     println!("pending at first: {}", answered(|answer| *answer == Answer::Pending));
     println!("refused: {}", answered(|answer| matches!(answer, Answer::Refused(_))));
+    println!("from the future: {}", answered(|answer| matches!(answer, Answer::FromFuture(_))));
     println!("without an answer: {}", answered(|answer| matches!(answer, Answer::Unanswered(_))));
     println!("reads: {}", history.reads.len());
     for (right, name) in Right::ALL {

@@ -15,12 +15,14 @@ use rand::rngs::SmallRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 
+use crate::CONFINED_NODE;
 use crate::cluster::{Cluster, run};
 use crate::cuts::{ActiveCut, Cut, Direction, REFRESH};
 use crate::faults::{Fault, Plan};
-use crate::history::FaultCount;
+use crate::history::{Absence, ClockChange, FaultCount, Micros};
 use crate::packets::{ALL_PACKETS, clear_loss_rules};
 use crate::system::{Network, delay, slow_down, speed_up};
+use crate::workload::Log;
 
 /// Nodes with the same number together have one validator of every chain.
 const NODE_NUMBERS: RangeInclusive<u32> = 1..=3;
@@ -46,6 +48,7 @@ const FILLER: &str = "filler";
 
 pub struct Nemesis<'a> {
     cluster: &'a Cluster,
+    log: &'a Log,
     random: SmallRng,
     plan: Plan,
     until: &'a AtomicBool,
@@ -55,14 +58,13 @@ pub struct Nemesis<'a> {
     wild: u32,
     /// How often each fault struck.
     struck: BTreeMap<Fault, u64>,
-    /// Each change of the clocks, and whether it set one far back.
-    pub clock_changes: Vec<(Instant, bool)>,
 }
 
 impl<'a> Nemesis<'a> {
     /// Injects faults until `until` is set. Packets are lost only in a private network.
     pub fn new(
         cluster: &'a Cluster,
+        log: &'a Log,
         seed: u64,
         network: Option<Network>,
         until: &'a AtomicBool,
@@ -78,7 +80,7 @@ impl<'a> Nemesis<'a> {
         let plan = Plan::new(is_possible, &mut random);
         let wild = random.random_range(NODE_NUMBERS);
         let (begin, struck) = (Instant::now(), BTreeMap::new());
-        Self { cluster, random, plan, until, begin, wild, struck, clock_changes: Vec::new() }
+        Self { cluster, log, random, plan, until, begin, wild, struck }
     }
 
     /// How often each possible kind of fault struck. Each is due if the run is long enough for one
@@ -119,7 +121,7 @@ impl<'a> Nemesis<'a> {
         }
         if self.cluster.has_clocks {
             self.set_clocks(&mut |_| 0);
-            self.clock_changes.push((Instant::now(), false));
+            self.record_clocks(0);
         }
     }
 
@@ -206,25 +208,28 @@ impl<'a> Nemesis<'a> {
         let killed: Vec<&str> = names.iter().filter(signal).map(String::as_str).collect();
         let shown = if killed.is_empty() { "no process".to_owned() } else { killed.join(" ") };
         self.note("killed", &shown);
+        self.record_absence(names, self.log.now(), true);
         !killed.is_empty()
     }
 
     fn pause(&mut self, name: &str) -> bool {
-        let struck = self.cluster.signal(name, Signal::SIGSTOP);
+        let (from, struck) = (self.log.now(), self.cluster.signal(name, Signal::SIGSTOP));
         if struck {
             self.note(Fault::Pause, name);
             self.last(LASTING_MS);
             self.cluster.signal(name, Signal::SIGCONT);
+            self.record_absence(&[name.to_owned()], from, false);
         }
         struck
     }
 
     fn degrade_network(&mut self, fault: Fault, begin: fn() -> Result<()>) -> bool {
         self.note(fault, "the whole network");
-        let struck = told(begin());
+        let (from, struck) = (self.log.now(), told(begin()));
         if struck {
             self.last(LASTING_MS);
             told(speed_up());
+            self.record_absence(&self.cluster.processes(), from, false);
         }
         struck
     }
@@ -236,10 +241,21 @@ impl<'a> Nemesis<'a> {
         let milliseconds = self.random.random_range(lasting);
         self.note(fault, &format!("{}, for {milliseconds} ms", cut.shown()));
         let deadline = Instant::now() + Duration::from_millis(milliseconds);
-        let struck = told(self.keep_cut(&cut, deadline));
+        let (from, struck) = (self.log.now(), told(self.keep_cut(&cut, deadline)));
         told(clear_loss_rules());
+        self.record_absence(&self.parted(&cut), from, milliseconds >= CUT_LONG_MS.start);
         self.note("whole again", &cut.ones.join(" "));
         struck
+    }
+
+    /// The nodes that a cut parts from another validator of their chain.
+    fn parted(&self, cut: &Cut) -> Vec<String> {
+        let all = self.cluster.validators(&self.cluster.processes());
+        let parted = all.iter().filter(|one| {
+            let is_inside = cut.ones.contains(&one.node);
+            all.iter().any(|it| it.chain == one.chain && cut.ones.contains(&it.node) != is_inside)
+        });
+        parted.map(|validator| validator.node.clone()).collect()
     }
 
     /// Keeps a cut active until the deadline. Fails if no process was affected.
@@ -261,9 +277,11 @@ impl<'a> Nemesis<'a> {
         let filler: PathBuf = data.join(FILLER);
         let output = format!("of={}", filler.display());
         self.note(Fault::FullDisk, &data.display().to_string());
+        let from = self.log.now();
         // `dd` fails when the disk is full, which is the aim.
         let is_full = run(Command::new("dd").args(["if=/dev/zero", "bs=1M", &output])).is_err();
         self.last(LASTING_MS);
+        self.record_absence(&[CONFINED_NODE.to_owned()], from, true);
         told(std::fs::remove_file(&filler).map_err(anyhow::Error::from)) && is_full
     }
 
@@ -271,7 +289,7 @@ impl<'a> Nemesis<'a> {
         let wild = WILD_SECONDS[self.random.random_range(0..WILD_SECONDS.len())];
         let (number, mut random) = (self.wild, SmallRng::from_rng(&mut self.random));
         self.note(Fault::Clocks, &format!("nodes {number} by {wild} s"));
-        self.clock_changes.push((Instant::now(), wild < 0));
+        self.record_clocks(wild);
         self.set_clocks(&mut |node| {
             let skew = random.random_range(-SKEW_MS_MAX..=SKEW_MS_MAX);
             if node == number { wild * 1_000 } else { skew }
@@ -287,6 +305,19 @@ impl<'a> Nemesis<'a> {
             }
         }
         all_set
+    }
+
+    /// Tells the checker that these processes may have been away until now.
+    fn record_absence(&self, names: &[String], from: Micros, ends_connections: bool) {
+        let (validators, until) = (self.cluster.validators(names), self.log.now());
+        let absence = |validator| Absence { validator, from, until, ends_connections };
+        self.log.history().absences.extend(validators.into_iter().map(absence));
+    }
+
+    fn record_clocks(&self, offset_seconds: i64) {
+        let validators = self.cluster.validators(&nodes(self.cluster, self.wild));
+        let (at, behind) = (self.log.now(), offset_seconds.min(0).unsigned_abs() * 1_000_000);
+        self.log.history().clock_changes.push(ClockChange { at, behind, validators });
     }
 
     fn note(&self, what: impl Display, target: &str) {

@@ -2,9 +2,10 @@
 //! and try to write what they may not. Each attempt is a [`Probe`] in the history.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
@@ -123,7 +124,7 @@ impl Rights {
         Ok(Self { probers, tasks, _routers: [second_router, auditor_router] })
     }
 
-    /// After the faults, every reader makes every request once more, with time for the reply.
+    /// After the faults, every reader makes every request once more, and must get a reply.
     pub async fn finish(mut self, deadline: Duration) -> Result<()> {
         while let Some(ended) = self.tasks.try_join_next() {
             ended??;
@@ -132,7 +133,9 @@ impl Rights {
             prober.client = prober.client.with_deadline(deadline);
             for purchase in prober.purchases {
                 for request in REQUESTS {
-                    prober.probe(request, &purchase).await;
+                    if let Some(Reply::Unanswered(why)) = prober.probe(request, &purchase).await {
+                        bail!("violated: {request:?} of {:?} gets no reply: {why}", prober.reader);
+                    }
                 }
             }
         }
@@ -208,8 +211,9 @@ impl Prober {
         })
     }
 
-    async fn probe(&self, request: Request, purchase: &Purchase) {
-        let Some(right) = self.right(request, purchase) else { return };
+    /// `None` for a write that the reader may make, which is not tried.
+    async fn probe(&self, request: Request, purchase: &Purchase) -> Option<Reply> {
+        let mut right = self.right(request, purchase)?;
         let (client, payment) = (&self.client, purchase.draft.payment());
         let (id, customer, merchant) = (payment.id, payment.debit, payment.credit);
         let (invoked, always) = (self.log.now(), TimeMs::new(0)..TimeMs::new(u64::MAX));
@@ -228,7 +232,11 @@ impl Prober {
             Request::SetStatus => written(client.set_status(merchant, AccountStatus::Open).await),
         };
         let what = format!("{:?}: {request:?} of {id}, {customer} to {merchant}", self.reader);
-        self.log.history().probes.push(Probe { what, right, invoked, reply });
+        if right == Right::ReadBeforeUpgrade && self.log.has_upgrade_begun.load(Ordering::SeqCst) {
+            right = Right::ReadDuringUpgrade;
+        }
+        self.log.history().probes.push(Probe { what, right, invoked, reply: reply.clone() });
+        Some(reply)
     }
 }
 

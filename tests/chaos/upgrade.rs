@@ -1,5 +1,6 @@
 //! Upgrades the rules of a cluster that began with those of the first release, during the faults.
 
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
@@ -17,6 +18,7 @@ const WITHIN_MIN: Duration = Duration::from_secs(300);
 /// `length` is that of the faults. Returns how often the command was started.
 pub fn run(mut commands: Commands<'_>, length: Duration) -> Result<u64> {
     std::thread::sleep(length.min(LENGTH_MAX).mul_f64(commands.random.random_range(0.1..0.2)));
+    commands.log.has_upgrade_begun.store(true, Ordering::SeqCst);
     let started = commands.repeat(LINE, &Kills::MOST, Instant::now() + WITHIN_MIN.max(length / 2));
     if started.is_ok() {
         commands.log.note("done", LINE);

@@ -11,11 +11,14 @@ use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::JoinSet;
 use tributary_client::{
-    AccountId, Amount, AssetId, BlockHeight, ChainId, Client, FloatPolicy, ItemResult, Outcome,
-    OutcomeCode, PaymentDraft, PaymentKind, Position,
+    AccountId, Amount, AskError, AssetId, BlockHeight, ChainId, Client, FloatPolicy, ItemResult,
+    Outcome, OutcomeCode, PaymentDraft, PaymentKind, Position,
 };
 
-use crate::history::{Answer, History, Kind, Micros, PAID, Place, Read, Subject, Submission};
+use crate::history::{
+    Answer, History, Kind, Micros, PAID, Place, Probe, Read, Right, Subject, Submission,
+};
+use crate::rights::found;
 
 /// Number of payers. Each has one request in flight.
 const PAYERS: usize = 12;
@@ -103,6 +106,8 @@ pub struct Log {
     history: Mutex<History>,
     /// When every chain had the newest rules.
     upgraded: OnceLock<Micros>,
+    /// From then on, some chains may have the newest rules.
+    pub has_upgrade_begun: AtomicBool,
     /// Tells the clients to stop.
     pub stop: AtomicBool,
 }
@@ -114,16 +119,13 @@ impl Log {
             requests: AtomicU64::new(0),
             history: Mutex::default(),
             upgraded: OnceLock::new(),
+            has_upgrade_begun: AtomicBool::new(false),
             stop: AtomicBool::new(false),
         }
     }
 
     pub fn now(&self) -> Micros {
-        self.time_of(Instant::now())
-    }
-
-    pub fn time_of(&self, instant: Instant) -> Micros {
-        Micros::try_from(instant.duration_since(self.begin).as_micros()).unwrap_or(Micros::MAX)
+        Micros::try_from(self.begin.elapsed().as_micros()).unwrap_or(Micros::MAX)
     }
 
     pub fn is_over(&self) -> bool {
@@ -246,6 +248,7 @@ pub fn answer(result: ItemResult) -> Answer {
     match result {
         Ok(outcome) => match outcome.receipt.code {
             OutcomeCode::Committed => Answer::Committed(first_place(&outcome)),
+            OutcomeCode::FromFuture => Answer::FromFuture(place(outcome.chain, outcome.position)),
             code if code.is_pending() => Answer::Pending,
             code => Answer::Refused(code.to_string()),
         },
@@ -261,26 +264,32 @@ async fn read(client: Client, subject: Subject, account: AccountId, log: Arc<Log
             Subject::Payer(_) => payer_totals(&client, account).await,
             Subject::Merchant(_) => merchant_totals(&client, account).await,
         };
-        // A failed read proves nothing. The reader tries again.
-        if let Some(totals) = totals {
-            let completed = log.now();
-            log.add(Vec::new(), vec![Read { subject, invoked, completed, totals }]);
+        match totals {
+            Ok(Some(totals)) => {
+                let completed = log.now();
+                log.add(Vec::new(), vec![Read { subject, invoked, completed, totals }]);
+            }
+            // No answer proves nothing, but a denial or a missing account is wrong.
+            failed => {
+                let (what, reply) = (format!("the totals of {subject:?}"), found(failed));
+                log.history().probes.push(Probe { what, right: Right::OwnRead, invoked, reply });
+            }
         }
         tokio::time::sleep(Duration::from_millis(READ_INTERVAL_MS)).await;
     }
 }
 
-async fn payer_totals(client: &Client, account: AccountId) -> Option<BTreeMap<&'static str, u128>> {
-    let view = client.account(account).await.ok()??.value;
-    Some([(PAID, view.debits.get()), ("credits", view.credits.get())].into())
+/// Totals by name. `None` if the cluster says that there is no such account.
+type Totals = Result<Option<BTreeMap<&'static str, u128>>, AskError>;
+
+async fn payer_totals(client: &Client, account: AccountId) -> Totals {
+    let view = client.account(account).await?.map(|found| found.value);
+    Ok(view.map(|view| [(PAID, view.debits.get()), ("credits", view.credits.get())].into()))
 }
 
 /// A merchant's totals on the HF chain, and the sums of its totals on the user chains.
-async fn merchant_totals(
-    client: &Client,
-    account: AccountId,
-) -> Option<BTreeMap<&'static str, u128>> {
-    let report = client.merchant(account).await.ok()??;
+async fn merchant_totals(client: &Client, account: AccountId) -> Totals {
+    let Some(report) = client.merchant(account).await? else { return Ok(None) };
     let merchant = report.merchant.value;
     let sum = |of: fn(&tributary_client::ProxyView) -> Amount| -> u128 {
         report.proxies.iter().map(|proxy| of(&proxy.value).get()).sum()
@@ -296,5 +305,5 @@ async fn merchant_totals(
         ("funded", sum(|proxy| proxy.counters.funded)),
         ("swept", sum(|proxy| proxy.counters.swept)),
     ];
-    Some(totals.into())
+    Ok(Some(totals.into()))
 }

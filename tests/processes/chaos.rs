@@ -6,6 +6,8 @@
 
 use std::process::{Command, Stdio};
 
+use tributary_testing::needs;
+
 use crate::cluster::{program, text};
 
 /// Seconds of faults.
@@ -23,6 +25,8 @@ fn twenty_seconds_of_chaos_violate_no_rule_with_an_upgrade() {
     assert!(value(&shown, "upgrade").is_some(), "{shown}");
     if has_networks() {
         assert_eq!(network_fault_count(&left_out), 0, "{shown}");
+    } else {
+        needs::skip("lost packets need root, `unshare` and `tc`");
     }
 }
 
@@ -54,6 +58,9 @@ fn run(options: &[&str]) -> (String, Vec<String>) {
     let left_out = value(&report, "left out")
         .unwrap_or_else(|| panic!("the report does not list the faults left out: {shown}"));
     println!("left out: {left_out}\n{reasons}");
+    if left_out.contains("clock change") {
+        needs::skip("wrong clocks need libfaketime");
+    }
     let left_out = left_out.split(", ").map(str::to_owned).collect();
     (shown, left_out)
 }
