@@ -9,11 +9,12 @@ mod input;
 mod money;
 mod outage;
 mod replies;
+mod spellings;
 mod statements;
 mod webhooks;
 
 use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 
@@ -58,9 +59,14 @@ fn new_key(cluster: &Cluster, option: &str, value: &str) -> String {
 
 impl Api {
     fn start(cluster: &Cluster, options: &[&str]) -> Self {
-        let key = new_key(cluster, "--scopes", "pay,refund,read,admin");
         let mut command = cluster.command(&["api", "serve", "--listen", "127.0.0.1:0"]);
-        let mut gateway = command.args(options).stderr(Stdio::piped()).spawn().unwrap();
+        command.args(options);
+        Self::serve(cluster, command)
+    }
+
+    fn serve(cluster: &Cluster, mut command: Command) -> Self {
+        let key = new_key(cluster, "--scopes", "pay,refund,read,admin");
+        let mut gateway = command.stderr(Stdio::piped()).spawn().unwrap();
         let mut log = BufReader::new(gateway.stderr.take().unwrap()).lines().map_while(Result::ok);
         let url = log.find_map(|line| Some(line.split_once("listening at ")?.1.to_owned()));
         std::thread::spawn(|| log.for_each(|line| eprintln!("{line}")));
