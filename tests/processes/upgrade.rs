@@ -10,7 +10,7 @@
 //!
 //! ```console
 //! $ TRIBUTARY_FIXTURE=tests/fixtures/rules-8 \
-//!     cargo nextest run --release --locked --workspace -E 'test(a_fixture_is_written)'
+//!     cargo nextest run --release --workspace --run-ignored only -E 'test(a_fixture_is_written)'
 //! ```
 
 use std::net::{TcpListener, UdpSocket};
@@ -214,8 +214,9 @@ fn begin_again_with_rules(cluster: &Cluster, rules: u64) {
 }
 
 #[test]
-fn a_fixture_is_written_if_one_is_asked_for() {
-    let Some(fixture) = std::env::var_os(FIXTURE_VARIABLE) else { return };
+#[ignore = "not a test: it writes a fixture"]
+fn a_fixture_is_written() {
+    let fixture = std::env::var_os(FIXTURE_VARIABLE).expect("TRIBUTARY_FIXTURE names the fixture");
     let fixture = tests_folder().join("..").join(fixture);
     if fixture.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"backup-")) {
         write_backup(&fixture);

@@ -27,10 +27,10 @@ const FILE_BLOCKS_MAX: u32 = 4_096;
 const ENDED: &str = "ended: ";
 const PAYMENTS: u32 = 2_000;
 
-/// Not a test by itself: the child process runs this.
 #[test]
+#[ignore = "not a test: other tests run it as their child process"]
 fn the_child() {
-    let Ok(config) = std::env::var(CONFIG) else { return };
+    let config = std::env::var(CONFIG).unwrap();
     let config: NodeConfig = settings::load_from(Path::new(&config), [], &[]).unwrap();
     let checked = Checked::load(config, NodeRole::ShardNode).unwrap();
     let ended = Host::start(checked, None).unwrap().run();
@@ -43,7 +43,7 @@ fn start_child(config: &Path) -> Child {
     Command::new("sh")
         .args(["-c", &script])
         .arg(std::env::current_exe().unwrap())
-        .args(["disk_full::the_child", "--exact", "--nocapture", "--test-threads=1"])
+        .args(["disk_full::the_child", "--exact", "--ignored", "--nocapture", "--test-threads=1"])
         .env(CONFIG, config)
         .stdout(Stdio::piped())
         .spawn()

@@ -28,15 +28,15 @@ const CHECKPOINT_BLOCKS: u64 = 7;
 /// The command that starts this binary as a child.
 pub fn child_command(role: &str, directory: &Path) -> Command {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["kill::the_child", "--exact", "--nocapture", "--test-threads=1"]);
+    command.args(["kill::the_child", "--exact", "--ignored", "--nocapture", "--test-threads=1"]);
     command.env(ROLE, format!("{role}:{}", directory.display()));
     command
 }
 
-/// Not a test by itself: the child runs this.
 #[test]
+#[ignore = "not a test: other tests run it as their child process"]
 fn the_child() {
-    let Ok(role) = std::env::var(ROLE) else { return };
+    let role = std::env::var(ROLE).unwrap();
     let (role, directory) = role.split_once(':').unwrap();
     let directory = PathBuf::from(directory);
     let error = match role {
