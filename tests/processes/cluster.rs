@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
-use tributary_client::{Client, ClientConfig};
+use tributary_client::{Client, ClientConfig, wall_clock};
+use tributary_testing::needs;
 
 /// Options of a cluster that starts quickly.
 pub const SMALL: &[&str] = &["--chains", "2", "--replicas", "1", "--relays", "1"];
@@ -66,6 +67,27 @@ impl Cluster {
     /// The cluster that lies in `scratch`, which is not started yet.
     pub fn in_directory(scratch: tempfile::TempDir) -> Self {
         Self { path: scratch.path().join("cluster"), environment: Vec::new(), _scratch: scratch }
+    }
+
+    /// The clocks of the programs that are started from now on run on from this time, in seconds
+    /// since 1970. Without libfaketime it returns `false`, and the test counts as skipped.
+    #[must_use]
+    #[track_caller]
+    pub fn set_clock(&mut self, seconds: u64) -> bool {
+        let architectures = std::fs::read_dir("/usr/lib").into_iter().flatten().flatten();
+        let mut libraries = architectures.map(|it| it.path().join("faketime/libfaketime.so.1"));
+        let Some(library) = libraries.find(|path| path.is_file()) else {
+            needs::skip("there is no libfaketime");
+            return false;
+        };
+        let offset = i128::from(seconds) - i128::from(wall_clock().get() / 1_000);
+        self.environment.extend([
+            ("LD_PRELOAD", shown(&library).to_owned()),
+            ("FAKETIME", format!("{offset:+}")),
+            ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
+            ("NO_FAKE_STAT", "1".to_owned()),
+        ]);
+        true
     }
 
     /// `cluster up` on this directory.

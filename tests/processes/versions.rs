@@ -7,18 +7,25 @@
 //! | --- | --- |
 //! | [`rolling`] | payments while every process is upgraded, in both orders |
 //! | [`clients`] | old clients with today's routers, and today's clients with old ones |
-//! | [`stored`] | today's programs open the stored data |
+//! | [`stored`], [`stored_second`] | today's programs open the stored clusters |
+//! | [`files`] | they open API keys, webhooks, names and journals |
 //! | [`rules`] | the rules are upgraded once all replicas are |
-//! | [`sdk`] | the program for the old SDK compiles and works |
+//! | [`sdk`] | the programs for the old Rust SDKs compile and work |
+//! | [`shop`] | the shop for the old HTTP API works |
 
+mod gateway;
 mod load;
 mod mixed;
 mod release;
+mod terms;
 
 mod clients;
+mod files;
 mod rolling;
 mod rules;
 mod sdk;
+mod shop;
 mod stored;
+mod stored_second;
 
 pub use release::{FIRST, Programs, SECOND};

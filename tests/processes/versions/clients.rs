@@ -1,9 +1,12 @@
 //! Clients of one version with a cluster of the other one: payments, refusals, replies about
-//! thousands of payments, every kind of read, and proofs.
+//! thousands of payments, every kind of read, and proofs. From the second release on, also terms and
+//! the gateway.
 
 use serde_json::Value;
 
-use super::release::{FIRST, Programs};
+use super::release::{FIRST, Programs, Release, SECOND};
+use super::shop::{self, Sdk};
+use super::terms;
 use crate::cluster::{Cluster, SMALL, scratch, shown, text};
 use crate::data::write;
 use crate::kept::{check_csv, check_json};
@@ -19,23 +22,46 @@ const OPENING: usize = PAYMENTS / CUSTOMERS * AMOUNT / 2;
 const MOMENTS: [&str; 3] = ["height", "certified", "time_ms"];
 
 #[test]
-fn old_clients_work_with_todays_cluster() {
-    let files = scratch();
-    let Some(released) = Programs::released(FIRST, files.path()) else { return };
-    let today = Programs::today();
-    let cluster = Cluster::in_directory(scratch());
-    today.start(&cluster, SMALL);
-    check(&cluster, &released, [&released, &today]);
+fn clients_of_the_first_release_work_with_todays_cluster() {
+    old_clients(FIRST);
 }
 
 #[test]
-fn todays_clients_work_with_an_old_cluster() {
-    let files = scratch();
-    let Some(released) = Programs::released(FIRST, files.path()) else { return };
-    let today = Programs::today();
+fn clients_of_the_second_release_work_with_todays_cluster() {
+    old_clients(SECOND);
+}
+
+#[test]
+fn todays_clients_work_with_a_cluster_of_the_first_release() {
+    old_cluster(FIRST);
+}
+
+#[test]
+fn todays_clients_work_with_a_cluster_of_the_second_release() {
+    old_cluster(SECOND);
+}
+
+fn old_clients(release: Release) {
+    let (files, today) = (scratch(), Programs::today());
+    let Some(released) = Programs::released(release, files.path()) else { return };
+    let cluster = Cluster::up(SMALL);
+    check(&cluster, &released, [&released, &today]);
+    if release != FIRST {
+        terms::check(&cluster, &released, [&released, &today]);
+        shop::run(&cluster, &released, Sdk::Today);
+    }
+}
+
+fn old_cluster(release: Release) {
+    let (files, today) = (scratch(), Programs::today());
+    let Some(released) = Programs::released(release, files.path()) else { return };
     let cluster = Cluster::in_directory(scratch());
     released.start(&cluster, SMALL);
     check(&cluster, &today, [&released, &today]);
+    if release != FIRST {
+        terms::check(&cluster, &today, [&released, &today]);
+        shop::run(&cluster, &today, Sdk::Released);
+    }
 }
 
 /// Lets a client do everything; both versions then read the same.

@@ -1,11 +1,11 @@
 //! A cluster whose processes are upgraded one by one.
 //!
-//! The `tributary` of the release creates the cluster and supervises it. In place of the other
-//! programs of the release it finds launchers. A launcher becomes the program of the release, or
-//! today's `tributary run ROLE`, as the process's own folder says:
+//! The `tributary` of the release creates the cluster and supervises it. In place of the programs that
+//! it starts, it finds launchers. A launcher becomes the program of the release, or today's
+//! `tributary run ROLE`, as the process's own folder says:
 //!
 //! ```text
-//! scratch/aee4b8e/               the programs of the release
+//! scratch/COMMIT/                the programs of the release
 //! scratch/launchers/             what the supervisor starts
 //! scratch/cluster/shard-1/       of each process: configuration, data, and
 //!                     upgraded   the next start is of today's version
@@ -22,13 +22,11 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tributary_service::Topology;
 
-use super::release::{FIRST, Programs};
+use super::release::{FIRST, Programs, Release};
 use crate::cluster::{Cluster, scratch, wait_until};
 
-/// Each has a program of its own in the release.
+/// Each has a program of its own in the first release.
 const ROLES: [&str; 4] = ["shard-node", "hf-aggregator", "router", "relay"];
-/// Those with replicas.
-const NODES: [&str; 2] = ["shard-node", "hf-aggregator"];
 /// Logs are cut soon, so that a node with a lost disk needs a snapshot and old blocks.
 const NODE_SETTINGS: &str = "--set limits.checkpoint_after_blocks=20 --set limits.log_tail_bytes=0";
 /// How long a process may take until it runs as another version and is ready.
@@ -40,19 +38,63 @@ pub struct MixedCluster {
     pub cluster: Cluster,
     pub released: Programs,
     pub today: Programs,
+    release: Release,
 }
 
 impl MixedCluster {
     /// Creates and starts a cluster of the release. `None` where there is no release.
-    pub fn up(options: &[&str]) -> Option<Self> {
+    pub fn up(release: Release, options: &[&str]) -> Option<Self> {
         let scratch = scratch();
-        let released = Programs::released(FIRST, scratch.path())?;
-        let launchers = scratch.path().join("launchers");
-        let today = Programs::today();
-        write_launchers(&launchers, &released, &today);
-        let cluster = Cluster::in_directory(scratch);
-        Programs::at(&launchers).start(&cluster, options);
-        Some(Self { cluster, released, today })
+        let (released, today) = (Programs::released(release, scratch.path())?, Programs::today());
+        let launchers = Programs::at(&scratch.path().join("launchers"));
+        let mixed = Self { cluster: Cluster::in_directory(scratch), released, today, release };
+        let (folder, old) = (launchers.folder(), mixed.released.folder());
+        fs::create_dir(folder).expect("created");
+        // The supervisor looks for programs where it is itself, so a symbolic link does not do.
+        fs::hard_link(old.join("tributary"), folder.join("tributary")).expect("linked");
+        if release == FIRST {
+            for role in ROLES {
+                let old = format!(r#""{}/{role}""#, old.display());
+                mixed.write_launcher(&folder.join(role), &format!("role={role}"), &old);
+            }
+            launchers.start(&mixed.cluster, options);
+        } else {
+            // This supervisor starts its own file, which can be replaced only once it runs.
+            launchers.start(&mixed.cluster, options);
+            let old = format!(r#""{}/tributary" run "$role""#, old.display());
+            mixed.write_launcher(&folder.join("tributary"), "role=$2; shift 2", &old);
+            let nodes = [mixed.cluster.processes("shard"), mixed.cluster.processes("hf")].concat();
+            mixed.restart(&nodes.iter().map(String::as_str).collect::<Vec<_>>());
+        }
+        Some(mixed)
+    }
+
+    /// `begin` sets `role`, and leaves the arguments `--config FILE`. `old` is the release's command.
+    fn write_launcher(&self, path: &Path, begin: &str, old: &str) {
+        let today = self.today.folder().display();
+        let script = format!(
+            r#"#!/bin/sh
+{begin}
+own="${{2%/*}}"
+if [ -e "$own/upgraded" ]; then
+    set -- "{today}/tributary" run "$role" "$@"
+else
+    set -- {old} "$@"
+fi
+if [ -e "$own/lost" ]; then
+    rm -r "$own/data" "$own/lost"
+    "$@" --create-data replacement || exit 1
+fi
+case "$role" in
+    shard-node | hf-aggregator) exec "$@" {NODE_SETTINGS} ;;
+    *) exec "$@" ;;
+esac
+"#
+        );
+        let draft = path.with_extension("new");
+        fs::write(&draft, script).expect("written");
+        fs::set_permissions(&draft, fs::Permissions::from_mode(0o755)).expect("executable");
+        fs::rename(draft, path).expect("renamed");
     }
 
     /// Restarts processes as today's version, all at once, and waits until they are ready.
@@ -69,11 +111,8 @@ impl MixedCluster {
     pub fn upgrade_drained(&self, names: &[&str]) {
         let nodes = || names.iter().filter(|it| it.starts_with("shard") || it.starts_with("hf"));
         for node in nodes() {
-            self.cluster.says(
-                &format!("node drain {node}"),
-                0,
-                &["older program", "may be stopped"],
-            );
+            let older = if self.release == FIRST { "older program" } else { "" };
+            self.cluster.says(&format!("node drain {node}"), 0, &[older, "may be stopped"]);
         }
         self.upgrade(names);
         nodes().for_each(|node| self.cluster.says(&format!("node resume {node}"), 0, &[]));
@@ -162,38 +201,4 @@ fn metrics(http: SocketAddr) -> String {
     });
     asked.expect("a ready process tells its metrics");
     said
-}
-
-/// Writes the folder from which the supervisor starts processes.
-fn write_launchers(folder: &Path, released: &Programs, today: &Programs) {
-    fs::create_dir(folder).expect("created");
-    // The supervisor looks for programs where it is itself, so a symbolic link does not do.
-    let supervisor = "tributary";
-    fs::hard_link(released.folder().join(supervisor), folder.join(supervisor)).expect("linked");
-    for role in ROLES {
-        let path = folder.join(role);
-        fs::write(&path, launcher(role, released.folder(), today.folder())).expect("written");
-        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("executable");
-    }
-}
-
-/// A script whose arguments are `--config FILE`.
-fn launcher(role: &str, released: &Path, today: &Path) -> String {
-    let (released, today) = (released.display(), today.display());
-    let settings = if NODES.contains(&role) { NODE_SETTINGS } else { "" };
-    format!(
-        r#"#!/bin/sh
-own="${{2%/*}}"
-if [ -e "$own/upgraded" ]; then
-    set -- "{today}/tributary" run {role} "$@"
-else
-    set -- "{released}/{role}" "$@"
-fi
-if [ -e "$own/lost" ]; then
-    rm -r "$own/data" "$own/lost"
-    "$@" --create-data replacement || exit 1
-fi
-exec "$@" {settings}
-"#
-    )
 }

@@ -77,9 +77,14 @@ impl Programs {
         self.run(cluster.path(), &arguments);
     }
 
-    /// A program that acts on the cluster in `directory`, not yet started.
+    /// A program that acts on the cluster in `directory`, not yet started. After the first release,
+    /// `loadtest` may be only a command of `tributary`.
     pub fn command(&self, name: &str, directory: &Path, arguments: &[&str]) -> Command {
-        let mut command = Command::new(self.folder.join(name));
+        let program = self.folder.join(name);
+        if name != "tributary" && !program.is_file() {
+            return self.command("tributary", directory, &[&[name], arguments].concat());
+        }
+        let mut command = Command::new(program);
         command.env("TRIBUTARY_CLUSTER", directory).args(arguments).stdin(Stdio::null());
         command
     }

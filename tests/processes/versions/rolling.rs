@@ -2,6 +2,7 @@
 
 use super::load::Load;
 use super::mixed::MixedCluster;
+use super::release::{FIRST, Release, SECOND};
 
 /// The processes of each machine with replicas. A leader that stops hands over to the first of
 /// those that have its whole log, so a version that is to lead is on the first machine.
@@ -10,8 +11,27 @@ const MACHINES: [[&str; 2]; 3] = [["shard-1", "hf-1"], ["shard-2", "hf-2"], ["sh
 const OTHERS: [[&str; 1]; 3] = [["relay-1"], ["router-1"], ["relay-2"]];
 
 #[test]
-fn nodes_then_routers_and_relays_are_upgraded_while_payments_go_on() {
-    let Some(mixed) = MixedCluster::up(&["--chains", "2"]) else { return };
+fn nodes_then_router_rules_and_relays_of_the_first_release_are_upgraded() {
+    nodes_first(FIRST);
+}
+
+#[test]
+fn nodes_then_router_rules_and_relays_of_the_second_release_are_upgraded() {
+    nodes_first(SECOND);
+}
+
+#[test]
+fn routers_and_relays_then_nodes_of_the_first_release_are_upgraded() {
+    nodes_last(FIRST);
+}
+
+#[test]
+fn routers_and_relays_then_nodes_of_the_second_release_are_upgraded() {
+    nodes_last(SECOND);
+}
+
+fn nodes_first(release: Release) {
+    let Some(mixed) = MixedCluster::up(release, &["--chains", "2"]) else { return };
     let load = Load::start(mixed.cluster.path(), &mixed.released, &mixed.today);
     let upgrade = |names: &[&str]| {
         mixed.upgrade_drained(names);
@@ -26,13 +46,17 @@ fn nodes_then_routers_and_relays_are_upgraded_while_payments_go_on() {
     load.wait_for_payments();
     upgrade(&MACHINES[1]);
     upgrade(&MACHINES[2]);
-    OTHERS.iter().for_each(|names| upgrade(names));
+    upgrade(&["router-1"]);
+    // Old relays and clients go on under the newest rules.
+    mixed.cluster.says("rules upgrade", 0, &["Chain 1 changed"]);
+    load.wait_for_payments();
+    upgrade(&["relay-1"]);
+    upgrade(&["relay-2"]);
     load.finish([&mixed.released, &mixed.today]);
 }
 
-#[test]
-fn routers_and_relays_then_nodes_are_upgraded_while_payments_go_on() {
-    let Some(mixed) = MixedCluster::up(&["--chains", "2"]) else { return };
+fn nodes_last(release: Release) {
+    let Some(mixed) = MixedCluster::up(release, &["--chains", "2"]) else { return };
     let load = Load::start(mixed.cluster.path(), &mixed.released, &mixed.today);
     let upgrade = |names: &[&str]| {
         mixed.upgrade_drained(names);

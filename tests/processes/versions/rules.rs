@@ -1,19 +1,22 @@
-//! A cluster of the release gets the newest rules.
+//! A cluster of a release gets the newest rules.
 
 use std::fs;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use tributary_client::RULES_MAX;
 
 use super::mixed::MixedCluster;
-use super::release::{FIRST, Programs};
+use super::release::{FIRST, Programs, SECOND};
+use super::shop::{self, Sdk};
+use super::terms;
 use crate::cluster::{Cluster, SMALL, scratch, shown, text, wait_until};
 use crate::data::sample_rows;
 use crate::import::check_totals;
 
 #[test]
 fn the_upgrade_waits_for_every_replica_and_old_front_ends_and_relays_go_on() {
-    let Some(mixed) = MixedCluster::up(&["--chains", "1", "--relays", "1"]) else { return };
+    let Some(mixed) = MixedCluster::up(FIRST, &["--chains", "1", "--relays", "1"]) else { return };
     let cluster = &mixed.cluster;
     cluster.open_market();
     let before = cluster.id_of("pay ann shop 10.00");
@@ -34,6 +37,40 @@ fn the_upgrade_waits_for_every_replica_and_old_front_ends_and_relays_go_on() {
     cluster.says("rules upgrade", 0, &["already"]);
     cluster.says(&format!("pay ann shop 10.00 --id {before}"), 0, &["not paid again"]);
     old_front_ends_read_everything(&mixed, &before);
+    an_old_node_stops_with_a_sentence(&mixed);
+}
+
+#[test]
+fn the_upgrade_waits_for_every_node_of_the_second_release_and_its_other_programs_go_on() {
+    let options = ["--chains", "1", "--relays", "1"];
+    let Some(mixed) = MixedCluster::up(SECOND, &options) else { return };
+    let MixedCluster { cluster, released, today, .. } = &mixed;
+    let old = |line: &str| released.json(cluster.path(), &line.split(' ').collect::<Vec<_>>());
+    let versions = || [0, 1].map(|chain| old("rules")[chain]["version"].clone());
+    cluster.open_market();
+    let keyed = old("pay ann shop 10.00 --key before");
+    mixed.upgrade(&["shard-1", "shard-2", "hf-1", "hf-2", "hf-3"]);
+    eventually_says(&mixed, "shard-3: validator 2 of chain 1 knows only version 7");
+    cluster.says("rules upgrade", 1, &["nothing is changed"]);
+    assert_eq!(versions(), [7; 2]);
+
+    mixed.upgrade(&["shard-3"]);
+    // An old router cannot pass the order on. Those of other institutions may stay old.
+    cluster.says("rules upgrade", 1, &[]);
+    assert_eq!(versions(), [7; 2]);
+    mixed.upgrade(&["router-1"]);
+    eventually_says(&mixed, "Chains that would switch: 2");
+    cluster.says("rules upgrade", 0, &[]);
+    fs::remove_file(cluster.path().join("router-1/upgraded")).expect("removed");
+    mixed.restart(&["router-1"]);
+    // The old command line neither takes the rules back nor stumbles over them.
+    old("rules upgrade");
+    old("rules set --refund-period 90d");
+    assert_eq!(versions(), [RULES_MAX; 2]);
+    assert_eq!(old("pay ann shop 10.00 --key before")["id"], keyed["id"]);
+    terms::check(cluster, released, [released, today]);
+    shop::run(cluster, released, Sdk::Released);
+    released.run(cluster.path(), &["status", "--wait", "60"]);
     an_old_node_stops_with_a_sentence(&mixed);
 }
 
@@ -137,9 +174,13 @@ fn an_old_node_stops_with_a_sentence(mixed: &MixedCluster) {
     let log = || fs::read_to_string(cluster.path().join("logs/shard-3.log")).expect("a log");
     // It meets the new rules in its checkpoint or in its log.
     wait_until("the old node stops", Duration::from_secs(30), || {
-        ["has no such page", "not a valid remembered outcome code", "is no block body"]
-            .iter()
-            .any(|sentence| log().contains(sentence))
+        let sentences = [
+            "has no such page",
+            "not a valid remembered outcome code",
+            "is no block body",
+            "is not a valid version of the rules",
+        ];
+        sentences.iter().any(|sentence| log().contains(sentence))
     });
     assert!(!log().contains("panicked"), "{}", log());
     cluster.says("pay ann shop 1.00 --key meanwhile", 0, &[]);

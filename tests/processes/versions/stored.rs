@@ -1,13 +1,13 @@
-//! Data that the last release stored: today's programs open them, say the same, and go on.
+//! Data that the first release stored: today's programs open them, say the same, and go on.
 
 use std::fs::read_to_string;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::Value;
 
 use super::load::Load;
-use super::release::{FIRST, Programs, unpack};
+use super::release::{FIRST, Programs, Release, unpack};
 use crate::cluster::{Cluster, SMALL, scratch, shown, wait_until};
 use crate::data::write;
 use crate::kept::{check_csv, check_json};
@@ -31,14 +31,8 @@ fn what_the_release_imported_gets_no_money_again_and_its_double_names_are_not_pa
 }
 
 #[test]
-fn data_of_the_last_release_open_and_are_paid_with() {
-    let Some(data) = FIRST.file("-data.tgz") else { return };
-    let scratch = scratch();
-    unpack(&data, scratch.path());
-    let said = scratch.path().join("said");
-    std::fs::rename(scratch.path().join(format!("{FIRST}-data")), &said).expect("renamed");
-    std::fs::rename(said.join("cluster"), scratch.path().join("cluster")).expect("renamed");
-    let cluster = Cluster::in_directory(scratch);
+fn data_of_the_first_release_open_and_are_paid_with() {
+    let Some((cluster, said)) = unpack_cluster(FIRST) else { return };
     // As an operator does with certificates that end.
     cluster.run(&["cluster", "renew"]);
     cluster.start(&[]);
@@ -59,9 +53,19 @@ fn data_of_the_last_release_open_and_are_paid_with() {
         account["balance"].as_str().and_then(|text| text.parse().ok()).expect("an amount")
     };
     let now = balance(&cluster.json(&["account", "c1"]));
-    assert_eq!(now, balance(&json(&said.join("c1.json"))) + 100);
+    assert_eq!(now, balance(&read_json(&said.join("c1.json"))) + 100);
     cluster.run(&["books"]);
     upgrade_under_load(&cluster);
+}
+
+/// The stopped cluster of a release, and the folder with what its programs said of it.
+#[track_caller]
+pub fn unpack_cluster(release: Release) -> Option<(Cluster, PathBuf)> {
+    let scratch = scratch();
+    unpack(&release.file("-data.tgz")?, scratch.path());
+    let said = scratch.path().join(format!("{release}-data"));
+    std::fs::rename(said.join("cluster"), scratch.path().join("cluster")).expect("renamed");
+    Some((Cluster::in_directory(scratch), said))
 }
 
 /// Clients of both versions pay while the rules change. Then an earlier payment is refunded.
@@ -88,12 +92,12 @@ fn check_said(cluster: &Cluster, said: &Path) {
     check_csv(&text("merchants.csv"), &csv("merchants"));
     assert_eq!(csv("books"), text("books.csv"));
 
-    let before = json(&said.join("c1.json"));
+    let before = read_json(&said.join("c1.json"));
     let entries = before["history"].as_array().expect("a list").len().to_string();
     let account = cluster.json(&["account", "c1", "--history", &entries]);
     // The chain goes on; its height is that of the moment.
     check_json(&before, &account, &["height"], "c1");
-    let payment = json(&said.join("payment.json"));
+    let payment = read_json(&said.join("payment.json"));
     let now = cluster.json(&["payment", payment["id"].as_str().expect("an id")]);
     for (key, value) in payment.as_object().expect("an object") {
         assert_eq!(&now[key], value, "{key}");
@@ -103,7 +107,7 @@ fn check_said(cluster: &Cluster, said: &Path) {
     }
 }
 
-fn json(file: &Path) -> Value {
+pub fn read_json(file: &Path) -> Value {
     let text = read_to_string(file).expect("a file of the release");
     serde_json::from_str(&text).expect("JSON")
 }
