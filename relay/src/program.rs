@@ -17,6 +17,7 @@ pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
 }
 
 fn run(arguments: &ServiceArgs) -> Result<(), Box<dyn std::error::Error>> {
+    tributary_service::shutdown::survive_hangups()?;
     telemetry::install_logs()?;
     let config: RelayConfig = settings::load(arguments)?;
     let loaded = LoadedConfig::load(config)?;

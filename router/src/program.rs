@@ -24,6 +24,7 @@ pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
 }
 
 fn run(arguments: &ServiceArgs) -> anyhow::Result<()> {
+    tributary_service::shutdown::survive_hangups()?;
     telemetry::install_logs()?;
     let settings: RouterSettings = settings::load(arguments)?;
     let (config, http) = read_files(&settings)?;

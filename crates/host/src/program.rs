@@ -45,6 +45,7 @@ pub fn main_of(role: NodeRole, arguments: &NodeArgs) -> ExitCode {
 }
 
 fn run(role: NodeRole, arguments: &NodeArgs) -> Result<(), Box<dyn std::error::Error>> {
+    tributary_service::shutdown::survive_hangups()?;
     telemetry::install_logs()?;
     let config: NodeConfig = settings::load(&arguments.service)?;
     let checked = Checked::load(config, role)?;

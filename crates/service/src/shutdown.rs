@@ -115,6 +115,22 @@ pub async fn stop_signal() -> std::io::Result<&'static str> {
     }
 }
 
+/// Keeps SIGHUP from ending the process. A role calls it first, because an operator may ask it to
+/// read its certificates again while it still starts.
+///
+/// # Errors
+/// If the signal cannot be received.
+pub fn survive_hangups() -> std::io::Result<()> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    // Tokio's handler stays for the life of the process, without its runtime too.
+    let handled = {
+        let _context = runtime.enter();
+        signal(SignalKind::hangup()).map(drop)
+    };
+    runtime.shutdown_background();
+    handled
+}
+
 /// Reports a task that panics.
 struct PanicGuard<'a> {
     supervisor: &'a Supervisor,
