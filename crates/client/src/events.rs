@@ -141,6 +141,11 @@ impl EventCursor {
         self.0.extend(next.map(|next| (chain, next)));
     }
 
+    /// Takes the position of every chain that `other` names, and keeps those of the others.
+    pub fn update(&mut self, other: &Self) {
+        self.0.extend(&other.0);
+    }
+
     /// Whether `other` is further on this chain, or with `None` on any.
     #[must_use]
     pub fn is_behind(&self, other: &Self, chain: Option<ChainId>) -> bool {

@@ -212,6 +212,7 @@ pub use tributary_decisions::sdk::verdict;
 
 pub mod error;
 
+mod certificate;
 mod chain_outcome;
 mod csv_cell;
 mod old_router;

@@ -31,6 +31,7 @@ pub(crate) enum Attempt {
 }
 
 pub(crate) struct Routers {
+    endpoint: Endpoint,
     all: Vec<Router>,
     /// Index of the router in use.
     current: AtomicUsize,
@@ -79,7 +80,11 @@ impl Routers {
             lookups.spawn(named.clone().follow(link.clone(), failure));
             all.push(Router { link, age: RouterAge::default(), lookup_failure: Some(failed) });
         }
-        Ok(Self { all, current: AtomicUsize::new(0), _lookups: lookups })
+        Ok(Self { endpoint, all, current: AtomicUsize::new(0), _lookups: lookups })
+    }
+
+    pub(crate) const fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
     }
 
     /// Sends an encoded [`RouterRequest`] once, to the router in use. If the attempt fails, or an
