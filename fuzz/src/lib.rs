@@ -30,6 +30,7 @@ mod credentials;
 mod execution;
 mod folder;
 mod frames;
+mod http_headers;
 mod import;
 mod import_journal;
 mod log_rule;

@@ -47,6 +47,7 @@ pub const TARGETS: [Target; 36] = [
     target("proofs", proofs::check, proofs::samples, STATE),
     target("texts", texts::check, texts::samples, TEXT),
     target("rows", import::check, import::samples, TEXT),
+    target("http_headers", crate::http_headers::check, crate::http_headers::samples, TEXT),
     target("topology", configuration::topology, configuration::topologies, TEXT),
     target("settings", configuration::settings, configuration::settings_samples, TEXT),
     target("genesis", configuration::genesis, configuration::genesis_samples, MESSAGE),

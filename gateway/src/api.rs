@@ -11,6 +11,7 @@ use tributary_client::{AccountClass, AccountId, AccountName, Client, Instruction
 
 use crate::api_keys::{ApiKeys, UsedKey};
 use crate::catalogue::Code;
+use crate::chain_watch::ChainWatch;
 use crate::event::Newest;
 use crate::join::Joiner;
 use crate::problem::Problem;
@@ -31,6 +32,7 @@ pub struct Api {
     pub(crate) keyed: Joiner<Instruction>,
     pub(crate) room: Room,
     pub(crate) newest: Newest,
+    pub(crate) chains: ChainWatch,
     pub(crate) webhooks: Option<Arc<Webhooks>>,
     pub(crate) is_stopping: watch::Sender<bool>,
 }
@@ -48,6 +50,7 @@ impl Api {
             keyed,
             room: Room::of_gateway(),
             newest,
+            chains: ChainWatch::default(),
             webhooks: settings.webhooks.as_ref().map(Webhooks::open).transpose()?,
             is_stopping,
         }))

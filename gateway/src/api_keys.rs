@@ -14,11 +14,10 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, bail};
 use dashmap::DashMap;
 use serde::{Deserialize, Serialize};
-use tokio::sync::Semaphore;
 use tributary_client::{AccountId, TimeMs, wall_clock};
 use tributary_files::{PUBLIC_MODE, sync_directory};
 
-use crate::room::Room;
+use crate::room::{Counts, Room};
 
 /// Lets scanners of secrets recognise a key.
 const PREFIX: &str = "trb_";
@@ -143,12 +142,13 @@ impl ApiKeys {
     /// What the requests of a key take now: bytes, and streams or statements.
     #[must_use]
     pub fn in_use(&self, id: &str) -> (usize, usize) {
-        let (whole, known) = (Room::of_key(), self.known.iter().find(|it| it.key.id == id));
-        let taken =
-            |all: &Semaphore, free: &Semaphore| all.available_permits() - free.available_permits();
-        known.map_or((0, 0), |it| {
-            (taken(&whole.bytes, &it.room.bytes), taken(&whole.long_replies, &it.room.long_replies))
-        })
+        let used = self.known.iter().find(|it| it.key.id == id).map(|it| it.room.used());
+        used.map_or((0, 0), |it| (it.bytes, it.long_replies))
+    }
+
+    /// The most that any one key takes of each part of its room.
+    pub(crate) fn most_used(&self) -> Counts {
+        self.known.iter().map(|it| it.room.used()).fold(Counts::default(), Counts::max_of_each)
     }
 
     /// `None` if `text` is no key, or a revoked one.

@@ -12,6 +12,7 @@ use tributary_client::{AccountId, Client};
 use crate::api::Api;
 use crate::api_keys::{ApiKey, Rights, Scope, UsedKey};
 use crate::catalogue::Code;
+use crate::headers::preferred_wait;
 use crate::limits::{BODY_BYTES_MAX, REQUEST_BYTES_MIN, WAIT_DEFAULT, WAIT_MAX, WAIT_MIN};
 use crate::problem::Problem;
 use crate::room::{self, Place};
@@ -143,10 +144,6 @@ pub fn too_large() -> Problem {
     Code::TooLarge.because(format!("a body has at most {BODY_BYTES_MAX} bytes"))
 }
 
-/// RFC 7240: a preference that is not understood is ignored.
 fn wait(headers: &HeaderMap) -> Duration {
-    let values = headers.get_all("prefer").into_iter().filter_map(|value| value.to_str().ok());
-    let mut preferences = values.flat_map(|value| value.split(','));
-    let seconds = preferences.find_map(|it| it.trim().strip_prefix("wait=")?.parse().ok());
-    seconds.map_or(WAIT_DEFAULT, Duration::from_secs).clamp(WAIT_MIN, WAIT_MAX)
+    preferred_wait(headers).unwrap_or(WAIT_DEFAULT).clamp(WAIT_MIN, WAIT_MAX)
 }

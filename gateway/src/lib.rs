@@ -8,6 +8,7 @@
 //! 4. A function of `routes` finds the accounts (`accounts`) and makes payments.
 //! 5. `submit` sends them, under load together (`join`), and makes of the SDK's
 //!    result a `payment` or a `problem`.
+//! 6. `unread` discards the body of a request that was refused before it was read.
 //!
 //! The gateway decides nothing about money and remembers no payment. Any number of gateways may
 //! run, and a request may be repeated at another one. Only `webhooks` keeps state, in files.
@@ -18,11 +19,15 @@ pub mod program;
 pub mod sessions;
 pub mod settings;
 
+mod chain_watch;
+mod health;
 mod server;
 mod tls;
+mod unread;
 
 mod api;
 mod caller;
+mod headers;
 mod idempotency;
 mod input;
 mod room;
@@ -32,6 +37,7 @@ mod accounts;
 mod join;
 mod parties;
 mod routes;
+mod stream_start;
 mod submit;
 
 mod catalogue;
@@ -41,6 +47,15 @@ mod problem;
 
 mod openapi;
 mod webhooks;
+
+/// What the fuzz targets use. It may change at any time.
+#[doc(hidden)]
+pub mod fuzzing {
+    pub use axum::http::{HeaderMap, HeaderName, HeaderValue};
+
+    pub use crate::headers::{preferred_wait, retry_after};
+    pub use crate::stream_start::StreamStart;
+}
 
 pub use accounts::Account;
 pub use api::Api;

@@ -9,6 +9,18 @@ pub const HEAD_BYTES_MAX: usize = 32 << 10;
 pub const READ_TIME_MAX: Duration = Duration::from_secs(30);
 /// A peer that takes no bytes for this long is disconnected.
 pub const WRITE_TIME_MAX: Duration = Duration::from_secs(30);
+/// Of what a caller still sends after an early refusal. Beyond these, its connection is reset.
+pub const DISCARD_BYTES_MAX: u64 = 64 << 20;
+pub const DISCARD_TIME_MAX: Duration = Duration::from_secs(30);
+pub const DISCARD_SILENCE_MAX: Duration = Duration::from_secs(5);
+/// How often the files of the HTTPS certificate are read.
+pub const HTTPS_READ_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The pause between two reads of all chains. The second is for programs that have no events.
+pub const CHAIN_READ_INTERVAL: Duration = Duration::from_millis(250);
+pub const OLD_CHAIN_READ_INTERVAL: Duration = Duration::from_secs(5);
+/// A chain that takes longer counts as out of reach.
+pub const CHAIN_ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
 
 pub const BATCH_PAYMENTS_MAX: usize = 8_192;
 /// 1 KiB for each payment of a full batch.
@@ -50,6 +62,8 @@ pub const KEY_SHARE_DIVISOR: usize = 2;
 pub const EVENT_INTERVAL: Duration = Duration::from_millis(100);
 /// Events that a stream or webhook keeps in memory.
 pub const STREAM_PAGE_EVENTS: usize = 256;
+/// After this time a stream gets its status, even if the cluster has not answered.
+pub const STREAM_OPEN_TIME_MAX: Duration = Duration::from_secs(2);
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 /// Told to the clients of streams.
 pub const RECONNECT_DELAY: Duration = Duration::from_secs(1);
@@ -62,6 +76,14 @@ pub const WEBHOOK_REPLY_BYTES_MAX: u64 = 64 << 10;
 /// After the first failed attempt, and after many.
 pub const WEBHOOK_PAUSE_MIN: Duration = Duration::from_secs(1);
 pub const WEBHOOK_PAUSE_MAX: Duration = Duration::from_secs(3_600);
+/// A receiver that asks for a longer pause gets this one.
+pub const WEBHOOK_RETRY_AFTER_MAX: Duration = Duration::from_secs(24 * 3_600);
+/// For this long, a repetition of the request that created a webhook gets its secret again.
+pub const WEBHOOK_SECRET_REPEAT_MAX: Duration = Duration::from_secs(24 * 3_600);
+/// Idempotency keys of one webhook's replays. One more replaces the oldest.
+pub const REPLAY_KEYS_MAX: usize = 64;
+/// How often a request that changes webhooks looks whether another one has ended.
+pub const WEBHOOK_LOCK_INTERVAL: Duration = Duration::from_millis(10);
 /// How often a gateway looks for new webhooks and for replays.
 pub const WEBHOOK_LOOK_INTERVAL: Duration = Duration::from_millis(500);
 /// Of each of a webhook's two logs.

@@ -1,24 +1,29 @@
 //! A gateway as a process.
 
+use std::io::{self, IsTerminal as _};
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use tributary_client::{Client, ClientConfig, ConnectError};
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tributary_client::{AskError, Client, ClientConfig, ConnectError};
 use tributary_service::args::exit;
 use tributary_service::observe::Observer;
 use tributary_service::settings::Settings as _;
-use tributary_service::shutdown::stop_signal;
+use tributary_service::shutdown::{stop_signal, survive_hangups};
 use tributary_service::with_causes;
 use tributary_service::{ServiceArgs, Supervisor, settings, telemetry};
 
+use crate::health::{Health, Stage};
 use crate::server::{Gateway, Pages};
 use crate::settings::GatewaySettings;
 use crate::tls::Tls;
 
 /// How often a starting gateway says that no router answers.
 const CONNECT_REPORT_INTERVAL: Duration = Duration::from_secs(5);
+const WAITING: &str = "waiting for a router";
 const METRICS: &[(&str, &str)] = &[
     ("tributary_gateway_request_seconds", "From the arrival of a request to its reply."),
     ("tributary_gateway_webhook_attempts_total", "Attempts to deliver a webhook."),
@@ -27,63 +32,115 @@ const METRICS: &[(&str, &str)] = &[
 /// Runs the gateway of a configuration file until a signal stops it.
 #[must_use]
 pub fn main_of(arguments: &ServiceArgs, pages: Pages) -> ExitCode {
-    match settings::load(arguments) {
-        Ok(settings) => main_with(&settings, pages, arguments.check),
-        Err(error) => exit("gateway", Err(error)),
-    }
+    main(|| Ok(settings::load(arguments)?), pages, arguments.check)
 }
 
 /// With `only_check`, it reads every file and ends.
 #[must_use]
 pub fn main_with(settings: &GatewaySettings, pages: Pages, only_check: bool) -> ExitCode {
-    exit("gateway", run(settings, pages, only_check).map_err(|error| with_causes(error.as_ref())))
+    main(|| Ok(settings.clone()), pages, only_check)
 }
 
-fn run(settings: &GatewaySettings, pages: Pages, only_check: bool) -> Result<()> {
-    telemetry::install_logs()?;
-    settings.validate()?;
-    let config = ClientConfig::load(&settings.client)?;
-    settings.https.clone().map(Tls::load).transpose()?;
-    if only_check {
-        return Ok(());
+fn main(load: impl Fn() -> Result<GatewaySettings>, pages: Pages, only_check: bool) -> ExitCode {
+    let run = || -> Result<()> {
+        survive_hangups()?;
+        telemetry::install_logs()?;
+        let settings = load()?;
+        settings.validate()?;
+        let config = ClientConfig::load(&settings.client)?;
+        let tls = settings.https.clone().map(Tls::load).transpose()?;
+        if only_check {
+            return Ok(());
+        }
+        // A thread for each core: unlike a node, a gateway does all its work on these threads.
+        tokio::runtime::Runtime::new()?.block_on(serve(&settings, config, tls, pages))
+    };
+    exit("gateway", run().map_err(|error| with_causes(error.as_ref())))
+}
+
+async fn serve(
+    settings: &GatewaySettings,
+    config: ClientConfig,
+    tls: Option<Arc<Tls>>,
+    pages: Pages,
+) -> Result<()> {
+    let mut stop = std::pin::pin!(stop());
+    let (supervisor, mut failures) = Supervisor::new();
+    if let Some(tls) = tls.clone() {
+        let renewal = tls.follow_files(signal(SignalKind::hangup())?);
+        supervisor.task::<io::Error>("HTTPS certificate", async { match renewal.await {} });
     }
-    // A thread for each core: unlike a node, a gateway does all its work on these threads.
-    tokio::runtime::Runtime::new()?.block_on(async {
-        let mut stop = std::pin::pin!(async {
-            match stop_signal().await {
-                Ok(signal) => tracing::info!(signal, "stopping"),
-                Err(error) => tracing::error!(%error, "stopping: signals cannot be received"),
-            }
+    let stage = waiting(&config, WAITING.to_owned());
+    let health = watch::Sender::new(Health { tls: tls.clone(), stage });
+    if let Some(address) = settings.http {
+        let metrics = telemetry::install_metrics()?;
+        telemetry::describe_metrics(METRICS);
+        let (details, readiness) = (health.subscribe(), health.subscribe());
+        let observer = Observer::bind(address).await?.named("gateway", "gateway");
+        let observer = observer.with_details(move |status| {
+            let health = details.borrow().clone();
+            health.add_to(status);
         });
-        let client = tokio::select! {
-            client = connect(config) => client?,
-            () = &mut stop => return Ok(()),
-        };
-        let (supervisor, mut failures) = Supervisor::new();
-        let metrics = settings.http.map(|_| telemetry::install_metrics()).transpose()?;
-        let gateway = Gateway::bind(client, settings, pages).await?;
-        if let Some(address) = settings.http {
-            telemetry::describe_metrics(METRICS);
-            let observer = Observer::bind(address).await?.named("gateway", "gateway");
-            supervisor.task("http", observer.serve(Arc::new(Vec::new), metrics));
-        }
-        tracing::info!("listening at {}", gateway.url());
-        tokio::select! {
-            () = gateway.serve(Box::pin(stop)) => Ok(()),
-            failure = failures.first() => Err(failure.into()),
-        }
-    })
+        let readiness = Arc::new(move || readiness.borrow().missing());
+        supervisor.task("http", observer.serve(readiness, Some(metrics)));
+    }
+    let enter = |stage| health.send_modify(|health| health.stage = stage);
+    let client = tokio::select! {
+        client = connect(settings, config, enter) => client?,
+        () = &mut stop => return Ok(()),
+        failure = failures.first() => return Err(failure.into()),
+    };
+    supervisor.task("certificates", client.follow_certificate_files());
+    let gateway = Gateway::bind_with(client, settings, tls, pages).await?;
+    enter(gateway.stage());
+    tracing::info!("listening at {}", gateway.url());
+    tokio::select! {
+        () = gateway.serve(Box::pin(stop)) => Ok(()),
+        failure = failures.first() => Err(failure.into()),
+    }
+}
+
+async fn stop() {
+    let stopped = tokio::select! {
+        name = stop_signal() => name.map(|signal| tracing::info!(signal, "stopping")),
+        closed = terminal_closed(), if io::stderr().is_terminal() => closed,
+    };
+    if let Err(error) = stopped {
+        tracing::error!(%error, "stopping: signals cannot be received");
+    }
+}
+
+/// A terminal that is closed sends SIGHUP too. Its gateway must not stay behind.
+async fn terminal_closed() -> io::Result<()> {
+    let mut hangup = signal(SignalKind::hangup())?;
+    while hangup.recv().await.is_some() && io::stderr().is_terminal() {}
+    Ok(())
 }
 
 /// Machines start in any order, so this waits for a router.
-async fn connect(config: ClientConfig) -> Result<Client, ConnectError> {
-    let config = ClientConfig { deadline: CONNECT_REPORT_INTERVAL, ..config };
+async fn connect(
+    settings: &GatewaySettings,
+    mut config: ClientConfig,
+    enter: impl Fn(Stage),
+) -> Result<Client, ConnectError> {
     loop {
-        match Client::connect(config.clone()).await {
-            Err(ConnectError::Ask(error @ tributary_client::AskError::Unreachable { .. })) => {
-                tracing::warn!("waiting for a router: {error}");
+        let attempt = ClientConfig { deadline: CONNECT_REPORT_INTERVAL, ..config.clone() };
+        let reason = match Client::connect(attempt).await {
+            Err(ConnectError::Ask(error @ AskError::Unreachable { .. })) => {
+                format!("{WAITING}: {error}")
             }
             connected => return connected,
+        };
+        tracing::warn!("{reason}");
+        match ClientConfig::load(&settings.client) {
+            Ok(renewed) => config = renewed,
+            Err(error) => tracing::error!("{error}: the files from before stay in use"),
         }
+        enter(waiting(&config, reason));
     }
+}
+
+fn waiting(config: &ClientConfig, reason: String) -> Stage {
+    let chains = config.genesis.chains.iter().map(|chain| chain.id).collect();
+    Stage::Waiting { reason, chains, front_end_ends_ms: config.credentials.ends_ms() }
 }

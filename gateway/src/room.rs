@@ -9,29 +9,63 @@ use crate::limits::{BYTES_UNDER_WAY_MAX, KEY_SHARE_DIVISOR, LONG_REPLIES_MAX, PA
 
 #[derive(Debug)]
 pub struct Room {
+    pub size: Counts,
     pub bytes: Arc<Semaphore>,
     pub long_replies: Arc<Semaphore>,
     pub pages: Arc<Semaphore>,
+}
+
+/// A number for each part of a [`Room`].
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Counts {
+    pub bytes: usize,
+    pub long_replies: usize,
+    pub pages: usize,
 }
 
 /// It is given back when it is dropped.
 pub type Place = [OwnedSemaphorePermit; 2];
 
 impl Room {
+    pub const KEY_SIZE: Counts = Counts::limits_divided_by(KEY_SHARE_DIVISOR);
+
     pub fn of_gateway() -> Self {
-        Self::divided_by(1)
+        Self::new(Counts::limits_divided_by(1))
     }
 
     pub fn of_key() -> Self {
-        Self::divided_by(KEY_SHARE_DIVISOR)
+        Self::new(Self::KEY_SIZE)
     }
 
-    fn divided_by(divisor: usize) -> Self {
-        let part = |all| Arc::new(Semaphore::new(all / divisor));
+    fn new(size: Counts) -> Self {
+        let [bytes, long_replies, pages] =
+            [size.bytes, size.long_replies, size.pages].map(|it| Arc::new(Semaphore::new(it)));
+        Self { size, bytes, long_replies, pages }
+    }
+
+    pub fn used(&self) -> Counts {
+        Counts {
+            bytes: self.size.bytes - self.bytes.available_permits(),
+            long_replies: self.size.long_replies - self.long_replies.available_permits(),
+            pages: self.size.pages - self.pages.available_permits(),
+        }
+    }
+}
+
+impl Counts {
+    const fn limits_divided_by(divisor: usize) -> Self {
         Self {
-            bytes: part(BYTES_UNDER_WAY_MAX),
-            long_replies: part(LONG_REPLIES_MAX),
-            pages: part(PAGES_MAX),
+            bytes: BYTES_UNDER_WAY_MAX / divisor,
+            long_replies: LONG_REPLIES_MAX / divisor,
+            pages: PAGES_MAX / divisor,
+        }
+    }
+
+    pub fn max_of_each(self, other: Self) -> Self {
+        Self {
+            bytes: self.bytes.max(other.bytes),
+            long_replies: self.long_replies.max(other.long_replies),
+            pages: self.pages.max(other.pages),
         }
     }
 }

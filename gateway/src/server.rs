@@ -24,12 +24,14 @@ use tributary_client::Client;
 use tributary_service::settings::Settings as _;
 
 use crate::api::Api;
+use crate::health::Stage;
 use crate::limits::{
     CONNECTIONS_MAX, HEAD_BYTES_MAX, READ_TIME_MAX, STOP_WAIT_MAX, WRITE_TIME_MAX,
 };
 use crate::routes::Routes;
 use crate::settings::GatewaySettings;
 use crate::tls::Tls;
+use crate::unread::{Unread, discard_until_closed};
 use crate::webhooks;
 
 /// Connections that wait to be accepted.
@@ -47,7 +49,8 @@ pub type Pages = fn(&Arc<Api>, &GatewaySettings) -> axum::Router;
 pub struct Gateway {
     listener: TcpListener,
     address: SocketAddr,
-    tls: Option<Tls>,
+    tls: Option<Arc<Tls>>,
+    connections: Arc<Semaphore>,
     api: Arc<Api>,
     routes: Routes,
 }
@@ -58,6 +61,15 @@ impl Gateway {
     pub async fn bind(client: Client, settings: &GatewaySettings, pages: Pages) -> Result<Self> {
         settings.validate()?;
         let tls = settings.https.clone().map(Tls::load).transpose()?;
+        Self::bind_with(client, settings, tls, pages).await
+    }
+
+    pub(crate) async fn bind_with(
+        client: Client,
+        settings: &GatewaySettings,
+        tls: Option<Arc<Tls>>,
+        pages: Pages,
+    ) -> Result<Self> {
         let files = getrlimit(Resource::Nofile);
         if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: files.maximum, ..files })
         {
@@ -67,7 +79,13 @@ impl Gateway {
             .with_context(|| format!("cannot listen at {}", settings.listen))?;
         let api = Api::new(client, settings)?;
         let routes = Routes::new(&api, pages(&api, settings));
-        Ok(Self { address: listener.local_addr()?, listener, tls, api, routes })
+        api.chains.read_all(&api.client).await;
+        let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+        Ok(Self { address: listener.local_addr()?, listener, tls, connections, api, routes })
+    }
+
+    pub(crate) fn stage(&self) -> Stage {
+        Stage::Serving { api: Arc::clone(&self.api), connections: Arc::clone(&self.connections) }
     }
 
     /// With the actual port if the settings asked for port 0.
@@ -83,17 +101,22 @@ impl Gateway {
         Box::pin(self.serve_until(stop))
     }
 
-    async fn serve_until(mut self, mut stop: LocalBoxFuture<'_, ()>) {
+    async fn serve_until(self, mut stop: LocalBoxFuture<'_, ()>) {
         let (stopping, _) = watch::channel(());
-        let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+        let api = Arc::clone(&self.api);
+        let watch = tokio::spawn(async move { api.chains.run(&api.client).await });
         let deliver = |all| tokio::spawn(webhooks::run(Arc::clone(&self.api), all));
         let deliveries = self.api.webhooks.clone().map(deliver);
         loop {
-            let next =
-                async { (Arc::clone(&places).acquire_owned().await, self.listener.accept().await) };
+            let next = async {
+                // The place is taken only for a connection, so that places count connections.
+                drop(self.connections.acquire().await);
+                let accepted = self.listener.accept().await;
+                (Arc::clone(&self.connections).acquire_owned().await, accepted)
+            };
             match tokio::select! { next = next => next, () = &mut stop => break } {
                 (place, Ok((stream, peer))) => {
-                    let tls = self.tls.as_mut().map(Tls::acceptor);
+                    let tls = self.tls.as_deref().map(Tls::acceptor);
                     let served = connection(stream, tls, self.routes.clone(), stopping.subscribe());
                     tokio::spawn(async move {
                         if let Err(error) = served.await {
@@ -109,6 +132,7 @@ impl Gateway {
             }
         }
         drop(self.listener);
+        watch.abort();
         deliveries.inspect(JoinHandle::abort);
         self.api.is_stopping.send_replace(true);
         stopping.send_replace(());
@@ -126,29 +150,43 @@ fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
 }
 
 async fn connection(
-    stream: TcpStream,
+    mut stream: TcpStream,
     tls: Option<TlsAcceptor>,
     routes: Routes,
     mut stopping: watch::Receiver<()>,
 ) -> Result<()> {
     stream.set_nodelay(true)?;
     socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(WRITE_TIME_MAX))?;
-    let Some(tls) = tls else { return Ok(requests(stream, routes, stopping).await?) };
-    let stream = tokio::select! {
-        stream = timeout(READ_TIME_MAX, tls.accept(stream)) => stream??,
-        _ = stopping.changed() => return Ok(()),
+    let unread = Arc::<Unread>::default();
+    let served = match tls {
+        None => requests(&mut stream, routes, &unread, &mut stopping).await,
+        Some(tls) => {
+            let stream = tokio::select! {
+                stream = timeout(READ_TIME_MAX, tls.accept(&mut stream)) => stream??,
+                _ = stopping.changed() => return Ok(()),
+            };
+            requests(stream, routes, &unread, &mut stopping).await
+        }
     };
-    Ok(requests(stream, routes, stopping).await?)
+    // hyper itself answers a head that is malformed or too long.
+    if unread.is_closing() || served.as_ref().is_err_and(hyper::Error::is_parse) {
+        discard_until_closed(stream).await;
+    }
+    Ok(served?)
 }
 
 async fn requests(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     routes: Routes,
-    mut stopping: watch::Receiver<()>,
+    unread: &Arc<Unread>,
+    stopping: &mut watch::Receiver<()>,
 ) -> hyper::Result<()> {
     let service = service_fn(|request| {
         let begin = Instant::now();
-        routes.call(request).map(move |response| Ok::<_, Infallible>(finish(response, begin)))
+        routes.call(unread.follow(request)).map(move |mut response| {
+            unread.answer_with(&mut response);
+            Ok::<_, Infallible>(finish(response, begin))
+        })
     });
     let mut served = pin!(
         http1::Builder::new()

@@ -1,28 +1,28 @@
 //! `GET /v1/events`: what became of payments, oldest first, as pages or as a stream.
 
-use std::convert::Infallible;
 use std::str::FromStr;
+use std::sync::Arc;
 
 use axum::Json;
-use axum::http::{HeaderMap, Uri, header};
-use axum::response::sse::{self, KeepAlive, Sse};
+use axum::extract::State;
+use axum::http::{HeaderMap, Uri};
 use axum::response::{IntoResponse as _, Response};
-use futures_util::{StreamExt as _, stream};
 use serde::{Deserialize, Serialize};
-use tributary_client::{AskError, ChainId, EventCursor, EventFilter, TimeMs};
+use tributary_client::{ChainId, EventCursor, EventFilter, TimeMs};
 use tributary_reports::times::parse_start;
 use utoipa::{IntoParams, ToSchema};
 
 use super::lists::page_limit;
+use super::streams;
 use crate::accounts::Account;
+use crate::api::Api;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
-use crate::event::{self, Event, Page};
+use crate::event::{self, Event};
 use crate::input::{Parsed, Query};
-use crate::limits::{HEARTBEAT_INTERVAL, RECONNECT_DELAY, STREAM_PAGE_EVENTS};
 use crate::problem::Problem;
-use crate::room::Place;
+use crate::stream_start::StreamStart;
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -36,7 +36,7 @@ pub struct EventQuery {
     merchant: Option<Parsed<Account>>,
     /// Only the events of this chain.
     #[param(value_type = Option<u32>, nullable = false)]
-    chain: Option<ChainId>,
+    pub chain: Option<ChainId>,
     /// The `cursor` of an event or a page.
     #[param(value_type = Option<String>, nullable = false)]
     after: Option<Parsed<EventCursor>>,
@@ -74,24 +74,32 @@ pub struct EventList {
     (status = 200, description = "One page, or the stream.", content((EventList = "application/json"), (String = "text/event-stream"))),
 ))]
 pub async fn list_events(
-    caller: Caller,
+    State(api): State<Arc<Api>>,
+    caller: Result<Caller, Problem>,
     uri: Uri,
     headers: HeaderMap,
-    Query(query): Query<EventQuery>,
+    query: Result<Query<EventQuery>, Problem>,
 ) -> Result<Response, Problem> {
-    let filter = filter(&caller, query.customer, query.merchant, query.chain).await?;
-    let accepted = headers.get(header::ACCEPT).and_then(|it| it.to_str().ok());
-    let is_stream = accepted.is_some_and(|it| it.contains("text/event-stream"));
-    let limit = page_limit(query.limit)?;
-    let after = match (last_event_id(&headers)?, query.after, query.from) {
-        (Some(last), ..) => last,
-        (None, None, None) if !is_stream => EventCursor::default(),
-        (None, after, from) => start(&caller, filter, after, from).await?,
+    let checked = query
+        .and_then(|Query(query)| Ok((page_limit(query.limit)?, query.start(&headers)?, query)));
+    let (limit, start, query) = match checked {
+        Ok(checked) => checked,
+        Err(problem) => return Err(caller.err().unwrap_or(problem)),
     };
-    if is_stream {
-        return stream(caller, filter, after).await;
+    if streams::is_asked_for(&headers) {
+        let seen = || StreamStart::last_seen(&api.client, &api.chains, query.chain);
+        let resumption = start.clone().unwrap_or_else(seen);
+        let opened = async { streams::open(caller?, query, start).await }.await;
+        return opened.or_else(|problem| streams::end_at_once(&headers, problem, &resumption));
     }
-    let page = event::page(&caller.client(), filter, &after, limit).await?;
+    let caller = caller?;
+    let (filter, client) = (query.filter(&caller).await?, caller.client());
+    let after = match start {
+        Some(start) => start.cursor(&client, filter.chain).await?,
+        None if query.from.is_some() => client.event_cursor(filter.chain, None).await?,
+        None => EventCursor::default(),
+    };
+    let page = event::page(&client, filter, &after, limit).await?;
     let cursor = page.next.to_string();
     let pairs = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
     let next =
@@ -135,82 +143,30 @@ pub async fn filter(
     Ok(EventFilter { account, chain })
 }
 
-/// Now, unless one of the two is given.
-pub async fn start(
-    caller: &Caller,
-    filter: EventFilter,
-    after: Option<Parsed<EventCursor>>,
-    from: Option<Parsed<Start>>,
-) -> Result<EventCursor, Problem> {
+/// `None` is now.
+pub fn start(
+    after: Option<&Parsed<EventCursor>>,
+    from: Option<&Parsed<Start>>,
+) -> Result<Option<StreamStart>, Problem> {
     match (after, from) {
         (Some(_), Some(_)) => Err(Code::InvalidRequest.because("give `after` or `from`, not both")),
-        (Some(Parsed(after)), None) => Ok(after),
-        (None, from) => {
-            Ok(caller.client().event_cursor(filter.chain, from.and_then(|it| it.0.0)).await?)
-        }
+        (Some(Parsed(after)), None) => Ok(Some(StreamStart::after(after.clone()))),
+        (None, from) => Ok(from.and_then(|it| it.0.0).map(StreamStart::from_time)),
     }
 }
 
-fn last_event_id(headers: &HeaderMap) -> Result<Option<EventCursor>, Problem> {
-    let given = headers.get("last-event-id").filter(|it| !it.is_empty());
-    let cursor = given.map(|it| it.to_str().unwrap_or_default().parse()).transpose();
-    cursor.map_err(|error| Code::InvalidRequest.because(error).at("Last-Event-ID"))
-}
-
-struct Stream {
-    caller: Caller,
-    filter: EventFilter,
-    after: EventCursor,
-    has_more: bool,
-    _place: Place,
-}
-
-/// The first page is read before the status is sent, so a wrong cursor gets a problem.
-async fn stream(
-    caller: Caller,
-    filter: EventFilter,
-    after: EventCursor,
-) -> Result<Response, Problem> {
-    let place = caller.long_reply()?;
-    let first = event::page(&caller.client(), filter, &after, STREAM_PAGE_EVENTS).await?;
-    // A client that loses the connection before the first event comes back to this place.
-    let opening = sse::Event::default().retry(RECONNECT_DELAY).id(after.to_string());
-    let stopped = caller.api.stopped();
-    let mut state = Stream { caller, filter, after, has_more: true, _place: place };
-    let first = state.advance(first);
-    let later = stream::unfold(state, async |mut state| Some((state.next().await?, state)));
-    let frames = stream::iter([vec![opening], first]).chain(later).flat_map(stream::iter);
-    let frames = frames.take_until(stopped).map(Ok::<_, Infallible>);
-    let sse = Sse::new(frames).keep_alive(KeepAlive::new().interval(HEARTBEAT_INTERVAL));
-    // Without it, nginx holds events back.
-    Ok(([("x-accel-buffering", "no")], sse).into_response())
-}
-
-impl Stream {
-    /// `None` ends the stream. The client's next request then learns the reason.
-    async fn next(&mut self) -> Option<Vec<sse::Event>> {
-        let (client, newest) = (self.caller.client(), &self.caller.api.newest);
-        while self.caller.has_valid_key() {
-            if !self.has_more && !newest.may_be_after(&client, &self.after, self.filter.chain).await
-            {
-                continue;
-            }
-            match event::page(&client, self.filter, &self.after, STREAM_PAGE_EVENTS).await {
-                Ok(page) => return self.caller.has_valid_key().then(|| self.advance(page)),
-                Err(AskError::Unreachable { .. } | AskError::Moved(_)) => self.has_more = false,
-                Err(error) => {
-                    tracing::warn!("a stream of events ends: {error}");
-                    break;
-                }
-            }
-        }
-        None
+impl EventQuery {
+    pub async fn filter(&self, caller: &Caller) -> Result<EventFilter, Problem> {
+        filter(caller, self.customer.clone(), self.merchant.clone(), self.chain).await
     }
 
-    fn advance(&mut self, page: Page) -> Vec<sse::Event> {
-        (self.after, self.has_more) = (page.next, page.has_more);
-        let frame = |it: &Event| sse::Event::default().id(&it.cursor).json_data(it);
-        page.events.iter().map(|it| frame(it).expect("an event is JSON")).collect()
+    /// `None` if the request names no place, or now.
+    fn start(&self, headers: &HeaderMap) -> Result<Option<StreamStart>, Problem> {
+        let Some(last) = headers.get("last-event-id").filter(|it| !it.is_empty()) else {
+            return start(self.after.as_ref(), self.from.as_ref());
+        };
+        let start = last.to_str().unwrap_or_default().parse().map(Some);
+        start.map_err(|error| Code::InvalidRequest.because(error).at("Last-Event-ID"))
     }
 }
 

@@ -14,6 +14,7 @@ mod statements;
 mod status;
 
 mod events;
+mod streams;
 mod webhooks;
 
 mod customers;
@@ -29,7 +30,6 @@ use axum::http::{Method, Request};
 use axum::response::{IntoResponse, Response};
 use futures_util::FutureExt as _;
 use futures_util::future::Either;
-use hyper::body::Incoming;
 use hyper::service::Service as _;
 use hyper_util::service::TowerToHyperService;
 use utoipa::OpenApi as _;
@@ -39,6 +39,7 @@ use utoipa_axum::routes;
 use crate::api::Api;
 use crate::catalogue::Code;
 use crate::openapi::Head;
+use crate::unread::RequestBody;
 
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::with_openapi(Head::openapi())
@@ -85,7 +86,7 @@ impl Routes {
     }
 
     /// Payments skip the router and its allocations, because they are most of all requests.
-    pub fn call(&self, request: Request<Incoming>) -> impl Future<Output = Response> + Send {
+    pub fn call(&self, request: Request<RequestBody>) -> impl Future<Output = Response> + Send {
         if request.method() == Method::POST && request.uri() == payments::PATH {
             return Either::Left(payments::create_directly(&self.api, request));
         }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use axum::http::Request;
 use axum::response::{IntoResponse as _, Response};
-use hyper::body::Incoming;
 use serde::Deserialize;
 use tributary_client::{
     AccountId, Amount, AssetCode, AssetId, PaymentDraft, PaymentId, Reference, new_payment_id,
@@ -24,6 +23,7 @@ use crate::parties::{AccountType, Kind, Party, Side, check_same_type};
 use crate::payment::Payment;
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
+use crate::unread::RequestBody;
 
 pub const PATH: &str = "/v1/payments";
 
@@ -106,7 +106,7 @@ pub async fn create_payment(
 }
 
 /// [`create_payment`], for a request without a query.
-pub async fn create_directly(api: &Arc<Api>, request: Request<Incoming>) -> Response {
+pub async fn create_directly(api: &Arc<Api>, request: Request<RequestBody>) -> Response {
     let created = async {
         let caller = Caller::of_api_key(request.headers(), api)?;
         let key = KeyHeader::of(request.headers())?;

@@ -1,11 +1,12 @@
 //! `/v1/webhooks`: addresses that the gateway posts events to.
 
 use std::io;
+use std::time::Duration;
 
 use axum::Json;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use tributary_client::{AccountId, ChainId, EventCursor, EventFilter, wall_clock};
+use tributary_client::{AccountId, ChainId, EventCursor, EventFilter, OutcomeCode, wall_clock};
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
@@ -15,10 +16,12 @@ use crate::accounts::Account;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
-use crate::input::{JsonBody, Nothing, Parsed, Query, Segment};
-use crate::limits::{URL_BYTES_MAX, WEBHOOKS_MAX};
+use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Segment};
+use crate::limits::{URL_BYTES_MAX, WEBHOOK_SECRET_REPEAT_MAX, WEBHOOKS_MAX};
 use crate::problem::Problem;
-use crate::webhooks::store::{self, Delivery, Files, Progress, if_found};
+use crate::stream_start::StreamStart;
+use crate::webhooks::keys::KeyUse;
+use crate::webhooks::store::{self, ChangeLock, Delivery, Files, Progress, if_found};
 use crate::webhooks::{Webhooks, sender};
 
 #[derive(Deserialize, ToSchema)]
@@ -58,7 +61,7 @@ pub struct NewReplay {
 pub struct Webhook {
     id: String,
     url: String,
-    /// The key of the signatures. It is shown only once, when the webhook is created.
+    /// The key of the signatures. Only the request that creates the webhook gets it.
     #[serde(skip_serializing_if = "Option::is_none")]
     secret: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -70,6 +73,10 @@ pub struct Webhook {
     status: WebhookStatus,
     /// Failed attempts for the next event.
     failures: u32,
+    /// The receiver has asked with `Retry-After` for no attempt before this time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(format = DateTime)]
+    paused_until: Option<String>,
     /// All events before it are delivered.
     cursor: String,
     #[schema(format = DateTime)]
@@ -104,16 +111,26 @@ pub struct Limit {
     limit: Option<usize>,
 }
 
+#[derive(IntoParams)]
+#[into_params(parameter_in = Header)]
+#[expect(dead_code, reason = "it only describes the header")]
+pub struct OptionalKey {
+    /// Any text. A repetition with the same key changes nothing.
+    #[param(rename = "Idempotency-Key", min_length = 1, max_length = 255, nullable = false)]
+    key: Option<String>,
+}
+
 /// Create a webhook
 ///
 /// Each event is posted, signed by Standard Webhooks 1.0, until the reply is 2xx. Only then comes the
 /// next. Scopes `admin` and `read`.
-#[utoipa::path(post, path = "/v1/webhooks", tag = "events", request_body = NewWebhook, responses(
+#[utoipa::path(post, path = "/v1/webhooks", tag = "events", params(OptionalKey), request_body = NewWebhook, responses(
     (status = 201, body = Webhook, description = "With its secret."),
 ))]
 pub async fn create_webhook(
     caller: Caller,
     _: Query<Nothing>,
+    key: KeyHeader,
     body: JsonBody,
 ) -> Result<(StatusCode, Json<Webhook>), Problem> {
     caller.require(Scope::Admin)?;
@@ -123,21 +140,47 @@ pub async fn create_webhook(
         return Err(Code::InvalidRequest.because(rule).at("url"));
     }
     let filter = events::filter(&caller, customer, merchant, chain).await?;
-    let progress = start(&caller, filter, after, from).await?;
-    let webhook =
-        store::Webhook { url, secret: sender::new_secret(), filter, created: wall_clock() };
-    let create = move |it: &Webhooks| {
-        if let Err(rule) = it.sender.check(&webhook.url) {
+    let start = events::start(after.as_ref(), from.as_ref())?;
+    let request = key_use(&caller, key, start.as_ref());
+    let progress = progress_at(&caller, filter, start).await?;
+    let checked = url.clone();
+    let url_check = with_webhooks(&caller, move |it| Ok(it.sender.check(&checked))).await?;
+    let (secret, created) = (sender::new_secret(), wall_clock());
+    let webhook = store::Webhook { url, secret, filter, created, request };
+    let create = move |lock: &ChangeLock<'_>| {
+        if let Some(request) = &webhook.request
+            && let Some(first) = lock.created_with(&request.key)?
+        {
+            return repeated(&first, &webhook, request);
+        }
+        if let Err(rule) = url_check {
             return Ok(Err(Code::InvalidRequest.because(rule).at("url")));
         }
-        if it.store.all()?.len() >= WEBHOOKS_MAX {
+        if lock.store.all()?.len() >= WEBHOOKS_MAX {
             let rule = format!("a gateway has at most {WEBHOOKS_MAX} webhooks: delete one");
             return Ok(Err(Code::InvalidRequest.because(rule)));
         }
-        let files = it.store.create(&webhook, &progress)?;
+        let files = lock.store.create(&webhook, &progress)?;
         Ok(Ok(Webhook { secret: Some(webhook.secret), ..shown(&files)? }))
     };
-    Ok((StatusCode::CREATED, Json(with_webhooks(&caller, create).await??)))
+    Ok((StatusCode::CREATED, Json(with_lock(&caller, create).await?)))
+}
+
+/// The reply to a request whose idempotency key has created `files`.
+fn repeated(
+    files: &Files,
+    again: &store::Webhook,
+    request: &KeyUse,
+) -> io::Result<Result<Webhook, Problem>> {
+    let first = files.webhook()?;
+    let is_same = (&first.url, first.filter) == (&again.url, again.filter);
+    let Some(used) = first.request.as_ref().filter(|it| is_same && it.start == request.start)
+    else {
+        return Ok(Err(key_reused(&format!("the webhook {}", files.id))));
+    };
+    let age = Duration::from_millis(again.created.get().saturating_sub(first.created.get()));
+    let may_see = used.api_key == request.api_key && age < WEBHOOK_SECRET_REPEAT_MAX;
+    Ok(Ok(Webhook { secret: may_see.then_some(first.secret), ..shown(files)? }))
 }
 
 /// List the webhooks
@@ -207,39 +250,89 @@ pub async fn list_deliveries(
 ///
 /// Deliveries go on from the given place, at once, also for a disabled webhook. Scopes `admin` and
 /// `read`.
-#[utoipa::path(post, path = "/v1/webhooks/{id}/replays", tag = "events", params(("id" = String, Path)), request_body = NewReplay, responses(
+#[utoipa::path(post, path = "/v1/webhooks/{id}/replays", tag = "events", params(("id" = String, Path), OptionalKey), request_body = NewReplay, responses(
     (status = 201, body = Webhook, description = "With its new cursor."),
 ))]
 pub async fn replay_webhook(
     caller: Caller,
     Segment(id): Segment<String>,
     _: Query<Nothing>,
+    key: KeyHeader,
     body: JsonBody,
 ) -> Result<(StatusCode, Json<Webhook>), Problem> {
-    let filter = with_files(&caller, id.clone(), |_, files| files.webhook()).await?.filter;
+    let read = |_: &Webhooks, files: &Files| Ok((files.clone(), files.webhook()?));
+    let (files, webhook) = with_files(&caller, id, read).await?;
     caller.require(Scope::Read)?;
     let NewReplay { after, from } = body.object()?;
     if after.is_none() && from.is_none() {
         return Err(Code::InvalidRequest.because("give `after` or `from`"));
     }
-    let progress = start(&caller, filter, after, from).await?;
-    let order = move |_: &Webhooks, files: &Files| {
+    let start = events::start(after.as_ref(), from.as_ref())?;
+    let request = key_use(&caller, key, start.as_ref());
+    let progress = progress_at(&caller, webhook.filter, start).await?;
+    let order = move |lock: &ChangeLock<'_>| {
+        if let Some(request) = &request
+            && let Some(first) = lock.replayed_with(&files, &request.key)?
+        {
+            let other = || key_reused("a replay");
+            return Ok(if first.start == request.start {
+                Ok(shown(&files)?)
+            } else {
+                Err(other())
+            });
+        }
         files.order_replay(&progress)?;
-        Ok(Webhook::new(files, files.webhook()?, progress))
+        request.map_or(Ok(()), |it| lock.remember_replay(&files, it))?;
+        Ok(Ok(Webhook::new(&files, webhook, progress)))
     };
-    Ok((StatusCode::CREATED, Json(with_files(&caller, id, order).await?)))
+    let order =
+        |lock: &ChangeLock<'_>| Ok(if_found(order(lock))?.unwrap_or(Err(no_such_webhook())));
+    Ok((StatusCode::CREATED, Json(with_lock(&caller, order).await?)))
+}
+
+fn key_use(
+    caller: &Caller,
+    KeyHeader(key): KeyHeader,
+    start: Option<&StreamStart>,
+) -> Option<KeyUse> {
+    let start = start.map_or_else(|| "now".to_owned(), StreamStart::to_string);
+    Some(KeyUse { key: key?.unquoted().into_owned(), api_key: caller.key().id.clone(), start })
+}
+
+fn key_reused(first: &str) -> Problem {
+    let detail = format!("this key was first used for {first}, whose request had other content");
+    Problem::new(OutcomeCode::KeyReused, detail).at("Idempotency-Key")
+}
+
+fn no_such_webhook() -> Problem {
+    Code::NotFound.because("there is no such webhook")
 }
 
 /// Reads once from there, so that a cursor of another cluster is refused now.
-async fn start(
+async fn progress_at(
     caller: &Caller,
     filter: EventFilter,
-    after: Option<Parsed<EventCursor>>,
-    from: Option<Parsed<Start>>,
+    start: Option<StreamStart>,
 ) -> Result<Progress, Problem> {
-    let cursor = events::start(caller, filter, after, from).await?;
-    crate::event::page(&caller.client(), filter, &cursor, 1).await?;
+    let client = caller.client();
+    let cursor = match start {
+        Some(start) => start.cursor(&client, filter.chain).await?,
+        None => client.event_cursor(filter.chain, None).await?,
+    };
+    crate::event::page(&client, filter, &cursor, 1).await?;
     Ok(Progress { cursor: cursor.to_string(), ..Progress::default() })
+}
+
+async fn with_lock(
+    caller: &Caller,
+    change: impl FnOnce(&ChangeLock<'_>) -> io::Result<Result<Webhook, Problem>> + Send + 'static,
+) -> Result<Webhook, Problem> {
+    let deadline = caller.deadline().into_std();
+    let locked = move |it: &Webhooks| match it.store.lock_changes(deadline)? {
+        Some(lock) => change(&lock),
+        None => Ok(Err(Code::StillRunning.because("another request is changing the webhooks"))),
+    };
+    with_webhooks(caller, locked).await?
 }
 
 async fn with_files<T: Send + 'static>(
@@ -251,7 +344,7 @@ async fn with_files<T: Send + 'static>(
         Some(files) => if_found(work(it, &files)),
         None => Ok(None),
     });
-    found.await?.ok_or_else(|| Code::NotFound.because("there is no such webhook"))
+    found.await?.ok_or_else(no_such_webhook)
 }
 
 async fn with_webhooks<T: Send + 'static>(
@@ -287,6 +380,7 @@ impl Webhook {
             chain: webhook.filter.chain,
             status,
             failures: progress.failures,
+            paused_until: progress.paused_until.map(iso),
             cursor: progress.cursor,
             created: iso(webhook.created),
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use tributary_client::{EventCursor, wall_clock};
+use tributary_client::{EventCursor, TimeMs, wall_clock};
 use tributary_reports::times::iso;
 
 use super::Webhooks;
@@ -14,6 +14,7 @@ use crate::api::Api;
 use crate::event::{self, Event};
 use crate::limits::{
     STREAM_PAGE_EVENTS, WAIT_DEFAULT, WEBHOOK_LOOK_INTERVAL, WEBHOOK_PAUSE_MAX, WEBHOOK_PAUSE_MIN,
+    WEBHOOK_RETRY_AFTER_MAX,
 };
 
 /// A cursor that has passed only other events is saved this often.
@@ -82,6 +83,8 @@ impl Deliverer {
 
     /// `false` if an order came first, or the receiver wants no more.
     async fn deliver(&mut self, event: &Event) -> io::Result<bool> {
+        // An earlier gateway may have been asked for a pause.
+        self.wait(asked_pause(&self.progress, wall_clock())).await;
         while !self.progress.is_disabled && !self.lock.files.has_order() {
             let (lock, webhook) = (Arc::clone(&self.lock), Arc::clone(&self.webhook));
             let (event, progress) = (event.clone(), self.progress.clone());
@@ -92,12 +95,18 @@ impl Deliverer {
             if self.progress.failures == 0 {
                 return Ok(true);
             }
-            let end = Instant::now() + pause(self.progress.failures);
-            while Instant::now() < end && !self.lock.files.has_order() {
-                sleep(WEBHOOK_LOOK_INTERVAL.min(end - Instant::now())).await;
-            }
+            let asked = asked_pause(&self.progress, wall_clock());
+            self.wait(pause(self.progress.failures).max(asked)).await;
         }
         Ok(false)
+    }
+
+    /// An order ends it early.
+    async fn wait(&self, pause: Duration) {
+        let end = Instant::now() + pause;
+        while Instant::now() < end && !self.lock.files.has_order() {
+            sleep(WEBHOOK_LOOK_INTERVAL.min(end - Instant::now())).await;
+        }
     }
 
     /// Waits while the disk fails. To start again from the file would repeat the last event.
@@ -128,24 +137,45 @@ fn attempt(
 ) -> io::Result<(Progress, io::Result<()>)> {
     let (time, begin, body) = (iso(wall_clock()), Instant::now(), serde_json::to_string(event)?);
     let reply = webhooks.sender.post(&webhook.url, &webhook.secret, &event.id, &body);
+    let status = reply.ok().map(|it| it.status);
     let attempt = before.failures.saturating_add(1);
     let delivery = Delivery {
         time,
         event: event.id.clone(),
         attempt,
-        status: reply.ok(),
+        status,
         error: reply.err().map(str::to_owned),
         milliseconds: u32::try_from(begin.elapsed().as_millis()).unwrap_or(u32::MAX),
         before: before.cursor.clone(),
         cursor: event.cursor.clone(),
     };
-    let (progress, result) = match reply {
-        Ok(200..300) => (Progress { cursor: event.cursor.clone(), ..Progress::default() }, "taken"),
-        _ => (Progress { failures: attempt, is_disabled: reply == Ok(GONE), ..before }, "failed"),
+    let (progress, result) = match status {
+        Some(200..300) => {
+            (Progress { cursor: event.cursor.clone(), ..Progress::default() }, "taken")
+        }
+        _ => {
+            let asked = reply.ok().and_then(|it| it.retry_after);
+            let paused_until = asked.map(|it| end_of_pause(it, wall_clock()));
+            let is_disabled = status == Some(GONE);
+            (Progress { failures: attempt, is_disabled, paused_until, ..before }, "failed")
+        }
     };
     metrics::counter!("tributary_gateway_webhook_attempts_total", "result" => result).increment(1);
     let recorded = lock.save(&progress).and_then(|()| lock.log(&delivery));
     Ok((progress, recorded))
+}
+
+/// Rounded up, because `now` is rounded down.
+fn end_of_pause(asked: Duration, now: TimeMs) -> TimeMs {
+    let milliseconds = asked.min(WEBHOOK_RETRY_AFTER_MAX).as_millis() + 1;
+    now.plus_ms(u64::try_from(milliseconds).unwrap_or(u64::MAX))
+}
+
+/// What is left of the pause that the receiver has asked for. The limit holds after a clock was set
+/// back too.
+fn asked_pause(progress: &Progress, now: TimeMs) -> Duration {
+    let left_ms = progress.paused_until.map_or(0, |end| end.get().saturating_sub(now.get()));
+    Duration::from_millis(left_ms).min(WEBHOOK_RETRY_AFTER_MAX)
 }
 
 /// It doubles. Chance takes off up to a quarter, so that webhooks do not come back together.
@@ -157,6 +187,18 @@ fn pause(failures: u32) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_receiver_gets_the_pause_that_it_asks_for_up_to_a_day() {
+        let now = TimeMs::new(9_000);
+        for (asked, later_ms, left) in
+            [(7, 0, 7), (7, 2_000, 5), (7, 8_000, 0), (u64::MAX, 0, 86_400)]
+        {
+            let paused_until = Some(end_of_pause(Duration::from_secs(asked), now));
+            let progress = Progress { paused_until, ..Progress::default() };
+            assert_eq!(asked_pause(&progress, now.plus_ms(later_ms)).as_secs(), left, "{asked}");
+        }
+    }
 
     #[test]
     fn pauses_double_up_to_an_hour() {

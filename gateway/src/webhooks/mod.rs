@@ -3,9 +3,11 @@
 //! A webhook is a directory of files ([`store`]). The gateway that holds its lock sends its events,
 //! one after the other (`deliver`), to addresses that are allowed (`addresses`, [`sender`]). Several
 //! gateways can share the directory: any of them answers requests, and one takes over from another.
+//! A request that is repeated with its idempotency key changes nothing ([`keys`]).
 
 mod addresses;
 mod deliver;
+pub mod keys;
 pub mod sender;
 pub mod store;
 
@@ -46,7 +48,11 @@ pub async fn run(api: Arc<Api>, webhooks: Arc<Webhooks>) {
     let mut running = JoinSet::new();
     loop {
         while running.try_join_next().is_some() {}
-        match webhooks.with(|it| it.store.lock_free_ones()).await {
+        let look = |it: &Webhooks| {
+            it.store.remove_deleted();
+            it.store.lock_free_ones()
+        };
+        match webhooks.with(look).await {
             Ok(locked) => {
                 for lock in locked {
                     running.spawn(deliver::run(Arc::clone(&api), Arc::clone(&webhooks), lock));

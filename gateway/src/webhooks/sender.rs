@@ -5,6 +5,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::{Duration, SystemTime};
 
 use axum::http::Uri;
 use base64::Engine as _;
@@ -20,6 +21,7 @@ use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
 use ureq::{Agent, Error, Timeout};
 
 use super::addresses::is_allowed;
+use crate::headers::retry_after;
 use crate::limits::{WEBHOOK_REPLY_BYTES_MAX, WEBHOOK_TIME_MAX};
 
 const SECRET_PREFIX: &str = "whsec_";
@@ -29,6 +31,13 @@ const NOT_ALLOWED: &str = "the address is not allowed: use HTTPS and a public ad
 pub struct Sender {
     agent: Agent,
     guard: Guard,
+}
+
+/// All that is kept of a receiver's reply.
+#[derive(Debug, Clone, Copy)]
+pub struct Reply {
+    pub status: u16,
+    pub retry_after: Option<Duration>,
 }
 
 #[derive(Debug, Clone)]
@@ -71,8 +80,14 @@ impl Sender {
         self.guard.resolve(&uri, self.agent.config(), wait).map(drop).map_err(|_| NOT_ALLOWED)
     }
 
-    /// Returns the reply's status, or why there is none. Nothing else of the reply is kept.
-    pub fn post(&self, url: &str, secret: &str, id: &str, body: &str) -> Result<u16, &'static str> {
+    /// Returns the reply, or why there is none.
+    pub fn post(
+        &self,
+        url: &str,
+        secret: &str,
+        id: &str,
+        body: &str,
+    ) -> Result<Reply, &'static str> {
         let seconds = (wall_clock().get() / 1_000).to_string();
         let signature = signature(secret, id, &seconds, body).ok_or("the secret is damaged")?;
         let request = self.agent.post(url).content_type("application/json");
@@ -81,7 +96,8 @@ impl Sender {
             request.header("webhook-signature", signature).send(body).map_err(reason)?;
         // Only a connection whose reply was read is used again. The status counts either way.
         _ = reply.body_mut().with_config().limit(WEBHOOK_REPLY_BYTES_MAX).read_to_vec();
-        Ok(reply.status().as_u16())
+        let retry_after = retry_after(reply.headers(), SystemTime::now());
+        Ok(Reply { status: reply.status().as_u16(), retry_after })
     }
 }
 

@@ -5,12 +5,17 @@
 //! | `webhook.json` | never changes. The gateway that delivers has a lock on it |
 //! | `progress.json` | the cursor after the last delivery, written only by that gateway |
 //! | `replay.json` | a progress that a caller has ordered. That gateway renames it |
+//! | `replay-keys.json` | the idempotency keys of the latest replays |
 //! | `deliveries.jsonl`, `deliveries.old` | the log of attempts |
+//!
+//! Beside these directories is `change.lock`. A request locks it to look for its idempotency key and
+//! make its change. Gateways of other versions share the files, so readers ignore unknown fields.
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use anyhow::Context as _;
 use serde::de::DeserializeOwned;
@@ -18,11 +23,15 @@ use serde::{Deserialize, Serialize};
 use tributary_client::{EventFilter, TimeMs};
 use utoipa::ToSchema;
 
-use crate::limits::WEBHOOK_LOG_BYTES_MAX;
+use super::keys::KeyUse;
+use crate::limits::{WEBHOOK_LOCK_INTERVAL, WEBHOOK_LOG_BYTES_MAX};
 
 const WEBHOOK: &str = "webhook.json";
 const PROGRESS: &str = "progress.json";
 const REPLAY: &str = "replay.json";
+const REPLAY_KEYS: &str = "replay-keys.json";
+const CHANGE_LOCK: &str = "change.lock";
+const DELETED_PREFIX: &str = "deleted_";
 const LOG: &str = "deliveries.jsonl";
 const OLD_LOG: &str = "deliveries.old";
 const ID_PREFIX: &str = "wh_";
@@ -36,6 +45,9 @@ pub struct Webhook {
     pub secret: String,
     pub filter: EventFilter,
     pub created: TimeMs,
+    /// The request that created it, if that had an idempotency key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request: Option<KeyUse>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,6 +57,9 @@ pub struct Progress {
     pub failures: u32,
     /// The receiver has answered 410.
     pub is_disabled: bool,
+    /// By the receiver's `Retry-After`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused_until: Option<TimeMs>,
 }
 
 /// One attempt.
@@ -84,6 +99,12 @@ pub struct Lock {
     _file: File,
 }
 
+/// While it exists, no other request creates a webhook or orders a replay.
+pub struct ChangeLock<'a> {
+    pub store: &'a Store,
+    _file: File,
+}
+
 impl Store {
     pub fn open(directory: &Path) -> anyhow::Result<Self> {
         let made = DirBuilder::new().recursive(true).mode(PRIVATE_MODE).create(directory);
@@ -105,9 +126,33 @@ impl Store {
     }
 
     pub fn delete(&self, files: &Files) -> io::Result<()> {
-        let gone = tempfile::tempdir_in(&self.0)?;
-        tributary_files::rename(&files.directory, &gone.path().join(&files.id))?;
-        gone.close()
+        let gone = self.0.join(format!("{DELETED_PREFIX}{}", files.id));
+        tributary_files::rename(&files.directory, &gone)?;
+        self.remove_deleted();
+        Ok(())
+    }
+
+    /// On NFS a directory cannot be removed while the gateway that delivers has a file in it open.
+    /// A later call removes it.
+    pub fn remove_deleted(&self) {
+        let entries = fs::read_dir(&self.0).into_iter().flatten().flatten();
+        for entry in entries {
+            if entry.file_name().as_encoded_bytes().starts_with(DELETED_PREFIX.as_bytes())
+                && let Err(error) = if_found(fs::remove_dir_all(entry.path()))
+            {
+                tracing::warn!("cannot remove {} yet: {error}", entry.path().display());
+            }
+        }
+    }
+
+    /// `None` if another request still has the lock at the deadline.
+    pub fn lock_changes(&self, deadline: Instant) -> io::Result<Option<ChangeLock<'_>>> {
+        loop {
+            match try_lock(&self.0.join(CHANGE_LOCK), true)? {
+                None if Instant::now() < deadline => std::thread::sleep(WEBHOOK_LOCK_INTERVAL),
+                locked => return Ok(locked.map(|file| ChangeLock { store: self, _file: file })),
+            }
+        }
     }
 
     /// `None` if the text is no id.
@@ -128,14 +173,23 @@ impl Store {
     pub fn lock_free_ones(&self) -> io::Result<Vec<Lock>> {
         let mut locks = Vec::new();
         for files in self.all()? {
-            let Some(file) = if_found(File::open(files.directory.join(WEBHOOK)))? else { continue };
-            match file.try_lock() {
-                Ok(()) => locks.push(Lock { files, _file: file }),
-                Err(TryLockError::WouldBlock) => {}
-                Err(TryLockError::Error(error)) => return Err(error),
+            match if_found(try_lock(&files.directory.join(WEBHOOK), false)) {
+                Ok(file) => locks.extend(file.flatten().map(|file| Lock { files, _file: file })),
+                Err(error) => tracing::error!("webhook {} stands: cannot lock: {error}", files.id),
             }
         }
         Ok(locks)
+    }
+}
+
+/// `None` if it is locked. NFS gives an exclusive lock only on a file that is open for writing.
+fn try_lock(path: &Path, may_create: bool) -> io::Result<Option<File>> {
+    let file =
+        File::options().read(true).write(true).create(may_create).truncate(false).open(path)?;
+    match file.try_lock() {
+        Ok(()) => Ok(Some(file)),
+        Err(TryLockError::WouldBlock) => Ok(None),
+        Err(TryLockError::Error(error)) => Err(error),
     }
 }
 
@@ -151,6 +205,15 @@ impl Files {
 
     pub fn order_replay(&self, progress: &Progress) -> io::Result<()> {
         self.write(REPLAY, progress)
+    }
+
+    /// Newest first.
+    pub fn replay_keys(&self) -> io::Result<Vec<KeyUse>> {
+        Ok(if_found(self.read(REPLAY_KEYS))?.unwrap_or_default())
+    }
+
+    pub fn save_replay_keys(&self, keys: &[KeyUse]) -> io::Result<()> {
+        self.write(REPLAY_KEYS, &keys)
     }
 
     /// Whether the webhook was deleted, or a replay was ordered.
@@ -214,5 +277,36 @@ pub fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         result => result.map(Some),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::fs::{OFlags, fcntl_getfl};
+
+    use super::*;
+
+    #[test]
+    fn locks_are_on_files_open_for_writing_and_exclude_those_of_older_gateways() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = Store::open(directory.path()).unwrap();
+        let text = r#"{"url":"u","secret":"s","filter":{"account":null,"chain":null},"created":7}"#;
+        let files = store.create(&serde_json::from_str(text).unwrap(), &Progress::default());
+        let path = files.unwrap().directory.join(WEBHOOK);
+        let older = File::open(&path).unwrap();
+        older.try_lock().unwrap();
+        assert!(store.lock_free_ones().unwrap().is_empty());
+        older.unlock().unwrap();
+        let locks = store.lock_free_ones().unwrap();
+        assert!(matches!(older.try_lock(), Err(TryLockError::WouldBlock)));
+        assert_eq!(fs::read_to_string(path).unwrap(), text);
+
+        let change = store.lock_changes(Instant::now()).unwrap().unwrap();
+        assert!(store.lock_changes(Instant::now()).unwrap().is_none());
+        for file in [&locks[0]._file, &change._file] {
+            assert!(fcntl_getfl(file).unwrap().contains(OFlags::RDWR));
+        }
+        store.delete(&locks[0].files).unwrap();
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
     }
 }

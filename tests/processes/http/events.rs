@@ -1,5 +1,7 @@
 //! Events as pages and as a stream: nothing lost, nothing twice.
 
+mod outage;
+
 use std::io::{BufRead as _, BufReader, Lines};
 use std::time::Duration;
 

@@ -1,5 +1,7 @@
 //! Webhooks to a receiver of the test's own, on loopback.
 
+mod shared;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -24,6 +26,8 @@ struct Receiver {
 struct Seen {
     /// The statuses of the next replies. After them it is 200.
     replies: VecDeque<u16>,
+    /// The value of this header in all replies.
+    retry_after: Option<String>,
     paths: Vec<String>,
     taken: Vec<Value>,
 }
@@ -64,7 +68,9 @@ fn answer(mut stream: &TcpStream, seen: &Mutex<Seen>) {
     seen.paths.push(head[0].clone());
     seen.taken.extend((status == 200).then_some(event));
     let headers = "location: /elsewhere\r\ncontent-length: 0\r\nconnection: close";
-    write!(stream, "HTTP/1.1 {status} X\r\n{headers}\r\n\r\n").unwrap();
+    let pause =
+        seen.retry_after.as_ref().map_or_else(String::new, |it| format!("Retry-After: {it}\r\n"));
+    write!(stream, "HTTP/1.1 {status} X\r\n{pause}{headers}\r\n\r\n").unwrap();
 }
 
 fn amounts(events: &[Value]) -> Vec<u64> {

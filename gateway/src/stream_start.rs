@@ -1,0 +1,110 @@
+//! Where a stream of events begins. It can be named while chains do not answer.
+
+use std::fmt;
+use std::str::FromStr;
+
+use futures_util::future::join_all;
+use tributary_client::{AskError, ChainId, Client, EventCursor, InvalidCursor, TimeMs, wall_clock};
+
+use crate::chain_watch::ChainWatch;
+
+/// Its text is the `id` of a stream's first frame: the cursor's, then `~` and the time if it has one.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct StreamStart {
+    cursor: EventCursor,
+    /// The block time at which the chains begin that the cursor leaves out.
+    others_from: Option<TimeMs>,
+}
+
+impl StreamStart {
+    pub(crate) fn after(cursor: EventCursor) -> Self {
+        Self { cursor, others_from: None }
+    }
+
+    pub(crate) fn from_time(time: TimeMs) -> Self {
+        Self { cursor: EventCursor::default(), others_from: Some(time) }
+    }
+
+    /// Before every event that is still to come, on this chain or on all.
+    pub(crate) async fn now(client: &Client, watch: &ChainWatch, only: Option<ChainId>) -> Self {
+        let (time, chains) = (before_new_payments(client), wanted(client, only));
+        let newest = join_all(chains.into_iter().map(|chain| watch.newest(client, chain))).await;
+        Self::of(newest, time)
+    }
+
+    /// Like [`Self::now`], from the last answers alone.
+    pub(crate) fn last_seen(client: &Client, watch: &ChainWatch, only: Option<ChainId>) -> Self {
+        let newest = wanted(client, only).into_iter().map(|chain| watch.last_seen(chain));
+        Self::of(newest, before_new_payments(client))
+    }
+
+    fn of(newest: impl IntoIterator<Item = Option<EventCursor>>, time: TimeMs) -> Self {
+        let mut start = Self::default();
+        for cursor in newest {
+            match cursor {
+                Some(cursor) => start.cursor.update(&cursor),
+                None => start.others_from = Some(time),
+            }
+        }
+        start
+    }
+
+    pub(crate) async fn cursor(
+        &self,
+        client: &Client,
+        only: Option<ChainId>,
+    ) -> Result<EventCursor, AskError> {
+        let mut cursor = match self.others_from {
+            Some(time) => Box::pin(client.event_cursor(only, Some(time))).await?,
+            None => EventCursor::default(),
+        };
+        cursor.update(&self.cursor);
+        Ok(cursor)
+    }
+}
+
+fn wanted(client: &Client, only: Option<ChainId>) -> Vec<ChainId> {
+    only.map_or_else(|| client.chain_ids(), |chain| vec![chain])
+}
+
+/// Block time can be behind the clocks, above all after an outage. But no block executes a payment
+/// whose id is further ahead of it than this.
+fn before_new_payments(client: &Client) -> TimeMs {
+    TimeMs::new(wall_clock().get().saturating_sub(client.genesis().parameters.id_window_ahead_ms))
+}
+
+impl fmt::Display for StreamStart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.cursor)?;
+        self.others_from.map_or(Ok(()), |time| write!(f, "~{}", time.get()))
+    }
+}
+
+impl FromStr for StreamStart {
+    type Err = InvalidCursor;
+
+    fn from_str(text: &str) -> Result<Self, InvalidCursor> {
+        let Some((cursor, time)) = text.split_once('~') else {
+            return text.parse().map(Self::after);
+        };
+        let time = TimeMs::new(time.parse().map_err(|_| InvalidCursor)?);
+        Ok(Self { cursor: cursor.parse()?, others_from: Some(time) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_chain_that_never_answered_needs_a_time() {
+        let seen = |text: &str| Some(text.parse().unwrap());
+        for (second, text) in [(seen("1_2.9.0"), "1_1.7.0_2.9.0"), (None, "1_1.7.0~5000")] {
+            let start = StreamStart::of([seen("1_1.7.0"), second], TimeMs::new(5_000));
+            assert_eq!((&*start.to_string(), text.parse()), (text, Ok(start)));
+        }
+        for wrong in ["~5", "1~", "1~5~5", "1~-5"] {
+            assert_eq!(wrong.parse::<StreamStart>(), Err(InvalidCursor), "{wrong}");
+        }
+    }
+}
