@@ -5,14 +5,17 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use tributary_client::{Client, OutcomeCode, PaymentId, Verdict, is_remembered};
+use tributary_client::{Client, OutcomeCode, PaymentId, Verdict, is_remembered, reference_of};
 
 use crate::accounts::Account;
+use crate::bookings::identified;
+use crate::bookings::identity::Identity;
+use crate::former::Trace;
 use crate::import::{Import, READS_MAX, State};
-use crate::items::{Item, OPENING, ROW, content_of_row};
+use crate::items::{Item, OPENING, ROW, SECOND_KEY, content_of_row};
 use crate::journal::{Entry, Journal};
 use crate::keys::{CHUNK_ITEMS, Kept};
-use crate::rows::Rows;
+use crate::rows::{Rows, unpadded};
 use crate::source::shown;
 
 /// What the journal has that concerns the file.
@@ -26,6 +29,12 @@ pub struct Earlier {
     pub openings: HashMap<String, Entry>,
     /// The payments that refunds of the file name, by reference.
     pub originals: HashMap<String, Option<PaymentId>>,
+    /// Rows, each with another payment that was or may be made under its reference.
+    pub taken: Vec<(usize, PaymentId)>,
+    /// One for each former reading.
+    pub formers: Vec<Trace>,
+    /// The bookings that payments without an identity were taken for.
+    pub identified: HashMap<PaymentId, Identity>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,20 +52,26 @@ pub async fn read_journal(
     rows: &Rows,
     accounts: &[Account],
 ) -> Result<(Journal, Earlier)> {
-    let originals = rows.refunded.values().map(|reference| (reference.clone(), None)).collect();
+    let named = rows.refunded.values().flat_map(|it| unpadded(it).into_iter().chain([it.clone()]));
+    let originals = named.map(|reference| (reference, None)).collect();
+    let formers = vec![Trace::Nothing; rows.formers.all().len()];
     let found = vec![Found::Nothing; rows.rows.len()];
-    let mut earlier = Earlier { rows: found, originals, ..Earlier::default() };
+    let mut earlier = Earlier { rows: found, originals, formers, ..Earlier::default() };
     let names: HashSet<_> = rows.parties.iter().map(|party| party.name.as_str()).collect();
     let mut open = Vec::new();
     let mut journal = Journal::open(path, &mut |reference, entry| {
         let name = || reference.strip_prefix(OPENING)?.splitn(3, '/').nth(2);
         match (reference.strip_prefix(ROW), entry.outcome) {
+            (None, _) if let Some(identity) = identified(reference) => {
+                earlier.identified.insert(entry.id, identity);
+            }
             (None, _) if !name().is_some_and(|name| names.contains(name)) => {}
             (_, Some(_)) => earlier.take(reference, entry, rows, accounts),
             (None, None) => open.push((reference.to_owned(), entry)),
             (Some(own), None) => {
-                let is_unpaid = rows.find(own).is_some_and(|at| earlier.rows[at] != Found::Paid);
-                if is_unpaid || earlier.originals.contains_key(own) {
+                let is_unpaid = row_of(own, rows).is_some_and(|at| earlier.rows[at] != Found::Paid);
+                let is_former = rows.formers.find(own).next().is_some();
+                if is_unpaid || is_former || earlier.originals.contains_key(own) {
                     open.push((reference.to_owned(), entry));
                 }
             }
@@ -74,6 +89,15 @@ pub async fn read_journal(
         earlier.take(reference, Entry { outcome, ..*entry }, rows, accounts);
     }
     Ok((journal, earlier))
+}
+
+/// The row of a reference in the journal.
+fn row_of(reference: &str, rows: &Rows) -> Option<usize> {
+    rows.find(reference).or_else(|| {
+        let (own, identity) = reference.rsplit_once(SECOND_KEY)?;
+        let is_its = |it: Identity| it.to_reference().to_string() == identity;
+        rows.find(own).filter(|at| rows.identity(&rows.rows[*at]).is_some_and(is_its))
+    })
 }
 
 /// `None` if the id can still execute.
@@ -107,11 +131,23 @@ impl Earlier {
         if let Some(id) = self.originals.get_mut(reference).filter(|_| is_committed) {
             *id = Some(entry.id);
         }
-        let Some(at) = rows.find(reference).filter(|at| self.rows[*at] != Found::Paid) else {
+        for at in rows.formers.find(reference) {
+            let former = &rows.formers.all()[at].row;
+            let is_same =
+                entry.content == content_of_row(former, reference_of(reference), accounts);
+            self.formers[at].add(match (is_same, is_committed) {
+                (true, true) => Trace::Paid(entry.id),
+                (true, false) => Trace::Open(entry.id),
+                (false, _) => Trace::Other(entry.id),
+            });
+        }
+        let Some(at) = row_of(reference, rows).filter(|at| self.rows[*at] != Found::Paid) else {
             return;
         };
-        if entry.content != content_of_row(&rows.rows[at], reference, accounts) {
+        let row = &rows.rows[at];
+        if entry.content != content_of_row(row, rows.payment_reference(row), accounts) {
             self.rows[at] = Found::Other;
+            self.taken.push((at, entry.id));
         } else if is_committed {
             self.rows[at] = Found::Paid;
         } else {
@@ -123,14 +159,32 @@ impl Earlier {
 impl Import {
     /// Marks the rows that are paid, and those whose reference another payment has.
     pub(crate) async fn find_paid_rows(&mut self) -> Result<()> {
+        self.find_paid_references().await?;
+        let mut traces = self.trace_formers().await?;
+        // After the keys, so that the blocks have every payment that a key names.
+        let payments = self.find_paid_bookings().await?;
+        self.trace_in_blocks(&payments, &mut traces);
+        self.follow_traces(&traces)?;
+        self.refuse_doubtful_bookings(&payments, &traces)?;
+        for (index, id) in std::mem::take(&mut self.earlier.taken) {
+            // The row is submitted under the id that it got as a former reading.
+            let is_own = self.earlier.open_ids.get(&index) == Some(&id);
+            if self.states[index] == State::Unpaid && !is_own {
+                self.mark_taken(index)?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn find_paid_references(&mut self) -> Result<()> {
         let mut unknown = Vec::new();
         for (index, found) in std::mem::take(&mut self.earlier.rows).into_iter().enumerate() {
             match found {
                 _ if self.states[index] == State::Bad => {}
                 Found::Paid => self.states[index] = State::PaidBefore,
-                Found::Other => self.mark_taken(index)?,
+                Found::Other if self.rows.identity(&self.rows.rows[index]).is_none() => {}
                 // A customer that does not exist has no keys.
-                Found::Nothing => {
+                Found::Nothing | Found::Other => {
                     let customer = &self.accounts[self.rows.rows[index].customer as usize];
                     if self.keys.exist() && customer.exists() {
                         unknown.push(self.item(index));
@@ -145,6 +199,17 @@ impl Import {
     }
 
     async fn ask_cluster(&mut self, items: &[Item]) -> Result<()> {
+        let taken = self.ask_keys(items).await?.into_iter();
+        let bookings = taken.filter(|at| self.rows.identity(&self.rows.rows[*at]).is_some());
+        let bookings: Vec<_> = bookings.collect();
+        self.with_second_key.extend(&bookings);
+        let items: Vec<_> = bookings.into_iter().map(|index| self.item(index)).collect();
+        self.ask_keys(&items).await.map(drop)
+    }
+
+    /// Returns the rows whose key another payment has.
+    async fn ask_keys(&mut self, items: &[Item]) -> Result<Vec<usize>> {
+        let mut taken = Vec::new();
         for (item, kept) in items.iter().zip(self.keys.look_up(&self.client, items).await?) {
             match kept {
                 Kept::Paid(id) => {
@@ -153,11 +218,14 @@ impl Import {
                     self.journal.get_mut().assign(&item.reference, id, item.content)?;
                     self.journal.get_mut().finish(id, OutcomeCode::Committed)?;
                 }
-                Kept::Other(_) => self.mark_taken(item.index)?,
+                Kept::Other(id) => {
+                    self.earlier.taken.push((item.index, id));
+                    taken.push(item.index);
+                }
                 Kept::Free(attempt) => self.attempts[item.index] = attempt,
             }
         }
-        Ok(())
+        Ok(taken)
     }
 
     fn mark_taken(&mut self, index: usize) -> Result<()> {

@@ -5,6 +5,8 @@
 //! no more money. So a file that repeats them and adds others, as a month does with its first week,
 //! gets money only for the others, even if the first import was interrupted.
 
+mod released;
+
 use anyhow::{Result, ensure};
 use tributary_client::{AccountStatus, Amount, PaymentId};
 
@@ -78,7 +80,7 @@ impl Import {
             let (at, is_payable) =
                 (row.payer(), state != State::Bad && self.obstacle(row).is_none());
             let Some(digest) = self.funding[at].digest.filter(|_| is_payable) else { continue };
-            let content = content_of_row(row, self.rows.reference(row), &self.accounts);
+            let content = content_of_row(row, self.rows.payment_reference(row), &self.accounts);
             self.funding[at].digest = Some(digest.wrapping_add(content.short()));
             self.funding[at].needed += if state == State::Unpaid { row.amount.get() } else { 0 };
             self.ask_later(&mut asked, at).await?;
@@ -90,7 +92,7 @@ impl Import {
         }
         self.ask(&mut asked).await?;
         self.count_first_release();
-        Ok(())
+        self.count_former_readings().await
     }
 
     /// Asks whether an earlier import created what the account needs so far.
@@ -154,8 +156,11 @@ impl Import {
     }
 
     fn opening_of(&self, at: usize, amount: Amount) -> Item {
-        let purpose =
-            self.funding[at].digest.map_or_else(|| "once".to_owned(), |it| format!("{it:032x}"));
+        self.opening_for(at, self.funding[at].digest, amount)
+    }
+
+    fn opening_for(&self, at: usize, digest: Option<u128>, amount: Amount) -> Item {
+        let purpose = digest.map_or_else(|| "once".to_owned(), |it| format!("{it:032x}"));
         let reference = self.opening_reference(at, &purpose);
         Item::of_opening(&self.client, (at, &self.accounts[at]), reference, amount)
     }

@@ -15,7 +15,7 @@ use tributary_client::{Client, OutcomeCode};
 use crate::accounts::{self, Account};
 use crate::earlier::{Earlier, read_journal};
 use crate::funding::{Funding, Opening};
-use crate::items::{Item, Original};
+use crate::items::{Item, Original, SECOND_KEY};
 use crate::journal::Journal;
 use crate::keys::Keys;
 use crate::rows::{BadRow, Party, Row, Rows};
@@ -42,6 +42,8 @@ pub enum State {
     Final(OutcomeCode),
     /// It is also among [`Rows::bad`].
     Bad,
+    /// The file has its booking twice. It is also among [`Rows::ignored`].
+    Repeated,
 }
 
 pub struct Import {
@@ -61,24 +63,27 @@ pub struct Import {
     pub(crate) originals: HashMap<usize, Original>,
     /// The rows that are named so.
     pub(crate) named: HashSet<usize>,
+    /// The rows of a bank statement whose reference is the key of another booking.
+    pub(crate) with_second_key: HashSet<usize>,
 }
 
 impl Import {
     /// Compares the rows with the cluster and the journal. It changes nothing in the cluster.
     pub fn prepare(
         client: Client,
-        rows: Rows,
+        mut rows: Rows,
         settings: Settings,
     ) -> LocalBoxFuture<'static, Result<Self>> {
         Box::pin(async move {
             let keys = Keys::of_cluster(&client, settings.keep_references).await?;
+            rows.formers.share_parties(&mut rows.parties);
             let accounts = accounts::look_up(&client, &rows.parties).await;
             let accounts = accounts.context("looking up accounts")?;
             let journal = (settings.journal, settings.is_dry_run);
             let (journal, earlier) = read_journal(&client, journal, &rows, &accounts).await?;
             let (states, attempts) =
                 (vec![State::Unpaid; rows.rows.len()], vec![0; rows.rows.len()]);
-            let (funding, originals, named) = Default::default();
+            let (funding, originals, named, with_second_key) = Default::default();
             let journal = Mutex::new(journal);
             let mut import = Self {
                 client,
@@ -92,6 +97,7 @@ impl Import {
                 funding,
                 originals,
                 named,
+                with_second_key,
             };
             import.check_names()?;
             import.find_paid_rows().await?;
@@ -194,12 +200,16 @@ impl Import {
 
     pub(crate) fn item(&self, index: usize) -> Item {
         let row = &self.rows.rows[index];
+        let (text, reference) = (self.rows.reference(row), self.rows.payment_reference(row));
+        let second =
+            self.with_second_key.contains(&index).then(|| format!("{text}{SECOND_KEY}{reference}"));
+        let references = (second.as_deref().unwrap_or(text), reference);
         Item {
             attempt: self.attempts[index],
             open_id: self.earlier.open_ids.get(&index).copied(),
             original: self.originals.get(&index).copied(),
             is_named: self.named.contains(&index),
-            ..Item::of_row(index, row, self.rows.reference(row), &self.accounts)
+            ..Item::of_row(index, row, references, &self.accounts)
         }
     }
 

@@ -1,15 +1,18 @@
 //! The payments that rows and opening money stand for.
 
 use tributary_client::{
-    AccountId, Amount, AssetId, Client, Hash, Payment, PaymentId, PaymentKind, TimeMs, reference_of,
+    AccountId, Amount, AssetId, Client, Hash, Payment, PaymentId, PaymentKind, Reference, TimeMs,
+    reference_of,
 };
 use tributary_types::{Domain, Encode as _, PaymentRecord};
 
 use crate::accounts::Account;
-use crate::rows::{Row, RowKind};
+use crate::rows::{Former, Row, RowKind, Rows};
 
 /// Before a row's reference in the journal.
 pub const ROW: &str = "row/";
+/// Between a row's reference and its identity, if another booking has the key of that reference.
+pub const SECOND_KEY: char = '#';
 /// Before the reference of opening money, which ends in `/` and the account's name.
 pub const OPENING: &str = "opening/";
 
@@ -42,10 +45,21 @@ pub enum Original {
 }
 
 impl Item {
-    pub fn of_row(index: usize, row: &Row, reference: &str, accounts: &[Account]) -> Self {
-        let usual = usual_payment(row, reference, accounts);
+    /// `references` are that of the key, and that of the payment.
+    pub fn of_row(
+        index: usize,
+        row: &Row,
+        references: (&str, Reference),
+        accounts: &[Account],
+    ) -> Self {
+        let usual = usual_payment(row, references.1, accounts);
         let (debit, credit) = (accounts[row.payer()].id, accounts[row.payee()].id);
-        Self::new(index, [ROW, reference].concat(), &usual, (debit, credit))
+        Self::new(index, [ROW, references.0].concat(), &usual, (debit, credit))
+    }
+
+    pub fn of_former(index: usize, former: &Former, rows: &Rows, accounts: &[Account]) -> Self {
+        let reference = rows.formers.reference(former);
+        Self::of_row(index, &former.row, (reference, reference_of(reference)), accounts)
     }
 
     pub fn of_opening(
@@ -55,8 +69,8 @@ impl Item {
         amount: Amount,
     ) -> Self {
         let sides = |id| (client.issuer_of(id, account.asset), id);
-        let usual =
-            payment(PaymentKind::Issue, sides(account.usual), amount, account.asset, "opening");
+        let text = reference_of("opening");
+        let usual = payment(PaymentKind::Issue, sides(account.usual), amount, account.asset, text);
         Self::new(index, reference, &usual, sides(account.id))
     }
 
@@ -80,11 +94,11 @@ impl Item {
 }
 
 /// The [`Item::content`] of a row.
-pub fn content_of_row(row: &Row, reference: &str, accounts: &[Account]) -> Hash {
+pub fn content_of_row(row: &Row, reference: Reference, accounts: &[Account]) -> Hash {
     content_of(&usual_payment(row, reference, accounts))
 }
 
-fn usual_payment(row: &Row, reference: &str, accounts: &[Account]) -> Payment {
+fn usual_payment(row: &Row, reference: Reference, accounts: &[Account]) -> Payment {
     let (payer, payee) = (&accounts[row.payer()], &accounts[row.payee()]);
     let kind = match row.kind {
         RowKind::Payment => PaymentKind::Payment,
@@ -98,10 +112,10 @@ fn payment(
     (debit, credit): (AccountId, AccountId),
     amount: Amount,
     asset: AssetId,
-    reference: &str,
+    reference: Reference,
 ) -> Payment {
     let id = PaymentId::new(TimeMs::new(0), [0; 10]);
-    Payment { id, kind, debit, credit, amount, asset, reference: reference_of(reference) }
+    Payment { id, kind, debit, credit, amount, asset, reference }
 }
 
 fn content_of(payment: &Payment) -> Hash {

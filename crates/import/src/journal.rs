@@ -13,7 +13,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
-use std::fs::{File, OpenOptions};
+use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -85,8 +85,9 @@ impl Journal {
             .truncate(false)
             .open(&path)
             .with_context(|| format!("cannot open the import journal {shown}"))?;
-        if file.try_lock().is_err() {
-            bail!("another import is running: {shown} is locked");
+        match file.try_lock() {
+            Err(TryLockError::WouldBlock) => bail!("another import is running: {shown} is locked"),
+            locked => locked.with_context(|| format!("cannot lock the import journal {shown}"))?,
         }
         let whole = read(&file, &shown, visit)?;
         if whole == 0 {
@@ -98,6 +99,15 @@ impl Journal {
         file.seek(SeekFrom::End(0)).with_context(|| format!("cannot seek in {shown}"))?;
         let file = BufWriter::with_capacity(BUFFER_BYTES, file);
         Ok(Self { path, file, was_empty: whole == 0, is_read_only: false })
+    }
+
+    /// Reads it from its beginning once more, with what was written since.
+    pub fn read_again(&mut self, visit: Visitor<'_>) -> Result<()> {
+        self.sync()?;
+        let (mut file, shown) = (self.file.get_ref(), self.path.display().to_string());
+        file.rewind().with_context(|| format!("cannot seek in {shown}"))?;
+        // That leaves the file at its end, where the next line goes.
+        read(file, &shown, visit).map(drop)
     }
 
     pub const fn was_empty(&self) -> bool {

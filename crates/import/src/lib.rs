@@ -13,8 +13,10 @@ pub mod rows;
 pub mod source;
 
 mod accounts;
+mod bookings;
 mod earlier;
 mod forecast;
+mod former;
 mod funding;
 mod import;
 mod items;

@@ -4,12 +4,12 @@ use std::collections::{BTreeSet, HashMap};
 
 use anyhow::Result;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use tributary_client::{Amount, LookupError};
+use tributary_client::{Amount, LookupError, reference_of};
 
 use crate::import::{Import, READS_MAX, State};
 use crate::items::{Item, Original};
 use crate::keys::Kept;
-use crate::rows::{Row, RowKind};
+use crate::rows::{Row, RowKind, unpadded};
 use crate::source::shown;
 
 /// A payment that a refund names, and what is left of it; or why there is none.
@@ -72,12 +72,19 @@ impl Import {
         // Only the reference and the accounts select the key.
         let mut payment = *refund;
         payment.kind = RowKind::Payment;
-        let item = Item::of_row(index, &payment, reference, &self.accounts);
-        let (customer, merchant) = (item.payment.debit, item.payment.credit);
-        let id = match self.keys.look_up(&self.client, &[item]).await?[0] {
-            Kept::Paid(id) | Kept::Other(id) => Some(id),
-            Kept::Free(_) => self.earlier.originals.get(reference).copied().flatten(),
-        };
+        let [customer, merchant] = [refund.payee(), refund.payer()].map(|at| self.accounts[at].id);
+        let mut id = None;
+        // A released program read a workbook's numbers without their zeros.
+        for text in [Some(reference), unpadded(reference).as_deref()].into_iter().flatten() {
+            let item = Item::of_row(index, &payment, (text, reference_of(text)), &self.accounts);
+            id = match self.keys.look_up(&self.client, &[item]).await?[0] {
+                Kept::Paid(id) | Kept::Other(id) => Some(id),
+                Kept::Free(_) => self.earlier.originals.get(text).copied().flatten(),
+            };
+            if id.is_some() {
+                break;
+            }
+        }
         let Some(id) = id else { return other() };
         match self.client.refundable(id, Some(customer)).await {
             Ok(found) if found.payment.credit == merchant => {

@@ -80,7 +80,7 @@ impl Import {
         };
         for (row, state) in self.rows.rows.iter().zip(&self.states) {
             let code = match state {
-                State::Bad => continue,
+                State::Bad | State::Repeated => continue,
                 State::Unpaid => None,
                 State::PaidBefore => Some(OutcomeCode::Committed),
                 State::Final(code) => Some(*code),

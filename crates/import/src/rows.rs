@@ -1,9 +1,10 @@
 //! The rows of a file, checked and held compactly: 48 bytes and the reference for each.
 
 mod check;
+mod former;
 mod skipped;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::fs::File;
 use std::hash::{BuildHasher as _, RandomState};
 use std::io::{self, Read, Seek as _};
@@ -13,14 +14,16 @@ use anyhow::Context as _;
 use hashbrown::HashTable;
 use thiserror::Error;
 use time::Date;
-use tributary_client::{AccountName, Amount, AssetCode, AssetEntry};
+use tributary_client::{AccountName, Amount, AssetCode, AssetEntry, Reference, reference_of};
 use tributary_types::Domain;
 
+pub(crate) use self::former::{Former, Formers, Origin, unpadded};
 pub use self::skipped::write_bad;
+use crate::bookings::identity::Identity;
 use crate::limits::{BAD_ROWS_MAX, FILE_BYTES_MAX};
-use crate::source::{self, FileError, Form};
+use crate::source::{self, BankBooking, FileError, Form};
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RowKind {
     /// A customer pays a merchant.
     Payment,
@@ -71,6 +74,7 @@ pub struct BadRow {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct IgnoredRow {
     pub line: u32,
+    record: u32,
     reference: Span,
     /// Index of [`Rows::reasons`].
     pub reason: usize,
@@ -93,13 +97,17 @@ pub struct Rows {
     pub bad: Vec<BadRow>,
     pub parties: Vec<Party>,
     pub(crate) ignored: Vec<IgnoredRow>,
-    /// One for each rule of the map.
+    /// One for each rule of the map, then others.
     pub(crate) reasons: Vec<String>,
     /// The reference of the payment that a refund names, by [`Row::record`].
     pub(crate) refunded: BTreeMap<u32, String>,
     /// The first and the last day, if the map has a time.
     pub(crate) period: Option<(Date, Date)>,
-    pub(crate) notes: Vec<String>,
+    /// For people, on how the file was read.
+    pub notes: Vec<String>,
+    pub(crate) formers: Formers,
+    /// One for each record of a bank statement.
+    bookings: Vec<BankBooking>,
     pub(crate) columns: Columns,
     /// Each valid row's reference, followed by a zero.
     references: String,
@@ -182,6 +190,58 @@ impl Rows {
         row.reference.of(&self.references)
     }
 
+    /// What the row's payment has as its reference.
+    pub(crate) fn payment_reference(&self, row: &Row) -> Reference {
+        self.identity(row).map_or_else(|| reference_of(self.reference(row)), Identity::to_reference)
+    }
+
+    pub(crate) fn identity(&self, row: &Row) -> Option<Identity> {
+        self.booking(row).map(|it| it.identity)
+    }
+
+    /// The number of the row's statement in the file.
+    pub(crate) fn statement(&self, row: &Row) -> Option<u32> {
+        self.booking(row).map(|it| it.statement)
+    }
+
+    /// The numbers of the row's statement and entry.
+    pub(crate) fn entry(&self, row: &Row) -> Option<(u32, u32)> {
+        self.booking(row).map(|it| (it.statement, it.entry))
+    }
+
+    fn booking(&self, row: &Row) -> Option<&BankBooking> {
+        self.bookings.get(row.record as usize - 1)
+    }
+
+    /// Lists a valid row among those that are ignored.
+    pub(crate) fn ignore(&mut self, index: usize, reason: &str) {
+        let row @ Row { line, record, .. } = self.rows[index];
+        let size = row.amount.get().cast_signed();
+        let amount = if row.kind == RowKind::Payment { size } else { -size };
+        let amount = Some((amount, self.parties[row.payer()].currency));
+        let reference =
+            Span::push(&mut self.ignored_references, row.reference.of(&self.references));
+        let reason = index_of_reason(&mut self.reasons, reason);
+        self.ignored.push(IgnoredRow { line, record, reference, reason, amount });
+    }
+
+    /// Says in the report that an earlier import paid these records.
+    pub(crate) fn tell_paid_though_ignored(&mut self, records: &HashSet<u32>) {
+        let mut lines = Vec::new();
+        for row in self.ignored.iter_mut().filter(|row| records.contains(&row.record)) {
+            let reason = format!("{}, but an earlier import paid it", self.reasons[row.reason]);
+            row.reason = index_of_reason(&mut self.reasons, &reason);
+            lines.push(row.line);
+        }
+        self.notes.extend(lines.first().map(|first| {
+            format!(
+                "Ignored rows that an earlier import paid: {}, the first on line {first}. This import \
+                 takes nothing back: where that was wrong, undo it by a payment the other way.",
+                lines.len()
+            )
+        }));
+    }
+
     pub(crate) fn ignored_reference(&self, row: &IgnoredRow) -> &str {
         row.reference.of(&self.ignored_references)
     }
@@ -221,6 +281,13 @@ impl Rows {
         let count = u32::try_from(self.rows.len()).expect("the rows are limited");
         self.by_reference.iter_mut().for_each(|index| *index = count - 1 - *index);
     }
+}
+
+fn index_of_reason(reasons: &mut Vec<String>, reason: &str) -> usize {
+    reasons.iter().position(|known| known == reason).unwrap_or_else(|| {
+        reasons.push(reason.to_owned());
+        reasons.len() - 1
+    })
 }
 
 /// A currency in any letter case.

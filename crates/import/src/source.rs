@@ -1,12 +1,15 @@
 //! A file as a header and records of text, however it was saved.
 //!
-//! The content tells the form, not the name: gzip, a workbook, a bank statement or delimited text.
+//! The content tells the form, not the name: gzip, zip, a workbook, a bank statement or delimited text.
 
+mod archive;
 mod camt;
+mod foreign;
 mod header;
 mod quoting;
 mod text;
 mod workbook;
+mod xml;
 
 use std::io::{self, Cursor, Read};
 
@@ -16,7 +19,9 @@ use encoding_rs_io::DecodeReaderBytesBuilder;
 use flate2::read::MultiGzDecoder;
 use thiserror::Error;
 
+use self::archive::Content;
 pub(crate) use self::header::column_key;
+use crate::bookings::identity::Identity;
 use crate::limits::FILE_BYTES_MAX;
 use crate::map::Map;
 
@@ -31,7 +36,7 @@ pub struct Form {
     pub map: Map,
     /// For text without a byte order mark.
     pub encoding: Option<&'static Encoding>,
-    /// For a workbook with several sheets of payments.
+    /// For a workbook with several sheets of payments, or for a hidden sheet.
     pub sheet: Option<String>,
 }
 
@@ -63,10 +68,31 @@ pub(crate) struct Record<'a> {
     pub defect: Option<&'a str>,
 }
 
+/// What a reader knows of a record besides its cells.
+#[derive(Default)]
+pub(crate) struct Extras<'a> {
+    /// The cells as a released program read them, if that was or may have been another payment.
+    pub released: Option<&'a StringRecord>,
+    pub booking: Option<BankBooking>,
+}
+
+/// A record of a bank statement.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct BankBooking {
+    pub identity: Identity,
+    /// The numbers of its statement in the file, and of its entry in that.
+    pub statement: u32,
+    pub entry: u32,
+}
+
 /// Gets the header once, then each record.
 pub(crate) trait Sink {
     fn header(&mut self, cells: &StringRecord) -> Result<(), FileError>;
     fn record(&mut self, record: &Record<'_>) -> Result<(), FileError>;
+
+    fn record_with(&mut self, record: &Record<'_>, _: &Extras<'_>) -> Result<(), FileError> {
+        self.record(record)
+    }
 }
 
 /// Returns notes for people on how the file was read.
@@ -75,20 +101,39 @@ pub(crate) fn read(
     form: &Form,
     sink: &mut dyn Sink,
 ) -> Result<Vec<String>, FileError> {
+    unpack(source, false, form, sink)
+}
+
+fn unpack(
+    source: &mut dyn Read,
+    is_from_zip: bool,
+    form: &Form,
+    sink: &mut dyn Sink,
+) -> Result<Vec<String>, FileError> {
     let (mut head, mut source) = peek(Box::new(source))?;
     if head.starts_with(b"\x1f\x8b") {
         (head, source) = peek(Box::new(MultiGzDecoder::new(source)))?;
     }
-    if head.starts_with(b"PK\x03\x04") {
-        return workbook::read(source, form, sink);
+    if archive::is_zip(&head) {
+        let bytes = archive::load(source)?;
+        let mut zip = archive::open(&bytes)?;
+        return match archive::content(&zip)? {
+            Content::Workbook => workbook::read(&bytes, form, sink),
+            Content::File(_) if is_from_zip => {
+                Err(FileError::Whole("the file is a zip within a zip; unpack it".to_owned()))
+            }
+            Content::File(index) => unpack(&mut archive::file(&mut zip, index)?, true, form, sink),
+        };
     }
-    refuse_other_forms(&head)?;
+    if let Some(refusal) = foreign::binary(&head) {
+        return Err(refusal);
+    }
     let encoding = match (Encoding::for_bom(&head), &head[..]) {
         (Some((marked, _)), _) => Some(marked),
         (None, _) if form.encoding.is_some() => form.encoding,
         (None, [1..=u8::MAX, 0, ..]) => Some(UTF_16LE),
         (None, [0, 1..=u8::MAX, ..]) => Some(UTF_16BE),
-        (None, _) => camt::declared_encoding(&head),
+        (None, _) => xml::declared_encoding(&head),
     };
     let mut source: Box<dyn Read> = Box::new(Limited { source, left: FILE_BYTES_MAX });
     if let Some(encoding) = encoding {
@@ -100,11 +145,12 @@ pub(crate) fn read(
     if head.trim_ascii().is_empty() && (head.len() as u64) < HEAD_BYTES {
         return Err(FileError::Empty);
     }
-    let is_statement = head.windows(camt::ROOT.len()).any(|it| it == camt::ROOT.as_bytes());
-    if head.trim_ascii_start().starts_with(b"<") && is_statement {
+    if camt::is_statement(&head) {
         return camt::read(source, &form.map, sink);
     }
-    text::read(&head, source, encoding.is_some(), &form.map, sink)
+    // Delimited text can begin like anything, so another format is looked for only if it fails.
+    let read = text::read(&head, source, encoding.is_some(), &form.map, sink);
+    read.map_err(|error| foreign::text(&head).unwrap_or(error))
 }
 
 /// An encoding by one of its usual names.
@@ -137,22 +183,6 @@ fn peek<'a>(mut source: Box<dyn Read + 'a>) -> io::Result<(Vec<u8>, Box<dyn Read
     let mut head = Vec::new();
     source.by_ref().take(HEAD_BYTES).read_to_end(&mut head)?;
     Ok((head.clone(), Box::new(Cursor::new(head).chain(source))))
-}
-
-fn refuse_other_forms(head: &[u8]) -> Result<(), FileError> {
-    let forms: [(&[u8], &str); 5] = [
-        (b"\xd0\xcf\x11\xe0", "an old workbook (xls), or one with a password"),
-        (b"%PDF-", "a PDF"),
-        (b"\xff\xfe\0\0", "UTF-32"),
-        (b"\0\0\xfe\xff", "UTF-32"),
-        (b"\x1f\x8b", "compressed twice"),
-    ];
-    match forms.iter().find(|(start, _)| head.starts_with(start)) {
-        Some((_, what)) => Err(FileError::Whole(format!(
-            "the file is {what}; save it as xlsx, or as CSV in UTF-8"
-        ))),
-        None => Ok(()),
-    }
 }
 
 pub(crate) fn too_large() -> io::Error {

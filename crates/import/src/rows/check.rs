@@ -1,5 +1,7 @@
 //! Makes a row of each record, by the map, and checks it against the rows before it.
 
+mod former;
+
 use std::collections::HashMap;
 
 use csv::StringRecord;
@@ -12,7 +14,7 @@ use crate::map::field::Field;
 use crate::map::reading::{Booking, Fault, Reading, cut, fault};
 use crate::map::timeline::Timeline;
 use crate::names::{account_of, display_name};
-use crate::source::{FileError, Record, Sink, shown, trimmed};
+use crate::source::{Extras, FileError, Record, Sink, shown, trimmed};
 
 /// The account by which money enters and leaves.
 const ISSUER: &str = "issuer";
@@ -21,6 +23,8 @@ const SPREADSHEET_ERRORS: [&str; 8] =
 
 pub struct Checker<'a> {
     map: Map,
+    /// For former readings, whose time does not matter.
+    map_without_time: Map,
     assets: &'a [AssetEntry],
     header: StringRecord,
     /// Whether this is a file of bad rows, which has apostrophes before formulas.
@@ -34,12 +38,18 @@ pub struct Checker<'a> {
 impl Sink for Checker<'_> {
     fn header(&mut self, cells: &StringRecord) -> Result<(), FileError> {
         self.map.bind(cells);
+        self.map_without_time = self.map.clone();
+        self.map_without_time.time = Field::default();
         self.header = cells.clone();
         self.is_of_bad_rows = skipped::is_own_header(cells);
         Ok(())
     }
 
     fn record(&mut self, record: &Record<'_>) -> Result<(), FileError> {
+        self.record_with(record, &Extras::default())
+    }
+
+    fn record_with(&mut self, record: &Record<'_>, extras: &Extras<'_>) -> Result<(), FileError> {
         if self.records as usize == ROWS_MAX {
             let reason = format!("a file has at most {ROWS_MAX} rows; divide it");
             return Err(FileError::at(record.line, reason));
@@ -51,6 +61,8 @@ impl Sink for Checker<'_> {
             Some(defect) => Err(fault(self.map.amount_field(), cells, defect.to_owned())),
             None => self.check_cells(cells).and_then(|()| self.take(line, cells)),
         };
+        self.rows.bookings.extend(extras.booking);
+        self.add_formers((line, cells), extras)?;
         match checked {
             Ok(()) => Ok(()),
             Err(Fault::File(reason)) => Err(FileError::at(line, reason)),
@@ -65,7 +77,18 @@ impl Sink for Checker<'_> {
 impl<'a> Checker<'a> {
     pub fn new(map: Map, assets: &'a [AssetEntry]) -> Self {
         let (header, rows, parties, timeline) = Default::default();
-        Self { map, assets, header, is_of_bad_rows: false, records: 0, rows, parties, timeline }
+        let map_without_time = map.clone();
+        Self {
+            map,
+            map_without_time,
+            assets,
+            header,
+            is_of_bad_rows: false,
+            records: 0,
+            rows,
+            parties,
+            timeline,
+        }
     }
 
     pub fn finish(self, notes: Vec<String>) -> Rows {
@@ -132,7 +155,7 @@ impl<'a> Checker<'a> {
                 let reference = map.reference.value(cells, "");
                 let reference = Span::push(&mut self.rows.ignored_references, cut(&reference));
                 let amount = amount.map(|(minor, asset)| (minor, asset.code));
-                self.rows.ignored.push(IgnoredRow { line, reference, reason, amount });
+                self.rows.ignored.push(IgnoredRow { line, record, reference, reason, amount });
                 return Ok(());
             }
         };
