@@ -111,6 +111,16 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
     samples.push(other.as_bytes().to_vec());
     samples.push(format!("sep=;\rTitle\r{}", other.replace(',', ";")).into_bytes());
     samples.push(other.encode_utf16().flat_map(u16::to_le_bytes).collect());
+    let exports = [
+        "id,Type,Amount,Currency,Created (UTC)\n1,charge,\"1,250\",eur,2026-03-02T10:00:00.5+01:00\n\
+         2,refund,-4.00,eur,3/25/26 1:05 PM",
+        "Date,Time,Description,Currency,Gross,Transaction ID,Name\n\
+         2 Mar 2026,10:00:00,Website Payment,EUR,5.00,A,Jo",
+    ];
+    // The length chooses the second map.
+    for blank_lines in 0..BUILT_IN.len() - 1 {
+        samples.extend(exports.map(|text| [text, &"\n".repeat(blank_lines)].concat().into_bytes()));
+    }
     samples
 }
 

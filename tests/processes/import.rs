@@ -1,5 +1,6 @@
 //! Imports give the correct totals, pay once only, and can be resumed.
 
+mod bank;
 mod exports;
 mod files;
 mod once;

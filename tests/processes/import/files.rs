@@ -15,7 +15,7 @@ const REFUSED: [(&str, &str); 9] = [
     ("f5-total-row", "line 4, column kind"),
     ("f14-empty", "the file is empty"),
     ("a4-decimals", "name the column amount and use --map decimal"),
-    ("a5-jpy", "`assets add JPY --decimals N`"),
+    ("a5-jpy", "`assets add JPY`"),
     ("a11-excel-exponent", "line 2, column amount_minor"),
     ("r3-negative-refund", "line 3, column amount_minor"),
     ("d4-same-row-twice", "was used on line 2 already"),
@@ -95,7 +95,7 @@ fn every_file_gets_its_right_answer() {
         let found = merchants.as_array().expect("a list").iter().find(is_it).expect(file);
         assert_eq!(totals[found["name"].as_str().expect("a name")], (received, refunded), "{file}");
     }
-    files.cluster.says("merchant r4-shop", 0, &["paid in 3.00 GBP opening money", "balance 10.00"]);
+    files.cluster.says("merchant r4-shop", 0, &["3.00 GBP opening money", "balance 10.00"]);
     once(&files);
     names(&files);
     reports(&files);

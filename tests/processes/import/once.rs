@@ -2,6 +2,7 @@
 
 use std::io::Write as _;
 use std::os::unix::fs::symlink;
+use std::path::Path;
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
@@ -29,6 +30,10 @@ impl<'a> OtherMachine<'a> {
             symlink(cluster.path().join(name), files.path().join(name)).expect("linked");
         }
         Self { cluster, files }
+    }
+
+    pub fn path(&self) -> &Path {
+        self.files.path()
     }
 
     fn start(&self, file: &str, options: &[&str]) -> Child {

@@ -1,4 +1,4 @@
-//! Encodings, delimiters, line ends, compression and workbooks.
+//! Encodings, delimiters, line ends and compression, and formats that are not read.
 
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read as _, Write as _};
@@ -10,6 +10,7 @@ use tributary_import::rows::RowKind;
 use tributary_import::source::{Form, parse_encoding};
 use zip::write::{SimpleFileOptions, ZipWriter};
 
+use crate::workbooks::workbook;
 use crate::{HEADER, assert_refused, facts, read, read_as};
 
 /// Of the retail data in a workbook, which takes longer to read.
@@ -25,41 +26,14 @@ fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     text.encode_utf16().flat_map(bytes).collect()
 }
 
-/// Each sheet is given as CSV without quotation marks.
-fn workbook(sheets: &[&str]) -> Vec<u8> {
+pub fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    let mut add = |name: &str, text: String| {
+    for (name, bytes) in files {
         let options =
             SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored);
-        zip.start_file(name, options).expect("in memory");
-        zip.write_all(text.as_bytes()).expect("in memory");
-    };
-    let relation = |id: &str, kind: &str, target: &str| {
-        let kinds = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
-        format!(r#"<Relationship Id="{id}" Type="{kinds}/{kind}" Target="{target}"/>"#)
-    };
-    let (mut names, mut relations) = (String::new(), String::new());
-    for (number, text) in (1..).zip(sheets) {
-        let mut rows = String::new();
-        for (row, line) in (1..).zip(text.lines()) {
-            let cell = |(column, text): (char, &str)| match text.parse::<f64>() {
-                Ok(_) => format!(r#"<c r="{column}{row}"><v>{text}</v></c>"#),
-                Err(_) => {
-                    format!(r#"<c r="{column}{row}" t="inlineStr"><is><t>{text}</t></is></c>"#)
-                }
-            };
-            let cells: String = ('A'..).zip(line.split(',')).map(cell).collect();
-            rows += &format!(r#"<row r="{row}">{cells}</row>"#);
-        }
-        let part = format!("worksheets/sheet{number}.xml");
-        add(&format!("xl/{part}"), format!("<worksheet><sheetData>{rows}</sheetData></worksheet>"));
-        names += &format!(r#"<sheet name="Sheet{number}" sheetId="{number}" r:id="r{number}"/>"#);
-        relations += &relation(&format!("r{number}"), "worksheet", &part);
+        zip.start_file(*name, options).expect("in memory");
+        zip.write_all(bytes).expect("in memory");
     }
-    let root = relation("r1", "officeDocument", "xl/workbook.xml");
-    add("_rels/.rels", format!("<Relationships>{root}</Relationships>"));
-    add("xl/_rels/workbook.xml.rels", format!("<Relationships>{relations}</Relationships>"));
-    add("xl/workbook.xml", format!("<workbook><sheets>{names}</sheets></workbook>"));
     zip.finish().expect("in memory").into_inner()
 }
 
@@ -146,4 +120,55 @@ fn a_compressed_file_is_read_to_its_end_or_refused() {
     assert_eq!(read([first.clone(), gzip(second)].concat()).unwrap().rows.len(), 2);
     assert_refused(read([&first[..], second].concat()), "cannot read");
     assert_refused(read(&first[..first.len() - 1]), "cannot read");
+}
+
+#[test]
+fn a_zip_stands_for_its_one_file() {
+    let text = format!("{HEADER}a,t,c,m,5,GBP,payment\n");
+    for inner in [text.clone().into_bytes(), gzip(text.as_bytes()), workbook(&[&text])] {
+        let file = zip(&[("march/", b""), ("march/a", &inner), ("__MACOSX/march/._a", b"x")]);
+        assert_eq!(facts(&read(file).unwrap()), ["a c>m 5"]);
+    }
+    let mut one = zip(&[("a.csv", text.as_bytes())]);
+    assert_refused(read(zip(&[("a.zip", &one)])), "a zip within a zip");
+    assert_refused(read(zip(&[("a", b"1"), ("b", b"2")])), r#"has 2 files, among them "a", "b""#);
+    assert_refused(read(zip(&[])), "the zip has no file");
+    let amount = one.windows(3).position(|it| it == b",5,").unwrap() + 1;
+    one[amount] = b'6';
+    assert_refused(read(one), "cannot read the file to its end");
+}
+
+#[test]
+fn a_format_that_is_not_read_is_named() {
+    let iso = |name: &str, first: &str| {
+        format!(
+            "<?xml version='1.0'?><Document xmlns='urn:iso:std:iso:20022:tech:xsd:{name}'><{first}>"
+        )
+    };
+    let nacha = format!("{:94}\n5200SHOP\n", "101 091000019 1234567892603020900A094101BANK");
+    for (file, name) in [
+        (":20:S\r\n:25:1/1\r\n:28C:1\r\n:60F:C260301EUR0,00\r\n", "MT940"),
+        ("\u{feff}{1:F01BANKDEFF}{2:O940}{4:\n:20:S\n:25:1\n:60M:C260301EUR0,00\n", "MT940"),
+        (":20:S\n:25:1\n:34F:EUR0,\n:61:260302C25,00NTRF\n", "MT942"),
+        ("OFXHEADER:100\nDATA:OFXSGML\n\n<OFX>", "OFX"),
+        ("<?xml version='1.0'?>\n<?OFX OFXHEADER='200'?>\n<OFX><SIGNONMSGSRSV1>", "OFX"),
+        (&iso("pain.001.001.03", "CstmrCdtTrfInitn"), "pain.001"),
+        ("<p:Document><p:CstmrDrctDbtInitn/></p:Document>", "pain.008"),
+        (&iso("camt.086.001.01", "BkSvcsBllgStmt"), "camt.086"),
+        (&nacha, "NACHA"),
+        ("01,BANK,SHOP,260302,0900,1,80,,2/\n02,SHOP,BANK,1,260302,,USD,2/\n", "BAI2"),
+        ("!Type:Bank\nD03/02/2026\nT25.00\n^\n", "QIF"),
+        ("UNA:+.? 'UNB+UNOC:3+BANK", "EDIFACT"),
+        ("[ {\"id\": 1} ]", "JSON"),
+        ("<!DOCTYPE html><html><body><table>", "a web page (HTML)"),
+        ("<payments><payment/></payments>", "XML other than camt.052, .053 or .054"),
+        ("%PDF-1.7", "a PDF"),
+    ] {
+        assert_refused(read(file), &format!("this is {name}, which is not read; "));
+    }
+    assert_refused(read(zip(&[("META-INF/manifest.xml", b""), ("content.xml", b"")])), "(ods)");
+    assert_eq!(
+        facts(&read(format!("<March>\n{HEADER}a,t,c,m,5,GBP,payment")).unwrap()),
+        ["a c>m 5"]
+    );
 }

@@ -1,8 +1,10 @@
 //! Files as people save them give the rows of the clean file, or a refusal that names the cause.
 
+mod camt;
 mod forms;
 mod maps;
 mod rows;
+mod workbooks;
 
 use tributary_client::{AssetEntry, AssetId};
 use tributary_import::map::Map;
@@ -12,9 +14,10 @@ use tributary_import::source::Form;
 const HEADER: &str = "reference,time,payer,payee,amount_minor,currency,kind\n";
 
 fn read_as(bytes: impl AsRef<[u8]>, form: &Form) -> Result<Rows, String> {
-    let assets = [(1, "GBP", 2), (2, "EUR", 2), (3, "JPY", 0)].map(|(id, code, scale)| {
-        AssetEntry { id: AssetId::new(id), code: code.parse().expect("a currency"), scale }
-    });
+    let assets =
+        [(1, "GBP", 2), (2, "EUR", 2), (3, "JPY", 0), (4, "KWD", 3)].map(|(id, code, scale)| {
+            AssetEntry { id: AssetId::new(id), code: code.parse().expect("a currency"), scale }
+        });
     tributary_import::rows::read(&mut bytes.as_ref(), form, &assets).map_err(|it| it.to_string())
 }
 
