@@ -1,5 +1,8 @@
 //! Real exports of providers and a bank. What is paid and ignored adds up to each file's own totals.
 
+mod cases;
+mod released;
+
 use std::path::Path;
 
 use serde_json::Value;
