@@ -1,20 +1,24 @@
 //! Finds the header: the first line that names every column of the map.
 
 use std::collections::HashMap;
+use std::sync::LazyLock;
 
 use csv::StringRecord;
 
 use super::{FileError, shown, trimmed};
 use crate::limits::COLUMNS_MAX;
+use crate::map::Map;
 use crate::map::layout::Header;
-use crate::map::{self, Map};
 
 /// A line with fewer filled cells is never taken for a payment.
 const ROW_CELLS_MIN: usize = 3;
 /// Of a file without the header, so many lines are compared with the headers of other exports.
 const LINES_COMPARED_MAX: usize = 32;
 /// The built-in maps whose header tells what the amounts mean.
-const PROVIDERS: [&str; 4] = ["stripe", "paypal", "adyen", "sumup"];
+static PROVIDERS: LazyLock<[(&str, Map); 4]> = LazyLock::new(|| {
+    let load = |name: &str| Map::load(name.as_ref()).expect("a test reads every built-in map");
+    ["stripe", "paypal", "adyen", "sumup"].map(|name| (name, load(name)))
+});
 
 /// What is compared of a column's name: neither letter case nor the kind of gap between words.
 pub fn column_key(name: &str) -> String {
@@ -72,14 +76,12 @@ impl<'a> Search<'a> {
 
     /// Says what the file is, if a provider's map or this one knows its header.
     fn other_export(&self) -> Option<String> {
-        let built_in = |name| Some((name, Map::parse(map::built_in(name)?).ok()?));
-        let providers: Vec<_> = PROVIDERS.into_iter().filter_map(built_in).collect();
         self.wide.iter().find_map(|header| {
             let reads = |map: &Map| map.missing_columns(header).is_some_and(|it| it.is_empty());
-            if let Some((name, _)) = providers.iter().find(|(_, map)| reads(map)) {
+            if let Some((name, _)) = PROVIDERS.iter().find(|(_, map)| reads(map)) {
                 return Some(format!("this is an export that --map {name} reads"));
             }
-            let providers = providers.iter().map(|(name, map)| (*name, map));
+            let providers = PROVIDERS.iter().map(|(name, map)| (*name, map));
             let mut maps = providers.chain([("NAME", self.map)]);
             let (name, kind) =
                 maps.find_map(|(name, map)| Some((name, map.unread_kind(header)?)))?;
