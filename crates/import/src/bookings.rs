@@ -5,7 +5,7 @@
 //! compared with the merchant's payments.
 
 mod compare;
-mod history;
+pub(crate) mod history;
 pub(crate) mod identity;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -24,7 +24,7 @@ use crate::rows::{Origin, Row};
 /// In the journal, before the identity of a booking that was paid without one.
 pub const IDENTIFIED: &str = "booking/";
 /// No payment is made so long before the day of its booking.
-const EARLY_MS_MAX: u64 = (DAYS_APART_MAX as u64 + 2) * 86_400_000;
+pub const EARLY_MS_MAX: u64 = (DAYS_APART_MAX as u64 + 2) * 86_400_000;
 const WAY_OUT: &str = "if it is another booking, give it a new id in the file of --skip-bad, and \
                        import that";
 

@@ -173,7 +173,7 @@ impl Import {
                 self.mark_taken(index)?;
             }
         }
-        Ok(())
+        self.refuse_references_of_other_customers().await
     }
 
     async fn find_paid_references(&mut self) -> Result<()> {

@@ -23,6 +23,7 @@ mod items;
 mod keys;
 mod refunds;
 mod submit;
+mod unique;
 
 pub use funding::Opening;
 pub use import::{Import, Settings};

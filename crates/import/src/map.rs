@@ -76,6 +76,9 @@ pub struct Map {
     currency_of: Vec<(Column, Column)>,
     #[serde(default)]
     pub(crate) dates: First,
+    /// A merchant gets one payment under a reference, whichever customer a file names.
+    #[serde(default)]
+    unique: bool,
     /// A row is bad unless the rules name its value in each of these.
     #[serde(default)]
     known: Vec<Column>,
@@ -131,14 +134,14 @@ impl Map {
             _ => bail!("give either customer and merchant, or payer and payee"),
         }
         ensure!(map.reference.columns().next().is_some(), "reference needs a column: \"{{Name}}\"");
-        let of_layouts = map.layouts.iter_mut().flat_map(|layout| &mut layout.rules);
-        for rule in map.rules.iter_mut().chain(of_layouts) {
+        for rule in &mut map.rules {
             rule.prepare(&map.lists).map_err(anyhow::Error::msg)?;
             let has_column = !rule.reference.is_set() || rule.reference.columns().next().is_some();
             ensure!(has_column, "the reference of a rule needs a column: \"{{Name}}\"");
             ensure!(map.time.is_set() || !rule.reference.has_time(), "{{$time}} needs time");
         }
         ensure!(!map.fields().any(Field::has_time), "{{$time}} is for the reference of a rule");
+        ensure!(map.time.is_set() || !map.unique, "unique needs time");
         for column in &map.known {
             let is_named = map.rules.iter().any(|rule| rule.condition_on(column).is_some());
             ensure!(is_named, "known has the column {}, but no rule has", column.name);
@@ -258,6 +261,7 @@ mod tests {
             (&format!("{parties}{rule}reference = 'x'"), "of a rule needs a column"),
             (&format!("{parties}{rule}reference = '{{id}}{{$time}}'"), "{$time} needs time"),
             ("customer = '{$time}'\nmerchant = 'm'", "is for the reference of a rule"),
+            (&format!("{parties}unique = true"), "unique needs time"),
             ("costumer = '{buyer}'", "unknown field `costumer`"),
         ] {
             let error = Map::parse(&format!("{start}{rest}")).unwrap_err().to_string();

@@ -103,6 +103,8 @@ pub struct Rows {
     pub(crate) refunded: BTreeMap<u32, String>,
     /// The first and the last day, if the map has a time.
     pub(crate) period: Option<(Date, Date)>,
+    /// If the map has `unique`: the first day of the rows.
+    pub(crate) unique_since: Option<Date>,
     /// For people, on how the file was read.
     pub notes: Vec<String>,
     pub(crate) formers: Formers,

@@ -10,7 +10,6 @@ use super::Map;
 use super::amount::Mark;
 use super::date::First;
 use super::field::{Column, OneOrMany};
-use super::rule::Rule;
 use crate::source::column_key;
 
 /// What differs from the map itself. Reference, parties and amount stay, so a row is the same
@@ -28,9 +27,6 @@ pub struct Layout {
     pub dates: Option<First>,
     /// For the report.
     note: Option<String>,
-    /// These come before the rules of the map.
-    #[serde(rename = "rule")]
-    pub rules: Vec<Rule>,
 }
 
 /// A header's names, as they are compared.
@@ -58,16 +54,10 @@ impl Layout {
         self.names(column).iter().find_map(|name| Some((header.position(name)?, name)))
     }
 
-    fn columns<'a>(&'a self, map: &'a Map) -> impl Iterator<Item = &'a Column> {
-        let conditions = self.rules.iter().flat_map(|rule| &rule.conditions);
-        let references = self.rules.iter().flat_map(|rule| rule.reference.columns());
-        map.columns().chain(conditions.map(|it| &it.column)).chain(references)
-    }
-
     /// The columns that the header lacks, each once. `None` if it has one that it must not have.
     fn missing<'a>(&'a self, map: &'a Map, header: &Header) -> Option<Vec<&'a str>> {
         let (mut missing, mut found) = (Vec::new(), Vec::new());
-        for column in self.columns(map) {
+        for column in map.columns() {
             let is_needed = !column.is_optional && of_column(&self.defaults, column).is_none();
             let name = self.names(column)[0].as_str();
             match self.find(column, header) {
@@ -95,7 +85,6 @@ static PLAIN: Layout = Layout {
     usual_decimal: None,
     dates: None,
     note: None,
-    rules: Vec::new(),
 };
 
 impl Map {
@@ -114,7 +103,7 @@ impl Map {
     /// What the header lacks. `None` if it has no column of the map.
     pub(crate) fn missing_columns(&self, header: &Header) -> Option<Vec<&str>> {
         let (layout, missing) = self.nearest_layout(header);
-        let has_any = layout.columns(self).any(|column| layout.find(column, header).is_some());
+        let has_any = self.columns().any(|column| layout.find(column, header).is_some());
         (has_any || missing.is_empty()).then_some(missing)
     }
 
@@ -129,7 +118,6 @@ impl Map {
         let header = Header::of(header);
         let mut layout = self.nearest_layout(&header).0.clone();
         self.layouts.clear();
-        self.rules.splice(..0, std::mem::take(&mut layout.rules));
         self.usual_decimal = layout.usual_decimal.or(self.usual_decimal);
         self.dates = layout.dates.unwrap_or(self.dates);
         self.note = layout.note.take().or(self.note.take());

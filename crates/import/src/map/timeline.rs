@@ -38,6 +38,8 @@ struct Sequence {
 pub struct Dates {
     /// The first and the last day.
     pub period: Option<(Date, Date)>,
+    /// If the map has `unique`: the first day in any reading.
+    pub unique_since: Option<Date>,
     pub is_newest_first: bool,
     pub notes: Vec<String>,
 }
@@ -99,7 +101,9 @@ impl Timeline {
         if is_newest_first {
             notes.push("The newest row is first, so rows are paid from the end.".to_owned());
         }
-        Dates { period: chosen.period, is_newest_first, notes }
+        let first_days = self.sequences.iter().filter_map(|it| Some(it.period?.0));
+        let unique_since = first_days.min().filter(|_| map.unique);
+        Dates { period: chosen.period, unique_since, is_newest_first, notes }
     }
 }
 

@@ -97,7 +97,7 @@ impl<'a> Checker<'a> {
         if dates.is_newest_first {
             rows.reverse();
         }
-        rows.period = dates.period;
+        (rows.period, rows.unique_since) = (dates.period, dates.unique_since);
         rows.notes = notes.into_iter().chain(map.note()).chain(dates.notes).collect();
         rows.reasons = map.reasons();
         let name = |field: &Field| field.column_name(&StringRecord::new()).to_owned();

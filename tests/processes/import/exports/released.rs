@@ -100,5 +100,17 @@ fn what_the_release_paid_is_not_paid_again_by_any_map_or_report() {
         assert_eq!(elsewhere(&file(1, "2"), map)["submitted"], 2);
         assert_paid_before(&elsewhere(&file(0, "2"), map));
     }
+
+    // PayPal's reports can differ in the payer's name, and the cluster keeps references by customer.
+    for (number, first, second) in [("3", "Jo Marx", ""), ("4", "", "JO MARX")] {
+        let file = |report: usize, name| {
+            let text = REPORTS[1].1[report].replace('#', number).replace("Jo Marx", name);
+            written(files.path(), "report.csv", &text)
+        };
+        assert_eq!(by_release(&file(0, first), "paypal")["submitted"], 2);
+        let renamed = elsewhere(&file(1, second), "paypal");
+        assert_eq!([&renamed["bad"], &renamed["submitted"]], [2, 0], "{renamed}");
+        assert!(renamed["left_out"].to_string().contains("for another customer"), "{renamed}");
+    }
     cluster.run(&["books"]);
 }

@@ -34,10 +34,10 @@ fn a_booking_of_paypal_is_the_same_payment_in_each_report_and_language() {
 }
 
 #[test]
-fn a_row_of_a_statement_needs_its_name_and_keeps_a_status_that_it_has() {
+fn a_row_of_a_statement_is_booked_unless_it_has_a_status() {
     let row = |rest: &str| format!("{STATEMENT}02/03/2026,10:00:00,{rest}");
-    assert_outcome("paypal", &row("Website Payment,EUR,5.00,A,"), "Name: without a name");
-    assert_outcome("paypal", &row("Chargeback,EUR,-5.00,A,"), "Name: without a name");
+    assert_outcome("paypal", &row("Website Payment,EUR,5.00,A,"), "+500");
+    assert_outcome("paypal", &row("Chargeback,EUR,-5.00,A,"), "-500");
     assert_outcome("paypal", &row("Website Payment,EUR,-5.00,A,"), "ignored");
     assert_outcome("paypal", &row("Lottery,EUR,5.00,A,Jo"), "Description: the map does not know");
     let failed = row("Website Payment,EUR,5.00,A,Jo,Failed").replace("Name", "Name,Status");
