@@ -13,6 +13,7 @@ use clap::ValueEnum;
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 use serde::Serialize;
 use thiserror::Error;
+use tributary_reports::PaymentWords;
 pub(crate) use tributary_reports::{Cell, cells};
 
 #[derive(Debug, Error)]
@@ -71,12 +72,13 @@ pub const ONLY_STATEMENTS: &str = "only `statement` is written as camt.053 or Pa
 pub struct Rows {
     columns: &'static [&'static str],
     table_columns: &'static [&'static str],
+    titles: &'static [(&'static str, &'static str)],
     rows: Vec<Vec<Cell>>,
 }
 
 impl Rows {
     pub fn new(columns: &'static [&'static str]) -> Self {
-        Self { columns, table_columns: columns, rows: Vec::new() }
+        Self { columns, table_columns: columns, titles: &[], rows: Vec::new() }
     }
 
     /// A table has only these columns, in this order. CSV has all.
@@ -84,11 +86,21 @@ impl Rows {
         Self { table_columns, ..self }
     }
 
+    /// A table has other titles for these columns.
+    pub fn titled(self, titles: &'static [(&'static str, &'static str)]) -> Self {
+        Self { titles, ..self }
+    }
+
     /// Adds a row with one cell for each column.
     pub fn push(&mut self, cells: Vec<impl Into<Cell>>) {
         assert_eq!(cells.len(), self.columns.len(), "one cell per column");
         self.rows.push(cells.into_iter().map(Into::into).collect());
     }
+}
+
+/// The column `movement`. A table also tells captures and splits from other payments.
+pub fn movement_cell(words: PaymentWords, format: Format) -> Cell {
+    if format == Format::Table { words.shown } else { words.movement }.into()
 }
 
 /// One JSON object with the fields of `first`, and after them those of `more`.
@@ -122,7 +134,9 @@ fn table(rows: &Rows) -> Table {
     let indexes: Vec<usize> = rows.table_columns.iter().map(index_of).collect();
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
-    table.set_header(rows.table_columns.iter().map(|column| column.to_uppercase()));
+    table.set_header(rows.table_columns.iter().map(|column| {
+        rows.titles.iter().find(|it| it.0 == *column).map_or(*column, |it| it.1).to_uppercase()
+    }));
     for row in &rows.rows {
         table.add_row(indexes.iter().map(|index| row[*index].in_table()));
     }

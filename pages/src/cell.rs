@@ -42,7 +42,7 @@ impl Cell {
         }
     }
 
-    fn with_csv(self, csv: impl ToString) -> Self {
+    pub fn with_csv(self, csv: impl ToString) -> Self {
         Self { csv: csv.to_string(), ..self }
     }
 }

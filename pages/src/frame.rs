@@ -5,13 +5,13 @@ use std::sync::LazyLock;
 use axum::extract::Path;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Markup, Render, html};
 use tributary_client::{AccountId, wall_clock};
 use tributary_gateway::api_keys::Scope;
 
-use crate::cell;
 use crate::table::Table;
 use crate::visit::{Failure, Outcome, Visit};
+use crate::{cell, download};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
                       connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
@@ -62,8 +62,11 @@ pub struct Page<'a> {
 
 impl Page<'_> {
     pub fn show(&self, visit: &Visit, content: &Markup) -> Outcome {
-        if let (Some(table), Some("csv")) = (self.csv, visit.text("format").as_deref()) {
-            return Ok(download("text/csv; charset=utf-8", "table.csv", table.csv()));
+        if let Some(table) = self.csv.filter(|_| download::is_csv_wanted(visit)) {
+            return Ok(download::csv(
+                &[&self.title.to_lowercase(), &download::today(visit)],
+                table,
+            ));
         }
         let body = html! {
             a.skip href="#main" { "Skip to the content" }
@@ -116,7 +119,7 @@ pub fn tabs(base: &str, all: &[(&str, &str)], current: &str) -> Markup {
 }
 
 /// Names, each with its value.
-pub fn facts(all: &[(&str, Markup)]) -> Markup {
+pub fn facts(all: &[(impl Render, Markup)]) -> Markup {
     html! { dl.facts { @for (name, value) in all { div { dt { (name) } dd { (value) } } } } }
 }
 
@@ -154,12 +157,6 @@ pub fn failure(status: StatusCode, text: &str) -> Response {
         p.actions { a href="/app" { "Go to the first page" } a href="/app/sign-in" { "Use another key" } }
     };
     plain(status, title, live, &content)
-}
-
-/// `name` is never a user's text.
-pub fn download(media_type: &'static str, name: &'static str, body: impl IntoResponse) -> Response {
-    let disposition = [(header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\""))];
-    ([(header::CONTENT_TYPE, media_type)], disposition, body).into_response()
 }
 
 pub async fn asset(Path(name): Path<String>) -> Outcome {

@@ -5,7 +5,7 @@
 //! 1. `visit` finds the browser's session, which `sign_in` has opened. Its rights are the API key's.
 //! 2. A function of `merchant`, `operator` or `explorer` reads by the SDK.
 //! 3. It makes a `table` of `cell`s, a `chart` and some text.
-//! 4. `frame` puts that into the page, or answers with the table as CSV.
+//! 4. `frame` puts that into the page, or `download` answers with the table as CSV.
 //!
 //! The server renders everything. `assets/app.js` only fetches the same address again, and patches
 //! what has changed. Templates escape every value, and nothing is exempted from that.
@@ -19,6 +19,7 @@ mod operator;
 
 mod cell;
 mod chart;
+mod download;
 mod frame;
 mod names;
 mod table;
@@ -47,6 +48,7 @@ pub fn routes(api: &Arc<Api>, settings: &GatewaySettings) -> Router {
         .route("/app/merchants/{merchant}/payments", get(merchant::payments::all))
         .route("/app/merchants/{merchant}/refunds", get(merchant::payments::refunds))
         .route("/app/merchants/{merchant}/payouts", get(merchant::payments::payouts))
+        .route("/app/merchants/{merchant}/withdrawals", get(merchant::payments::withdrawals))
         .route("/app/merchants/{merchant}/statement", get(merchant::statement::page))
         .route("/app/merchants/{merchant}/float", get(merchant::float::page))
         .route("/app/merchants/{merchant}/proof", get(merchant::proof))

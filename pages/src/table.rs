@@ -23,18 +23,20 @@ enum Shown {
     Always,
     OnWideScreens,
     InCsv,
+    AtEndOfCsv,
 }
 
 impl Table {
-    /// Marks before a title: `~` leaves the column out on a phone, `!` shows it only in CSV, and then
-    /// `>` aligns it to the right.
+    /// Marks before a title: `~` leaves the column out on a phone, `!` shows it only in CSV, `+` only
+    /// in CSV and after the currency, and then `>` aligns it to the right.
     pub fn new(name: &'static str, titles: &[&'static str]) -> Self {
         let column = |marked: &&'static str| Column {
-            title: marked.trim_start_matches(['~', '!', '>']),
+            title: marked.trim_start_matches(['~', '!', '+', '>']),
             is_number: marked.contains('>'),
             shown: match marked.bytes().next() {
                 Some(b'~') => Shown::OnWideScreens,
                 Some(b'!') => Shown::InCsv,
+                Some(b'+') => Shown::AtEndOfCsv,
                 _ => Shown::Always,
             },
         };
@@ -54,18 +56,23 @@ impl Table {
         html! { @if self.is_empty() { p.empty { (empty) } } @else { (self) } }
     }
 
-    /// If it has money, the last column is the currency.
+    /// If it has money, a column with the currency follows those of the page.
     pub fn csv(&self) -> Vec<u8> {
         let currency = |row: &[Cell]| row.iter().find_map(|cell| cell.currency.clone());
         let has_money = self.rows.iter().any(|row| currency(row).is_some());
+        let place = self.columns.iter().take_while(|it| it.shown != Shown::AtEndOfCsv).count();
+        let line = |mut cells: Vec<String>, currency: Option<String>| {
+            if has_money {
+                cells.insert(place, currency.unwrap_or_default());
+            }
+            cells
+        };
         let titles =
             self.columns.iter().map(|column| column.title.to_lowercase().replace(' ', "_"));
-        let mut lines =
-            vec![titles.chain(has_money.then(|| "currency".to_owned())).collect::<Vec<_>>()];
-        lines.extend(self.rows.iter().map(|row| {
-            let last = has_money.then(|| currency(row).unwrap_or_default());
-            row.iter().map(|cell| cell.csv.clone()).chain(last).collect()
-        }));
+        let mut lines = vec![line(titles.collect(), Some("currency".to_owned()))];
+        for row in &self.rows {
+            lines.push(line(row.iter().map(|cell| cell.csv.clone()).collect(), currency(row)));
+        }
         let mut writer = csv::Writer::from_writer(Vec::new());
         for line in lines {
             writer.write_record(line).expect("each row has a cell for each column");
@@ -91,7 +98,10 @@ impl Table {
     }
 
     fn visible<'a, T>(&'a self, row: &'a [T]) -> impl Iterator<Item = (&'a Column, &'a T)> {
-        self.columns.iter().zip(row).filter(|(column, _)| column.shown != Shown::InCsv)
+        self.columns
+            .iter()
+            .zip(row)
+            .filter(|(column, _)| !matches!(column.shown, Shown::InCsv | Shown::AtEndOfCsv))
     }
 }
 

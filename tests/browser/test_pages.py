@@ -63,9 +63,10 @@ def search(page: Page, text: str) -> None:
         page.keyboard.press("Enter")
 
 
-def download(page: Page, link: Locator) -> str:
+def download(page: Page, link: Locator, name: str = ".*") -> str:
     with page.expect_download() as started:
         link.click()
+    assert re.fullmatch(name, started.value.suggested_filename), started.value.suggested_filename
     started.value.save_as(demo.folder / started.value.suggested_filename)
     return (demo.folder / started.value.suggested_filename).read_text()
 
@@ -132,32 +133,69 @@ class AMerchant(unittest.TestCase):
                 ("payments?to=2020-01-01", []),
                 ("payments?q=guest-1", []),
                 ("refunds", ["\u221212.00"]),
-                ("payouts", ["\u22125.00"]),
+                ("payouts", []),
+                ("withdrawals", ["\u22125.00"]),
             ]:
                 page.goto(f"/app/merchants/florist/{query}")
                 expect(rows(page, "Payments").locator(".money")).to_contain_text(amounts)
                 expect(rows(page, "Payments")).to_have_count(len(amounts))
-            page.goto("/app/merchants/florist/payments")
-            listed = download(page, page.get_by_role("link", name="Download as CSV"))
+            page.goto("/app/merchants/florist/payments?from=2020-01-01&to=2099-12-31")
+            name = "florist-payments-2020-01-01-to-2099-12-31.csv"
+            listed = download(page, page.get_by_role("link", name="Download as CSV"), name)
             amounts = [it["amount"] for it in csv.DictReader(io.StringIO(listed))]
             self.assertEqual(sum(map(Decimal, amounts)), Decimal("30.50"))
 
             page.get_by_role("link", name="Statement").click()
             page.get_by_label("First day").fill("2020-01-01")
-            file = download(page, page.get_by_role("button", name="Download CSV"))
+            name = r"florist-statement-2020-01-01-to-\d{4}-\d\d-\d\d"
+            file = download(page, page.get_by_role("button", name="Download CSV"), f"{name}.csv")
+            served = page.request.get("/v1/merchants/florist/statement?format=csv").text()
             own = demo.run("--output", "csv", "statement", "florist")
             balances = [
-                [it["balance"] for it in csv.DictReader(io.StringIO(text))] for text in (file, own)
+                " ".join(it["balance"] for it in csv.DictReader(io.StringIO(text)))
+                for text in (file, served, own)
             ]
-            self.assertEqual(balances, [["0", "4000", "4750", "3550", "3050", "3050"]] * 2)
-            camt = download(page, page.get_by_role("button", name="Download camt.053"))
-            self.assertIn(">30.50<", camt)
+            minor = "0 4000 4750 3550 3050 3050"
+            self.assertEqual(balances, ["0.00 40.00 47.50 35.50 30.50 30.50", minor, minor])
+            amounts = [it["amount"] for it in csv.DictReader(io.StringIO(file))]
+            self.assertEqual(amounts, ["", "40.00", "7.50", "-12.00", "-5.00", ""])
+            button = page.get_by_role("button", name="Download camt.053")
+            self.assertIn(">30.50<", download(page, button, f"{name}.xml"))
             page.get_by_role("button", name="Show").click()
             expect(page.locator(".facts div").last).to_have_text("Closing balance30.50 GBP")
             page.emulate_media(media="print")
             expect(page.get_by_role("navigation", name="Pages")).to_be_hidden()
             path = Path(os.environ.get("SCREENSHOTS", demo.folder)) / "statement.pdf"
             self.assertTrue(page.pdf(path=path).startswith(b"%PDF"))
+
+    def test_tabs_and_statement_have_the_same_words_and_sums(self) -> None:
+        demo.run("merchants", "open", "tailor", "--currency", "GBP")
+        demo.run("pay", "issuer", "tailor", "300.00")
+        demo.run("refund", pay("suit", "40.00", "tailor"), "12.00", "--require-final")
+        for payee, amount in [("guest-1", "5.00"), ("issuer", "200.00"), ("bakery", "9.99")]:
+            demo.run("pay", "tailor", payee, amount, "--require-final")
+        demo.run("merchants", "--settled")
+        demo.run("merchants", "float", "tailor", "10.00", "--low-mark", "10.00")
+        sums = {
+            "refunds": "Refunds12.00",
+            "payouts": "Payouts5.00",
+            "withdrawals": "Withdrawals200.00",
+            "payments?kind=payment": "Received40.00",
+            "payments?kind=transfer": "Transfers out9.99",
+            "payments?kind=deposit": "Deposits300.00",
+            "payments?kind=paid+in": "Deposits300.00",
+        }
+        with demo.visit(merchant_key("tailor")) as page:
+            expect(page.locator(".big")).to_have_text("83.01 GBP available")
+            expect(page.locator("#float")).to_have_text(re.compile("is 113.01 GBP.*, 30.00 GBP"))
+            for query, total in sums.items():
+                page.goto(f"/app/merchants/tailor/{query}")
+                expect(page.locator(".facts div")).to_have_text([f"{total} GBP"])
+                expect(rows(page, "Payments")).to_have_count(1)
+            page.goto("/app/merchants/tailor/statement?from=2020-01-01")
+            for total in sums.values():
+                expect(page.locator(".facts")).to_contain_text(f"{total} GBP")
+            look_at(page, "sums")
 
     def test_a_users_text_stays_text(self) -> None:
         demo.run("merchants", "open", ODD_NAME, "--currency", "GBP")
@@ -169,7 +207,8 @@ class AMerchant(unittest.TestCase):
             expect(rows(page, "Payments")).to_contain_text(["<img src=x>"])
             expect(page.locator("main img, main b")).to_have_count(0)
             page.get_by_role("link", name="Payments").click()
-            file = download(page, page.get_by_role("link", name="Download as CSV"))
+            name = r"b-x-1-payments-until-[\d-]+\.csv"
+            file = download(page, page.get_by_role("link", name="Download as CSV"), name)
             self.assertIn(",'=1+cmd|x,", file)
 
 
@@ -291,7 +330,7 @@ class CTheExplorer(unittest.TestCase):
             for path, body, words, stages in [
                 ("payments", {**transfer, "amount": "5"}, "Paid", "Committed in block"),
                 ("payments", {**BUY, "amount": "9" * 12}, "Refused.*No money", "Insufficient"),
-                ("holds", {**BUY, "amount": "5", "seconds": 60}, "Held.*capture", "Held in block"),
+                ("holds", {**BUY, "amount": "5", "seconds": 60}, "Held.*capture", "hold in block"),
             ]:
                 headers = {"authorization": f"Bearer {key}", "idempotency-key": words}
                 made = page.request.post(f"/v1/{path}", data=body | gbp, headers=headers).json()
@@ -299,6 +338,42 @@ class CTheExplorer(unittest.TestCase):
                 expect(page.locator("#outcome")).to_have_text(re.compile(words))
                 expect(page.locator(".timeline")).to_have_text(re.compile(stages))
                 self.assertIn("verified", verify(page))
+
+    def test_a_hold_tells_whether_it_is_open(self) -> None:
+        hold = demo.json("hold", "guest-2", "cinema", "80.00", "--reference=room")["id"]
+        demo.run("capture", hold, "25.00")
+        with demo.visit(demo.key("operator"), f"/app/payments/{hold}") as page:
+            expect(page.locator("#outcome")).to_have_text(re.compile("^Held.*reserves 55.00 GBP"))
+            look_at(page, "hold")
+            void = demo.json("void", hold)["id"]
+            expect(page.locator("#outcome")).to_have_text(re.compile("^Ended"))
+            expect(page.locator(".facts")).to_contain_text("Remaining0.00 GBP")
+            page.goto(f"/app/payments/{void}")
+            expect(page.locator(".big")).to_have_text("55.00 GBP")
+            expect(page.locator(".facts")).to_contain_text(f"Void of{hold}")
+            look_at(page, "void")
+            search(page, "room")
+            listed = ["void.*voided.*55.00", "capture.*committed.*25.00", "hold.*ended.*80.00"]
+            expect(rows(page, "Payments")).to_have_text([re.compile(it) for it in listed])
+
+    def test_a_payment_that_waited_has_one_row_in_every_list(self) -> None:
+        demo.run("merchants", "open", "barber", "--currency", "GBP")
+        paid = pay("haircut", "9.00", "barber")
+        demo.run("merchants", "--settled")
+        demo.run("refund", paid, "--reference=waited", "--require-final")
+        demo.run("accounts", "open", "sender", "--currency", "GBP")
+        demo.run("pay", "issuer", "sender", "1.00")
+        far = on_another_chain("sender")
+        demo.run("pay", "sender", far, "0.11", "--reference=waited", "--require-final")
+        with demo.visit(demo.key("operator")) as page:
+            transfer, refund = re.compile("transfer.*committed"), re.compile("refund.*committed")
+            search(page, "waited")
+            expect(rows(page, "Payments")).to_have_text([transfer, refund])
+            look_at(page, "waited")
+            rows(page, "Payments").last.locator("a[href*=blocks]").click()
+            expect(rows(page, "Payments").filter(has_text="waited")).to_have_text([refund])
+            page.goto("/app/accounts/sender")
+            expect(rows(page, "Payments")).to_have_text([transfer, re.compile("deposit")])
 
     def test_every_page_is_accessible_and_small(self) -> None:
         with demo.browser.new_context() as context:
@@ -323,7 +398,8 @@ class CTheExplorer(unittest.TestCase):
 
 def tour(page: Page, role: str) -> Iterator[str]:
     """Opens each page, and yields its name."""
-    merchant = ["Balance", "Payments", "Refunds", "Payouts", "Float", "Proof", "Statement"]
+    lists = ["Payments", "Refunds", "Payouts", "Withdrawals"]
+    merchant = ["Balance", *lists, "Float", "Proof", "Statement"]
     operator = ["Now", "History", "Access", "Merchants", "Explorer", "Chain 4"]
     for name in merchant if role == "merchant" else operator:
         with page.expect_navigation():

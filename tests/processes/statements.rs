@@ -1,11 +1,12 @@
 //! A merchant's balance and statements explain themselves, and add up.
 
 use std::process::Command;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tributary_client::{Amount, Balance, PaymentDraft, TimeMs};
 
-use crate::cluster::{Cluster, SMALL, scratch, shown, text};
+use crate::cluster::{Cluster, SMALL, scratch, shown, text, wait_until};
 use crate::data::{shared, write};
 use crate::shops::Shop;
 
@@ -24,16 +25,10 @@ fn statements_add_up_in_every_format_and_period() {
     let refund = cluster.json(&["pay", "m1", "c1", "0.40", "--reference", "=<a>&\"b\""]);
     cluster.run(&["pay", "m1", "issuer", "7.00"]);
 
-    let sum = [
-        "+ received 5,000.00 GBP",
-        "- refunded 0.40 GBP",
-        "- paid out 7.00 GBP",
-        "+ paid in 3.00 GBP",
-        "balance 4,995.60 GBP",
-    ];
-    cluster.says("merchant m1 --settled", 0, &sum);
-    cluster.says("statement m1", 0, &sum);
-    let newest = ["redeem issuer -7.00 GBP", "payout c1 -0.40 GBP", "`statement m1` has all"];
+    let (received, balance) = ("+ received 5,000.00 GBP", "balance 4,995.60 GBP");
+    cluster.says("merchant m1 --settled", 0, &[received, balance]);
+    cluster.says("statement m1", 0, &[received, "- payouts 0.40 GBP", balance]);
+    let newest = ["withdrawal issuer -7.00 GBP", "payout c1 -0.40 GBP", "`statement m1` has all"];
     cluster.says("merchant m1 --history", 0, &newest);
 
     let whole = movements(&cluster, &[], ["0", "499560"]);
@@ -59,6 +54,77 @@ fn statements_add_up_in_every_format_and_period() {
         let output = cluster.run_into_closed_pipe(&["statement", "m1", "--output", format]);
         assert_eq!((output.status.code(), text(&output.stderr)), (Some(0), String::new()));
     }
+}
+
+#[test]
+fn each_movement_has_one_word_and_the_same_sum_everywhere() {
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    cluster.run(&["pay", "issuer", "shop", "300.00"]);
+    cluster.says(&format!("refund {} 12.00", cluster.id_of("pay ann shop 40.00")), 0, &[]);
+    for line in ["shop ann 5.00", "shop issuer 200.00", "shop platform 9.99", "platform shop 1.00"]
+    {
+        cluster.says(&format!("pay {line} --require-final"), 0, &[]);
+    }
+
+    let lines = [
+        "+ received 40.00",
+        "- refunds 12.00",
+        "- payouts 5.00",
+        "- withdrawals 200.00",
+        "- transfers out 9.99",
+        "+ deposits 300.00",
+        "+ transfers in 1.00",
+        "closing balance 114.01",
+    ];
+    cluster.says("statement shop", 0, &lines);
+    let lines = [
+        "- refunds and payouts 17.00",
+        "- withdrawals and transfers out 209.99",
+        "+ deposits and transfers in 301.00",
+        "= balance 114.01",
+    ];
+    cluster.says("merchant shop", 0, &lines);
+    let summary = cluster.json(&["statement", "shop"])["summary"].take();
+    let sums = json!({
+        "payments": "4000", "refunds": "1200", "payouts": "500", "withdrawals": "20000",
+        "deposits": "30000", "transfers_in": "100", "transfers_out": "999",
+    });
+    let totals =
+        json!({"received": "4000", "refunded": "1700", "paid_out": "20999", "paid_in": "30100"});
+    assert_eq!((&summary["sums"], &summary["totals"]), (&sums, &totals));
+
+    // The columns that programs read keep their places, their values and their minor units.
+    let csv = cluster.run(&["statement", "shop", "--output", "csv"]);
+    let rows = csv::Reader::from_reader(csv.as_bytes()).into_records().map(Result::unwrap);
+    let rows = rows.filter(|row| !row[4].is_empty());
+    let mut rows: Vec<_> =
+        rows.map(|row| [&row[14], &row[1], &row[10], &row[4]].join(" ")).collect();
+    rows.sort();
+    let expected = [
+        "deposit issue issue 30000",
+        "payment payment payment 4000",
+        "payout refund payout -500",
+        "refund refund refund -1200",
+        "transfer transfer transfer -999",
+        "transfer transfer transfer 100",
+        "withdrawal redeem redeem -20000",
+    ];
+    assert_eq!(rows, expected);
+
+    // Once the float is filled, exactly what is available can be withdrawn.
+    cluster.run(&["merchants", "float", "shop", "20.00", "--low-mark", "20.00"]);
+    let shop = || cluster.json(&["merchant", "shop", "--settled"]);
+    wait_until("the float is filled", Duration::from_secs(30), || {
+        let mut proxies = shop()["in_flight"].as_array().unwrap().clone().into_iter();
+        proxies.all(|it| it["proxy_balance"] == "2000")
+    });
+    let shop = shop();
+    let [available, float] =
+        ["available", "float"].map(|it| shop[it].as_str().unwrap().parse::<u32>().unwrap());
+    assert!((available, float) == (7_401, 4_000), "{shop}");
+    cluster.says(&format!("pay shop issuer {}", available + 1), 1, &["insufficient_funds"]);
+    cluster.says(&format!("pay shop issuer {available}"), 0, &["committed"]);
 }
 
 /// The movements of a statement, which must have this opening and closing balance.

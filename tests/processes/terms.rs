@@ -195,4 +195,14 @@ fn an_id_that_two_customers_used_is_refunded_only_with_the_customer() {
     cluster.run(&["pay", &far, "shop", "1", "--id", &id]);
     cluster.says(&format!("refund {id}"), 1, &["name the customer"]);
     cluster.says(&format!("refund {id} --customer ann"), 0, &["9.00 GBP shop ann"]);
+
+    // A transfer to the other chain has one row, with what has become of it.
+    cluster.run(&["pay", "ann", &far, "0.11", "--require-final"]);
+    cluster.run(&["accounts", "freeze", &far]);
+    cluster.says(&format!("pay ann {far} 0.22"), 1, &["frozen"]);
+    let csv = cluster.run(&["account", "ann", "--output", "csv"]);
+    let rows = csv::Reader::from_reader(csv.as_bytes()).into_records().map(Result::unwrap);
+    let transfers =
+        rows.filter(|row| &row[2] == "transfer").map(|row| [&row[5], &row[6]].join(" "));
+    assert_eq!(transfers.collect::<Vec<_>>(), ["22 credit_account_frozen", "11 committed"]);
 }

@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use clap::Args;
 use serde_json::{Value, json};
-use tributary_client::{Balance, Client, MerchantReport, MerchantTotals};
+use tributary_client::{AccountStatus, Balance, Client, MerchantReport, MerchantTotals};
 
 use super::verify::{Proof, write};
 use super::{currency, word};
 use crate::connect::quoted;
 use crate::exit::tell;
 use crate::names::{Found, Name, display, find_merchant, labels};
-use crate::output::{Extended, Format, Rows, cells, print, print_line};
+use crate::output::{Extended, Format, Rows, cells, movement_cell, print, print_line};
 use crate::times::{Period, iso};
-use tributary_reports::{Line, sum_lines, totals_lines};
+use tributary_reports::{Line, Term, sum_lines};
 
 const COLUMNS: &[&str] = &[
     "chain",
@@ -33,6 +33,13 @@ const COLUMNS: &[&str] = &[
 ];
 const IN_TABLE: &[&str] =
     &["chain", "received", "refunded", "on_its_way", "waiting_refunds", "settled_at"];
+const HISTORY_COLUMNS: [&str; Line::COLUMNS.len() + 1] = {
+    let mut all = ["movement"; _];
+    all.split_at_mut(Line::COLUMNS.len()).0.copy_from_slice(Line::COLUMNS);
+    all
+};
+const HISTORY_IN_TABLE: &[&str] =
+    &["time", "movement", "counterparty", "amount", "reference", "chain", "position", "id"];
 const HISTORY_DEFAULT: u32 = 20;
 /// A history is held in memory. A statement is not, and has no limit.
 const HISTORY_MAX: i64 = 1_000_000;
@@ -91,11 +98,17 @@ pub async fn run(
         "on_its_way": report.on_its_way(),
         "time_iso": iso(report.merchant.time),
         "display_name": display_name,
+        "available": report.available(),
+        "float": report.float(),
     });
     if arguments.history.is_some() || arguments.period.is_given() {
         let lines = history(client, root, &found, arguments).await?;
-        rows = Rows::new(Line::COLUMNS).in_table(Line::IN_TABLE);
-        lines.iter().for_each(|line| rows.push(line.cells()));
+        rows = Rows::new(&HISTORY_COLUMNS).in_table(HISTORY_IN_TABLE);
+        for line in &lines {
+            let mut cells = line.cells();
+            cells.push(movement_cell(line.words, format));
+            rows.push(cells);
+        }
         more["history"] = lines.iter().map(Line::json).collect();
     }
     if format == Format::Table {
@@ -129,14 +142,18 @@ fn explain(client: &Client, name: &str, report: &MerchantReport) -> Result<()> {
     let money = |minor: Balance| client.money(minor, merchant.asset);
     print_line!("{name} ({}), {}", merchant.account, word(merchant.status))?;
     print_line!("as of block {} of chain {}, {}\n", at.height, at.chain, iso(at.time))?;
-    let mut lines = totals_lines(&MerchantTotals::of(merchant), money);
+    let mut lines =
+        Vec::from(Term::of_totals(&MerchantTotals::of(merchant)).map(|it| it.line(money)));
     lines.push(("= balance", money(merchant.balance), ""));
-    lines.push(("  available", money(merchant.available.into()), "can be paid out now"));
-    let kept = merchant.balance.minus(merchant.available.into());
+    let when = match merchant.status {
+        AccountStatus::Frozen => "can be withdrawn once the merchant is reopened",
+        _ => "can be withdrawn now",
+    };
+    lines.push(("  available", money(report.available()), when));
     let target = money(merchant.float.target.into());
     let remark = format!("on the user chains for refunds; the target is {target} on each");
-    if !kept.is_zero() || !merchant.float.target.is_zero() {
-        lines.push(("  float", money(kept), &remark));
+    if !report.float().is_zero() || !merchant.float.target.is_zero() {
+        lines.push(("  float", money(report.float()), &remark));
     }
     lines.push(("  on its way", money(report.on_its_way()), "final, and not in the balance yet"));
     print_line!("{}", sum_lines(&lines))

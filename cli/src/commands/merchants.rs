@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::Result;
 use clap::Args;
 use serde_json::json;
+use tributary_client::totals::MerchantFunds;
 use tributary_client::{Client, MerchantTotals, MerchantView};
 use tributary_loadtest::is_loadtest_name;
 
@@ -25,7 +26,12 @@ const COLUMNS: &[&str] = &[
     "institution",
     "account",
     "display_name",
+    "available",
+    "float",
 ];
+/// The totals `refunded`, `paid_out` and `paid_in` are two kinds of movement each.
+const TITLES: &[(&str, &str)] =
+    &[("refunded", "to_customers"), ("paid_out", "to_others"), ("paid_in", "from_others")];
 const IN_TABLE: &[&str] = &[
     "merchant",
     "received",
@@ -70,10 +76,12 @@ pub async fn list(
     };
     let has_none = !merchants.iter().any(|it| display_name(it).is_some());
     let in_table = &IN_TABLE[..IN_TABLE.len() - usize::from(has_none)];
-    let (mut rows, mut documents) = (Rows::new(COLUMNS).in_table(in_table), Vec::new());
+    let (mut rows, mut documents) =
+        (Rows::new(COLUMNS).in_table(in_table).titled(TITLES), Vec::new());
     for merchant in &merchants {
         let MerchantTotals { received, refunded, paid_out, paid_in, .. } =
             MerchantTotals::of(merchant);
+        let MerchantFunds { available, float, .. } = MerchantFunds::of(merchant);
         let money = |minor| client.money(minor, merchant.asset);
         let currency = currency(client, merchant.asset);
         let institution = labels.institution(merchant.account.institution()).await;
@@ -102,6 +110,8 @@ pub async fn list(
             institution,
             merchant.account.to_string(),
             display_name(merchant).cloned(),
+            money(available),
+            money(float),
         ]);
     }
     print(format, &rows, &documents)

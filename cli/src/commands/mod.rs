@@ -16,8 +16,8 @@ pub mod verify;
 
 use anyhow::{Context, Result};
 use tributary_client::{Amount, AmountText, AskError, AssetEntry, AssetId, Client};
+use tributary_reports::currency;
 pub use tributary_reports::word;
-use tributary_reports::{currency, payment_type};
 
 use crate::exit::WrongUsage;
 

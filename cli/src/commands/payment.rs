@@ -11,8 +11,10 @@ use tributary_client::{
     Access, AskError, Client, LookupError, PaymentId, PaymentKind, PaymentReport, Verdict,
 };
 
+use tributary_reports::PaymentWords;
+
 use super::verify::{Proof, write};
-use super::{currency, if_known, payment_type, word};
+use super::{currency, if_known, word};
 use crate::arguments::parse_timeout;
 use crate::connect::connect_within;
 use crate::exit::{OutcomeUnknown, is_denied, is_unanswered, tell};
@@ -117,8 +119,9 @@ async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Form
     };
     let currency = payment.map(|payment| currency(client, payment.asset));
     let (time, position) = at.map(|at| (iso(at.time), at.position.to_string())).unzip();
-    let typed = payment.zip(at).map(|(payment, at)| payment_type(&payment, &at.receipt));
-    let (shown_type, belongs_to) = typed.map_or((None, None), |(name, id)| (Some(name), id));
+    let typed = payment.zip(at).map(|(payment, at)| PaymentWords::of(&payment, &at.receipt));
+    let (shown_type, belongs_to) =
+        (typed.map(|it| it.type_field), typed.and_then(|it| it.belongs_to));
     let refunded = match (&report.verdict, payment) {
         (Verdict::Committed(at), Some(paid)) if paid.kind == PaymentKind::Payment => {
             let sum = if_known(client.refunded(paid.debit, paid.id).await)?;
@@ -153,7 +156,7 @@ async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Form
         payer,
         payee,
         payment.map(|payment| payment.reference.to_string()),
-        shown_type.clone(),
+        shown_type,
         belongs_to.map(|id| id.to_string()),
         refunded.clone(),
     ]);

@@ -6,13 +6,14 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use clap::Args;
 use serde_json::json;
-use tributary_client::{AccountId, Client, HistoryEntry};
+use tributary_client::{AccountId, ChainId, Client, HistoryEntry};
+use tributary_reports::{PaymentWords, PresentPayment};
 use tributary_service::with_causes;
 
-use super::{currency, if_known, payment_type, word};
+use super::{currency, if_known, word};
 use crate::exit::tell;
 use crate::names::{Found, Name, display, find_customer, labels};
-use crate::output::{Extended, Format, Rows, cells, print, print_line};
+use crate::output::{Extended, Format, Rows, cells, movement_cell, print, print_line};
 use crate::times::{Period, iso};
 
 const COLUMNS: &[&str] = &[
@@ -31,9 +32,10 @@ const COLUMNS: &[&str] = &[
     "reference",
     "type",
     "belongs_to",
+    "movement",
 ];
 const IN_TABLE: &[&str] =
-    &["time", "type", "payer", "payee", "amount", "outcome", "reference", "position", "id"];
+    &["time", "movement", "payer", "payee", "amount", "outcome", "reference", "position", "id"];
 /// How long to wait for a merchant's name. An account can be read while the HF chain is down.
 const NAME_WAIT: Duration = Duration::from_secs(3);
 
@@ -59,9 +61,7 @@ pub async fn run(
     let (id, name) = (customer.id, &customer.label);
     let found = client.account(id).await?.with_context(|| format!("there is no account {name}"))?;
     let entries = client.account_history(id, &period, arguments.history as usize).await?;
-    let (chains, entries): (Vec<_>, _) = entries.into_iter().unzip();
-    let (rows, mut entries) = history(client, root, &customer, entries).await;
-    entries.iter_mut().zip(chains).for_each(|(entry, chain)| entry.more["chain"] = json!(chain));
+    let (rows, entries) = history(client, root, &customer, entries, format).await?;
     let (account, chain) = (&found.value, found.chain);
     let holds = if_known(client.holds(id, None).await)?.flatten().map(|holds| holds.value);
     let display_name = display::of(root, name);
@@ -94,12 +94,16 @@ pub async fn run(
     print(format, &rows, &Extended { first, more })
 }
 
+/// Rows have each payment once. JSON has every entry, so also the return of a refused transfer.
 async fn history(
     client: &Client,
     root: &Path,
     customer: &Found,
-    entries: Vec<HistoryEntry>,
-) -> (Rows, Vec<Extended<HistoryEntry>>) {
+    entries: Vec<(ChainId, HistoryEntry)>,
+    format: Format,
+) -> Result<(Rows, Vec<Extended<HistoryEntry>>)> {
+    let present = PresentPayment::list(client, entries.clone()).await?;
+    let mut present = present.into_iter().peekable();
     let hurried = client.with_deadline(NAME_WAIT);
     let mut labels = Some(labels(&hurried, root));
     let own_or_id = |side: AccountId| match side == customer.id {
@@ -115,37 +119,46 @@ async fn history(
         None => own_or_id(side),
     };
     let (mut rows, mut documents) = (Rows::new(COLUMNS).in_table(IN_TABLE), Vec::new());
-    for entry in entries {
+    for (chain, entry) in entries {
         let payment = entry.payment;
         let (payer, payee) = (label(payment.debit).await, label(payment.credit).await);
         let (time, position) = (iso(entry.time), entry.position.to_string());
-        let (shown_type, belongs_to) = payment_type(&payment, &entry.receipt);
+        let words = PaymentWords::of(&payment, &entry.receipt);
+        let row = present.next_if(|it| it.entry == entry);
+        let outcome = row.as_ref().map_or(entry.receipt.code, |it| it.outcome);
         let more = json!({
             "payer": payer,
             "payee": payee,
             "time_iso": time,
             "position_text": position,
-            "type": shown_type,
-            "belongs_to": belongs_to,
+            "type": words.type_field,
+            "belongs_to": words.belongs_to,
+            "chain": chain,
+            "movement": words.movement,
+            "outcome": outcome,
         });
-        rows.push(cells![
+        let cells = cells![
             position,
             entry.time.to_string(),
             word(payment.kind),
             own_or_id(payment.debit),
             own_or_id(payment.credit),
             client.money(payment.amount, payment.asset),
-            entry.receipt.code.as_str(),
+            outcome.as_str(),
             payment.id.to_string(),
             currency(client, payment.asset),
             time,
             payer,
             payee,
             payment.reference.to_string(),
-            shown_type,
-            belongs_to.map(|id| id.to_string()),
-        ]);
+            words.type_field,
+            words.belongs_to.map(|id| id.to_string()),
+            movement_cell(words, format),
+        ];
+        if row.is_some() {
+            rows.push(cells);
+        }
         documents.push(Extended { first: entry, more });
     }
-    (rows, documents)
+    Ok((rows, documents))
 }

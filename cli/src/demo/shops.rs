@@ -28,7 +28,7 @@ const PAUSE_MS_MAX: u64 = 500;
 /// An order that is stuck holds up the next ones no longer than this.
 const ORDER_WAIT: Duration = Duration::from_secs(2);
 const ORDERS_PER_REFUND: u64 = 25;
-const ORDERS_PER_PAYOUT: u64 = 150;
+const ORDERS_PER_WITHDRAWAL: u64 = 150;
 
 pub struct Shops {
     client: Client,
@@ -102,10 +102,10 @@ impl Shops {
                 .execute(&client.refundable(paid.id, Some(customer)).await?.refund(price, None))
                 .await?;
         }
-        if number.is_multiple_of(ORDERS_PER_PAYOUT) {
+        if number.is_multiple_of(ORDERS_PER_WITHDRAWAL) {
             client.wait_until_settled().await?;
             client
-                .pay_one(&draft(shop, client.issuer_of(shop, asset), Amount::new(25_000), "payout"))
+                .pay_one(&draft(shop, client.issuer_of(shop, asset), Amount::new(25_000), "bank"))
                 .await?;
         }
         Ok(())

@@ -18,7 +18,7 @@ use tributary_wire::query::HistoryEntry;
 
 use crate::client::{AsOf, Client};
 use crate::error::{AskError, ChannelWaitError};
-use crate::totals::MerchantTotals;
+use crate::totals::{MerchantTotals, MovementSums};
 
 /// A payment to or from a merchant.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,8 +42,10 @@ pub struct AccountStatement {
     pub opening: Balance,
     /// The balance after the last movement.
     pub closing: Balance,
-    /// The sums of the movements.
+    /// The sums of the movements, as the chains keep them.
     pub totals: MerchantTotals,
+    /// The sums of the movements by their kind.
+    pub sums: MovementSums,
     /// The number of movements.
     pub count: u64,
     client: Client,
@@ -130,6 +132,7 @@ impl Client {
             closing: found.value.balance,
             merchant: found,
             totals: MerchantTotals::default(),
+            sums: MovementSums::default(),
             count: 0,
             client: self.clone(),
             histories: Vec::new(),
@@ -139,6 +142,7 @@ impl Client {
         for (chain, settled) in chains {
             has_earlier |= statement.read_backwards(chain, settled, &period).await?;
         }
+        statement.totals = statement.sums.totals();
         statement.opening = statement.closing.minus(statement.totals.sum());
         statement.balance = statement.opening;
         if !has_earlier && !statement.opening.is_zero() {
@@ -171,7 +175,7 @@ impl AccountStatement {
         }
     }
 
-    /// Adds one chain to the totals, and takes its movements after the period out of the closing
+    /// Adds one chain to the sums, and takes its movements after the period out of the closing
     /// balance. Returns whether it has movements before the period.
     async fn read_backwards(
         &mut self,
@@ -191,7 +195,7 @@ impl AccountStatement {
                 if entry.time < period.start {
                     has_earlier = true;
                 } else if entry.time < period.end {
-                    self.totals.add(merchant, &entry.payment);
+                    self.sums.add(merchant, entry);
                     self.count += 1;
                 } else {
                     let later = Movement::of(merchant, chain, entry.clone());

@@ -3,7 +3,8 @@
 use serde::Serialize;
 use tributary_ledger::{Balance, MerchantView};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, Link, OutcomeCode, PaymentKind};
+use tributary_types::{AccountId, Link, OutcomeCode, PaymentKind};
+use tributary_wire::query::HistoryEntry;
 
 use crate::accounts::MerchantReport;
 
@@ -95,15 +96,53 @@ impl MerchantTotals {
     pub fn sum(&self) -> Balance {
         self.received.minus(self.refunded).minus(self.paid_out).plus(self.paid_in)
     }
+}
 
-    pub(crate) fn add(&mut self, merchant: AccountId, payment: &Payment) {
-        let total = match (payment.debit.class(), payment.credit.class()) {
-            (AccountClass::User, _) => &mut self.received,
-            (_, AccountClass::User) => &mut self.refunded,
-            _ if payment.debit == merchant => &mut self.paid_out,
-            _ => &mut self.paid_in,
+/// The sums of a merchant's movements by their kind, in minor units. None is negative.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
+#[non_exhaustive]
+pub struct MovementSums {
+    /// From customers.
+    pub payments: Balance,
+    /// To customers, naming a payment.
+    pub refunds: Balance,
+    /// To customers, naming no payment.
+    pub payouts: Balance,
+    /// To the issuer.
+    pub withdrawals: Balance,
+    /// From the issuer.
+    pub deposits: Balance,
+    /// From other merchants.
+    pub transfers_in: Balance,
+    /// To other merchants.
+    pub transfers_out: Balance,
+}
+
+impl MovementSums {
+    /// Counts an entry of the merchant's history.
+    pub fn add(&mut self, merchant: AccountId, entry: &HistoryEntry) {
+        let HistoryEntry { payment, receipt, .. } = entry;
+        let sum = match MovementKind::of(payment, receipt.code, receipt.link()) {
+            MovementKind::Payment => &mut self.payments,
+            MovementKind::Refund => &mut self.refunds,
+            MovementKind::Payout => &mut self.payouts,
+            MovementKind::Withdrawal => &mut self.withdrawals,
+            MovementKind::Deposit => &mut self.deposits,
+            MovementKind::Transfer if payment.debit == merchant => &mut self.transfers_out,
+            MovementKind::Transfer => &mut self.transfers_in,
         };
-        *total = total.plus(payment.amount.into());
+        *sum = sum.plus(payment.amount.into());
+    }
+
+    /// The same money in the four totals that the chains keep.
+    #[must_use]
+    pub fn totals(&self) -> MerchantTotals {
+        MerchantTotals {
+            received: self.payments,
+            refunded: self.refunds.plus(self.payouts),
+            paid_out: self.withdrawals.plus(self.transfers_out),
+            paid_in: self.deposits.plus(self.transfers_in),
+        }
     }
 }
 

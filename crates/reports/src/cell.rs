@@ -54,6 +54,14 @@ impl Cell {
         }
     }
 
+    /// As [`Cell::in_csv`], but money has its decimals.
+    pub fn in_decimal_csv(&self) -> String {
+        match self {
+            Self::Text(_) => self.in_csv(),
+            Self::Money(money) => money.decimal(),
+        }
+    }
+
     /// For files that no spreadsheet opens.
     pub fn into_plain(self) -> String {
         match self {

@@ -1,21 +1,21 @@
 //! One movement of a merchant, as histories and statements show it.
 
 use serde_json::{Value, json};
-use tributary_client::{AskError, Money, Movement, PaymentId};
+use tributary_client::{AskError, Money, Movement};
 
 use crate::times::iso;
-use crate::{Cell, Labels, cells, currency, payment_type, word};
+use crate::{Cell, Labels, PaymentWords, cells, currency, word};
 
 pub struct Line {
     pub movement: Movement,
     pub counterparty: String,
     pub amount: Money,
-    pub shown_type: String,
-    belongs_to: Option<PaymentId>,
+    pub words: PaymentWords,
     currency: String,
 }
 
 impl Line {
+    /// Each format adds columns of its own after these, and `movement` as the last one.
     pub const COLUMNS: &[&str] = &[
         "time",
         "kind",
@@ -30,16 +30,11 @@ impl Line {
         "type",
         "belongs_to",
     ];
-    pub const IN_TABLE: &[&str] =
-        &["time", "type", "counterparty", "amount", "reference", "chain", "position", "id"];
 
     pub async fn of(labels: &mut Labels, movement: Movement) -> Result<Self, AskError> {
         let asset = movement.entry.payment.asset;
-        let (shown_type, belongs_to) =
-            payment_type(&movement.entry.payment, &movement.entry.receipt);
         Ok(Self {
-            shown_type,
-            belongs_to,
+            words: PaymentWords::of(&movement.entry.payment, &movement.entry.receipt),
             counterparty: labels.of(movement.counterparty).await?,
             amount: labels.client().money(movement.change, asset),
             currency: currency(labels.client(), asset),
@@ -61,8 +56,8 @@ impl Line {
             entry.position.to_string(),
             entry.payment.id.to_string(),
             counterparty.to_string(),
-            self.shown_type.as_str(),
-            self.belongs_to.map(|id| id.to_string()),
+            self.words.type_field,
+            self.words.belongs_to.map(|id| id.to_string()),
         ]
     }
 
@@ -79,8 +74,9 @@ impl Line {
             "position": entry.position.to_string(),
             "id": entry.payment.id,
             "counterparty_account": counterparty,
-            "type": self.shown_type,
-            "belongs_to": self.belongs_to,
+            "type": self.words.type_field,
+            "belongs_to": self.words.belongs_to,
+            "movement": self.words.movement,
         })
     }
 }

@@ -13,12 +13,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::BoxFuture;
 use thiserror::Error;
+use tributary_client::totals::MovementSums;
 use tributary_client::{
     AccountId, AccountStatement, AskError, AssetEntry, Balance, BlockHeight, ChainId,
     MerchantTotals, Money, StatementError, TimeMs, wall_clock,
 };
 
-use crate::{Labels, Line};
+use crate::{Cell, Labels, Line};
 
 /// A part ends with the movement that brings it to this size.
 const PART_BYTES: usize = 64 << 10;
@@ -27,7 +28,10 @@ const PART_BYTES: usize = 64 << 10;
 pub enum Format {
     Table,
     Json,
+    /// For programs: amounts are in minor units.
     Csv,
+    /// For people: the same columns, and amounts have their decimals.
+    DecimalCsv,
     Camt053,
     Parquet,
 }
@@ -63,7 +67,7 @@ struct Summary {
     height: BlockHeight,
     opening: Balance,
     closing: Balance,
-    totals: MerchantTotals,
+    sums: MovementSums,
     count: u64,
 }
 
@@ -108,7 +112,7 @@ impl StatementFile {
                 height: view.height,
                 opening: movements.opening,
                 closing: movements.closing,
-                totals: movements.totals,
+                sums: movements.sums,
                 count: movements.count,
             };
             let written = Buffer::default();
@@ -137,9 +141,11 @@ impl StatementFile {
 }
 
 fn writer(format: Format, out: Buffer, of: &Summary) -> Result<Box<dyn Writer + Send>, WriteError> {
+    let csv = |out, text_of| Box::new(plain::Csv { out: csv::Writer::from_writer(out), text_of });
     Ok(match format {
         Format::Table => Box::new(plain::Table(out)),
-        Format::Csv => Box::new(plain::Csv(csv::Writer::from_writer(out))),
+        Format::Csv => csv(out, Cell::in_csv),
+        Format::DecimalCsv => csv(out, Cell::in_decimal_csv),
         Format::Json => Box::new(plain::Json { out, has_movement: false }),
         Format::Camt053 => Box::new(camt::Camt::new(out, of)?),
         Format::Parquet => Box::new(parquet::Parquet::new(out, of)?),
@@ -153,7 +159,7 @@ impl Summary {
 
     /// No movement is larger than its total.
     fn check_digits(&self, format: &str, digits_max: usize) -> Result<(), WriteError> {
-        let MerchantTotals { received, refunded, paid_out, paid_in, .. } = self.totals;
+        let MerchantTotals { received, refunded, paid_out, paid_in, .. } = self.sums.totals();
         let amounts = [received, refunded, paid_out, paid_in, self.opening, self.closing];
         if amounts.iter().all(|amount| amount.to_string().len() <= digits_max) {
             return Ok(());
@@ -172,7 +178,8 @@ impl Summary {
             "height": self.height,
             "opening_balance": self.opening,
             "closing_balance": self.closing,
-            "totals": self.totals,
+            "totals": self.sums.totals(),
+            "sums": self.sums,
             "count": self.count,
         })
     }

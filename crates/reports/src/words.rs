@@ -1,9 +1,14 @@
 //! What people call currencies, payments and sums.
 
-use tributary_client::totals::MovementKind;
+use tributary_client::totals::{MovementKind, MovementSums};
 use tributary_client::{
-    AssetId, Balance, Client, Link, MerchantTotals, Money, Payment, PaymentId, PaymentKind, Receipt,
+    AccountClass, AccountId, AssetId, Balance, Client, Link, MerchantTotals, Money, OutcomeCode,
+    Payment, PaymentId, Receipt,
 };
+
+use crate::ISSUER;
+
+const LABEL_WIDTH_MIN: usize = 18;
 
 /// The code of an asset, or its number if the cluster does not tell the code.
 pub fn currency(client: &Client, asset: AssetId) -> String {
@@ -27,38 +32,119 @@ pub const fn movement_word(kind: MovementKind) -> &'static str {
     }
 }
 
-/// What a payment is to people, and the payment, hold or split that it belongs to. A refund that
-/// names no payment is a payout.
-pub fn payment_type(payment: &Payment, receipt: &Receipt) -> (String, Option<PaymentId>) {
-    match receipt.link() {
-        Some(Link::RefundOf(id)) => ("refund".to_owned(), Some(id)),
-        Some(Link::CaptureOf(id)) => ("capture".to_owned(), Some(id)),
-        Some(Link::LegOf(id)) => ("split".to_owned(), Some(id)),
-        _ if payment.kind == PaymentKind::Refund && !receipt.code.is_refused() => {
-            (word(PaymentKind::Payout), None)
-        }
-        _ => (word(payment.kind), None),
+/// What one payment is called.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PaymentWords {
+    pub kind: MovementKind,
+    /// The field `movement`.
+    pub movement: &'static str,
+    /// What people read: the movement, or which sort of payment it is.
+    pub shown: &'static str,
+    /// The field `type`. It has the ledger's words for deposits and withdrawals.
+    pub type_field: &'static str,
+    /// The refunded payment, the hold or the split.
+    pub belongs_to: Option<PaymentId>,
+}
+
+impl PaymentWords {
+    pub fn of(payment: &Payment, receipt: &Receipt) -> Self {
+        let kind = MovementKind::of(payment, receipt.code, receipt.link());
+        let movement = movement_word(kind);
+        let (shown, belongs_to) = match receipt.link() {
+            Some(Link::RefundOf(id)) => (movement, Some(id)),
+            Some(Link::CaptureOf(id)) => ("capture", Some(id)),
+            Some(Link::LegOf(id)) => ("split", Some(id)),
+            _ if receipt.code == OutcomeCode::Held => ("hold", None),
+            _ if receipt.code == OutcomeCode::Voided => ("void", None),
+            _ => (movement, None),
+        };
+        let type_field = match kind {
+            MovementKind::Withdrawal => "redeem",
+            MovementKind::Deposit => "issue",
+            _ if receipt.code.is_hold_or_void() => movement,
+            _ => shown,
+        };
+        Self { kind, movement, shown, type_field, belongs_to }
+    }
+}
+
+/// The fields `payer_type` and `payee_type`.
+pub fn party_word(account: AccountId) -> &'static str {
+    match account.class() {
+        AccountClass::User => "customer",
+        AccountClass::Hf => "merchant",
+        _ => ISSUER,
+    }
+}
+
+/// One part of the sum that explains a merchant's balance.
+#[derive(Debug, Clone, Copy)]
+pub struct Term {
+    /// With `+ ` or `- ` in front.
+    label: &'static str,
+    /// Never negative.
+    pub amount: Balance,
+    pub remark: &'static str,
+}
+
+impl Term {
+    /// Those of a list of movements, such as a statement.
+    pub fn of_movements(sums: &MovementSums) -> [Self; 7] {
+        [
+            Self::received(sums.payments),
+            Self::new("- refunds", sums.refunds, "to customers, naming a payment"),
+            Self::new("- payouts", sums.payouts, "to customers, naming no payment"),
+            Self::new("- withdrawals", sums.withdrawals, "to a bank"),
+            Self::new("- transfers out", sums.transfers_out, "to other merchants"),
+            Self::new("+ deposits", sums.deposits, "opening money, or from a bank"),
+            Self::new("+ transfers in", sums.transfers_in, "from other merchants"),
+        ]
+    }
+
+    /// Those that the chains keep. They do not tell the two parts of a total apart.
+    pub fn of_totals(totals: &MerchantTotals) -> [Self; 4] {
+        let from = "opening money, from a bank or from other merchants";
+        [
+            Self::received(totals.received),
+            Self::new("- refunds and payouts", totals.refunded, "to customers"),
+            Self::new(
+                "- withdrawals and transfers out",
+                totals.paid_out,
+                "to a bank or to other merchants",
+            ),
+            Self::new("+ deposits and transfers in", totals.paid_in, from),
+        ]
+    }
+
+    pub fn name(&self) -> &'static str {
+        &self.label[2..]
+    }
+
+    /// What it adds to the balance.
+    pub fn change(&self) -> Balance {
+        if self.label.starts_with('-') { self.amount.negated() } else { self.amount }
+    }
+
+    /// For [`sum_lines`].
+    pub fn line<'a>(&self, money: impl Fn(Balance) -> Money) -> (&'a str, Money, &'a str) {
+        (self.label, money(self.amount), self.remark)
+    }
+
+    const fn received(amount: Balance) -> Self {
+        Self::new("+ received", amount, "from customers: payments, captures and splits")
+    }
+
+    const fn new(label: &'static str, amount: Balance, remark: &'static str) -> Self {
+        Self { label, amount, remark }
     }
 }
 
 /// Lines of a sum: a label, an amount and a remark each, with the amounts aligned.
 pub fn sum_lines(lines: &[(&str, Money, &str)]) -> String {
+    let labels = lines.iter().map(|(label, ..)| label.len()).fold(LABEL_WIDTH_MIN, usize::max);
     let width = lines.iter().map(|(_, money, _)| money.to_string().len()).max().unwrap_or(0);
     let lines = lines.iter().map(|(label, money, remark)| {
-        format!(" {label:<18} {money:>width$}  {remark}").trim_end().to_owned() + "\n"
+        format!(" {label:<labels$} {money:>width$}  {remark}").trim_end().to_owned() + "\n"
     });
     lines.collect()
-}
-
-/// The totals as lines of a sum.
-pub fn totals_lines<'a>(
-    totals: &MerchantTotals,
-    money: impl Fn(Balance) -> Money,
-) -> Vec<(&'a str, Money, &'a str)> {
-    vec![
-        ("+ received", money(totals.received), "from customers"),
-        ("- refunded", money(totals.refunded), "to customers"),
-        ("- paid out", money(totals.paid_out), "to the issuer or other merchants"),
-        ("+ paid in", money(totals.paid_in), "opening money, or from other merchants"),
-    ]
 }

@@ -2,11 +2,12 @@
 
 use axum::response::{IntoResponse, Redirect};
 use maud::{Render, html};
-use tributary_client::{AccountClass, PaymentCursor, TimeMs};
+use tributary_client::{AccountClass, HistoryEntry, PaymentCursor, TimeMs};
 use tributary_gateway::Account;
 use tributary_gateway::api_keys::Scope;
 
-use super::{payments, show};
+use super::list::payments;
+use super::show;
 use crate::cell;
 use crate::frame::{self, Live};
 use crate::merchant::status;
@@ -30,9 +31,11 @@ pub async fn page(visit: Visit) -> Outcome {
         .ok_or_else(|| Failure::not_found("There is no such account."))?;
     let (view, cursor) = (&found.value, visit.parsed::<PaymentCursor>("cursor")?);
     let always = TimeMs::new(0)..TimeMs::new(u64::MAX);
+    // A refusal in a history is the return of a transfer, whose own entry can be on another page.
+    let is_first = |entry: &HistoryEntry| !entry.receipt.code.is_refused();
     let page =
-        visit.client.payment_page(id, cursor.as_ref(), &always, PAGE_ROWS, &|_| true).await?;
-    let table = payments(&visit, &page.entries).await;
+        visit.client.payment_page(id, cursor.as_ref(), &always, PAGE_ROWS, &is_first).await?;
+    let table = payments(&visit, page.entries).await?;
     let title = visit.name(id).await.unwrap_or_else(|| "Account".to_owned());
     let content = html! {
         h1 { (title) }

@@ -3,7 +3,8 @@
 use maud::{Render, html};
 use tributary_client::{BlockHeight, BlockView, BlocksFrom, ChainId, Position, WantedRows};
 
-use super::{chain_in_path, payments, settlement, show};
+use super::list::payments;
+use super::{chain_in_path, settlement, show};
 use crate::cell;
 use crate::frame::{self, Live};
 use crate::table::Table;
@@ -74,10 +75,10 @@ async fn payments_of(
     let (height, first) = (block.header.height, visit.parsed::<u32>("from")?.unwrap_or(0));
     let left = u32::try_from(block.outcomes).unwrap_or(u32::MAX).saturating_sub(first);
     let Some(from) = Position::new(height, first).filter(|_| left > 0) else {
-        return Ok((payments(visit, &[]).await, None));
+        return Ok((payments(visit, Vec::new()).await?, None));
     };
     let page = visit.client.events_at(chain, from, left.min(PAGE_PAYMENTS)).await?;
     let own = page.entries.into_iter().filter(|it| it.position.height() == height);
     let more = (page.next.height() == height).then(|| page.next.index());
-    Ok((payments(visit, &own.map(|it| (chain, it)).collect::<Vec<_>>()).await, more))
+    Ok((payments(visit, own.map(|it| (chain, it)).collect()).await?, more))
 }

@@ -5,7 +5,8 @@ use maud::html;
 use tributary_client::{BlockHeight, BlockView, BlocksFrom, WantedRows};
 use tributary_gateway::api_keys::Scope;
 
-use super::{chain_in_path, payments, search, settlement, show};
+use super::list::payments;
+use super::{chain_in_path, search, settlement, show};
 use crate::cell::{self, Cell};
 use crate::frame::Live;
 use crate::table::Table;
@@ -34,7 +35,7 @@ pub async fn all(visit: Visit) -> Outcome {
         table.push([cell::chain(*chain), cell::text(has), height, time]);
     }
     let found = search::newest(&visit, NEWEST_PAYMENTS, search::FEW_ENTRIES, &|_| true).await;
-    let newest = payments(&visit, &found.entries).await;
+    let newest = payments(&visit, found.entries).await?;
     let content = html! {
         h1 { "Explorer" }
         section { h2 { "Chains" } (table) }

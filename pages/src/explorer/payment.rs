@@ -9,7 +9,7 @@ use tributary_client::{
     AccountClass, AccountId, ChainId, Link, OutcomeCode, Payment, PaymentFound, PaymentId,
     PaymentKind, Verdict, is_remembered,
 };
-use tributary_reports::payment_type;
+use tributary_reports::PaymentWords;
 
 use super::show;
 use super::timeline::{self, Story};
@@ -62,10 +62,7 @@ async fn known(
     story: &Story,
 ) -> Outcome {
     let (reference, code) = (payment.reference.to_string(), decisive.receipt.code);
-    let kind = match code {
-        OutcomeCode::Held | OutcomeCode::Voided => "Hold".to_owned(),
-        _ => capital(&payment_type(payment, &decisive.receipt).0),
-    };
+    let kind = capital(PaymentWords::of(payment, &decisive.receipt).shown);
     let title = format!("{kind} {reference}");
     let mut facts = vec![
         ("From", visit.account(payment.debit).await.render()),

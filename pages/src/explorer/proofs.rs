@@ -5,7 +5,7 @@ use tributary_client::{AccountId, BlockHeight};
 use tributary_gateway::Account;
 
 use super::chain_in_path;
-use crate::frame::download;
+use crate::download;
 use crate::visit::{Failure, Outcome, Visit};
 
 pub async fn of_account(visit: Visit) -> Outcome {
@@ -14,22 +14,22 @@ pub async fn of_account(visit: Visit) -> Outcome {
         visit.caller.readable_merchant(Account::Id(account)).await?;
     }
     let proof = visit.client.prove_balance(account).await?;
-    file("proof.json", proof.map(|proof| json!({"balance": proof})))
+    file("proof", proof.map(|proof| json!({"balance": proof})))
 }
 
 pub async fn of_block(visit: Visit) -> Outcome {
     let (chain, height) =
         (chain_in_path(&visit).await?, BlockHeight::new(visit.segment("height")?));
     let proof = visit.client.prove_block(chain, height).await?;
-    file("proof.json", proof.map(|proof| json!({"block": proof})))
+    file("proof", proof.map(|proof| json!({"block": proof})))
 }
 
 pub async fn genesis(visit: Visit) -> Outcome {
     visit.caller.only_merchant()?;
-    file("genesis.json", Some(json!(visit.client.genesis())))
+    file("genesis", Some(json!(visit.client.genesis())))
 }
 
-fn file(name: &'static str, content: Option<Value>) -> Outcome {
+fn file(name: &str, content: Option<Value>) -> Outcome {
     let content = content.ok_or_else(|| Failure::not_found("There is nothing to prove."))?;
-    Ok(download("application/json", name, format!("{content:#}\n")))
+    Ok(download::file("application/json", &[name], "json", format!("{content:#}\n")))
 }

@@ -15,7 +15,8 @@ use tributary_client::{
 };
 use tributary_gateway::limits::TEXT_CHARACTERS_MAX;
 
-use super::{payments, show};
+use super::list::payments;
+use super::show;
 use crate::cell;
 use crate::frame::Live;
 use crate::table::Table;
@@ -123,7 +124,7 @@ pub async fn page(visit: Visit) -> Outcome {
         places.push([cell::text(name).linked(&url), cell::text(what)]);
     }
     let found = newest(&visit, PAGE_PAYMENTS, MANY_ENTRIES, &|payment| words.find(payment)).await;
-    let table = payments(&visit, &found.entries).await;
+    let table = payments(&visit, found.entries).await?;
     let content = html! {
         h1 { "Search for “" (text) "”" }
         @if !places.is_empty() { section { (places) } }

@@ -25,12 +25,12 @@ struct Period {
 }
 
 pub async fn page(visit: Visit) -> Outcome {
-    let (shop, now) = (Shop::open(&visit).await?, wall_clock());
+    let (mut shop, now) = (Shop::open(&visit).await?, wall_clock());
     let (id, always) = (shop.view.account, TimeMs::new(0)..TimeMs::new(u64::MAX));
-    let balance = html! { p.big { (cell::money(&shop.money(shop.view.balance))) " " span.label { "available" } } };
-    let (Ok(float), Ok(newest)) =
-        tokio::join!(Float::read(&shop), visit.client.movements(id, always, NEWEST_ROWS))
-    else {
+    let read =
+        tokio::join!(Float::read(&mut shop), visit.client.movements(id, always, NEWEST_ROWS));
+    let balance = funds(&shop);
+    let (Ok(float), Ok(newest)) = read else {
         // The balance is on another chain than the one that is down.
         let silence = "A part of the cluster does not answer. Your payments, and what is on its way, appear here when it does.";
         let content = html! { section.hero aria-label="Balance" { (balance) p.quiet #on-its-way { (silence) } } };
@@ -55,6 +55,18 @@ pub async fn page(visit: Visit) -> Outcome {
     };
     let live = if is_complete && float.is_at_rest() { Live::Events(id) } else { Live::Always };
     shop.show("Balance", live, Some(&table), &content)
+}
+
+/// The big number is what can be withdrawn. With a float, the balance is more.
+fn funds(shop: &Shop<'_>) -> Markup {
+    let (funds, money) = (shop.funds(), |minor| cell::money(&shop.money(minor)));
+    html! {
+        p.big { (money(funds.available)) " " span.label { "available" } }
+        @if !funds.float.is_zero() { p #float {
+            "Your balance is " (money(shop.view.balance)) ". Of that, " (money(funds.float))
+            " is kept for refunds, as your " a href={ (shop.url()) "/float" } { "float" } "."
+        } }
+    }
 }
 
 fn picture(shop: &Shop<'_>, takings: &Takings, now: TimeMs, is_complete: bool) -> Markup {

@@ -4,7 +4,7 @@ use maud::{Markup, Render, html};
 use tributary_client::{AccountStatus, AsOf, Balance, ProxyView, TimeMs, wall_clock};
 use tributary_reports::word;
 
-use super::Shop;
+use super::{Shop, no_such_merchant};
 use crate::cell::{self, Tone};
 use crate::frame::{self, Live};
 use crate::table::Table;
@@ -27,14 +27,13 @@ pub struct Float {
 }
 
 impl Float {
-    /// The proxies are read after the balance, so no money is counted twice or left out.
-    pub async fn read(shop: &Shop<'_>) -> Outcome<Self> {
-        let (client, view) = (&shop.visit.client, &shop.view);
-        let proxies = client.merchant(view.account).await?.map(|it| it.proxies).unwrap_or_default();
-        let (mut on_its_way, mut since) = (Balance::of(view.refunded, view.received), None);
-        for AsOf { chain, value: proxy, .. } in &proxies {
-            on_its_way =
-                on_its_way.plus(Balance::of(proxy.counters.received, proxy.counters.refunded));
+    /// Also renews the shop's view, so that all figures of a page belong together.
+    pub async fn read(shop: &mut Shop<'_>) -> Outcome<Self> {
+        let client = &shop.visit.client;
+        let report = client.merchant(shop.view.account).await?.ok_or_else(no_such_merchant)?;
+        shop.view = report.merchant.value.clone();
+        let (view, mut since) = (&shop.view, None);
+        for AsOf { chain, value: proxy, .. } in &report.proxies {
             let settled = view.chains.iter().find(|it| it.chain == *chain);
             let open = proxy
                 .counters
@@ -52,7 +51,7 @@ impl Float {
                     since.into_iter().chain(entries.last().map(|it| it.time)).chain(older).min();
             }
         }
-        Ok(Self { proxies, on_its_way, since })
+        Ok(Self { on_its_way: report.on_its_way(), proxies: report.proxies, since })
     }
 
     pub fn is_at_rest(&self) -> bool {
@@ -114,8 +113,8 @@ fn usual_ms(shop: &Shop<'_>) -> u64 {
 }
 
 pub async fn page(visit: Visit) -> Outcome {
-    let shop = Shop::open(&visit).await?;
-    let (float, policy) = (Float::read(&shop).await?, shop.view.float);
+    let mut shop = Shop::open(&visit).await?;
+    let (float, policy) = (Float::read(&mut shop).await?, shop.view.float);
     let mut table =
         Table::new("Float on each chain", &["Chain", ">Ready", "~>Refunds waiting", "State"]);
     for AsOf { chain, value: proxy, .. } in &float.proxies {
@@ -133,9 +132,11 @@ pub async fn page(visit: Visit) -> Outcome {
         (float.alerts(&shop))
         p.lead {
             "The float is a part of your balance that stays close to your customers. A refund from it is \
-             final at once. Without it, a refund waits a moment for the money. Your provider sets it."
+             final at once. Without it, a refund waits a moment for the money. It cannot be \
+             withdrawn. Your provider sets it."
         }
         (frame::facts(&[
+            ("Float", cell::money(&shop.money(shop.funds().float)).render()),
             ("Kept on each chain", cell::money(&shop.money(policy.target)).render()),
             ("Filled again below", cell::money(&shop.money(policy.low_mark)).render()),
             ("Alerts", html! { (match float.alert_list(&shop).len() { 0 => "None".to_owned(), count => count.to_string() }) }),

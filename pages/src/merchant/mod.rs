@@ -7,20 +7,23 @@ pub mod statement;
 pub mod takings;
 
 use maud::{Markup, html};
+use tributary_client::totals::MerchantFunds;
 use tributary_client::{AccountStatus, Balance, MerchantTotals, MerchantView, Money};
 use tributary_gateway::api_keys::Scope;
-use tributary_reports::word;
+use tributary_reports::{Term, word};
 
 use crate::cell::{self, Tone};
+use crate::download;
 use crate::frame::{self, Live, Page, Part};
 use crate::table::Table;
-use crate::visit::{Failure, Outcome, Visit};
+use crate::visit::{Failure, Outcome, Visit, capital};
 
-const TABS: [(&str, &str); 7] = [
+const TABS: [(&str, &str); 8] = [
     ("", "Balance"),
     ("/payments", "Payments"),
     ("/refunds", "Refunds"),
     ("/payouts", "Payouts"),
+    ("/withdrawals", "Withdrawals"),
     ("/statement", "Statement"),
     ("/float", "Float"),
     ("/proof", "Proof"),
@@ -40,7 +43,7 @@ impl<'a> Shop<'a> {
     pub async fn open(visit: &'a Visit) -> Outcome<Self> {
         let id = visit.caller.readable_merchant(visit.segment("merchant")?).await?;
         let found = visit.client.settled_merchant(id).await?;
-        let view = found.ok_or_else(|| Failure::not_found("There is no such merchant."))?.value;
+        let view = found.ok_or_else(no_such_merchant)?.value;
         visit.caller.currency(view.asset).await?;
         let name = visit.name(id).await.unwrap_or_else(|| view.name.to_string());
         Ok(Self { visit, view, name })
@@ -50,11 +53,19 @@ impl<'a> Shop<'a> {
         self.visit.client.money(minor, self.view.asset)
     }
 
+    pub fn funds(&self) -> MerchantFunds {
+        MerchantFunds::of(&self.view)
+    }
+
     pub fn url(&self) -> String {
         format!("/app/merchants/{}", self.view.account)
     }
 
     pub fn show(&self, tab: &str, live: Live, csv: Option<&Table>, content: &Markup) -> Outcome {
+        if let Some(table) = csv.filter(|_| download::is_csv_wanted(self.visit)) {
+            let parts = [&self.name, &tab.to_lowercase(), &download::today(self.visit)];
+            return Ok(download::csv(&parts.map(String::as_str), table));
+        }
         let content = html! {
             h1 { (self.name) }
             (frame::tabs(&self.url(), &TABS, tab))
@@ -63,6 +74,10 @@ impl<'a> Shop<'a> {
         let title = &format!("{tab} · {}", self.name);
         Page { title, part: Part::Merchants, live, csv }.show(self.visit, &content)
     }
+}
+
+fn no_such_merchant() -> Failure {
+    Failure::not_found("There is no such merchant.")
 }
 
 pub async fn list(visit: Visit) -> Outcome {
@@ -114,13 +129,8 @@ pub async fn proof(visit: Visit) -> Outcome {
     let totals = MerchantTotals::of(&shop.view);
     let mut table =
         Table::new("Sums since the account was opened", &["Since the beginning", ">Amount"]);
-    for (name, sum) in [
-        ("Received from customers", totals.received),
-        ("Refunded or paid out to customers", totals.refunded.negated()),
-        ("Paid out to others", totals.paid_out.negated()),
-        ("Paid in", totals.paid_in),
-    ] {
-        table.push([cell::text(name), cell::change(&shop.money(sum))]);
+    for term in Term::of_totals(&totals) {
+        table.push([cell::text(capital(term.name())), cell::change(&shop.money(term.change()))]);
     }
     table.push([cell::text("Balance"), cell::money(&shop.money(shop.view.balance))]);
     let content = html! { div.pair {

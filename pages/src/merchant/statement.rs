@@ -1,35 +1,78 @@
-//! A merchant's statement: to read and print, and the API's files to download.
+//! A merchant's statement: to read and print, and to download.
 
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+use axum::body::Body;
+use futures_util::stream;
 use maud::{Markup, Render, html};
-use tributary_client::{StatementError, wall_clock};
+use tributary_client::{StatementError, TimeMs, wall_clock};
 use tributary_gateway::limits::WAIT_DEFAULT;
+use tributary_reports::statement::{Format, StatementFile, WriteError};
 use tributary_reports::times::{iso, parse_end, parse_start};
+use tributary_reports::{Labels, PaymentWords, Term};
 
-use super::{Shop, payments};
-use crate::cell;
+use super::Shop;
 use crate::frame::{self, Live};
 use crate::table::Table;
-use crate::visit::{Failure, Outcome, Visit, sentence};
+use crate::visit::{Failure, Outcome, Visit, capital, sentence};
+use crate::{cell, download};
 
 const ROWS_MAX: u64 = 5_000;
+const FILES: [FileKind; 3] = [
+    FileKind {
+        key: "csv",
+        name: "CSV",
+        format: Format::DecimalCsv,
+        media_type: download::CSV,
+        ending: "csv",
+    },
+    FileKind {
+        key: "camt.053",
+        name: "camt.053",
+        format: Format::Camt053,
+        media_type: "application/xml",
+        ending: "xml",
+    },
+    FileKind {
+        key: "parquet",
+        name: "Parquet",
+        format: Format::Parquet,
+        media_type: "application/vnd.apache.parquet",
+        ending: "parquet",
+    },
+];
+
+struct FileKind {
+    /// The value of `format` in the address.
+    key: &'static str,
+    name: &'static str,
+    format: Format,
+    media_type: &'static str,
+    ending: &'static str,
+}
 
 pub async fn page(visit: Visit) -> Outcome {
     let shop = Shop::open(&visit).await?;
     let today = iso(wall_clock())[..10].to_owned();
     let from = visit.text("from").unwrap_or_else(|| format!("{}01", &today[..8]));
     let to = visit.text("to").unwrap_or(today);
+    if let Some(key) = visit.text("format") {
+        let kind = FILES.iter().find(|it| it.key == key);
+        let kind = kind.ok_or_else(|| Failure::wrong("The format is csv, camt.053 or parquet."))?;
+        return file(&shop, &from, &to, kind).await;
+    }
     let sheet = match visit.text("from") {
         Some(_) => Some(sheet(&shop, &from, &to).await?),
         None => None,
     };
-    let file = format!("/v1/merchants/{}/statement", shop.view.account);
     let content = html! {
         form.filters action=(visit.uri.path()) {
             label { "First day" input type="date" name="from" value=(from) required; }
             label { "Last day" input type="date" name="to" value=(to) required; }
             button.primary { "Show" }
-            @for (format, name) in [("csv", "CSV"), ("camt.053", "camt.053"), ("parquet", "Parquet")] {
-                button formaction=(file) name="format" value=(format) { "Download " (name) }
+            @for kind in &FILES {
+                button name="format" value=(kind.key) { "Download " (kind.name) }
             }
         }
         p.quiet.screen { "A statement’s days are those of UTC. For a PDF, show the statement and print it." }
@@ -38,12 +81,38 @@ pub async fn page(visit: Visit) -> Outcome {
     shop.show("Statement", Live::Never, None, &content)
 }
 
-async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
+fn period(from: &str, to: &str) -> Outcome<Range<TimeMs>> {
     let wrong = |rule: String| Failure::wrong(sentence(&rule));
     let period = parse_start(from).map_err(wrong)?..parse_end(to).map_err(wrong)?;
     if period.is_empty() {
         return Err(Failure::wrong("The last day is before the first."));
     }
+    Ok(period)
+}
+
+/// As in the API's files, customers appear as ids. If the cluster fails, the download breaks off.
+async fn file(shop: &Shop<'_>, from: &str, to: &str, kind: &FileKind) -> Outcome {
+    let (period, place) = (period(from, to)?, shop.visit.caller.long_reply()?);
+    let labels =
+        Labels::new(shop.visit.client.with_deadline(WAIT_DEFAULT), Box::new(BTreeSet::new));
+    let period = (Some(period.start), Some(period.end));
+    let opened = StatementFile::open(labels, shop.view.account, period, kind.format).await;
+    let file = opened.map_err(|error| match error {
+        WriteError::Read(error) => failure(error),
+        WriteError::Unfit(_) => Failure::wrong(format!("{error}.")),
+        WriteError::Encode(_) => unavailable(error),
+    })?;
+    let parts = stream::try_unfold((file, place), async |(mut file, place)| {
+        let part = file.next_part().await;
+        let part = part.inspect_err(|error| tracing::warn!("a statement breaks off: {error}"))?;
+        Ok::<_, WriteError>(part.map(|part| (part, (file, place))))
+    });
+    let name = [&shop.name, "statement", from, "to", to];
+    Ok(download::file(kind.media_type, &name, kind.ending, Body::from_stream(parts)))
+}
+
+async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
+    let period = period(from, to)?;
     let (id, _place) = (shop.view.account, shop.visit.caller.long_reply()?);
     let client = shop.visit.client.with_deadline(WAIT_DEFAULT);
     let mut statement = client.statement(id, period).await.map_err(failure)?;
@@ -55,13 +124,18 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
         table.push([
             cell::text(iso(it.entry.time)[..19].replace('T', " ")),
             cell::payment(&it.entry.payment),
-            cell::text(payments::kind(id, &it.entry)),
+            cell::text(PaymentWords::of(&it.entry.payment, &it.entry.receipt).shown),
             shop.visit.account(it.counterparty).await,
             cell::change(&shop.money(it.change)),
             cell::money(&shop.money(balance)),
         ]);
     }
-    let (money, totals) = (|sum| cell::money(&shop.money(sum)).render(), statement.totals);
+    let money = |sum| cell::money(&shop.money(sum)).render();
+    let mut sums = vec![("Opening balance".to_owned(), money(statement.opening))];
+    sums.extend(
+        Term::of_movements(&statement.sums).map(|it| (capital(it.name()), money(it.amount))),
+    );
+    sums.push(("Closing balance".to_owned(), money(statement.closing)));
     let empty = match statement.count {
         0 => "Nothing moved in this period.".to_owned(),
         count => {
@@ -71,14 +145,7 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
     Ok(html! { section.sheet {
         div.heading { h2 { "Statement from " (from) " to " (to) } button.link.screen.scripted #print type="button" { "Print" } }
         p.quiet { "Account " code { (id.to_string()) } }
-        (frame::facts(&[
-            ("Opening balance", money(statement.opening)),
-            ("Received", money(totals.received)),
-            ("Back to customers", money(totals.refunded)),
-            ("Paid out", money(totals.paid_out)),
-            ("Paid in", money(totals.paid_in)),
-            ("Closing balance", money(statement.closing)),
-        ]))
+        (frame::facts(&sums))
         (table.or(empty))
     } })
 }
@@ -86,9 +153,11 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
 fn failure(error: StatementError) -> Failure {
     match error {
         StatementError::Ask(error) => error.into(),
-        error => {
-            tracing::warn!("no statement: {error}");
-            tributary_gateway::Code::Unavailable.because(error).into()
-        }
+        error => unavailable(error),
     }
+}
+
+fn unavailable(error: impl std::fmt::Display) -> Failure {
+    tracing::warn!("no statement: {error}");
+    tributary_gateway::Code::Unavailable.because(error).into()
 }

@@ -109,7 +109,7 @@ impl<W: Write> Writer for Camt<W> {
         self.text("BookgDt/DtTm", &time)?;
         self.text("ValDt/DtTm", &time)?;
         self.text("AcctSvcrRef", &place)?;
-        self.text("BkTxCd/Prtry/Cd", &line.shown_type)?;
+        self.text("BkTxCd/Prtry/Cd", line.words.type_field)?;
         self.open("NtryDtls/TxDtls/Refs")?;
         self.text("EndToEndId", if reference.is_empty() { "NOTPROVIDED" } else { &reference })?;
         self.text("TxId", &payment_id(payment.id))?;

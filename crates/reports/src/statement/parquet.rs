@@ -21,8 +21,9 @@ use super::{Line, Summary, WriteError, Writer};
 const GROUP_ROWS: usize = 16_384;
 /// Sixteen bytes hold 38 digits. A balance on the way is a sum of up to five checked amounts.
 const DIGITS_MAX: usize = 37;
-const COLUMNS: [&str; 13] = {
-    let mut all = ["balance"; 13];
+const COLUMNS: [&str; 14] = {
+    let mut all = ["balance"; 14];
+    all[13] = "movement";
     all.split_at_mut(12).0.copy_from_slice(Line::COLUMNS);
     all
 };
@@ -95,7 +96,8 @@ impl<W: Write + Send> Writer for Parquet<W> {
 
     fn movement(&mut self, _: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
         let cells = line.cells().into_iter().map(crate::Cell::into_plain);
-        for (column, text) in self.columns.iter_mut().zip(cells.chain([balance.to_string()])) {
+        let cells = cells.chain([balance.to_string(), line.words.movement.to_owned()]);
+        for (column, text) in self.columns.iter_mut().zip(cells) {
             match column {
                 Column::Time(values) => values.push(line.movement.entry.time.get().cast_signed()),
                 Column::Amount(values) => {

@@ -7,7 +7,7 @@ use tributary_client::{Balance, TimeMs};
 
 use super::{Line, Summary, Writer};
 use crate::times::iso;
-use crate::{Cell, sum_lines, totals_lines};
+use crate::{Cell, Term, cells, sum_lines};
 
 /// Its columns have fixed widths, because a row is written before the next one is known.
 pub struct Table<W>(pub W);
@@ -18,7 +18,7 @@ impl<W: Write> Table<W> {
         [time, kind, amount, balance, reference, other]: [&str; 6],
     ) -> io::Result<()> {
         let row =
-            format!(" {time:<24}  {kind:<8} {amount:>17} {balance:>18}  {reference:<16}  {other}");
+            format!(" {time:<24}  {kind:<10} {amount:>17} {balance:>18}  {reference:<16}  {other}");
         writeln!(self.0, "{}", row.trim_end())
     }
 }
@@ -28,7 +28,7 @@ impl<W: Write> Writer for Table<W> {
         let (from, to) = (iso(summary.period.start), iso(summary.period.end));
         writeln!(self.0, "Statement of {} ({})", summary.name, summary.account)?;
         writeln!(self.0, "from {from} to {to}\n")?;
-        self.row(["TIME", "TYPE", "AMOUNT", "BALANCE", "REFERENCE", "COUNTERPARTY"])?;
+        self.row(["TIME", "MOVEMENT", "AMOUNT", "BALANCE", "REFERENCE", "COUNTERPARTY"])?;
         self.row([&from, "opening", "", &summary.money(summary.opening).to_string(), "", ""])
     }
 
@@ -36,7 +36,7 @@ impl<W: Write> Writer for Table<W> {
         let entry = &line.movement.entry;
         self.row([
             &iso(entry.time),
-            &line.shown_type,
+            line.words.shown,
             &line.amount.to_string(),
             &summary.money(balance).to_string(),
             &entry.payment.reference.to_string(),
@@ -47,7 +47,7 @@ impl<W: Write> Writer for Table<W> {
     fn end(&mut self, summary: &Summary) -> io::Result<()> {
         let as_of = format!("as of block {} of chain {}", summary.height, summary.chain);
         let mut lines = vec![("  opening balance", summary.money(summary.opening), "")];
-        lines.extend(totals_lines(&summary.totals, |minor| summary.money(minor)));
+        lines.extend(Term::of_movements(&summary.sums).map(|it| it.line(|sum| summary.money(sum))));
         lines.push(("= closing balance", summary.money(summary.closing), &as_of));
         write!(self.0, "\n{}", sum_lines(&lines))?;
         self.0.flush()
@@ -55,11 +55,16 @@ impl<W: Write> Writer for Table<W> {
 }
 
 /// The first and the last row have the balances and no amount.
-pub struct Csv<W: Write>(pub csv::Writer<W>);
+pub struct Csv<W: Write> {
+    pub out: csv::Writer<W>,
+    /// How amounts and text are written.
+    pub text_of: fn(&Cell) -> String,
+}
 
 impl<W: Write> Csv<W> {
-    fn row(&mut self, cells: impl Iterator<Item = String>, last: [String; 2]) -> io::Result<()> {
-        Ok(self.0.write_record(cells.chain(last))?)
+    fn row(&mut self, cells: impl Iterator<Item = Cell>, last: Vec<Cell>) -> io::Result<()> {
+        let text_of = self.text_of;
+        Ok(self.out.write_record(cells.chain(last).map(|cell| text_of(&cell)))?)
     }
 
     fn balance(
@@ -76,24 +81,24 @@ impl<W: Write> Csv<W> {
             "chain" => of.chain.to_string(),
             _ => String::new(),
         });
-        self.row(cells, [minor.to_string(), of.height.to_string()])
+        self.row(cells.map(Cell::from), cells![of.money(minor), of.height.to_string(), ""])
     }
 }
 
 impl<W: Write> Writer for Csv<W> {
     fn begin(&mut self, summary: &Summary) -> io::Result<()> {
-        let header = Line::COLUMNS.iter().map(ToString::to_string);
-        self.row(header, ["balance", "as_of_height"].map(str::to_owned))?;
+        let header = Line::COLUMNS.iter().copied().map(Cell::from);
+        self.row(header, cells!["balance", "as_of_height", "movement"])?;
         self.balance(summary, "opening_balance", summary.period.start, summary.opening)
     }
 
-    fn movement(&mut self, _: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
-        self.row(line.cells().iter().map(Cell::in_csv), [balance.to_string(), String::new()])
+    fn movement(&mut self, summary: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
+        self.row(line.cells().into_iter(), cells![summary.money(balance), "", line.words.movement])
     }
 
     fn end(&mut self, summary: &Summary) -> io::Result<()> {
         self.balance(summary, "closing_balance", summary.period.end, summary.closing)?;
-        self.0.flush()
+        self.out.flush()
     }
 }
 

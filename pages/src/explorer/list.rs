@@ -1,0 +1,72 @@
+//! The explorer's lists of payments: one row for each, with its present outcome.
+
+use futures_util::future::join_all;
+use tributary_client::{ChainId, Detail, HistoryEntry, OutcomeCode};
+use tributary_reports::{PaymentWords, PresentPayment};
+
+use crate::cell::{self, Cell, Tone};
+use crate::table::Table;
+use crate::visit::{Outcome, Visit};
+
+const COLUMNS: [&str; 11] = [
+    "Time",
+    "Reference",
+    "~Kind",
+    "~Payer",
+    "~Payee",
+    "~Outcome",
+    "~>Block",
+    ">Amount",
+    "!Chain",
+    "!Id",
+    "+Movement",
+];
+
+/// `entries` are those of one page.
+pub async fn payments(visit: &Visit, entries: Vec<(ChainId, HistoryEntry)>) -> Outcome<Table> {
+    let rows = PresentPayment::list(&visit.client, entries).await?;
+    let outcomes = join_all(rows.iter().map(|row| outcome(visit, row))).await;
+    let mut table = Table::new("Payments", &COLUMNS);
+    for (row, outcome) in rows.iter().zip(outcomes) {
+        let HistoryEntry { position, time, payment, receipt } = &row.entry;
+        let words = PaymentWords::of(payment, receipt);
+        let kind = cell::text(words.shown).with_csv(words.type_field);
+        let unusual_kind = Some(kind.clone()).filter(|it| it.text != "payment");
+        let note = (!row.outcome.is_committed()).then(|| outcome.clone()).or(unusual_kind);
+        let amount = match (receipt.code, receipt.detail()) {
+            (OutcomeCode::Voided, Detail::Remaining(released)) => released,
+            _ => payment.amount,
+        };
+        table.push([
+            cell::time(*time),
+            cell::payment(payment).with_note(note),
+            kind,
+            visit.account(payment.debit).await,
+            visit.account(payment.credit).await,
+            outcome,
+            cell::block(row.chain, position.height()),
+            cell::money(&visit.money(amount, payment.asset).await),
+            cell::text(row.chain),
+            cell::text(payment.id),
+            cell::text(if receipt.code.is_hold_or_void() { "" } else { words.movement }),
+        ]);
+    }
+    Ok(table)
+}
+
+async fn outcome(visit: &Visit, row: &PresentPayment) -> Cell {
+    let (code, payment) = (row.outcome, &row.entry.payment);
+    if code == OutcomeCode::Held {
+        match visit.client.find_hold(payment.id, Some(payment.debit)).await {
+            Ok(hold) if hold.remaining.is_zero() => return cell::state(Tone::Quiet, "ended"),
+            Ok(_) => {}
+            Err(_) => return cell::state(Tone::Waiting, "no answer"),
+        }
+    }
+    let tone = match code {
+        _ if code.is_pending() => Tone::Waiting,
+        _ if code.is_refused() => Tone::Bad,
+        _ => Tone::Quiet,
+    };
+    cell::state(tone, code.as_str().replace('_', " "))
+}
