@@ -7,12 +7,15 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use tributary_client::AccountName;
 use tributary_files::PRIVATE_MODE;
 
 pub const FILE: &str = "display-names.tsv";
+const LOCK_FILE: &str = "display-names.lock";
+const EBADF: i32 = 9;
 
 /// By the name of the account, at the directory's own institution.
 pub type DisplayNames = BTreeMap<AccountName, String>;
@@ -61,8 +64,7 @@ fn read_with_erased(directory: &Path) -> io::Result<DisplayNames> {
 
 /// Replaces the file, so that readers see either all old or all new names.
 fn change(directory: &Path, edit: impl FnOnce(&mut DisplayNames)) -> io::Result<()> {
-    let folder = File::open(directory)?;
-    folder.lock()?;
+    let _locks = lock(directory)?;
     let mut names = read_with_erased(directory)?;
     edit(&mut names);
     if names.values().any(|text| text.contains(char::is_control)) {
@@ -74,6 +76,19 @@ fn change(directory: &Path, edit: impl FnOnce(&mut DisplayNames)) -> io::Result<
     let mut lines = Vec::new();
     names.iter().try_for_each(|(account, text)| writeln!(lines, "{account}\t{text}"))?;
     tributary_files::replace(&path, lines, PRIVATE_MODE)
+}
+
+/// Programs of commit 411897f lock the directory. NFS locks only what is open for writing, so there
+/// the file alone is locked.
+fn lock(directory: &Path) -> io::Result<[File; 2]> {
+    let mut options = File::options();
+    options.write(true).create(true).truncate(false).mode(PRIVATE_MODE);
+    let (file, folder) = (options.open(directory.join(LOCK_FILE))?, File::open(directory)?);
+    file.lock()?;
+    match folder.lock() {
+        Err(error) if error.raw_os_error() != Some(EBADF) => Err(error),
+        _ => Ok([file, folder]),
+    }
 }
 
 #[cfg(test)]
