@@ -1,7 +1,9 @@
 //! One value, as a page, a terminal and a CSV file show it.
 
 use maud::{Markup, Render, html};
-use tributary_client::{BlockHeight, ChainId, Money, Payment, TimeMs, csv_cell};
+use tributary_client::{
+    AccountId, BlockHeight, ChainId, Money, Payment, PaymentId, TimeMs, csv_cell,
+};
 use tributary_reports::times::iso;
 
 const NAME_BYTES_SHOWN: usize = 20;
@@ -227,8 +229,13 @@ pub fn block(chain: ChainId, height: BlockHeight) -> Cell {
 }
 
 /// With the payer, because another institution can use the same id.
-pub fn payment_url(payment: &Payment) -> String {
-    format!("/app/payments/{}?payer={}", payment.id, payment.debit)
+fn payment_url(id: PaymentId, payer: AccountId) -> String {
+    format!("/app/payments/{id}?payer={payer}")
+}
+
+/// It leads to the payment.
+pub fn payment_id(payment: PaymentId, payer: AccountId) -> Cell {
+    id(payment).linked(&payment_url(payment, payer))
 }
 
 /// The reference, or the id if there is none. It leads to the payment.
@@ -239,7 +246,7 @@ pub fn payment(payment: &Payment) -> Cell {
         ..=16 => text(reference),
         _ => id(reference),
     };
-    shown.linked(&payment_url(payment))
+    shown.linked(&payment_url(payment.id, payment.debit))
 }
 
 #[cfg(test)]

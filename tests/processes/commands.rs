@@ -84,6 +84,42 @@ fn mistakes_get_the_next_step() {
     cluster.says("pay c1 m1 5 --timeout 1s", 3, &["submitted nothing"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_that_a_customer_and_a_merchant_share_is_never_chosen_silently() {
+    let cluster = with_accounts(SMALL);
+    // The command line refuses to open it. The SDK and the API do not.
+    let client = cluster.client().await;
+    let asset = client.asset("GBP".parse().unwrap()).unwrap().id;
+    client.apply(client.account_opening(&"m1".parse().unwrap(), asset, None)).await.unwrap();
+    cluster.says("merchants open m2 --currency GBP", 0, &[]);
+    let types = |line: &str| cluster.fields_of(line, &["status", "payer_type", "payee_type"]);
+
+    cluster.says("pay issuer m1 3.00", 0, &["taken for the customer", "--payee-type merchant"]);
+    for line in ["pay m1 issuer 0.50", "pay m1 m2 0.50", "pay m1 c1 0.50"] {
+        cluster.says(line, 0, &["taken for the customer", "--payer-type merchant"]);
+    }
+    cluster.says("pay c1 m1 1", 1, &["m1 is the merchant", "--payee-type merchant"]);
+    let withdrawal = "pay m1 issuer 1.00 --payer-type merchant";
+    cluster.says(withdrawal, 1, &["the merchant has 0.00 GBP"]);
+    assert_eq!(
+        types("pay issuer m1 2.00 --payee-type merchant"),
+        json!(["paid", "issuer", "merchant"])
+    );
+    assert_eq!(types(withdrawal), json!(["paid", "merchant", "issuer"]));
+    assert_eq!(types("pay c1 m1 1 --payee-type customer"), json!(["paid", "customer", "customer"]));
+    cluster.says("account m1", 0, &["balance 1.51 GBP"]);
+    cluster.says("merchant m1", 0, &["= balance 1.00 GBP"]);
+    cluster.says("pay m2 issuer 1 --payer-type customer", 1, &["write --payer-type merchant"]);
+    cluster.says("pay issuer c1 1 --payer-type merchant", 2, &["leave out --payer-type"]);
+
+    // Only a merchant can be meant in a split or a hold. No payment to one needs the HF chain.
+    assert_eq!(types("pay c1 m1=1,m2=1"), json!(["paid", "customer", "merchant"]));
+    let hold = cluster.id_of("hold c1 m1 5");
+    let _paused = cluster.pause(&["hf-1"]);
+    assert_eq!(types("pay c1 m2 1"), json!(["paid", "customer", "merchant"]));
+    cluster.says(&format!("capture {hold}"), 0, &["committed 0.05 GBP"]);
+}
+
 #[test]
 fn the_same_order_pays_once_and_a_pending_refund_is_told() {
     let cluster = with_accounts(SMALL);

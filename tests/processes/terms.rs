@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tributary_client::{
     Amount, FloatPolicy, Instruction, Key, Leg, OutcomeCode, PayError, PaymentDraft, PaymentId,
@@ -15,12 +16,19 @@ use crate::shops::Shop;
 const WAIT: Duration = Duration::from_secs(30);
 
 impl Cluster {
-    /// The `id` that a command prints, whatever its outcome.
+    /// These fields of the JSON that a command prints, whatever its outcome.
+    #[track_caller]
+    pub fn fields_of(&self, line: &str, names: &[&str]) -> Value {
+        let output = self.run_raw(&format!("--output json {line}").split(' ').collect::<Vec<_>>());
+        let Ok(said) = serde_json::from_slice::<Value>(&output.stdout) else {
+            panic!("{line}: {output:?}")
+        };
+        names.iter().map(|name| said[name].clone()).collect()
+    }
+
     #[track_caller]
     pub fn id_of(&self, line: &str) -> String {
-        let output = self.run_raw(&format!("--output json {line}").split(' ').collect::<Vec<_>>());
-        let said: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        said["id"].as_str().unwrap_or_else(|| panic!("{line}: {output:?}")).to_owned()
+        self.fields_of(line, &["id"])[0].as_str().expect(line).to_owned()
     }
 
     /// Opens `shop`, `platform`, and `ann` with 100.00.
@@ -65,7 +73,9 @@ fn a_payment_is_refunded_in_parts_and_never_beyond_its_amount() {
 #[test]
 fn a_hold_is_captured_voided_or_ends_on_an_idle_chain() {
     let cluster = market();
-    let hold = cluster.id_of("hold ann shop 80.00");
+    let again = "hold ann shop 80.00 --key room";
+    let (hold, state) =
+        (cluster.id_of(again), |line: &str| cluster.fields_of(line, &["is_open", "remaining"]));
     cluster.says("pay ann shop 30.00", 1, &["has 20.00 GBP and needs 30.00 GBP"]);
     cluster.says(&format!("refund {hold}"), 1, &["was not paid (held)"]);
     cluster.says(&format!("capture {hold} 25.00"), 0, &["committed 25.00 GBP ann shop"]);
@@ -77,12 +87,31 @@ fn a_hold_is_captured_voided_or_ends_on_an_idle_chain() {
     );
     cluster.says("holds ann", 0, &["shop 80.00 GBP 55.00 GBP", &hold]);
     cluster.says(&format!("payment {hold}"), 0, &["not a payment: 55.00 GBP is held until"]);
-    cluster.says(&format!("void {hold}"), 0, &["55.00 GBP is released"]);
+    cluster.says(again, 0, &["made before", "55.00 GBP of it can still be captured"]);
+    assert_eq!(state(again), json!([true, "5500"]));
+    let void = format!("void {hold} --key left");
+    cluster.says(
+        &void,
+        0,
+        &["voided 55.00 GBP", &format!("55.00 GBP is released from the hold {hold}")],
+    );
+    cluster.says(&void, 0, &["voided before", "55.00 GBP was released"]);
+    for line in [&void, &format!("payment {}", cluster.id_of(&void))] {
+        assert_eq!(cluster.fields_of(line, &["void_of", "released"]), json!([hold, "5500"]));
+    }
+    cluster.says(&format!("void {hold}"), 1, &["Not voided", "hold_not_open"]);
+    cluster.says(again, 0, &["it has ended"]);
+    assert_eq!(
+        [again, &format!("payment {hold}")].map(state),
+        [json!([false, "0"]), json!([false, "0"])]
+    );
     cluster.says(&format!("capture {hold}"), 1, &["hold_not_open"]);
-    cluster.says("hold ann shop 1.00 --for 32d", 1, &["The limit is 31d"]);
+    cluster.says("hold ann shop 1.00 --for 32d", 1, &["the limit is 31 days"]);
     cluster.says("hold ann shop 1.00 --for soon", 2, &["write a period as"]);
-    cluster.says("hold ann shop 75.00 --for 2s", 0, &["can be captured until"]);
+    let short = "hold ann shop 75.00 --for 2s --key short";
+    cluster.says(short, 0, &["can be captured until"]);
     wait_until("the hold ends", WAIT, || cluster.json(&["account", "ann"])["held"] == "0");
+    assert_eq!(state(short), json!([false, "0"]));
     cluster.says("statement shop", 0, &["capture 25.00"]);
     cluster.says("books", 0, &[]);
 }
@@ -95,9 +124,11 @@ fn a_split_with_a_key_is_paid_once_across_a_crash() {
     cluster.signal("shard-1", Signal::SIGKILL);
     let second = cluster.json(&split);
     assert_eq!((&second["legs"], &second["replay"]), (&first["legs"], &true.into()));
-    assert!(
-        cluster.refused(&["pay", "ann", "shop", "900", "--key", split[4]]).contains("key_reused")
+    let (id, said) = (
+        first["id"].as_str().expect("an id"),
+        cluster.refused(&["pay", "ann", "shop", "900", "--key", split[4]]),
     );
+    assert!(said.contains("key_reused") && said.contains(id), "{said}");
     let fee = first["legs"][1]["id"].as_str().expect("an id");
     cluster.says(&format!("refund {fee} 1.01"), 1, &["1.00 GBP is left"]);
     cluster.says(&format!("refund {fee} 0.40"), 0, &["platform ann"]);
@@ -105,6 +136,10 @@ fn a_split_with_a_key_is_paid_once_across_a_crash() {
     cluster.says("pay ann shop=1,platform", 2, &["\"platform\" lacks its amount"]);
     cluster.says("account ann", 0, &["split ann platform 1.00", "split ann shop 9.00"]);
     cluster.says("statement platform", 0, &["split 1.00", "refund -0.40"]);
+    let other = format!("tributary refund {fee} # 1.00 GBP was paid to platform");
+    cluster.says(&format!("refund {id} --key all"), 0, &["committed 9.00 GBP", &other]);
+    let legs = cluster.fields_of(&format!("refund {id} --key all"), &["other_legs"]);
+    assert_eq!(legs[0], json!([first["legs"][1]]));
     cluster.says("pay ann shop 1 --key b --keep-key 1h", 2, &["at least 24h"]);
     cluster.says("rules set --keys-max 1", 0, &["changed after block"]);
     cluster.says("pay ann shop 1 --key b", 1, &["too_many_keys"]);
@@ -195,6 +230,9 @@ fn an_id_that_two_customers_used_is_refunded_only_with_the_customer() {
     cluster.run(&["pay", &far, "shop", "1", "--id", &id]);
     cluster.says(&format!("refund {id}"), 1, &["name the customer"]);
     cluster.says(&format!("refund {id} --customer ann"), 0, &["9.00 GBP shop ann"]);
+
+    let own = cluster.id_of("pay ann shop 1.00");
+    cluster.says(&format!("refund {own} --customer {far}"), 1, &["is of another customer"]);
 
     // A transfer to the other chain has one row, with what has become of it.
     cluster.run(&["pay", "ann", &far, "0.11", "--require-final"]);

@@ -8,17 +8,19 @@ use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use serde_json::json;
 use tributary_client::{
-    Access, AskError, Client, LookupError, PaymentId, PaymentKind, PaymentReport, Verdict,
+    Access, AssetId, ChainId, Client, Detail, Money, OutcomeCode, PaymentId, PaymentKind,
+    PaymentReport, Verdict,
 };
 
-use tributary_reports::PaymentWords;
+use tributary_reports::{PaymentWords, party_word};
 
+use super::pay::related::HoldFacts;
 use super::verify::{Proof, write};
 use super::{currency, if_known, word};
 use crate::arguments::parse_timeout;
 use crate::connect::connect_within;
 use crate::exit::{OutcomeUnknown, is_denied, is_unanswered, tell};
-use crate::names::labels;
+use crate::names::HurriedLabels;
 use crate::output::{Extended, Format, Rows, cells, print};
 use crate::times::iso;
 
@@ -41,6 +43,14 @@ const COLUMNS: &[&str] = &[
     "type",
     "belongs_to",
     "refunded",
+    "movement",
+    "payer_type",
+    "payee_type",
+    "is_open",
+    "remaining",
+    "until",
+    "void_of",
+    "released",
 ];
 const IN_TABLE: &[&str] =
     &["verdict", "outcome", "amount", "payer", "payee", "reference", "time", "chain", "position"];
@@ -86,17 +96,18 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
         let proof = proof.with_context(|| format!("{id} has no outcome to prove"))?;
         write(path, &Proof::Outcome(Box::new(proof)))?;
     }
-    show(&client, root, &report, format).await?;
-    if report.payment.is_none() && matches!(report.verdict, Verdict::Committed(_)) {
-        tell(&match client.find_hold(*id, None).await {
-            Ok(hold) if hold.remaining.is_zero() => "It is a hold, which has ended.".to_owned(),
-            Ok(hold) => {
-                let rest = client.money(hold.remaining, hold.payment.asset);
-                format!("It is a hold, not a payment: {rest} is held until {}.", iso(hold.until))
-            }
-            Err(LookupError::Ask(error @ AskError::Unreachable { .. })) => return Err(error.into()),
-            Err(_) => "It is not a payment: it moved no money.".to_owned(),
-        });
+    let unpaid = match &report.verdict {
+        Verdict::Committed(at) if report.payment.is_none() => Some(at.chain),
+        _ => None,
+    };
+    let (asset, hold) = match unpaid {
+        Some(chain) => hold_or_void(&client, chain, *id).await?.unzip(),
+        None => (None, None),
+    };
+    let hold = hold.unwrap_or_default();
+    show(&client, root, &report, (asset, &hold), format).await?;
+    if unpaid.is_some() {
+        tell(&what_it_is(&hold));
     }
     let is_foreign = report.payment.is_some_and(|it| {
         it.debit.institution() != client.institution() && client.access() != Access::Auditor
@@ -110,26 +121,68 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
     Ok(if report.verdict.outcome().is_some() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Format) -> Result<()> {
+/// `None` if the id is neither a hold's nor a void's. Their reports have no payment.
+async fn hold_or_void(
+    client: &Client,
+    chain: ChainId,
+    id: PaymentId,
+) -> Result<Option<(AssetId, HoldFacts)>> {
+    let Some(found) = if_known(client.outcome_on(chain, id).await)?.flatten() else {
+        return Ok(None);
+    };
+    let Some(payment) = found.payment else { return Ok(None) };
+    let facts = match (found.receipt.code, found.receipt.detail()) {
+        (OutcomeCode::Held, _) => {
+            HoldFacts::of_hold(client, &client.find_hold(id, Some(payment.debit)).await?)
+        }
+        (OutcomeCode::Voided, Detail::Remaining(released)) => HoldFacts {
+            rest: None,
+            void_of: client.voided_holds(chain, &[found.position]).await?.pop().flatten(),
+            released: Some(client.money(released, payment.asset)),
+        },
+        _ => return Ok(None),
+    };
+    Ok(Some((payment.asset, facts)))
+}
+
+/// For a committed id without a payment.
+fn what_it_is(facts: &HoldFacts) -> String {
+    match (&facts.rest, &facts.released) {
+        (Some((rest, until)), _) if facts.is_open() == Some(true) => {
+            format!("It is a hold, not a payment: {rest} is held until {}.", iso(*until))
+        }
+        (Some(_), _) => "It is a hold, which has ended: it reserves nothing any more.".to_owned(),
+        (_, Some(released)) => {
+            let hold = facts.void_of.map_or("a hold".to_owned(), |id| format!("the hold {id}"));
+            format!("It is a void, not a payment: it released {released} from {hold}.")
+        }
+        _ => "It is not a payment: it moved no money.".to_owned(),
+    }
+}
+
+async fn show(
+    client: &Client,
+    root: &Path,
+    report: &PaymentReport,
+    (asset, hold): (Option<AssetId>, &HoldFacts),
+    format: Format,
+) -> Result<()> {
     let (at, payment) = (report.verdict.outcome(), report.payment);
-    let mut labels = labels(client, root);
+    let mut labels = HurriedLabels::new(client, root);
     let (payer, payee) = match payment {
-        Some(it) => (Some(labels.of(it.debit).await?), Some(labels.of(it.credit).await?)),
+        Some(it) => (Some(labels.of(it.debit).await), Some(labels.of(it.credit).await)),
         None => (None, None),
     };
-    let currency = payment.map(|payment| currency(client, payment.asset));
+    let currency = payment.map(|it| it.asset).or(asset).map(|asset| currency(client, asset));
     let (time, position) = at.map(|at| (iso(at.time), at.position.to_string())).unzip();
     let typed = payment.zip(at).map(|(payment, at)| PaymentWords::of(&payment, &at.receipt));
     let (shown_type, belongs_to) =
         (typed.map(|it| it.type_field), typed.and_then(|it| it.belongs_to));
-    let refunded = match (&report.verdict, payment) {
-        (Verdict::Committed(at), Some(paid)) if paid.kind == PaymentKind::Payment => {
-            let sum = if_known(client.refunded(paid.debit, paid.id).await)?;
-            sum.filter(|sum| !sum.is_zero()).map(|sum| client.money(sum, paid.asset))
-        }
-        _ => None,
-    };
-    let more = json!({
+    let refunded = refunded(client, report).await?;
+    let movement = typed.map(|it| it.movement);
+    let (payer_type, payee_type) =
+        payment.map(|it| (party_word(it.debit), party_word(it.credit))).unzip();
+    let mut more = json!({
         "currency": currency,
         "payer": payer,
         "payee": payee,
@@ -138,9 +191,12 @@ async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Form
         "type": shown_type,
         "belongs_to": belongs_to,
         "refunded": refunded.as_ref().map(|sum| sum.minor()),
+        "movement": movement,
+        "payer_type": payer_type,
+        "payee_type": payee_type,
     });
-    let mut rows = Rows::new(COLUMNS).in_table(IN_TABLE);
-    rows.push(cells![
+    hold.add_to(&mut more);
+    let mut cells = cells![
         report.id.to_string(),
         describe(&report.verdict),
         at.map(|at| at.receipt.code.as_str()),
@@ -159,7 +215,13 @@ async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Form
         shown_type,
         belongs_to.map(|id| id.to_string()),
         refunded.clone(),
-    ]);
+        movement,
+        payer_type,
+        payee_type,
+    ];
+    cells.extend(hold.cells());
+    let mut rows = Rows::new(COLUMNS).in_table(IN_TABLE);
+    rows.push(cells);
     print(format, &rows, &Extended { first: report, more })?;
     if let Some((name, id)) = shown_type.zip(belongs_to) {
         tell(&format!("It is a {name} that belongs to {id}."));
@@ -168,6 +230,17 @@ async fn show(client: &Client, root: &Path, report: &PaymentReport, format: Form
         tell(&format!("{sum} of it is refunded."));
     }
     Ok(())
+}
+
+/// `None` if nothing of it is refunded.
+async fn refunded(client: &Client, report: &PaymentReport) -> Result<Option<Money>> {
+    Ok(match (&report.verdict, report.payment) {
+        (Verdict::Committed(_), Some(paid)) if paid.kind == PaymentKind::Payment => {
+            let sum = if_known(client.refunded(paid.debit, paid.id).await)?;
+            sum.filter(|sum| !sum.is_zero()).map(|sum| client.money(sum, paid.asset))
+        }
+        _ => None,
+    })
 }
 
 const fn describe(verdict: &Verdict) -> &'static str {

@@ -1,18 +1,15 @@
 //! `account`: one customer's account and its newest payments.
 
 use std::path::Path;
-use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Args;
 use serde_json::json;
 use tributary_client::{AccountId, ChainId, Client, HistoryEntry};
 use tributary_reports::{PaymentWords, PresentPayment};
-use tributary_service::with_causes;
 
 use super::{currency, if_known, word};
-use crate::exit::tell;
-use crate::names::{Found, Name, display, find_customer, labels};
+use crate::names::{Found, HurriedLabels, Name, display, find_customer};
 use crate::output::{Extended, Format, Rows, cells, movement_cell, print, print_line};
 use crate::times::{Period, iso};
 
@@ -36,8 +33,6 @@ const COLUMNS: &[&str] = &[
 ];
 const IN_TABLE: &[&str] =
     &["time", "movement", "payer", "payee", "amount", "outcome", "reference", "position", "id"];
-/// How long to wait for a merchant's name. An account can be read while the HF chain is down.
-const NAME_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Args)]
 pub struct AccountArguments {
@@ -104,19 +99,14 @@ async fn history(
 ) -> Result<(Rows, Vec<Extended<HistoryEntry>>)> {
     let present = PresentPayment::list(client, entries.clone()).await?;
     let mut present = present.into_iter().peekable();
-    let hurried = client.with_deadline(NAME_WAIT);
-    let mut labels = Some(labels(&hurried, root));
+    let mut labels = HurriedLabels::new(client, root);
     let own_or_id = |side: AccountId| match side == customer.id {
         true => customer.label.clone(),
         false => side.to_string(),
     };
-    let mut label = async |side: AccountId| match labels.as_mut().filter(|_| side != customer.id) {
-        Some(known) => known.of(side).await.unwrap_or_else(|error| {
-            tell(&format!("warning: ids are shown instead of names: {}", with_causes(&error)));
-            labels = None;
-            side.to_string()
-        }),
-        None => own_or_id(side),
+    let mut label = async |side: AccountId| match side == customer.id {
+        true => customer.label.clone(),
+        false => labels.of(side).await,
     };
     let (mut rows, mut documents) = (Rows::new(COLUMNS).in_table(IN_TABLE), Vec::new());
     for (chain, entry) in entries {

@@ -7,7 +7,6 @@
 use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
-use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
 use tributary_client::{
@@ -16,10 +15,9 @@ use tributary_client::{
 };
 use tributary_import::names::account_of;
 
-use super::{ISSUER, customers, labels};
+use super::{HurriedLabels, ISSUER, customers, labels};
 use crate::connect::quoted;
 
-const MERCHANT_WAIT: Duration = Duration::from_millis(500);
 const SUGGESTIONS_MAX: usize = 3;
 /// Characters that may differ in a suggestion, apart from letter case.
 const TYPOS_MAX: usize = 1;
@@ -59,6 +57,17 @@ impl Name {
         self.0.parse().ok()
     }
 
+    /// The id of a customer or merchant that the client may not read.
+    pub fn foreign_id(&self, client: &Client) -> Option<AccountId> {
+        let is_party = |id: &AccountId| matches!(id.class(), AccountClass::User | AccountClass::Hf);
+        self.id().filter(|id| is_party(id) && !client.access().covers(*id))
+    }
+
+    /// What an account of the client's institution is called by this name. `None` for an id.
+    pub(super) fn own_name(&self) -> Option<AccountName> {
+        account_of(&self.0).ok().filter(|_| self.id().is_none()).map(|(name, _)| name)
+    }
+
     pub fn is_issuer(&self) -> bool {
         self.0 == ISSUER
     }
@@ -78,6 +87,11 @@ pub async fn find(client: &Client, root: &Path, name: &Name) -> Result<Found> {
     find_in_order(client, root, name, [AccountClass::User, AccountClass::Hf]).await
 }
 
+/// The merchant of this name or, if there is none, the customer.
+pub(super) async fn merchant_first(client: &Client, root: &Path, name: &Name) -> Result<Found> {
+    find_in_order(client, root, name, [AccountClass::Hf, AccountClass::User]).await
+}
+
 pub async fn find_customer(client: &Client, root: &Path, name: &Name) -> Result<Found> {
     let found = find(client, root, name).await?;
     if found.id.class() == AccountClass::Hf {
@@ -87,30 +101,13 @@ pub async fn find_customer(client: &Client, root: &Path, name: &Name) -> Result<
 }
 
 pub async fn find_merchant(client: &Client, root: &Path, name: &Name) -> Result<Found> {
-    let found = find_in_order(client, root, name, [AccountClass::Hf, AccountClass::User]).await?;
+    let found = merchant_first(client, root, name).await?;
     let what = match found.id.class() {
         AccountClass::Hf => return Ok(found),
         AccountClass::User => "a customer",
         _ => "no merchant",
     };
     bail!("{name} is {what}: see `account {}`", quoted(&name.0))
-}
-
-/// Fails if a merchant has the name of this customer too, as an import of the first release could
-/// bring about. A transfer does not need the HF chain, so it goes on if that does not answer.
-pub async fn check_no_merchant(client: &Client, name: &Name, customer: &Found) -> Result<()> {
-    let Ok(name) = name.0.parse() else { return Ok(()) };
-    match own(&client.with_deadline(MERCHANT_WAIT), AccountClass::Hf, &name).await {
-        Ok(Some(Found { id, .. })) => {
-            bail!(
-                "{name} is the merchant {id} and the customer {}: name one by its id",
-                customer.id
-            )
-        }
-        Ok(None) => {}
-        Err(error) => tracing::debug!(%error, "the merchants were not asked for the name"),
-    }
-    Ok(())
 }
 
 /// The account of this class and name at the client's institution.
@@ -136,9 +133,9 @@ pub async fn institutions(client: &Client, text: &str) -> Result<Vec<Institution
 
 pub async fn asset(client: &Client, code: AssetCode) -> Result<&AssetEntry> {
     let found = client.find_asset(code).await;
-    found.with_context(|| format!("cannot look up the asset {code}"))?.ok_or_else(|| {
-        anyhow!("there is no asset {code}: see `assets`, and `assets add {code} --decimals N`")
-    })
+    found
+        .with_context(|| format!("cannot look up the asset {code}"))?
+        .ok_or_else(|| anyhow!("there is no asset {code}: see `assets`, and `assets add {code}`"))
 }
 
 async fn find_in_order(
@@ -150,9 +147,9 @@ async fn find_in_order(
     if let Some(id) = name.id() {
         let found = existing(client, id).await?;
         let (id, asset) = found.with_context(|| format!("there is no account {id}"))?;
-        return Ok(Found { id, asset, label: labels(client, root).of(id).await? });
+        return Ok(Found { id, asset, label: HurriedLabels::new(client, root).of(id).await });
     }
-    if let Ok((name, _)) = account_of(&name.0) {
+    if let Some(name) = name.own_name() {
         for class in classes {
             if let Some(found) = own(client, class, &name).await? {
                 return Ok(found);
@@ -243,7 +240,7 @@ async fn existing(
     account: AccountId,
 ) -> Result<Option<(AccountId, AssetId)>, AskError> {
     Ok(match account.class() {
-        AccountClass::Hf => client.merchant_profile(account).await?.map(|it| (account, it.asset)),
+        AccountClass::Hf => client.payable_merchant(account).await?.map(|it| (account, it.asset)),
         _ => client.placed_account(account).await?.map(|it| (it.value.account, it.value.asset)),
     })
 }

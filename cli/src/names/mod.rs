@@ -3,12 +3,14 @@
 pub mod customers;
 pub mod display;
 mod find;
+mod hurried;
+mod party;
 
 use std::path::Path;
 
-pub use find::{
-    Found, Name, asset, check_no_merchant, find, find_customer, find_merchant, institutions, own,
-};
+pub use find::{Found, Name, asset, find, find_customer, find_merchant, institutions, own};
+pub use hurried::HurriedLabels;
+pub use party::{Party, PartyType, merchant_to_pay};
 use tributary_client::Client;
 pub use tributary_import::rows::parse_currency;
 pub use tributary_reports::ISSUER;

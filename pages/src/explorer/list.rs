@@ -58,7 +58,7 @@ async fn outcome(visit: &Visit, row: &PresentPayment) -> Cell {
     let (code, payment) = (row.outcome, &row.entry.payment);
     if code == OutcomeCode::Held {
         match visit.client.find_hold(payment.id, Some(payment.debit)).await {
-            Ok(hold) if hold.remaining.is_zero() => return cell::state(Tone::Quiet, "ended"),
+            Ok(hold) if !hold.is_open() => return cell::state(Tone::Quiet, "ended"),
             Ok(_) => {}
             Err(_) => return cell::state(Tone::Waiting, "no answer"),
         }

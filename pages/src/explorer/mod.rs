@@ -8,6 +8,7 @@ pub mod proofs;
 pub mod search;
 pub mod settlement;
 
+mod hold;
 mod list;
 mod timeline;
 

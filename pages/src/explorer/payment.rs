@@ -11,8 +11,8 @@ use tributary_client::{
 };
 use tributary_reports::PaymentWords;
 
-use super::show;
 use super::timeline::{self, Story};
+use super::{hold, show};
 use crate::cell::{self, Tone};
 use crate::frame::{self, Live};
 use crate::visit::{Failure, Outcome, Visit, capital, encoded};
@@ -41,7 +41,7 @@ pub async fn page(visit: Visit) -> Outcome {
     };
     found.retain(|it| it.1.payment == Some(payment));
     let story = timeline::of(&visit, &payment, &found, &silent).await;
-    known(&visit, &payment, &found[0], &story).await
+    known(&visit, &payment, &found[0], story).await
 }
 
 /// Of two chains' outcomes, the lighter one decides. A transfer is paid once the payee has the money,
@@ -58,9 +58,10 @@ fn weight(code: OutcomeCode) -> u8 {
 async fn known(
     visit: &Visit,
     payment: &Payment,
-    (_, decisive): &(ChainId, PaymentFound),
-    story: &Story,
+    found: &(ChainId, PaymentFound),
+    mut story: Story,
 ) -> Outcome {
+    let (decisive, hold) = (&found.1, hold::of(visit, payment, found, &mut story).await);
     let (reference, code) = (payment.reference.to_string(), decisive.receipt.code);
     let kind = capital(PaymentWords::of(payment, &decisive.receipt).shown);
     let title = format!("{kind} {reference}");
@@ -69,12 +70,13 @@ async fn known(
         ("To", visit.account(payment.credit).await.render()),
     ];
     facts.extend(related(visit, payment, decisive).await);
+    facts.extend(hold.facts);
     facts.push(("Id", cell::code(payment.id).render()));
     let table = story.table();
     let content = html! {
         h1 { (title) }
         section.hero aria-label="Outcome" {
-            p.big { (cell::money(&visit.money(payment.amount, payment.asset).await)) }
+            p.big { (cell::money(&visit.money(hold.amount, payment.asset).await)) }
             p #outcome aria-live="polite" { (cell::state(story.tone, story.word)) " " (story.why) }
         }
         (frame::facts(&facts))
@@ -84,7 +86,7 @@ async fn known(
             (frame::proof(&format!("/v1/payments/{}/proof", payment.id), "this outcome"))
         }
     };
-    let live = if story.tone == Tone::Waiting { Live::Always } else { Live::Never };
+    let live = if story.tone == Tone::Waiting || hold.is_open { Live::Always } else { Live::Never };
     show(visit, &title, live, Some(&table), &content)
 }
 
@@ -94,9 +96,7 @@ async fn related(
     payment: &Payment,
     found: &PaymentFound,
 ) -> Vec<(&'static str, Markup)> {
-    let link = |id: PaymentId, payer| {
-        cell::id(id).linked(&format!("/app/payments/{id}?payer={payer}")).render()
-    };
+    let link = |id, payer| cell::payment_id(id, payer).render();
     let mut all = Vec::from_iter(match found.receipt.link() {
         Some(Link::RefundOf(id)) => Some(("Refund of", link(id, payment.credit))),
         Some(Link::CaptureOf(id)) => Some(("From the hold", link(id, payment.debit))),

@@ -92,9 +92,7 @@ fn verdict(
             );
             (Tone::Waiting, "Pending", why)
         }
-        (OutcomeCode::Held, _) => {
-            (Tone::Quiet, "Held", "The money was reserved. Only a capture pays it.".to_owned())
-        }
+        (OutcomeCode::Held, _) => (Tone::Quiet, "Held", sentence(code.reason())),
         (OutcomeCode::Voided, _) => (Tone::Quiet, "Voided", sentence(code.reason())),
         (_, [other, ..]) if !is_remembered(code) || silent.contains(&client.chain_for(payment)) => {
             (Tone::Waiting, "Unknown", silence(*other))
@@ -155,7 +153,10 @@ impl Story {
             ));
         }
         remarks.extend(signed_by(visit, chain, height).await);
-        let what = capital(&code.as_str().replace('_', " "));
+        let what = match code {
+            OutcomeCode::Held => "Made as a hold".to_owned(),
+            _ => capital(&code.as_str().replace('_', " ")),
+        };
         self.add(Some(outcome.time), in_block(visit, &what, chain, height), remarks.join(", "));
     }
 

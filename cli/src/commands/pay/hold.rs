@@ -12,7 +12,7 @@ use tributary_client::{AmountText, Client, HoldReport, Instruction, PaymentDraft
 use super::submit::{Earlier, Prepared, Request, Submission, SubmitOptions};
 use crate::commands::{self, currency};
 use crate::connect::connect;
-use crate::names::{Name, find_customer, find_merchant, labels};
+use crate::names::{HurriedLabels, Name, find_customer, labels, merchant_to_pay};
 use crate::output::{Format, Rows, cells, print};
 use crate::times::{iso, parse_period};
 
@@ -59,11 +59,11 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
             let typed = (customer.to_string(), merchant.to_string());
             let held = Submission { typed, ..submission(options) }.run(async |client| {
                 let payer = find_customer(client, root, customer).await?;
-                let payee = find_merchant(client, root, merchant).await?;
+                let payee = merchant_to_pay(client, root, merchant, payer.asset).await?;
                 let amount = commands::amount(client, amount, payer.asset).await?;
                 let draft = PaymentDraft::between(payer.id, payee.id, amount, payer.asset);
                 let request = Request::WithTerms(Instruction::hold(&draft, *period));
-                Ok(Prepared { request, payer: payer.label, payees: vec![payee.label] })
+                Ok(Prepared::new(request, payer.label, vec![payee.label]))
             });
             held.await
         }
@@ -77,14 +77,15 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
                         options.rest_or_first_amount(client, accounts, remaining, whole).await?
                     }
                 };
-                Prepared::labelled(client, root, Instruction::capture(&payment, amount)).await
+                let capture = Instruction::capture(&payment, amount);
+                Ok(Prepared::labelled(&mut HurriedLabels::new(client, root), capture).await)
             });
             captured.await
         }
         HoldCommand::Void { hold, options } => {
             let voided = submission(options).run(async |client| {
                 let void = Instruction::void(&find(client, root, hold).await?.payment);
-                Prepared::labelled(client, root, void).await
+                Ok(Prepared::labelled(&mut HurriedLabels::new(client, root), void).await)
             });
             voided.await
         }
@@ -95,7 +96,7 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
 }
 
 async fn find(client: &Client, root: &Path, hold: &Earlier) -> Result<HoldReport> {
-    Ok(client.find_hold(hold.earlier_id, hold.customer(client, root).await?).await?)
+    hold.look_up(client, root, async |id, customer| client.find_hold(id, customer).await).await
 }
 
 async fn list(client: &Client, root: &Path, customer: &Name, format: Format) -> Result<()> {

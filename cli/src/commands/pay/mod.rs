@@ -3,6 +3,7 @@
 
 pub mod hold;
 pub mod refund;
+pub mod related;
 mod report;
 mod submit;
 
@@ -20,7 +21,7 @@ pub use self::submit::parse_key_period;
 
 use self::submit::{Prepared, Request, Submission, SubmitOptions};
 use crate::exit::WrongUsage;
-use crate::names::{self, Found, ISSUER, Name};
+use crate::names::{self, Found, HurriedLabels, ISSUER, Name, Party, PartyType};
 use crate::output::Format;
 use crate::times::parse_time;
 
@@ -37,6 +38,12 @@ pub struct PayArguments {
     /// The currency, if not that of the payer.
     #[arg(long, visible_alias = "currency", value_parser = names::parse_currency)]
     asset: Option<AssetCode>,
+    /// What the payer is, if a customer and a merchant have its name.
+    #[arg(long, value_name = "TYPE")]
+    payer_type: Option<PartyType>,
+    /// What the payee is, if a customer and a merchant have its name.
+    #[arg(long, value_name = "TYPE")]
+    payee_type: Option<PartyType>,
     /// Your order number. With it, the same command is always the same payment.
     #[arg(long, value_name = "NUMBER", requires = "order_time", conflicts_with_all = ["id", "key"])]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
@@ -50,6 +57,8 @@ pub struct PayArguments {
     #[command(flatten)]
     options: SubmitOptions,
 }
+
+const SPLIT_RULE: &str = "in a split, a customer pays merchants";
 
 /// A payee and its amount, as typed.
 type TypedLeg = (Name, AmountText);
@@ -80,6 +89,9 @@ fn typed_legs(arguments: &PayArguments) -> Result<Vec<TypedLeg>> {
     ensure!(legs.len() <= SPLIT_LEGS_MAX, "a split has at most {SPLIT_LEGS_MAX} legs");
     // An order's id contains one payee. The same legs in another sequence would pay again.
     ensure!(legs.len() == 1 || arguments.order.is_none(), "give a split --key instead of --order");
+    let types = (arguments.payer_type, arguments.payee_type);
+    let is_payment = types.0 != Some(PartyType::Merchant) && types.1 != Some(PartyType::Customer);
+    ensure!(legs.len() == 1 || is_payment, SPLIT_RULE);
     Ok(legs)
 }
 
@@ -90,9 +102,14 @@ async fn prepare(
     legs: &[TypedLeg],
 ) -> Result<Prepared> {
     let (to, amount) = &legs[0];
-    let (payer, payee, asset) = parties(client, root, arguments, to).await?;
-    if [&payer, &payee].iter().all(|it| it.id.class() == AccountClass::User) {
-        names::check_no_merchant(client, to, &payee).await?;
+    let sides = [
+        Party { name: &arguments.from, wanted: arguments.payer_type, option: "--payer-type" },
+        Party { name: to, wanted: arguments.payee_type, option: "--payee-type" },
+    ];
+    let is_split = legs.len() > 1;
+    let (payer, payee, asset) = parties(client, root, &sides, arguments.asset, is_split).await?;
+    if !is_split {
+        tell_of_namesakes(client, &sides, [&payer, &payee]).await?;
     }
     // By the time of a retry, a short name can stand for a new account of this institution.
     let is_foreign = payee.id.institution() != client.institution();
@@ -108,47 +125,73 @@ async fn prepare(
         None => PaymentDraft::between(payer.id, payee.id, amount, asset),
     };
     let (mut further, mut payees) = (Vec::new(), vec![payee.label]);
-    if legs.len() == 1 {
-        return Ok(Prepared { request: Request::Plain(draft), payer: payer.label, payees });
+    if !is_split {
+        return Ok(Prepared::new(Request::Plain(draft), payer.label, payees));
     }
     let is_payment = (payer.id.class(), payee.id.class()) == (AccountClass::User, AccountClass::Hf);
-    ensure!(is_payment, "in a split, a customer pays merchants");
+    ensure!(is_payment, SPLIT_RULE);
     for (to, amount) in &legs[1..] {
-        let merchant = names::find_merchant(client, root, to).await?;
+        let merchant = names::merchant_to_pay(client, root, to, asset).await?;
         let amount = super::amount(client, amount, asset).await?;
         further.push(Leg { merchant: merchant.id, amount });
         payees.push(merchant.label);
     }
     let request = Request::WithTerms(Instruction::split(&draft, further));
-    Ok(Prepared { request, payer: payer.label, payees })
+    Ok(Prepared::new(request, payer.label, payees))
 }
 
 /// The payer, the payee and the asset of a payment.
 async fn parties(
     client: &Client,
     root: &Path,
-    arguments: &PayArguments,
-    to: &Name,
+    [from, to]: &[Party<'_>; 2],
+    currency: Option<AssetCode>,
+    is_split: bool,
 ) -> Result<(Found, Found, AssetId)> {
-    // A customer of another institution cannot be read. Its chain checks it when it is paid.
-    let unread =
-        to.id().filter(|id| id.class() == AccountClass::User && !client.access().covers(*id));
-    let find = async |name: &Name, is_read: bool| match is_read && !name.is_issuer() {
-        true => names::find(client, root, name).await.map(Some),
-        false => Ok(None),
+    // An account of another institution is not read. A chain checks it when it is paid.
+    let unread = to.name.foreign_id(client);
+    let find_payee = async {
+        match unread {
+            Some(id) => to.check_id(id).map(|()| None),
+            None if is_split => names::find_merchant(client, root, to.name).await.map(Some),
+            None => to.find(client, root).await,
+        }
     };
-    let (payer, payee) = tokio::try_join!(find(&arguments.from, true), find(to, unread.is_none()))?;
+    let (payer, payee) = tokio::try_join!(from.find(client, root), find_payee)?;
     let found = payer.as_ref().or(payee.as_ref());
     let Some(account) = found.map(|it| it.id).or(unread) else {
         bail!("{ISSUER} cannot pay itself");
     };
-    let asset = match (arguments.asset, found) {
+    let asset = match (currency, found) {
         (Some(code), _) => names::asset(client, code).await?.id,
         (None, Some(found)) => found.asset,
-        (None, None) => names::find(client, root, to).await.context("give --currency")?.asset,
+        (None, None) => names::find(client, root, to.name).await.context("give --currency")?.asset,
     };
-    let payee = payee.or(unread.map(|id| Found { id, asset, label: id.to_string() }));
+    let payee = match unread {
+        Some(id) => Some(Found { id, asset, label: HurriedLabels::new(client, root).of(id).await }),
+        None => payee,
+    };
     let issuer = client.issuer_of(account, asset);
     let issuer = || Found { id: issuer, asset, label: ISSUER.to_owned() };
     Ok((payer.unwrap_or_else(issuer), payee.unwrap_or_else(issuer), asset))
+}
+
+/// A name that a customer and a merchant share means the customer, and scripts rely on that. But a
+/// customer who pays such a name most likely means the merchant, so that is refused.
+async fn tell_of_namesakes(
+    client: &Client,
+    [from, to]: &[Party<'_>; 2],
+    [payer, payee]: [&Found; 2],
+) -> Result<()> {
+    let (of_payer, of_payee) =
+        tokio::join!(from.namesake(client, payer), to.namesake(client, payee));
+    if let Some(merchant) = of_payee.filter(|_| payer.id.class() == AccountClass::User) {
+        return Err(to.refuse_as_ambiguous(merchant, payee.id));
+    }
+    for (party, namesake) in [(from, of_payer), (to, of_payee)] {
+        if namesake.is_some() {
+            party.warn_of_namesake();
+        }
+    }
+    Ok(())
 }

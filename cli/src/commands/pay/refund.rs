@@ -7,8 +7,10 @@ use anyhow::Result;
 use clap::Args;
 use tributary_client::{Amount, AmountText};
 
+use super::related::Leg;
 use super::submit::{Earlier, Prepared, Submission, SubmitOptions};
 use crate::commands::amount;
+use crate::names::HurriedLabels;
 use crate::output::Format;
 
 #[derive(Debug, Args)]
@@ -29,8 +31,8 @@ pub struct RefundArguments {
 pub async fn run(root: &Path, arguments: &RefundArguments, format: Format) -> Result<ExitCode> {
     let options = &arguments.options;
     let refunded = Submission::new(root, options, format).run(async |client| {
-        let customer = arguments.payment.customer(client, root).await?;
-        let found = client.refundable(arguments.payment.earlier_id, customer).await?;
+        let read = async |id, customer| client.refundable(id, customer).await;
+        let found = arguments.payment.look_up(client, root, read).await?;
         let paid = found.payment;
         let before = match &arguments.refunded_before {
             Some(text) => Some(amount(client, text, paid.asset).await?),
@@ -43,7 +45,14 @@ pub async fn run(root: &Path, arguments: &RefundArguments, format: Format) -> Re
                 options.rest_or_first_amount(client, accounts, found.rest(), paid.amount).await?
             }
         };
-        Prepared::labelled(client, root, found.refund(amount, before)).await
+        let mut labels = HurriedLabels::new(client, root);
+        let mut prepared = Prepared::labelled(&mut labels, found.refund(amount, before)).await;
+        for leg in client.other_legs(&found).await? {
+            let (payee, amount) =
+                (labels.of(leg.credit).await, client.money(leg.amount, leg.asset));
+            prepared.other_legs.push(Leg { id: leg.id, payee, amount });
+        }
+        Ok(prepared)
     });
     refunded.await
 }

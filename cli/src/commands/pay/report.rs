@@ -5,22 +5,52 @@ use std::process::ExitCode;
 use anyhow::Result;
 use serde_json::json;
 use tributary_client::{
-    Balance, Client, Detail, Money, Outcome, OutcomeCode, PayError, PaymentId, Receipt,
+    Balance, Client, Detail, LookupError, Money, Outcome, OutcomeCode, PayError, Payment,
+    PaymentId, Purpose,
 };
+use tributary_reports::party_word;
 use tributary_service::with_causes;
 
+use super::related::{HoldFacts, Leg};
 use super::submit::{Prepared, Submission};
 use crate::commands::currency;
 use crate::connect::quoted;
 use crate::exit::{UNKNOWN, tell};
 use crate::output::{Extended, Format, Rows, cells, print, print_line};
-use crate::times::{iso, period_text};
+use crate::times::iso;
 
 const COLUMNS: &[&str] = &[
-    "id", "outcome", "replay", "chain", "height", "index", "detail", "status", "amount",
-    "currency", "payer", "payee", "position", "reason", "legs",
+    "id",
+    "outcome",
+    "replay",
+    "chain",
+    "height",
+    "index",
+    "detail",
+    "status",
+    "amount",
+    "currency",
+    "payer",
+    "payee",
+    "position",
+    "reason",
+    "legs",
+    "payer_type",
+    "payee_type",
+    "first_id",
+    "other_legs",
+    "is_open",
+    "remaining",
+    "until",
+    "void_of",
+    "released",
 ];
 const IN_TABLE: &[&str] = &["outcome", "amount", "payer", "payee", "chain", "position", "id"];
+const HOLD_IN_TABLE: &[&str] =
+    &["outcome", "amount", "remaining", "payer", "payee", "chain", "position", "id"];
+/// A void has the whole amount of its hold, which is not what it releases.
+const VOID_IN_TABLE: &[&str] =
+    &["outcome", "released", "payer", "payee", "chain", "position", "id"];
 
 /// The results of [`tributary_client::Client::pay_one`].
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -59,6 +89,14 @@ pub struct Report {
     submitted: Option<(Money, String)>,
     /// Each payee with its amount.
     legs: Vec<(String, Money)>,
+    /// Of the payer and the payee.
+    types: Option<(&'static str, &'static str)>,
+    /// The payment that has used the key for other content.
+    first_id: Option<PaymentId>,
+    other_legs: Vec<Leg>,
+    /// What the command was to do: `paid`, `held` or `voided`.
+    goal: Status,
+    hold: HoldFacts,
 }
 
 impl Report {
@@ -68,8 +106,23 @@ impl Report {
         id: Option<PaymentId>,
         reason: String,
     ) -> Self {
-        let (outcome, submitted, legs) = Default::default();
-        Self { id, status: Status::Unknown, reason, outcome, payer, payee, submitted, legs }
+        let (outcome, submitted, legs, types, first_id, other_legs, hold) = Default::default();
+        let (status, goal) = (Status::Unknown, Status::Paid);
+        Self {
+            id,
+            status,
+            reason,
+            outcome,
+            payer,
+            payee,
+            submitted,
+            legs,
+            types,
+            first_id,
+            other_legs,
+            goal,
+            hold,
+        }
     }
 
     pub fn unknown(client: &Client, prepared: &Prepared, reason: String) -> Self {
@@ -78,7 +131,16 @@ impl Report {
         let total: Balance = legs.iter().map(|leg| Balance::from(leg.amount)).sum();
         let amounts = legs.iter().map(|leg| client.money(leg.amount, asset));
         let names = (prepared.payer.clone(), prepared.payees.join(","));
+        let (goal, void_of) = match prepared.request.purpose() {
+            Purpose::Hold { .. } => (Status::Held, None),
+            Purpose::Void(hold) => (Status::Voided, Some(*hold)),
+            _ => (Status::Paid, None),
+        };
         Self {
+            types: Some((party_word(legs[0].debit), party_word(legs[0].credit))),
+            other_legs: prepared.other_legs.clone(),
+            goal,
+            hold: HoldFacts { void_of, ..HoldFacts::default() },
             submitted: Some((client.money(total, asset), currency(client, asset))),
             legs: prepared.payees.iter().cloned().zip(amounts).collect(),
             ..Self::not_submitted(names, Some(id), reason)
@@ -90,9 +152,16 @@ impl Report {
         prepared: &Prepared,
         result: Result<(PaymentId, Outcome), PayError>,
     ) -> Self {
+        let mut first_id = None;
         let (id, status, outcome, reason) = match result {
             Ok((id, outcome)) => {
-                let (status, reason) = carried_out(client, prepared, &outcome.receipt);
+                // `read_hold` says more.
+                let unread = || format!("`tributary payment {id}` tells its state");
+                let (status, reason) = match outcome.receipt.code {
+                    OutcomeCode::Held => (Status::Held, unread()),
+                    OutcomeCode::Voided => (Status::Voided, unread()),
+                    _ => (Status::Paid, String::new()),
+                };
                 (id, status, Some(outcome), reason)
             }
             Err(PayError::Refused { id, outcome, reason, .. }) => {
@@ -102,11 +171,46 @@ impl Report {
                 (id, Status::Pending, Some(outcome), outcome.receipt.code.reason().to_owned())
             }
             Err(PayError::Unknown { id, reason, .. }) => (id, Status::Unknown, None, reason),
-            Err(PayError::NotAccepted { id, outcome, reason, .. }) => {
+            Err(PayError::NotAccepted { id, outcome, reason, first, .. }) => {
+                first_id = first;
                 (id, Status::NotAccepted, outcome, reason)
             }
         };
-        Self { id: Some(id), status, outcome, ..Self::unknown(client, prepared, reason) }
+        Self { id: Some(id), status, outcome, first_id, ..Self::unknown(client, prepared, reason) }
+    }
+
+    /// Adds what a hold has left or a void has released. Only a repetition has to ask the chain.
+    pub async fn read_hold(&mut self, client: &Client, prepared: &Prepared) {
+        let Some((id, outcome)) = self.id.zip(self.outcome) else { return };
+        let payment = Payment { id, ..prepared.request.legs()[0] };
+        if let Err(error) = self.try_read_hold(client, &payment, &outcome).await {
+            tell(&format!("warning: the hold cannot be read just now: {}", with_causes(&error)));
+        }
+    }
+
+    async fn try_read_hold(
+        &mut self,
+        client: &Client,
+        payment: &Payment,
+        outcome: &Outcome,
+    ) -> Result<(), LookupError> {
+        let is_repeated = outcome.receipt.replay;
+        if self.status == Status::Held {
+            let hold = client.hold_after(payment, outcome).await?;
+            let (rest, until) = (client.money(hold.remaining, payment.asset), iso(hold.until));
+            self.reason = match (is_repeated, hold.is_open()) {
+                (false, _) => format!("it can be captured until {until}"),
+                (true, true) => format!("{rest} of it can still be captured until {until}"),
+                (true, false) => "it has ended, and reserves nothing any more".to_owned(),
+            };
+            self.hold = HoldFacts::of_hold(client, &hold);
+        } else if let Some(hold) = self.hold.void_of.filter(|_| self.status == Status::Voided) {
+            let released = client.money(client.released(payment, outcome).await?, payment.asset);
+            let verb = if is_repeated { "was" } else { "is" };
+            self.reason = format!("{released} {verb} released from the hold {hold}");
+            self.hold.released = Some(released);
+        }
+        Ok(())
     }
 
     /// Prints the report. The exit code is that of the payment even if stdout fails: a payment that
@@ -128,12 +232,14 @@ impl Report {
         if let Some(sentence) = self.sentence() {
             tell(&sentence);
         }
-        match self.outcome.map(|outcome| outcome.receipt.detail()) {
-            Some(Detail::Refunded(sum)) => {
-                tell(&format!("For a further refund, add: --refunded-before {sum}"))
-            }
-            Some(Detail::LongestMs(ms)) => tell(&format!("The limit is {}.", period_text(ms))),
-            _ => {}
+        if let Some(Detail::Refunded(sum)) = self.outcome.map(|outcome| outcome.receipt.detail()) {
+            tell(&format!("For a further refund, add: --refunded-before {sum}"));
+        }
+        if !self.other_legs.is_empty() {
+            tell("The payment is one leg of a split. Each other leg has a refund of its own:");
+        }
+        for Leg { id, payee, amount } in &self.other_legs {
+            tell(&format!("  tributary refund {id}   # {amount} was paid to {payee}"));
         }
         if let Some(ask) = ask {
             tell(&format!("This tells what became of it: {ask}"));
@@ -152,21 +258,25 @@ impl Report {
     }
 
     fn sentence(&self) -> Option<String> {
+        let (goal, is_repeated) =
+            (self.goal.as_str(), self.outcome.is_some_and(|it| it.receipt.replay));
         let what = match self.status {
-            Status::Paid if self.outcome?.receipt.replay => {
+            Status::Paid if is_repeated => {
                 return Some("It was paid before, and was not paid again.".to_owned());
             }
             Status::Paid => return None,
+            Status::Held if is_repeated => "This hold was made before, and not again",
             Status::Held => "Held",
+            Status::Voided if is_repeated => "It was voided before, and not again",
             Status::Voided => "Voided",
-            Status::Refused if self.outcome?.receipt.replay => {
-                "Not paid, as the first time with this id or key"
+            Status::Refused if is_repeated => {
+                &format!("Not {goal}, as the first time with this id or key")
             }
-            Status::Refused => "Not paid",
+            Status::Refused => &format!("Not {goal}"),
             Status::NotAccepted => "Not accepted",
             Status::Pending => "Not final yet",
             Status::Unknown if self.submitted.is_none() => "This command submitted nothing",
-            Status::Unknown => "The outcome is unknown. It may be paid, now or later",
+            Status::Unknown => &format!("The outcome is unknown. It may be {goal}, now or later"),
         };
         Some(format!("{what}: {}.", self.reason))
     }
@@ -191,8 +301,8 @@ impl Report {
         if receipt.is_some_and(|receipt| receipt.code == OutcomeCode::Expired) {
             first["never_executed"] = true.into();
         }
-        let leg_json = |(id, payee, money): (_, _, &Money)| json!({ "id": id, "payee": payee, "amount": money.minor() });
-        let more = json!({
+        let ((payer_type, payee_type), legs) = (self.types.unzip(), self.paid_legs());
+        let mut more = json!({
             "status": self.status.as_str(),
             "amount": money.as_ref().map(Money::minor),
             "currency": currency,
@@ -202,10 +312,14 @@ impl Report {
             "reason": self.reason,
             "submitted": self.submitted.is_some(),
             "ask": ask,
-            "legs": self.paid_legs().map(leg_json).collect::<Vec<_>>(),
+            "legs": Leg::json(&legs),
+            "payer_type": payer_type,
+            "payee_type": payee_type,
+            "first_id": self.first_id,
+            "other_legs": Leg::json(&self.other_legs),
         });
-        let mut rows = Rows::new(COLUMNS).in_table(IN_TABLE);
-        rows.push(cells![
+        self.hold.add_to(&mut more);
+        let mut cells = cells![
             self.id.map(|id| id.to_string()),
             outcome,
             receipt.map(|receipt| receipt.replay.to_string()),
@@ -220,20 +334,35 @@ impl Report {
             self.payee.as_str(),
             executed_at,
             self.reason.as_str(),
-            self.paid_legs().map(|(id, ..)| id.to_string()).collect::<Vec<_>>().join(" "),
-        ]);
+            Leg::ids(&legs),
+            payer_type,
+            payee_type,
+            self.first_id.map(|id| id.to_string()),
+            Leg::ids(&self.other_legs),
+        ];
+        cells.extend(self.hold.cells());
+        let mut rows = Rows::new(COLUMNS).in_table(self.table_columns());
+        rows.push(cells);
         print(format, &rows, &Extended { first, more })?;
-        for (id, payee, money) in self.paid_legs().filter(|_| format == Format::Table) {
-            print_line!("   leg {id}: {money} to {payee}")?;
+        for Leg { id, payee, amount } in legs.iter().filter(|_| format == Format::Table) {
+            print_line!("   leg {id}: {amount} to {payee}")?;
         }
         Ok(())
     }
 
+    const fn table_columns(&self) -> &'static [&'static str] {
+        match (self.goal, self.status) {
+            (Status::Voided, _) => VOID_IN_TABLE,
+            (_, Status::Held) => HOLD_IN_TABLE,
+            _ => IN_TABLE,
+        }
+    }
+
     /// The legs of a split that is paid. A refund names the id of its leg.
-    fn paid_legs(&self) -> impl Iterator<Item = (PaymentId, &str, &Money)> {
+    fn paid_legs(&self) -> Vec<Leg> {
         let split = self.id.filter(|_| self.status == Status::Paid && self.legs.len() > 1);
-        let legs = (0..).zip(&self.legs);
-        legs.filter_map(move |(number, (payee, money))| Some((split?.leg(number), &**payee, money)))
+        let leg = |(number, (payee, amount))| Some(Leg { id: split?.leg(number), payee, amount });
+        (0..).zip(self.legs.clone()).filter_map(leg).collect()
     }
 
     /// The numbers of a refusal, in minor units and milliseconds.
@@ -252,20 +381,4 @@ impl Report {
             _ => return None,
         })
     }
-}
-
-/// The status of what was carried out, and what a hold or void did.
-fn carried_out(client: &Client, prepared: &Prepared, receipt: &Receipt) -> (Status, String) {
-    let status = match receipt.code {
-        OutcomeCode::Held => Status::Held,
-        OutcomeCode::Voided => Status::Voided,
-        _ => return (Status::Paid, String::new()),
-    };
-    let asset = prepared.request.legs()[0].asset;
-    let effect = match receipt.detail() {
-        Detail::HeldUntil(time) => format!("it can be captured until {}", iso(time)),
-        Detail::Remaining(rest) => format!("{} is released", client.money(rest, asset)),
-        _ => "that was done before, and not again".to_owned(),
-    };
-    (status, effect)
 }

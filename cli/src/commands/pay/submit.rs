@@ -7,18 +7,19 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Args;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout_at};
 use tributary_client::{
-    AccountId, Amount, Client, Instruction, KEY_KEPT_MIN, Key, Outcome, PayError, Payment,
-    PaymentDraft, PaymentId, Reference, new_payment_id,
+    AccountId, Amount, Client, Instruction, KEY_KEPT_MIN, Key, LookupError, Outcome, PayError,
+    Payment, PaymentDraft, PaymentId, Purpose, Reference, new_payment_id,
 };
 use tributary_service::with_causes;
 
+use super::related::Leg;
 use super::report::Report;
 use crate::arguments::parse_timeout;
 use crate::connect::connect_within;
 use crate::exit::is_unanswered;
-use crate::names::{Name, find_customer, labels};
+use crate::names::{HurriedLabels, Name, find_customer};
 use crate::output::Format;
 use crate::signals::stop_signal;
 use crate::times::parse_period;
@@ -52,14 +53,30 @@ pub struct SubmitOptions {
 pub struct Earlier {
     /// The id of the payment, capture, leg or hold.
     #[arg(value_name = "ID")]
-    pub earlier_id: PaymentId,
+    earlier_id: PaymentId,
     /// Its customer. Needed only if customers of several chains have used the id.
     #[arg(long)]
     customer: Option<Name>,
 }
 
 impl Earlier {
-    pub async fn customer(&self, client: &Client, root: &Path) -> Result<Option<AccountId>> {
+    /// Runs a lookup by id and customer. If the customer is wrong, the error names the right one.
+    pub async fn look_up<T>(
+        &self,
+        client: &Client,
+        root: &Path,
+        read: impl AsyncFnOnce(PaymentId, Option<AccountId>) -> Result<T, LookupError>,
+    ) -> Result<T> {
+        let customer = self.customer(client, root).await?;
+        match read(self.earlier_id, customer).await {
+            Ok(found) => Ok(found),
+            Err(error) => {
+                Err(client.other_payer(&error, customer).await.map_or(error.into(), Into::into))
+            }
+        }
+    }
+
+    async fn customer(&self, client: &Client, root: &Path) -> Result<Option<AccountId>> {
         let Some(name) = &self.customer else { return Ok(None) };
         // The account of another institution's customer cannot be read.
         match name.to_string().parse() {
@@ -92,6 +109,8 @@ pub struct Prepared {
     pub payer: String,
     /// One for each leg.
     pub payees: Vec<String>,
+    /// For a refund of one leg of a split: those that it does not give back.
+    pub other_legs: Vec<Leg>,
 }
 
 impl<'a> Submission<'a> {
@@ -135,10 +154,21 @@ impl<'a> Submission<'a> {
                 // If this process is killed, the log still has the id.
                 tracing::info!("payment {}", prepared.request.legs()[0].id);
                 let client = client.with_deadline(deadline - Instant::now());
+                let result = tokio::select! {
+                    result = prepared.request.send(&client) => result,
+                    () = &mut stopped => {
+                        return Ok(Report::unknown(&client, &prepared, "interrupted".to_owned()).finish(&self));
+                    }
+                };
+                let mut report = Report::of(&client, &prepared, result);
+                // The outcome stands, whatever becomes of this read.
                 tokio::select! {
-                    result = prepared.request.send(&client) => Report::of(&client, &prepared, result),
-                    () = stopped => Report::unknown(&client, &prepared, "interrupted".to_owned()),
+                    biased;
+                    () = report.read_hold(&client, &prepared) => {}
+                    () = sleep_until(deadline) => {}
+                    () = stopped => {}
                 }
+                report
             }
         };
         Ok(report.finish(&self))
@@ -198,6 +228,13 @@ impl Request {
         }
     }
 
+    pub const fn purpose(&self) -> &Purpose {
+        match self {
+            Self::Plain(_) => &Purpose::Plain,
+            Self::WithTerms(instruction) => &instruction.terms().purpose,
+        }
+    }
+
     async fn send(&self, client: &Client) -> Result<(PaymentId, Outcome), PayError> {
         match self {
             Self::Plain(draft) => client.pay_one(draft).await.map(|it| (it.id, it.outcome)),
@@ -207,11 +244,15 @@ impl Request {
 }
 
 impl Prepared {
+    pub const fn new(request: Request, payer: String, payees: Vec<String>) -> Self {
+        Self { request, payer, payees, other_legs: Vec::new() }
+    }
+
     /// For an instruction whose accounts come from an earlier payment or hold.
-    pub async fn labelled(client: &Client, root: &Path, instruction: Instruction) -> Result<Self> {
-        let (mut labels, payment) = (labels(client, root), instruction.payment());
-        let (payer, payee) = (labels.of(payment.debit).await?, labels.of(payment.credit).await?);
-        Ok(Self { request: Request::WithTerms(instruction), payer, payees: vec![payee] })
+    pub async fn labelled(labels: &mut HurriedLabels, instruction: Instruction) -> Self {
+        let payment = instruction.payment();
+        let (payer, payee) = (labels.of(payment.debit).await, labels.of(payment.credit).await);
+        Self::new(Request::WithTerms(instruction), payer, vec![payee])
     }
 }
 

@@ -1,0 +1,40 @@
+//! Labels for commands that work while the HF chain, which has the merchants' names, is down.
+
+use std::path::Path;
+use std::time::Duration;
+
+use tributary_client::{AccountClass, AccountId, Client};
+use tributary_reports::Labels;
+use tributary_service::with_causes;
+
+use crate::exit::tell;
+
+const NAME_WAIT_MAX: Duration = Duration::from_secs(3);
+
+/// After one merchant's name has not come in time, all merchants appear as ids.
+pub struct HurriedLabels {
+    labels: Labels,
+    is_unanswered: bool,
+}
+
+impl HurriedLabels {
+    pub fn new(client: &Client, root: &Path) -> Self {
+        Self { labels: super::labels(&hurried(client, NAME_WAIT_MAX), root), is_unanswered: false }
+    }
+
+    pub async fn of(&mut self, account: AccountId) -> String {
+        if self.is_unanswered && account.class() == AccountClass::Hf {
+            return account.to_string();
+        }
+        self.labels.of(account).await.unwrap_or_else(|error| {
+            tell(&format!("warning: ids are shown instead of names: {}", with_causes(&error)));
+            self.is_unanswered = true;
+            account.to_string()
+        })
+    }
+}
+
+/// For a read that the command can do without. It leaves most of the command's time.
+pub(super) fn hurried(client: &Client, wait_max: Duration) -> Client {
+    client.with_deadline(wait_max.min(client.deadline() / 4))
+}
