@@ -27,7 +27,6 @@ const COLUMNS: &[&str] = &[
     "account",
     "display_name",
     "available",
-    "float",
 ];
 /// The totals `refunded`, `paid_out` and `paid_in` are two kinds of movement each.
 const TITLES: &[(&str, &str)] =
@@ -81,7 +80,7 @@ pub async fn list(
     for merchant in &merchants {
         let MerchantTotals { received, refunded, paid_out, paid_in, .. } =
             MerchantTotals::of(merchant);
-        let MerchantFunds { available, float, .. } = MerchantFunds::of(merchant);
+        let available = MerchantFunds::of(merchant).available;
         let money = |minor| client.money(minor, merchant.asset);
         let currency = currency(client, merchant.asset);
         let institution = labels.institution(merchant.account.institution()).await;
@@ -111,7 +110,6 @@ pub async fn list(
             merchant.account.to_string(),
             display_name(merchant).cloned(),
             money(available),
-            money(float),
         ]);
     }
     print(format, &rows, &documents)
