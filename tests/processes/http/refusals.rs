@@ -122,7 +122,7 @@ fn check(status: u16, api: &Api, bytes: usize, open: impl Fn(&str) -> Connection
     let ends = matches!(status, 413 | 431);
     assert_eq!(plain.reply(), (status, ends));
     if !ends {
-        plain.head("GET /v1/assets", own, "");
+        plain.head("GET /v1/assets", &api.key, "");
         assert_eq!(plain.reply(), (200, false), "after {status}");
     }
     assert_eq!(open(&format!("{EXPECT}{length}")).reply(), (status, true));

@@ -24,21 +24,21 @@ use crate::cluster::{Cluster, SMALL, program, scratch, shown, text, wait_until};
 const WAIT: Duration = Duration::from_secs(60);
 
 /// A gateway whose log is in a file.
-pub struct Service {
-    pub api: Api,
+struct Service {
+    api: Api,
     log: PathBuf,
 }
 
 impl Service {
     /// It has no address until [`Self::wait_until_listening`].
-    pub fn spawn(mut command: Command, key: &str, log: PathBuf) -> Self {
+    fn spawn(mut command: Command, key: &str, log: PathBuf) -> Self {
         let gateway = command.stderr(File::create(&log).unwrap()).spawn().unwrap();
         let agent = ureq::Agent::config_builder().http_status_as_error(false).proxy(None).build();
         let api = Api { gateway, url: String::new(), key: key.to_owned(), agent: agent.into() };
         Self { api, log }
     }
 
-    pub fn wait_until_listening(&mut self) {
+    fn wait_until_listening(&mut self) {
         self.api.url = self.logs("listening at ");
     }
 

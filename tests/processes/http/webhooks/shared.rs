@@ -6,7 +6,6 @@ use time::format_description::well_known::Rfc3339;
 
 use super::{LOOPBACK, Receiver, WAIT, amounts};
 use crate::cluster::{Cluster, SMALL, scratch, wait_until};
-use crate::http::service::Service;
 use crate::http::{Api, payment, with};
 use crate::versions::{Programs, SECOND};
 
@@ -82,13 +81,9 @@ fn a_released_gateway_and_this_one_deliver_each_event_once_and_take_over_from_ea
     let cluster = Cluster::in_directory(scratch());
     released.start(&cluster, SMALL);
     cluster.open_market();
-    let key = crate::http::new_key(&cluster, "--scopes", "pay,read,admin");
     let start_old = || {
         let serve = [&["api", "serve", "--listen", "127.0.0.1:0"], LOOPBACK].concat();
-        let command = released.command("tributary", cluster.path(), &serve);
-        let mut service = Service::spawn(command, &key, folder.path().join("log"));
-        service.wait_until_listening();
-        service.api
+        Api::serve(&cluster, released.command("tributary", cluster.path(), &serve))
     };
     let receivers = [Receiver::start(), Receiver::start()];
     let create = |api: &Api, index: usize| {
