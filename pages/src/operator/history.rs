@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use tributary_client::{ChainId, TimeMs};
-use tributary_reports::status::findings::Finding;
+use tributary_reports::status::findings::{Finding, Level};
 
 use super::meter::Latencies;
 use super::sample::Sample;
@@ -12,6 +12,8 @@ pub const KEPT_MS: u64 = 6 * 3_600_000;
 /// The figures at the top are of this time.
 const RECENT_MS: u64 = 10_000;
 const ENDED_MAX: usize = 100;
+/// Most wordings that are kept of one problem.
+const WORDINGS_MAX: usize = 16;
 
 #[derive(Default)]
 pub struct History {
@@ -35,7 +37,41 @@ pub struct Point {
 
 pub struct Problem {
     pub since: TimeMs,
+    /// The newest one.
     pub finding: Finding,
+    /// The worst that it has had.
+    pub level: Level,
+    /// Every text that it has had, once, in the order of their first appearance.
+    pub wordings: Vec<String>,
+    /// How many more there were than [`WORDINGS_MAX`].
+    pub wordings_dropped: u64,
+}
+
+impl Problem {
+    fn new(finding: &Finding, since: TimeMs) -> Self {
+        let (level, wordings) = (finding.level, vec![finding.text.clone()]);
+        Self { since, finding: finding.clone(), level, wordings, wordings_dropped: 0 }
+    }
+
+    fn update(&mut self, finding: &Finding) {
+        (self.finding, self.level) = (finding.clone(), self.level.min(finding.level));
+        if !self.wordings.contains(&finding.text) {
+            self.wordings.push(finding.text.clone());
+        }
+        if self.wordings.len() > WORDINGS_MAX {
+            self.wordings.remove(self.least_telling());
+            self.wordings_dropped += 1;
+        }
+    }
+
+    /// A count that changes in every sample must not push out what was said only once. So this is
+    /// the oldest wording that a later one repeats with other numbers, or else the oldest. The very
+    /// first one stays: it tells how the problem began.
+    fn least_telling(&self) -> usize {
+        let words = |text: &String| text.replace(|it: char| it.is_ascii_digit(), "");
+        let words: Vec<_> = self.wordings.iter().map(words).collect();
+        (1..words.len()).find(|index| words[index + 1..].contains(&words[*index])).unwrap_or(1)
+    }
 }
 
 impl History {
@@ -59,8 +95,10 @@ impl History {
         let mut before = std::mem::take(&mut self.open);
         for finding in findings {
             let same = before.iter().position(|it| it.finding.subject == finding.subject);
-            let since = same.map_or(time, |index| before.remove(index).since);
-            self.open.push(Problem { since, finding: finding.clone() });
+            let mut problem =
+                same.map_or_else(|| Problem::new(finding, time), |index| before.remove(index));
+            problem.update(finding);
+            self.open.push(problem);
         }
         before.into_iter().for_each(|problem| self.ended.push_front((problem, time)));
         self.ended.truncate(ENDED_MAX);
@@ -121,6 +159,45 @@ mod tests {
         history.follow(&[disk("7 %")], TimeMs::new(4));
         let (ended, end) = &history.ended[0];
         assert_eq!([ended.since, *end, history.open[0].since].map(TimeMs::get), [1, 3, 4]);
+    }
+
+    /// One problem with these findings, after its end.
+    fn ended(findings: impl IntoIterator<Item = Finding>) -> Problem {
+        let mut history = History::default();
+        findings.into_iter().for_each(|finding| history.follow(&[finding], TimeMs::new(1)));
+        history.follow(&[], TimeMs::new(2));
+        assert_eq!(history.ended.len(), 1);
+        history.ended.pop_front().unwrap().0
+    }
+
+    fn error(text: impl Into<String>) -> Finding {
+        Finding::error("state a", text.into())
+    }
+
+    #[test]
+    fn a_problem_keeps_each_wording_and_its_worst_level() {
+        let drained = Finding::warning("state a", "is drained".to_owned());
+        let problem = ended([error("no answer"), error("not ready"), error("no answer"), drained]);
+        assert_eq!(problem.wordings, ["no answer", "not ready", "is drained"]);
+        assert_eq!((problem.level, problem.wordings_dropped), (Level::Error, 0));
+    }
+
+    #[test]
+    fn a_changing_count_pushes_out_no_other_wording() {
+        let counts = (0..100).map(|count| error(format!("has {count} entries")));
+        let problem = ended([error("is slow"), error("no answer")].into_iter().chain(counts));
+        assert_eq!(problem.wordings[..3], ["is slow", "no answer", "has 86 entries"]);
+        assert_eq!(problem.wordings.last().unwrap(), "has 99 entries");
+        assert_eq!((problem.wordings.len(), problem.wordings_dropped), (WORDINGS_MAX, 86));
+    }
+
+    #[test]
+    fn of_too_many_wordings_the_first_and_the_newest_stay() {
+        let problem = ended(('a'..='z').map(error));
+        assert_eq!(
+            (&*problem.wordings.concat(), problem.wordings_dropped),
+            ("almnopqrstuvwxyz", 10)
+        );
     }
 
     #[test]

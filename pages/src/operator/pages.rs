@@ -5,7 +5,7 @@ use tributary_client::TimeMs;
 use tributary_gateway::api_keys::Scope;
 
 use super::TABS;
-use super::history::{KEPT_MS, Point};
+use super::history::{KEPT_MS, Point, Problem};
 use super::screen::{Screen, level, step_end};
 use crate::cell::{self, Cell};
 use crate::chart::{self, Bar};
@@ -75,8 +75,8 @@ pub async fn history(visit: Visit) -> Outcome {
         ended.push([
             cell::time(it.since),
             cell::whole_ms(end.since_ms(it.since)),
-            level(it.finding.level),
-            cell::prose(&it.finding.text),
+            level(it.level),
+            wordings(it),
         ]);
     }
     let content = html! {
@@ -92,6 +92,13 @@ pub async fn history(visit: Visit) -> Outcome {
         section { h2 { "Problems that have ended" } (ended.or("None since this gateway started.")) }
     };
     show(&visit, "History", &html! { "The last hours" }, Some(&figures), &content)
+}
+
+fn wordings(problem: &Problem) -> Cell {
+    let dropped = Some(problem.wordings_dropped).filter(|count| *count > 0);
+    let dropped = dropped.map(|count| format!("And {}.", cell::count(count, "more wording")));
+    let lines: Vec<_> = problem.wordings.iter().cloned().chain(dropped).collect();
+    Cell::new(lines.join(" "), html! { @for line in &lines { div { span.prose { (line) } } } })
 }
 
 pub fn show(
