@@ -9,24 +9,27 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use serde::Serialize;
-use tributary_client::{ClientConfig, ClockOffset};
+use tributary_client::{ClientConfig, ClockOffset, InstitutionId, PublicKey};
 use tributary_host::survey::{PeerView, ask_peers};
 use tributary_host::{Checked, NodeConfig};
 use tributary_relay::{LoadedConfig, RelayConfig};
+use tributary_reports::status::findings::Level;
 use tributary_router::RouterSettings;
 use tributary_service::settings::{Settings, load_from};
+use tributary_service::status::{ProcessStatus, SignerStatus};
 use tributary_service::topology::NodeRole;
 use tributary_service::with_causes;
-use tributary_service::{Topology, data_dir};
+use tributary_service::{Topology, data_dir, keys};
 
 use super::files::Holder;
 use crate::arguments::parse_timeout;
 use crate::cluster::layout::Layout;
-use crate::cluster::status::probe;
+use crate::cluster::status::{http_get, probe};
 use crate::commands::word;
 use crate::connect::CLOCK_OFFSET_MAX;
 use crate::exit::OutcomeUnknown;
 use crate::output::{Format, Rows, print};
+use crate::status::front_end;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
@@ -56,7 +59,7 @@ struct Finding {
 pub async fn run(layout: &Layout, arguments: &CheckArguments, format: Format) -> Result<()> {
     let deadline = Instant::now() + arguments.wait.unwrap_or_default();
     let (findings, worst) = loop {
-        let findings = findings(layout.root()).await?;
+        let findings = findings(layout).await?;
         let worst = findings.iter().map(|finding| finding.state).max();
         let root = layout.root().display();
         let worst = worst.with_context(|| format!("{root} has no process: run `deploy join`"))?;
@@ -87,14 +90,14 @@ fn load<T: Settings>(config: &Path) -> Result<T> {
     Ok(load_from(config, std::env::vars(), &[])?)
 }
 
-async fn findings(root: &Path) -> Result<Vec<Finding>> {
+async fn findings(layout: &Layout) -> Result<Vec<Finding>> {
     let (mut own, mut peers) = (Vec::new(), Vec::new());
     for holder in Holder::ALL {
-        let config = root.join(holder.config());
+        let config = layout.root().join(holder.config());
         if !config.try_exists().with_context(|| format!("cannot read {}", config.display()))? {
             continue;
         }
-        let (state, reason) = match examine(holder, &config, &mut peers).await {
+        let (state, reason) = match examine(layout, holder, &config, &mut peers).await {
             Ok(None) => (State::Ok, String::new()),
             Ok(Some(reason)) => (State::Waiting, format!("not ready: {reason}")),
             Err(error) => (State::Wrong, with_causes(error.as_ref())),
@@ -107,12 +110,19 @@ async fn findings(root: &Path) -> Result<Vec<Finding>> {
 
 /// Returns why the process is not ready. Fails if it cannot become ready.
 async fn examine(
+    layout: &Layout,
     holder: Holder,
     config: &Path,
     peers: &mut Vec<Finding>,
 ) -> Result<Option<String>> {
     if holder == Holder::FrontEnd {
-        return Ok(ClientConfig::load(config).map(|_| None)?);
+        ClientConfig::load(config)?;
+        let mut problems = Vec::new();
+        front_end::connect(layout, &mut problems).await;
+        return match problems.iter().find(|problem| problem.level == Level::Error) {
+            Some(problem) => bail!("{}", problem.text.trim_end_matches('.')),
+            None => Ok(None),
+        };
     }
     check_as_at_start(holder, config)?;
     let http = match holder.node_role() {
@@ -120,14 +130,42 @@ async fn examine(
         None if holder == Holder::Relay => {
             LoadedConfig::load(load::<RelayConfig>(config)?)?.entry.http
         }
-        None => {
-            let settings: RouterSettings = load(config)?;
-            let placed = Topology::load_as(&settings.topology, &settings.name)?;
-            let placed = placed.router(&settings.name);
-            settings.http.or(placed.map(|it| it.http)).context("the router has no HTTP address")?
-        }
+        None => examine_router(layout, &load(config)?).await?,
     };
     Ok(probe(http).await.map(|reason| format!("{http} says {reason}")))
+}
+
+/// Fails if its signing key is not registered. Returns the router's HTTP address.
+async fn examine_router(layout: &Layout, settings: &RouterSettings) -> Result<SocketAddr> {
+    let topology = Topology::load_as(&settings.topology, &settings.name)?;
+    let placed = topology.router(&settings.name).map(|it| it.http);
+    let http = settings.http.or(placed).context("the router has no HTTP address")?;
+    let Some((institution, file)) = settings.institution.zip(settings.signing_key.as_ref()) else {
+        return Ok(http);
+    };
+    // A router that does not answer is reported by its probe.
+    let Ok((_, status)) = http_get(http, "status").await else { return Ok(http) };
+    let running = serde_json::from_str::<ProcessStatus>(&status).ok().and_then(|it| it.signer);
+    // The file has the key of the next start. Until then the router may run with another one.
+    let key = keys::read_signing_key(file)?.public();
+    let configured = SignerStatus { institution, key, is_registered: None };
+    let registered = registered_keys(layout, institution).await;
+    for signer in running.into_iter().chain([configured]) {
+        let is_registered = registered.as_ref().map(|keys| keys.contains(&signer.key));
+        let signer =
+            SignerStatus { is_registered: is_registered.or(signer.is_registered), ..signer };
+        if let Some(problem) = signer.problem() {
+            bail!(problem);
+        }
+    }
+    Ok(http)
+}
+
+/// `None` without a front-end on this machine, or while the HF chain does not answer.
+async fn registered_keys(layout: &Layout, institution: InstitutionId) -> Option<Vec<PublicKey>> {
+    let client = front_end::connect(layout, &mut Vec::new()).await?;
+    let own = client.institutions().await.ok()?.into_iter().find(|it| it.id == institution);
+    Some(own.map(|entry| entry.keys).unwrap_or_default())
 }
 
 /// Runs the check of the systemd unit.

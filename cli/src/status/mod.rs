@@ -1,5 +1,6 @@
 //! `status`: every process and chain of any cluster, and what is wrong with them.
 
+pub mod front_end;
 mod tables;
 
 use std::path::Path;
@@ -9,9 +10,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use clap::Args;
 use serde_json::json;
-use tributary_client::{ChainOverview, Client, ClientConfig, wall_clock};
-use tributary_reports::status::ANSWER_WAIT;
-use tributary_reports::status::findings::{self, Level};
+use tributary_client::wall_clock;
+use tributary_reports::status::findings::{self, Finding, Level};
 use tributary_reports::status::view::ClusterView;
 use tributary_service::{Topology, TopologyError};
 
@@ -20,8 +20,6 @@ use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Format, print, print_line};
 
-/// Of the time for an answer. A router takes up to a second to give up on a replica.
-const CONNECT_WAIT: Duration = Duration::from_millis(700);
 pub const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Args)]
@@ -34,16 +32,19 @@ pub struct StatusArguments {
 pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -> Result<ExitCode> {
     let deadline = Instant::now() + arguments.wait.unwrap_or_default();
     let (view, findings, is_well) = loop {
-        let view = look(layout).await?;
-        let findings = findings::of(&view, wall_clock());
+        let (view, of_front_end) = look_as_front_end(layout).await?;
+        let mut findings = [findings::of(&view, wall_clock()), of_front_end].concat();
+        findings.sort_by_key(|finding| finding.level);
         let is_well = findings.iter().all(|finding| finding.level != Level::Error);
         if is_well || Instant::now() >= deadline {
             break (view, findings, is_well);
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     };
-    let ClusterView { processes, chains } = &view;
-    let document = json!({ "processes": processes, "chains": chains, "findings": findings });
+    let ClusterView { processes, chains, institutions } = &view;
+    let document = json!({
+        "processes": processes, "chains": chains, "institutions": institutions, "findings": findings,
+    });
     print(format, &tables::processes(&view), &document)?;
     if format == Format::Table {
         print_line!("")?;
@@ -56,21 +57,18 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
     Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Takes [`ANSWER_WAIT`] at most, after the lookup of host names.
+/// Takes [`ANSWER_WAIT`](tributary_reports::status::ANSWER_WAIT) at most, after the lookup of host
+/// names.
 pub async fn look(layout: &Layout) -> Result<ClusterView> {
-    let topology = topology(layout, Topology::load)?;
-    let router = async {
-        let chains = ask_router(layout).await;
-        chains
-            .inspect_err(|error| tracing::debug!("no router has told of the replicas: {error:#}"))
-            .ok()
-    };
-    Ok(tributary_reports::status::look(&topology, Box::pin(router)).await)
+    Ok(look_as_front_end(layout).await?.0)
 }
 
-async fn ask_router(layout: &Layout) -> Result<Vec<ChainOverview>> {
-    let config = ClientConfig { deadline: CONNECT_WAIT, ..ClientConfig::load(&layout.client())? };
-    Ok(Client::connect(config).await?.with_deadline(ANSWER_WAIT).chains().await?)
+/// Also returns what is wrong with this machine's front-end.
+async fn look_as_front_end(layout: &Layout) -> Result<(ClusterView, Vec<Finding>)> {
+    let (topology, mut findings) = (topology(layout, Topology::load)?, Vec::new());
+    let client = Box::pin(front_end::connect(layout, &mut findings));
+    let view = tributary_reports::status::look(&topology, client).await;
+    Ok((view, findings))
 }
 
 pub fn topology<A>(

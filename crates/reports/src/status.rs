@@ -4,6 +4,7 @@
 //! what is wrong.
 
 mod ask;
+mod ask_router;
 pub mod findings;
 mod process;
 pub mod values;
@@ -12,15 +13,13 @@ pub mod view;
 pub use ask::{ANSWER_WAIT, http_get_within};
 use futures_util::future::BoxFuture;
 pub use process::{Process, ProcessRole, processes};
-use tributary_client::ChainOverview;
+use tributary_client::Client;
 use tributary_service::Topology;
 
 use self::view::ClusterView;
 
-/// Takes [`ANSWER_WAIT`] at most. `router` tells of the replicas whose processes do not answer.
-pub async fn look(
-    topology: &Topology,
-    router: BoxFuture<'_, Option<Vec<ChainOverview>>>,
-) -> ClusterView {
-    ClusterView::of(topology, ask::everyone(topology, router).await)
+/// Takes [`ANSWER_WAIT`] at most. The router of `client` tells the registered keys, and of the
+/// replicas whose processes do not answer.
+pub async fn look(topology: &Topology, client: BoxFuture<'_, Option<Client>>) -> ClusterView {
+    ClusterView::of(topology, ask::everyone(topology, client).await)
 }

@@ -62,7 +62,7 @@ impl Sampler {
         let unread = self.read_topology().await.err();
         let (client, topology, meter) = (&self.client, &self.topology, &mut self.meter);
         let processes = async {
-            let view = status::look(topology, Box::pin(async { client.chains().await.ok() })).await;
+            let view = status::look(topology, Box::pin(async { Some(client.clone()) })).await;
             (meter.measure(&view).await, view)
         };
         let chains = client.chain_ids();
@@ -88,7 +88,9 @@ impl Sampler {
             channels: self.channels.update(&answers, time),
             operations: self.operations.iter().cloned().chain(changes).collect(),
         };
-        let stalled: Vec<_> = sample.channels.iter().filter_map(|it| sample.finding(it)).collect();
+        let is_new = |new: &Finding| sample.findings.iter().all(|it| it.subject != new.subject);
+        let stalled = sample.channels.iter().filter_map(|it| sample.finding(it));
+        let stalled: Vec<_> = stalled.filter(is_new).collect();
         sample.findings.extend(stalled.into_iter().chain(unread));
         sample.findings.sort_by_key(|finding| finding.level);
         sample
@@ -139,16 +141,16 @@ impl Sample {
     /// A chain that does not commit has a finding of its own.
     fn finding(&self, channel: &Channel) -> Option<Finding> {
         let Channel { from, to, .. } = *channel;
+        if channel.is_frozen {
+            return Some(findings::frozen_channel(from, to));
+        }
         let is_old = channel.since.is_some_and(|it| self.time.since_ms(it) > CHANNEL_AGE_MS_MAX);
         let commits =
             self.view.chains.iter().all(|it| it.commits || ![from, to].contains(&it.chain));
-        let why = self.obstacle(from, to).filter(|_| channel.is_frozen || is_old && commits)?;
-        let next = if channel.is_frozen {
-            "Keep the data of both, and compare their books"
-        } else {
-            "Start the relays, or read their logs"
-        };
-        let text = format!("messages from chain {from} to {to} wait: {why}. {next}.");
+        let why = self.obstacle(from, to).filter(|_| is_old && commits)?;
+        let text = format!(
+            "messages from chain {from} to {to} wait: {why}. Start the relays, or read their logs."
+        );
         Some(Finding::error(format!("channel {from} {to}"), text).with_command("tributary chains"))
     }
 }

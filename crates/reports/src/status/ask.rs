@@ -1,17 +1,16 @@
-//! Asks each process at its HTTP address. No question waits for a chain.
-//!
-//! A router is asked too. It knows the replicas whose program has no `/status`, or whose HTTP port
-//! is closed to this machine.
+//! Asks each process at its HTTP address, and meanwhile a router.
 
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use futures_util::future::{BoxFuture, Either, join_all, select};
+use futures_util::future::{BoxFuture, join_all};
 use serde::Deserialize;
-use tributary_client::{ChainOverview, wall_clock};
+use tokio::sync::oneshot;
+use tributary_client::{Client, wall_clock};
 use tributary_service::status::ProcessStatus;
 use tributary_service::{Topology, UNRESOLVED};
 
+use super::ask_router::{self, RouterAnswers};
 use super::{Process, processes};
 
 pub const ANSWER_WAIT: Duration = Duration::from_secs(2);
@@ -28,8 +27,7 @@ pub enum Answer {
 #[derive(Debug, Default)]
 pub struct Answers {
     pub processes: Vec<(Process, Answer)>,
-    /// Empty if no router was needed, or none has answered.
-    pub chains: Vec<ChainOverview>,
+    pub router: RouterAnswers,
 }
 
 #[derive(Deserialize)]
@@ -37,24 +35,31 @@ struct Readiness {
     reasons: Vec<String>,
 }
 
-pub async fn everyone(
-    topology: &Topology,
-    router: BoxFuture<'_, Option<Vec<ChainOverview>>>,
-) -> Answers {
+pub async fn everyone(topology: &Topology, client: BoxFuture<'_, Option<Client>>) -> Answers {
+    let deadline = tokio::time::Instant::now() + ANSWER_WAIT;
     let ask = |process: Process| async {
         (process.clone(), ask(process).await.unwrap_or_else(Answer::Silence))
     };
-    let asked = join_all(processes(topology).into_iter().map(ask));
-    let router = async { tokio::time::timeout(ANSWER_WAIT, router).await.ok().flatten() };
-    let (processes, chains) = match select(asked, Box::pin(router)).await {
-        Either::Right((chains, asked)) => (asked.await, chains),
-        Either::Left((processes, router)) => {
-            let mut nodes = processes.iter().filter(|(process, _)| process.role.is_node());
-            let is_enough = nodes.all(|(_, answer)| matches!(answer, Answer::Status(..)));
-            (processes, if is_enough { None } else { router.await })
-        }
+    let (tell, nodes_suffice) = oneshot::channel();
+    let processes = async {
+        let processes = join_all(processes(topology).into_iter().map(ask)).await;
+        let mut nodes = processes.iter().filter(|(process, _)| process.role.is_node());
+        // The router may have answered already.
+        _ = tell.send(nodes.all(|(_, answer)| tells_all(answer)));
+        processes
     };
-    Answers { processes, chains: chains.unwrap_or_default() }
+    let router = async {
+        let client = tokio::time::timeout_at(deadline, client).await.ok()??;
+        let nodes_suffice = async { nodes_suffice.await == Ok(true) };
+        Some(ask_router::ask(&client, deadline, nodes_suffice).await)
+    };
+    let (processes, router) = tokio::join!(processes, router);
+    Answers { processes, router: router.unwrap_or_default() }
+}
+
+/// The programs of commit 411897f have a status, but without limits.
+fn tells_all(answer: &Answer) -> bool {
+    matches!(answer, Answer::Status(status, _) if !status.limits.is_empty())
 }
 
 async fn ask(process: Process) -> Result<Answer, String> {

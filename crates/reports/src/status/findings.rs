@@ -1,12 +1,18 @@
 //! What is wrong, and what to do about it. An error needs an operator now, a warning within days.
 
+mod payments;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Serialize;
 use tributary_client::TimeMs;
+use tributary_service::status::Disk;
 
-use super::values::{bytes, day, fullest_disk, offset, plain, version};
+pub use self::payments::frozen_channel;
+use super::values::{bytes, day, offset, plain, version};
 use super::view::{ChainView, ClusterView, ProcessView, State};
 use crate::word;
 
@@ -14,6 +20,7 @@ use crate::word;
 const CLOCK_OFFSET_MS_MAX: u64 = 2_000;
 const CERTIFICATE_NOTICE_MS: u64 = 30 * 24 * 3_600_000;
 const DISK_FREE_PERCENT_MIN: u64 = 10;
+const DISK_FREE_BYTES_MIN: u64 = 2 << 30;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -62,6 +69,7 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
         findings.extend(of_machine(process, now));
         findings.extend(of_connections(view, process));
     }
+    findings.extend(payments::of(view));
     let versions: BTreeSet<_> = view.processes.iter().filter_map(version).collect();
     if versions.len() > 1 {
         let versions = Vec::from_iter(versions).join(", ");
@@ -125,25 +133,30 @@ fn of_state(view: &ClusterView, process: &ProcessView) -> Option<Finding> {
     })
 }
 
+pub fn of_certificate(name: &str, ends_ms: u64, now: TimeMs) -> Option<Finding> {
+    let subject = format!("certificate {name}");
+    let text = |verb| format!("the certificate of {name} {verb} on {}: renew it.", day(ends_ms));
+    match ends_ms.checked_sub(now.get()) {
+        None => Some(Finding::error(subject, text("ended"))),
+        Some(..CERTIFICATE_NOTICE_MS) => Some(Finding::warning(subject, text("ends"))),
+        Some(_) => None,
+    }
+}
+
 fn of_machine(process: &ProcessView, now: TimeMs) -> Vec<Finding> {
     let (name, mut findings) = (&process.name, Vec::new());
-    if let Some(ends_ms) = process.status.as_ref().and_then(|it| it.certificate_ends_ms) {
-        let text =
-            |verb| format!("the certificate of {name} {verb} on {}: renew it.", day(ends_ms));
-        if ends_ms < now.get() {
-            findings.push(Finding::error(format!("certificate {name}"), text("ended")));
-        } else if ends_ms - now.get() < CERTIFICATE_NOTICE_MS {
-            findings.push(Finding::warning(format!("certificate {name}"), text("ends")));
-        }
-    }
+    let ends_ms = process.status.as_ref().and_then(|it| it.certificate_ends_ms);
+    findings.extend(ends_ms.and_then(|ends_ms| of_certificate(name, ends_ms, now)));
     if let Some(ms) = process.clock_offset_ms.filter(|it| it.unsigned_abs() > CLOCK_OFFSET_MS_MAX) {
         let offset = offset(ms);
         let text = format!("the clock of {name} is off by {offset}: set it by NTP.");
         findings.push(Finding::warning(format!("clock {name}"), text));
     }
-    if let Some(disk) = fullest_disk(process)
-        && disk.free_bytes < disk.size_bytes / 100 * DISK_FREE_PERCENT_MIN
-    {
+    let is_low = |disk: &&Disk| {
+        disk.free_bytes < DISK_FREE_BYTES_MIN.max(disk.size_bytes / 100 * DISK_FREE_PERCENT_MIN)
+    };
+    let disks = process.node().into_iter().flat_map(|node| node.disks.values());
+    if let Some(disk) = disks.filter(is_low).min_by_key(|disk| disk.free_bytes) {
         let (free, size) = (bytes(disk.free_bytes), bytes(disk.size_bytes));
         let text = format!("the disk of {name} has {free} of {size} free: add space.");
         let drain = format!("tributary node drain {}", shlex::try_quote(name).unwrap_or_default());
@@ -161,81 +174,4 @@ fn of_connections(view: &ClusterView, process: &ProcessView) -> Option<Finding> 
     let (name, peers) = (&process.name, cut.join(", "));
     let text = format!("{name} is not connected to {peers}: its log says why. Does UDP pass?");
     (!cut.is_empty()).then(|| Finding::warning(format!("peers {name}"), text))
-}
-
-#[cfg(test)]
-mod tests {
-    use tributary_client::ChainId;
-    use tributary_service::Topology;
-    use tributary_service::status::{Disk, NodeStatus, ProcessStatus, ReplicaReport};
-
-    use super::super::ask::{Answer, Answers};
-    use super::*;
-    use crate::status::processes;
-
-    /// Nodes a, b and c have chain 1, which a leads. `change` makes b ill. This machine's clock is
-    /// an hour late.
-    fn findings(change: impl Fn(&mut ProcessStatus, &mut i64)) -> Vec<String> {
-        let node = |(at, name)| {
-            format!(
-                "[[node]]\nname = '{name}'\nrole = 'shard-node'\naddress = '127.0.0.1:1{at}'\n\
-                 http = '127.0.0.1:2{at}'\nreplicas = [{{ chain = 1, validator = {at} }}]\n"
-            )
-        };
-        let text: String = ["a", "b", "c"].into_iter().enumerate().map(node).collect();
-        let topology: Topology = toml::from_str(&text).unwrap();
-        let mut answers = Answers::default();
-        for process in processes(&topology) {
-            let report = ReplicaReport { leader: Some(0), votes: true, ..Default::default() };
-            let replicas = [(ChainId::new(1), report)].into();
-            let node = Some(NodeStatus { replicas, ..NodeStatus::default() });
-            let (mut status, mut ahead) = (ProcessStatus { node, ..Default::default() }, 3_600_000);
-            if process.name == "b" {
-                change(&mut status, &mut ahead);
-            }
-            answers.processes.push((process, Answer::Status(Box::new(status), ahead)));
-        }
-        let found = of(&ClusterView::of(&topology, answers), TimeMs::new(1_000));
-        found.iter().map(Finding::to_string).collect()
-    }
-
-    fn node(status: &mut ProcessStatus) -> &mut NodeStatus {
-        status.node.as_mut().unwrap()
-    }
-
-    #[test]
-    fn each_illness_of_a_machine_is_one_finding() {
-        assert_eq!(findings(|_, _| {}), [""; 0]);
-        assert_eq!(
-            findings(|_, ahead| *ahead -= 2_500),
-            ["warning: the clock of b is off by -2.500 s: set it by NTP."]
-        );
-        assert_eq!(
-            findings(|it, _| it.certificate_ends_ms = Some(86_400_000)),
-            ["warning: the certificate of b ends on 1970-01-02: renew it."]
-        );
-        assert!(findings(|it, _| it.certificate_ends_ms = Some(5))[0].starts_with("error: "));
-        let disk = Disk { free_bytes: 9 << 30, size_bytes: 100 << 30 };
-        assert_eq!(
-            findings(|it, _| node(it).disks = [("log".to_owned(), disk)].into()),
-            ["warning: the disk of b has 9.00 GiB of 100.00 GiB free: add space."]
-        );
-        let cut = findings(|it, _| node(it).peers = [("c".to_owned(), false)].into());
-        assert!(cut[0].starts_with("warning: b is not connected to c"), "{cut:?}");
-    }
-
-    #[test]
-    fn a_leader_that_cannot_commit_is_an_error_of_its_chain() {
-        let stuck = findings(|status, _| {
-            status.reasons = vec!["chain 1 cannot\u{1b}[2J commit".to_owned()];
-            let problem = status.reasons.first().cloned();
-            let report = node(status).replicas.get_mut(&ChainId::new(1)).unwrap();
-            *report = ReplicaReport { leader: Some(1), term: 2, problem, ..report.clone() };
-        });
-        assert_eq!(
-            stuck[0],
-            "error: chain 1 does not commit. Its replicas give their reasons below."
-        );
-        assert_eq!(stuck[1], "error: b is not ready: chain 1 cannot [2J commit.");
-    }
 }

@@ -4,12 +4,15 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use serde::Serialize;
-use tributary_client::{ChainId, ChainOverview};
+use tributary_client::{ChainId, ChainOverview, InstitutionId, PublicKey};
 use tributary_service::Topology;
-use tributary_service::status::{NodeStatus, ProcessStatus, ReplicaReport};
+use tributary_service::status::{
+    LedgerReport, NodeStatus, ProcessStatus, ReplicaReport, SignerStatus,
+};
 
 use super::Process;
 use super::ask::{Answer, Answers};
+use super::ask_router::RouterAnswers;
 
 /// Most blocks that a ready replica may lack, if only a router tells of it.
 const LAG_BLOCKS_MAX: u64 = 64;
@@ -18,6 +21,16 @@ const LAG_BLOCKS_MAX: u64 = 64;
 pub struct ClusterView {
     pub processes: Vec<ProcessView>,
     pub chains: Vec<ChainView>,
+    /// Those with a router in the topology, and the caller's. Empty if the HF chain has not answered.
+    pub institutions: Vec<InstitutionView>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct InstitutionView {
+    pub id: InstitutionId,
+    /// `None` if it is not registered.
+    pub name: Option<String>,
+    pub keys: Vec<PublicKey>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -50,6 +63,10 @@ pub struct ChainView {
     pub term: u64,
     pub height: Option<u64>,
     pub replicas: Vec<ReplicaView>,
+    /// As the highest replica that is ready tells it.
+    pub ledger: Option<LedgerReport>,
+    /// Whether no node has told `ledger`. A router knows less.
+    pub ledger_is_from_router: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -70,10 +87,9 @@ impl ClusterView {
         for offset in processes.iter_mut().filter_map(|it| it.clock_offset_ms.as_mut()) {
             *offset = offset.saturating_sub(offsets[offsets.len() / 2]);
         }
-        let chain = |chain| {
-            let overview = answers.chains.iter().find(|it| it.chain == chain);
-            ChainView::of(chain, topology, &processes, overview)
-        };
+        let institutions = InstitutionView::all(topology, &answers.router);
+        processes.iter_mut().for_each(|process| process.check_key(&institutions));
+        let chain = |chain| ChainView::of(chain, topology, &processes, &answers.router);
         let chains: Vec<_> = topology.chains().into_iter().map(chain).collect();
         let replicas = chains.iter().flat_map(|chain| &chain.replicas);
         let seen: BTreeSet<_> =
@@ -87,7 +103,7 @@ impl ClusterView {
                 process.state = State::Hidden;
             }
         }
-        Self { processes, chains }
+        Self { processes, chains, institutions }
     }
 
     pub fn process(&self, name: &str) -> Option<&ProcessView> {
@@ -98,6 +114,19 @@ impl ClusterView {
     pub fn led_by(&self, node: &str) -> Vec<String> {
         let led = self.chains.iter().filter(|chain| chain.leader.as_deref() == Some(node));
         led.map(|chain| chain.chain.to_string()).collect()
+    }
+}
+
+impl InstitutionView {
+    fn all(topology: &Topology, router: &RouterAnswers) -> Vec<Self> {
+        let Some(registered) = &router.institutions else { return Vec::new() };
+        let ids = topology.routers.iter().map(|it| it.institution).chain(router.own);
+        let view = |id| {
+            let entry = registered.iter().find(|entry| entry.id == id);
+            let keys = entry.map(|it| it.keys.clone()).unwrap_or_default();
+            Self { id, name: entry.map(|it| it.name.to_string()), keys }
+        };
+        ids.collect::<BTreeSet<_>>().into_iter().map(view).collect()
     }
 }
 
@@ -116,6 +145,19 @@ impl ProcessView {
         };
         let Process { name, role, http, .. } = process;
         Self { name, role: role.name(), http, state, reasons, clock_offset_ms, status }
+    }
+
+    /// A router takes a second to notice that its key is revoked.
+    fn check_key(&mut self, institutions: &[InstitutionView]) {
+        let Some(signer) = self.status.as_ref().and_then(|status| status.signer) else { return };
+        let own = institutions.iter().find(|it| it.id == signer.institution);
+        let is_registered = own.map(|it| it.keys.contains(&signer.key));
+        if signer.problem().is_none()
+            && let Some(problem) = (SignerStatus { is_registered, ..signer }).problem()
+        {
+            self.state = State::NotReady;
+            self.reasons.push(problem);
+        }
     }
 
     pub fn is_drained(&self) -> bool {
@@ -137,8 +179,9 @@ impl ChainView {
         chain: ChainId,
         topology: &Topology,
         processes: &[ProcessView],
-        overview: Option<&ChainOverview>,
+        router: &RouterAnswers,
     ) -> Self {
+        let overview = router.chains.iter().find(|it| it.chain == chain);
         let nodes = topology.nodes_of(chain);
         let process = |name: &str| processes.iter().find(|process| process.name == name);
         let own = |name: &str| process(name)?.node()?.replicas.get(&chain);
@@ -149,7 +192,15 @@ impl ChainView {
             let lag = found.as_ref().map(|(report, highest)| highest.saturating_sub(report.height));
             ReplicaView { node: name.clone(), validator, lag, report: found.map(|it| it.0) }
         };
-        let replicas: Vec<_> = nodes.iter().map(|(at, node)| replica(*at, &node.name)).collect();
+        let mut replicas: Vec<_> =
+            nodes.iter().map(|(at, node)| replica(*at, &node.name)).collect();
+        let ledgers = replicas.iter_mut().filter_map(|replica| {
+            let report = replica.report.as_mut()?;
+            Some((report.height, report.ledger.take()?))
+        });
+        let ledger = ledgers.max_by_key(|(height, _)| *height).map(|(_, ledger)| ledger);
+        let ledger_is_from_router = ledger.is_none() && router.ledgers.contains_key(&chain);
+        let ledger = ledger.or_else(|| router.ledgers.get(&chain).cloned());
         let reports = || replicas.iter().filter_map(|replica| replica.report.as_ref());
         let newest = reports().map(|report| (report.term, report.leader)).max();
         let (term, leader) = newest.unwrap_or_default();
@@ -157,12 +208,20 @@ impl ChainView {
         let ready = replicas.iter().filter(|replica| replica.is_ready()).count();
         let commits = leader.is_some_and(|it| it.is_ready() || it.report.is_none() && ready > 0);
         let height = reports().map(|report| report.height).max();
-        Self { chain, commits, leader: leader.map(|it| it.node.clone()), term, height, replicas }
+        let leader = leader.map(|it| it.node.clone());
+        Self { chain, commits, leader, term, height, replicas, ledger, ledger_is_from_router }
     }
 
-    /// The replicas that count for the quorum. One that is not known counts.
+    /// The replicas that count for the quorum. One that is not known counts, unless the chain says
+    /// that it is no validator.
     pub fn voters(&self) -> impl Iterator<Item = &ReplicaView> {
-        self.replicas.iter().filter(|it| it.report.as_ref().is_none_or(|report| report.votes))
+        self.replicas.iter().filter(|it| {
+            it.report.as_ref().is_none_or(|report| report.votes)
+                && self
+                    .ledger
+                    .as_ref()
+                    .is_none_or(|ledger| ledger.validators.contains(&it.validator))
+        })
     }
 
     pub fn quorum(&self) -> usize {

@@ -1,0 +1,89 @@
+//! What a router tells: the registered keys, and the chains whose nodes do not tell enough, because
+//! their program is older or their HTTP port is closed to this machine.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, timeout_at};
+use tributary_client::{
+    Access, AsOf, AskError, ChainId, ChainOverview, Client, InstitutionEntry, InstitutionId,
+    RulesView,
+};
+use tributary_service::limits::Limit;
+use tributary_service::status::LedgerReport;
+
+/// Whatever was not answered in time is missing.
+#[derive(Debug, Default)]
+pub struct RouterAnswers {
+    /// The institution of the front-end that has asked.
+    pub own: Option<InstitutionId>,
+    pub institutions: Option<Vec<InstitutionEntry>>,
+    pub chains: Vec<ChainOverview>,
+    /// A limit that names no institution counts what all institutions have together.
+    pub ledgers: BTreeMap<ChainId, LedgerReport>,
+}
+
+/// It stops asking about chains when `nodes_suffice` returns true.
+pub async fn ask(
+    client: &Client,
+    deadline: Instant,
+    nodes_suffice: impl Future<Output = bool>,
+) -> RouterAnswers {
+    let of_chains =
+        async { tokio::join!(answer(deadline, client.chains()), ledgers(client, deadline)) };
+    let of_chains = async {
+        tokio::select! {
+            true = nodes_suffice => Default::default(),
+            told = of_chains => told,
+        }
+    };
+    let (institutions, (chains, mut ledgers)) =
+        tokio::join!(answer(deadline, client.institutions()), of_chains);
+    if let Some([only]) = institutions.as_deref() {
+        let limits = ledgers.values_mut().flat_map(|ledger| &mut ledger.limits);
+        limits.for_each(|it| it.institution = Some(only.id));
+    }
+    let (own, chains) = (
+        (client.access() != Access::Auditor).then(|| client.institution()),
+        chains.unwrap_or_default(),
+    );
+    RouterAnswers { own, institutions, chains, ledgers }
+}
+
+async fn ledgers(client: &Client, deadline: Instant) -> BTreeMap<ChainId, LedgerReport> {
+    let validators = |chain| answer(deadline, client.validators(chain));
+    let validators = join_all(client.chain_ids().into_iter().map(validators));
+    let (validators, rules) = tokio::join!(validators, answer(deadline, client.rules()));
+    let mut ledgers = BTreeMap::new();
+    for AsOf { chain, value, .. } in validators.into_iter().flatten() {
+        let (now, first) = (value.validators, client.genesis().validator_set(chain));
+        let validators_most = now.most(first.as_ref().unwrap_or(&now.set));
+        let mut report =
+            LedgerReport { validators: now.numbers, validators_most, ..Default::default() };
+        if let Some(rules) = rules.iter().flatten().find(|it| it.chain == chain) {
+            add_rules(&mut report, &rules.value, chain != client.genesis().hf_chain());
+        }
+        ledgers.insert(chain, report);
+    }
+    ledgers
+}
+
+fn add_rules(report: &mut LedgerReport, rules: &RulesView, has_users: bool) {
+    report.lacks_terms = rules.limits.is_none();
+    let Some(limits) = rules.limits else { return };
+    report.limits.push(Limit::KEYS.at(rules.keys, limits.keys_max));
+    if has_users {
+        report.limits.push(Limit::HOLDS.at(rules.holds, limits.holds_max));
+        report.limits.push(Limit::REFUNDED.at(rules.refunded, limits.refunded_max));
+    }
+}
+
+/// A chain that does not answer has a finding of its own, and the first release refuses most of
+/// these questions.
+async fn answer<T>(
+    deadline: Instant,
+    question: impl Future<Output = Result<T, AskError>>,
+) -> Option<T> {
+    let answer = timeout_at(deadline, question).await.ok()?;
+    answer.inspect_err(|error| tracing::debug!(%error, "the router gave no answer")).ok()
+}

@@ -1,0 +1,188 @@
+//! The findings for the answers of a small cluster.
+
+use tributary_client::{ChainId, InstitutionEntry, InstitutionId, SigningKey};
+use tributary_service::Topology;
+use tributary_service::limits::{Limit, LimitUse};
+use tributary_service::status::{
+    LedgerReport, NodeStatus, ProcessStatus, ReplicaReport, SignerStatus,
+};
+
+use super::*;
+use crate::status::ask::{Answer, Answers};
+use crate::status::ask_router::RouterAnswers;
+use crate::status::processes;
+
+/// Nodes a, b and c have chain 1, which a leads. `change` makes b ill. This machine's clock is
+/// an hour late.
+fn findings(change: impl Fn(&mut ProcessStatus, &mut i64)) -> Vec<String> {
+    findings_with(RouterAnswers::default(), change)
+}
+
+fn findings_with(
+    router: RouterAnswers,
+    change: impl Fn(&mut ProcessStatus, &mut i64),
+) -> Vec<String> {
+    let node = |(at, name)| {
+        format!(
+            "[[node]]\nname = '{name}'\nrole = 'shard-node'\naddress = '127.0.0.1:1{at}'\n\
+             http = '127.0.0.1:2{at}'\nreplicas = [{{ chain = 1, validator = {at} }}]\n"
+        )
+    };
+    let text: String = ["a", "b", "c"].into_iter().enumerate().map(node).collect();
+    let topology: Topology = toml::from_str(&text).unwrap();
+    let mut answers = Answers { router, ..Answers::default() };
+    for process in processes(&topology) {
+        let report = ReplicaReport { leader: Some(0), votes: true, ..Default::default() };
+        let replicas = [(ChainId::new(1), report)].into();
+        let node = Some(NodeStatus { replicas, ..NodeStatus::default() });
+        let (mut status, mut ahead) = (ProcessStatus { node, ..Default::default() }, 3_600_000);
+        if process.name == "b" {
+            change(&mut status, &mut ahead);
+        }
+        answers.processes.push((process, Answer::Status(Box::new(status), ahead)));
+    }
+    let found = of(&ClusterView::of(&topology, answers), TimeMs::new(1_000));
+    found.iter().map(Finding::to_string).collect()
+}
+
+fn node(status: &mut ProcessStatus) -> &mut NodeStatus {
+    status.node.as_mut().unwrap()
+}
+
+#[test]
+fn each_illness_of_a_machine_is_one_finding() {
+    assert_eq!(findings(|_, _| {}), [""; 0]);
+    assert_eq!(
+        findings(|_, ahead| *ahead -= 2_500),
+        ["warning: the clock of b is off by -2.500 s: set it by NTP."]
+    );
+    assert_eq!(
+        findings(|it, _| it.certificate_ends_ms = Some(86_400_000)),
+        ["warning: the certificate of b ends on 1970-01-02: renew it."]
+    );
+    assert!(findings(|it, _| it.certificate_ends_ms = Some(5))[0].starts_with("error: "));
+    let disk = Disk { free_bytes: 9 << 30, size_bytes: 100 << 30 };
+    assert_eq!(
+        findings(|it, _| node(it).disks = [("log".to_owned(), disk)].into()),
+        ["warning: the disk of b has 9.00 GiB of 100.00 GiB free: add space."]
+    );
+    let small = Disk { free_bytes: 1 << 30, size_bytes: 4 << 30 };
+    assert_eq!(findings(|it, _| node(it).disks = [("log".to_owned(), small)].into()).len(), 1);
+    let cut = findings(|it, _| node(it).peers = [("c".to_owned(), false)].into());
+    assert!(cut[0].starts_with("warning: b is not connected to c"), "{cut:?}");
+}
+
+#[test]
+fn a_leader_that_cannot_commit_is_an_error_of_its_chain() {
+    let stuck = findings(|status, _| {
+        status.reasons = vec!["chain 1 cannot\u{1b}[2J commit".to_owned()];
+        let problem = status.reasons.first().cloned();
+        let report = node(status).replicas.get_mut(&ChainId::new(1)).unwrap();
+        *report = ReplicaReport { leader: Some(1), term: 2, problem, ..report.clone() };
+    });
+    assert_eq!(stuck[0], "error: chain 1 does not commit. Its replicas give their reasons below.");
+    assert_eq!(stuck[1], "error: b is not ready: chain 1 cannot [2J commit.");
+}
+
+fn ledger(limits: &[LimitUse]) -> LedgerReport {
+    let (validators, limits) = (vec![0, 1, 2], limits.to_vec());
+    LedgerReport { validators, validators_most: 3, limits, ..LedgerReport::default() }
+}
+
+fn findings_of(ledger: &LedgerReport) -> Vec<String> {
+    findings(|it, _| node(it).replicas.values_mut().for_each(|it| it.ledger = Some(ledger.clone())))
+}
+
+#[test]
+fn a_limit_of_a_chain_warns_before_it_refuses() {
+    let institution = Some(InstitutionId::new(2));
+    let keys = |used| findings_of(&ledger(&[LimitUse { institution, ..Limit::KEYS.at(used, 10) }]));
+    assert_eq!(keys(7), [""; 0]);
+    assert_eq!(
+        keys(8),
+        [
+            "warning: chain 1 has 8 of at most 10 keys of institution 2, and at the limit will refuse \
+          payments with a new key. Raise the limit with `tributary rules set --keys-max N`."
+        ]
+    );
+    let full = "error: chain 1 has 10 of at most 10 keys of institution 2, and refuses payments";
+    assert!(keys(10)[0].starts_with(full));
+    for limit in Limit::ALL {
+        assert!(findings_of(&ledger(&[limit.at(8, 10)]))[0].contains(limit.advice));
+    }
+    let later = LimitUse { limit: "widgets".to_owned(), ..LimitUse::default() };
+    assert!(findings_of(&ledger(&[later]))[0].contains("0 of at most 0 widgets, and refuses more"));
+}
+
+#[test]
+fn a_full_queue_of_a_process_is_a_warning() {
+    let full = Limit::NODE_INPUTS.at(4, 4).for_chain(ChainId::new(1));
+    assert_eq!(
+        findings(|it, _| it.limits = vec![full.clone()]),
+        ["warning: b has 4 of at most 4 waiting inputs for chain 1, and refuses further batches. \
+          Look for a slow disk or a busy CPU."]
+    );
+}
+
+#[test]
+fn a_sum_over_institutions_proves_no_refusal_unless_the_limit_is_zero() {
+    let told = |used, max| {
+        let ledgers = [(ChainId::new(1), ledger(&[Limit::KEYS.at(used, max)]))].into();
+        findings_with(RouterAnswers { ledgers, ..RouterAnswers::default() }, |_, _| {}).concat()
+    };
+    assert!(told(12, 10).starts_with("warning: chain 1 has 12 keys of all institutions, and each"));
+    assert!(told(0, 0).starts_with("error: chain 1 has 0 of at most 0 keys, and refuses"));
+}
+
+#[test]
+fn a_chain_that_has_lost_its_spare_validator_is_a_warning() {
+    let with = |validators: &[u16], validators_most| {
+        findings_of(&LedgerReport {
+            validators: validators.to_vec(),
+            validators_most,
+            ..ledger(&[])
+        })
+    };
+    assert_eq!(
+        with(&[0], 3),
+        ["warning: chain 1 has 1 validator where it had 3: one fault stops it. Run `tributary \
+          validator add --chain 1`."]
+    );
+    assert!(with(&[0, 1], 3)[0].contains("2 validators where it had 3"));
+    // A replacement adds before it removes.
+    assert_eq!([with(&[0, 1, 2], 4), with(&[0], 2), with(&[0], 1)].concat(), [""; 0]);
+    assert!(with(&[0, 1, 3], 4)[0].contains("3 validators, but the topology places only 2"));
+}
+
+#[test]
+fn old_rules_and_frozen_channels_are_findings() {
+    let frozen = vec![ChainId::new(2)];
+    let found = findings_of(&LedgerReport { lacks_terms: true, frozen, ..ledger(&[]) });
+    assert!(found[0].starts_with("error: chain 1 takes no messages of chain 2"), "{found:?}");
+    assert!(found[1].starts_with("warning: the rules of chain 1 are too old for keys"));
+}
+
+#[test]
+fn a_revoked_key_is_an_error_before_its_router_has_noticed() {
+    let (id, [key, other]) =
+        (InstitutionId::new(1), [1, 2].map(|it| SigningKey::from_seed([it; 32]).public()));
+    let with = |keys| {
+        let entry = InstitutionEntry { id, name: "alpha".parse().unwrap(), operator: false, keys };
+        let router =
+            RouterAnswers { own: Some(id), institutions: Some(vec![entry]), ..Default::default() };
+        let signer = SignerStatus { institution: id, key, is_registered: Some(true) };
+        findings_with(router, |it, _| it.signer = Some(signer))
+    };
+    assert_eq!(with(vec![other, key]), [""; 0]);
+    let [replaced] = &with(vec![other])[..] else { panic!("one finding") };
+    assert!(replaced.starts_with(&format!("error: b is not ready: its signing key {key} is not")));
+    assert!(with(Vec::new())[1].starts_with("error: institution alpha cannot pay: its last"));
+}
+
+/// The status of a node of commit 411897f, shortened.
+#[test]
+fn a_status_without_the_newer_fields_is_read() {
+    let old = r#"{"name":"b","reasons":[],"node":{"drained":false,"replicas":{"1":
+        {"leader":0,"term":0,"height":4,"votes":true,"should_lead":false,"problem":null}}}}"#;
+    assert_eq!(findings(|it, _| *it = serde_json::from_str(old).unwrap()), [""; 0]);
+}
