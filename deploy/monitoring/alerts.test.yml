@@ -162,3 +162,221 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryStillDrained",alertstate="firing"})
         eval_time: 61m
         exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  # Every process dies, and stays dead for longer than any rule looks back.
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="a",job="tributary"}', values: "1 1 0x130"}
+      - {series: 'up{instance="r",job="tributary"}', values: "1 1 0x130"}
+      - {series: 'tributary_chain_commits{instance="a",chain="1"}', values: "1 1 stale"}
+      - {series: 'tributary_chain_reachable{instance="r",chain="1"}', values: "1 1 stale"}
+      - {series: 'tributary_signing_key_registered{instance="r",institution="1"}', values: "1 1 stale"}
+      - {series: 'tributary_ready{instance="r"}', values: "1 1 stale"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryNoNodeReports",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryInstitutionCannotPay",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryNoNodeReports",alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{chain="1",severity="page"}', value: 1}]
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryInstitutionCannotPay",alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{institution="1",severity="page"}', value: 1}]
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryNoNodeReports",alertstate="firing"})
+        eval_time: 130m
+        exp_samples: [{labels: '{chain="1",severity="page"}', value: 1}]
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryInstitutionCannotPay",alertstate="firing"})
+        eval_time: 130m
+        exp_samples: [{labels: '{institution="1",severity="page"}', value: 1}]
+  # Prometheus starts after every process has died.
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="a",job="tributary"}', values: "0x5"}
+      - {series: 'up{instance="r",job="tributary"}', values: "0x5"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryNoNodeReports",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{severity="page"}', value: 1}]
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryInstitutionCannotPay",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{severity="page"}', value: 1}]
+  # It starts after the nodes of chain 2 have died. Chain 3 runs on machines that it does not scrape.
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_chain_commits{instance="a",chain="1"}', values: "1x5"}
+      - {series: 'tributary_chain_reachable{instance="r",chain="1"}', values: "1x5"}
+      - {series: 'tributary_chain_reachable{instance="r",chain="2"}', values: "0x5"}
+      - {series: 'tributary_chain_reachable{instance="r",chain="3"}', values: "1x5"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryNoNodeReports",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{chain="2",severity="page"}', value: 1}]
+  # The nodes of chain 2 die, and one node of chain 1. No router tells of the chains.
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="a",job="tributary"}', values: "1x130"}
+      - {series: 'up{instance="b",job="tributary"}', values: "1 0x130"}
+      - {series: 'tributary_chain_commits{instance="a",chain="1"}', values: "1x130"}
+      - {series: 'tributary_chain_commits{instance="b",chain="1"}', values: "1 stale"}
+      - {series: 'tributary_chain_commits{instance="b",chain="2"}', values: "1 stale"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryNoNodeReports",alertstate="firing"})
+        eval_time: 130m
+        exp_samples: [{labels: '{chain="2",severity="page"}', value: 1}]
+  # The nodes of a chain whose joining was aborted are switched off.
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="b",job="tributary"}', values: "1 0x5"}
+      - {series: 'tributary_chain_commits{instance="b",chain="5"}', values: "1 stale"}
+      - {series: 'tributary_chain_reachable{instance="r",chain="1"}', values: "1x5"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryNoNodeReports",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: []
+  # Institution 1 has a second router. Those of 2 and of delta never answered, and that of 3 is not ready.
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="a",job="tributary",router_of="1"}', values: "0x5"}
+      - {series: 'up{instance="b",job="tributary"}', values: "1x5"}
+      - {series: 'tributary_signing_key_registered{instance="b",institution="1"}', values: "1x5"}
+      - {series: 'tributary_ready{instance="b"}', values: "1x5"}
+      - {series: 'up{instance="c",job="tributary",router_of="2"}', values: "0x5"}
+      - {series: 'up{instance="delta-router",job="tributary"}', values: "0x5"}
+      - {series: 'up{instance="e",job="tributary"}', values: "1x5"}
+      - {series: 'tributary_signing_key_registered{instance="e",institution="3"}', values: "0x5"}
+      - {series: 'tributary_ready{instance="e"}', values: "0x5"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryInstitutionCannotPay",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{institution="2",severity="page"}', value: 1}, {labels: '{institution="3",severity="page"}', value: 1}, {labels: '{institution="delta",severity="page"}', value: 1}]
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributarySigningKeyRevoked",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{instance="e",institution="3",severity="warning"}', value: 1}]
+  # An older router dies. An auditor's router, which is ready, takes no payments.
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="old",job="tributary"}', values: "1x3 0x130"}
+      - {series: 'tributary_build_info{instance="old",role="router"}', values: "1x3 stale"}
+      - {series: 'tributary_ready{instance="old"}', values: "1x3 stale"}
+      - {series: 'tributary_build_info{instance="audit",role="router"}', values: "1x130"}
+      - {series: 'tributary_chain_reachable{instance="audit",chain="1"}', values: "1x130"}
+      - {series: 'tributary_ready{instance="audit"}', values: "1x130"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryInstitutionCannotPay",alertstate="firing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryInstitutionCannotPay",alertstate="firing"})
+        eval_time: 130m
+        exp_samples: [{labels: '{severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_build_info{instance="well",role="gateway"}', values: "1x3"}
+      - {series: 'tributary_build_info{instance="ill",role="gateway"}', values: "1x3"}
+      - {series: 'tributary_build_info{instance="r",role="router"}', values: "1x3"}
+      - {series: 'tributary_chain_reachable{instance="well",chain="1"}', values: "0x3"}
+      - {series: 'tributary_chain_reachable{instance="well",chain="2"}', values: "1x3"}
+      - {series: 'tributary_chain_reachable{instance="ill",chain="1"}', values: "0x3"}
+      - {series: 'tributary_chain_reachable{instance="ill",chain="2"}', values: "0x3"}
+      - {series: 'tributary_chain_reachable{instance="r",chain="1"}', values: "0x3"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryGatewayCutOff",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{instance="ill",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'up{instance="a",job="tributary-gateway",gateway_of="1"}', values: "0x3"}
+      - {series: 'up{instance="b",job="tributary-gateway",gateway_of="1"}', values: "1x3"}
+      - {series: 'up{instance="c",job="tributary-gateway",gateway_of="2"}', values: "0x3"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryGatewaysDown",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{gateway_of="2",severity="page"}', value: 1}]
+  # A limit of 0 is reached, and a full queue of a process does not page.
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_limit_used{instance="a",scope="chain",limit="keys",chain="1",institution="1"}', values: "79x3"}
+      - {series: 'tributary_limit_max{instance="a",scope="chain",limit="keys",chain="1",institution="1"}', values: "100x3"}
+      - {series: 'tributary_limit_used{instance="a",scope="chain",limit="keys",chain="1",institution="2"}', values: "80x3"}
+      - {series: 'tributary_limit_max{instance="a",scope="chain",limit="keys",chain="1",institution="2"}', values: "100x3"}
+      - {series: 'tributary_limit_used{instance="a",scope="chain",limit="keys",chain="1",institution="3"}', values: "100x3"}
+      - {series: 'tributary_limit_max{instance="a",scope="chain",limit="keys",chain="1",institution="3"}', values: "100x3"}
+      - {series: 'tributary_limit_used{instance="a",scope="chain",limit="holds",chain="1",institution="1"}', values: "0x3"}
+      - {series: 'tributary_limit_max{instance="a",scope="chain",limit="holds",chain="1",institution="1"}', values: "0x3"}
+      - {series: 'tributary_limit_used{instance="r",scope="process",limit="router_queue"}', values: "9x3"}
+      - {series: 'tributary_limit_max{instance="r",scope="process",limit="router_queue"}', values: "9x3"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryLimitNear",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{chain="1",institution="2",limit="keys",severity="warning"}', value: 1}, {labels: '{chain="1",institution="3",limit="keys",severity="warning"}', value: 1}]
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryLimitReached",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{chain="1",institution="3",limit="keys",severity="page"}', value: 1}, {labels: '{chain="1",institution="1",limit="holds",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_limit_used{instance="well",scope="process",limit="router_queue"}', values: "0 0 10 0 10 0"}
+      - {series: 'tributary_limit_max{instance="well",scope="process",limit="router_queue"}', values: "10x5"}
+      - {series: 'tributary_limit_used{instance="ill",scope="process",limit="router_queue"}', values: "9x5"}
+      - {series: 'tributary_limit_max{instance="ill",scope="process",limit="router_queue"}', values: "10x5"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryProcessLimitNear",alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{instance="ill",limit="router_queue",scope="process",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_outcomes_total{chain="1",code="too_many_keys"}', values: "4x3"}
+      - {series: 'tributary_outcomes_total{chain="1",code="insufficient_funds"}', values: "0+1x3"}
+      - {series: 'tributary_outcomes_total{chain="2",code="too_many_keys"}', values: "0 0 1 1"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryRefusedAtLimit",alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{chain="2",code="too_many_keys",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_outcomes_total{chain="1",code="expired"}', values: "0 9x9"}
+      - {series: 'tributary_outcomes_total{chain="2",code="from_future"}', values: "0+9x9"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryIdsOutsideWindow",alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{labels: '{chain="2",code="from_future",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_chain_frozen_channels{chain="1"}', values: "0"}
+      - {series: 'tributary_chain_frozen_channels{chain="2"}', values: "1"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryChannelFrozen",alertstate="firing"})
+        eval_time: 1m
+        exp_samples: [{labels: '{chain="2",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_chain_validators{chain="1"}', values: "3x6"}
+      - {series: 'tributary_chain_validators_most{chain="1"}', values: "4x6"}
+      - {series: 'tributary_chain_validators{chain="2"}', values: "1x6"}
+      - {series: 'tributary_chain_validators_most{chain="2"}', values: "3x6"}
+      - {series: 'tributary_chain_validators{chain="3"}', values: "1x6"}
+      - {series: 'tributary_chain_validators_most{chain="3"}', values: "2x6"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryTooFewValidators",alertstate="firing"})
+        eval_time: 6m
+        exp_samples: [{labels: '{chain="2",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_chain_lacks_terms{chain="1"}', values: "1x30 0x30"}
+      - {series: 'tributary_chain_lacks_terms{chain="2"}', values: "1x61"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryOldRules",alertstate="firing"})
+        eval_time: 61m
+        exp_samples: [{labels: '{chain="2",severity="warning"}', value: 1}]
+  # A certificate that has ended goes on paging.
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_certificate_end_timestamp_seconds{instance="ill"}', values: "30"}
+    alert_rule_test:
+      - alertname: TributaryCertificateEnds
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {instance: ill, severity: page}
+            exp_annotations:
+              summary: A certificate of ill has ended.
+              description: Renew it now. After its end, its peers refuse new connections.

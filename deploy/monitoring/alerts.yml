@@ -3,6 +3,139 @@
 groups:
   - name: tributary
     rules:
+      # A dead process exports nothing. These two rules remember what it was for as long as it is a
+      # target that is down.
+      - record: tributary:replicas
+        expr: >-
+          group by (instance, chain) (
+            tributary_chain_commits
+            or (last_over_time(tributary_chain_commits[1h]) unless on (instance) up == 1)
+            or (last_over_time(tributary:replicas[1h]) and on (instance) up == 0))
+      # A router's institution is the first of: the target's label router_of, what the router says,
+      # what it has said, and the NAME of an instance NAME-router. Older routers say nothing, and
+      # count as those of one institution.
+      - record: tributary:routers
+        expr: >-
+          group by (instance, institution) (
+            label_replace(up{router_of!=""}, "institution", "$1", "router_of", "(.*)")
+            or on (instance) tributary_signing_key_registered
+            or on (instance) (last_over_time(tributary:routers[1h]) and on (instance) up == 0)
+            or on (instance) label_replace(
+              up{job="tributary", instance=~".+-router"}, "institution", "$1", "instance", "(.+)-router")
+            or on (instance) (tributary_build_info{role="router"} unless on (instance) tributary_chain_reachable))
+      # Routers and gateways tell which chains there are. If none of them reports, the chains are
+      # those that were seen before. If none was ever seen, the alert names no chain.
+      - alert: TributaryNoNodeReports
+        expr: >-
+          ((max by (chain) (tributary_chain_reachable) == 0
+              or (group by (chain) (tributary:replicas) unless on () tributary_chain_reachable))
+            unless on (chain) tributary_chain_commits)
+          or (absent(tributary_chain_commits) unless on () (tributary:replicas or tributary_chain_reachable))
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "No node of {{ with $labels.chain }}chain {{ . }}{{ else }}any chain{{ end }} reports."
+          description: "Its payments have stopped. Run `tributary status`, and start the nodes."
+      # The second part is for a target that is down while no router was ever seen.
+      - alert: TributaryInstitutionCannotPay
+        expr: >-
+          (group by (institution) (tributary:routers)
+            unless group by (institution) (tributary:routers and on (instance) tributary_ready == 1))
+          or (group(up{job="tributary"} == 0)
+            unless on () (tributary:routers or tributary_build_info{role="router"}))
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "No router {{ with $labels.institution }}of institution {{ . }} {{ end }}is up and ready."
+          description: "Its payments fail. `tributary status` tells whether the router, its signing key or a chain is the cause."
+      - alert: TributarySigningKeyRevoked
+        expr: >-
+          tributary_signing_key_registered == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} signs with a key that is not registered."
+          description: "Every chain refuses its payments. Register a key with `tributary institutions add-key`, and restart the router with it."
+      - alert: TributaryGatewayCutOff
+        expr: >-
+          max by (instance) (tributary_chain_reachable) == 0
+          and on (instance) tributary_build_info{role="gateway"}
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The gateway {{ $labels.instance }} reaches no chain."
+          description: "Its payments fail. Its /readyz has the reason."
+      - alert: TributaryGatewaysDown
+        expr: >-
+          max by (gateway_of) (up{job="tributary-gateway"}) == 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "No gateway {{ with $labels.gateway_of }}of institution {{ . }} {{ end }}answers."
+          description: "Payments over HTTP fail. Start it, or read its log."
+      - alert: TributaryLimitReached
+        expr: >-
+          max by (limit, chain, institution, peer) (tributary_limit_used{scope="chain"} >= tributary_limit_max)
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Chain {{ $labels.chain }} has reached its limit `{{ $labels.limit }}`{{ with $labels.institution }} for institution {{ . }}{{ end }}{{ with $labels.peer }} to chain {{ . }}{{ end }}."
+          description: "It refuses payments. `tributary status` says which, and what to do."
+      - alert: TributaryLimitNear
+        expr: >-
+          max by (limit, chain, institution, peer) (tributary_limit_used{scope="chain"} / tributary_limit_max) >= 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Chain {{ $labels.chain }} is at {{ $value | humanizePercentage }} of its limit `{{ $labels.limit }}`{{ with $labels.institution }} for institution {{ . }}{{ end }}{{ with $labels.peer }} to chain {{ . }}{{ end }}."
+          description: "At the limit it refuses payments. `tributary status` says what to do."
+      - alert: TributaryProcessLimitNear
+        expr: >-
+          avg_over_time(tributary_limit_used{scope="process"}[2m]) / tributary_limit_max >= 0.8
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is at {{ $value | humanizePercentage }} of its limit `{{ $labels.limit }}`."
+          description: "At the limit its callers must try again. MONITORING.md lists the limits."
+      # This one also works for older nodes, and for a limit that is reached only between two scrapes.
+      - alert: TributaryRefusedAtLimit
+        expr: >-
+          min by (chain, code) (increase(tributary_outcomes_total{code=~"too_many_keys|too_many_waiting|limit_reached"}[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Chain {{ $labels.chain }} has refused something as {{ $labels.code }}."
+          description: "Run `tributary status` and `tributary rules`."
+      - alert: TributaryIdsOutsideWindow
+        expr: >-
+          min by (chain, code) (increase(tributary_outcomes_total{code=~"expired|from_future"}[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Chain {{ $labels.chain }} keeps answering {{ $labels.code }}."
+          description: "Payment ids contain the time. Set the clocks of front-ends and gateways by NTP."
+      - alert: TributaryChannelFrozen
+        expr: >-
+          max by (chain) (tributary_chain_frozen_channels) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "Chain {{ $labels.chain }} takes no messages of a chain that has broken a rule."
+          description: "`tributary status` names it. Keep the data of both, and compare their books."
+      - alert: TributaryTooFewValidators
+        expr: >-
+          max by (chain) (tributary_chain_validators) < 3 and max by (chain) (tributary_chain_validators_most) >= 3
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Chain {{ $labels.chain }} had three validators or more, and has {{ $value }}."
+          description: "One fault stops it. Run `tributary validator add`."
+      - alert: TributaryOldRules
+        expr: >-
+          max by (chain) (tributary_chain_lacks_terms) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The rules of chain {{ $labels.chain }} are too old for keys, holds, splits and refunds of payments."
+          description: "Run `tributary rules upgrade` once every program is upgraded."
       - alert: TributaryChainStuck
         expr: >-
           max by (chain) (tributary_chain_commits) == 0
@@ -13,7 +146,7 @@ groups:
           description: "Its payments wait. Run `tributary status`."
       - alert: TributaryProcessDown
         expr: >-
-          up{job="tributary"} == 0
+          up{job=~"tributary|tributary-gateway"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -29,7 +162,7 @@ groups:
           description: "`tributary status` has the reason. Stop no other machine."
       - alert: TributaryProcessRestarts
         expr: >-
-          changes(process_start_time_seconds{job="tributary"}[15m]) > 3
+          changes(process_start_time_seconds{job=~"tributary|tributary-gateway"}[15m]) > 3
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps restarting."
@@ -126,8 +259,8 @@ groups:
           tributary_certificate_end_timestamp_seconds - time() < 2 * 86400
         labels: {severity: page}
         annotations:
-          summary: "A certificate of {{ $labels.instance }} ends within two days."
-          description: "Renew it now. Afterwards its peers refuse new connections."
+          summary: "A certificate of {{ $labels.instance }} {{ if lt $value 0.0 }}has ended{{ else }}ends within two days{{ end }}."
+          description: "Renew it now. After its end, its peers refuse new connections."
       - alert: TributaryBlocksMissing
         expr: >-
           max by (instance) (tributary_archive_missing_blocks) > 0

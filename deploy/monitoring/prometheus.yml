@@ -5,7 +5,8 @@ global:
 rule_files:
   - alerts.yml
 scrape_configs:
-  # The rules and the dashboard expect this name.
+  # The rules and the dashboard expect this name. Give each router its institution's number as
+  # router_of: the rules then know it even if it has never answered.
   - job_name: tributary
     static_configs:
       - targets: ["10.20.1.10:8001"]
@@ -13,7 +14,7 @@ scrape_configs:
       - targets: ["10.20.1.10:8002"]
         labels: {instance: alpha-hf}
       - targets: ["10.20.1.10:8101"]
-        labels: {instance: alpha-router}
+        labels: {instance: alpha-router, router_of: "1"}
       - targets: ["10.20.1.10:8201"]
         labels: {instance: alpha-relay}
       - targets: ["10.20.2.10:8001"]
@@ -21,7 +22,7 @@ scrape_configs:
       - targets: ["10.20.2.10:8002"]
         labels: {instance: bravo-hf}
       - targets: ["10.20.2.10:8101"]
-        labels: {instance: bravo-router}
+        labels: {instance: bravo-router, router_of: "2"}
       - targets: ["10.20.2.10:8201"]
         labels: {instance: bravo-relay}
       - targets: ["10.20.3.10:8001"]
@@ -29,6 +30,11 @@ scrape_configs:
       - targets: ["10.20.3.10:8002"]
         labels: {instance: charlie-hf}
       - targets: ["10.20.3.10:8101"]
-        labels: {instance: charlie-router}
+        labels: {instance: charlie-router, router_of: "3"}
       - targets: ["10.20.3.10:8201"]
         labels: {instance: charlie-relay}
+  # Your gateways, each at the address `http` of its configuration. Remove this job if you run none.
+  - job_name: tributary-gateway
+    static_configs:
+      - targets: ["10.20.1.10:8109"]
+        labels: {instance: alpha-gateway, gateway_of: "1"}

@@ -1,6 +1,7 @@
 //! An operator sees what is wrong: by `status`, in the logs, and in Prometheus.
 
 mod prometheus;
+mod refusals;
 
 use std::fs;
 use std::net::TcpListener;
@@ -33,7 +34,7 @@ fn wait_for_message(cluster: &Cluster, process: &str, part: &str) {
 }
 
 #[test]
-fn a_stuck_chain_shows_in_status_logs_and_alerts() {
+fn each_fault_shows_in_status_logs_and_alerts() {
     let mut cluster = Cluster::in_directory(scratch());
     cluster.environment.push(("TRIBUTARY_LOG_FORMAT", "json".to_owned()));
     cluster.start(&["--chains", "1", "--relays", "1"]);
@@ -72,6 +73,16 @@ fn a_stuck_chain_shows_in_status_logs_and_alerts() {
     cluster.signal("hf-2", nix::sys::signal::Signal::SIGKILL);
     wait_for_message(&cluster, "router-1", "hf-2 is back after ");
     cluster.says("status --wait 60", 0, &["1 commits"]);
+
+    refusals::check_keys_run_out(&cluster, prometheus.as_ref());
+    refusals::check_validators_leave(&cluster, prometheus.as_ref());
+    refusals::check_last_key_is_revoked(&cluster, prometheus.as_ref());
+    cluster.stop();
+    if let Some(prometheus) = &prometheus {
+        prometheus.wait_for(r#"count(ALERTS{alertname="TributaryNoNodeReports",chain!=""}) == 2"#);
+        let is_remembered = r#"ALERTS{alertname="TributaryInstitutionCannotPay",institution="1"}"#;
+        prometheus.wait_for(&format!("{is_remembered} and on () absent(tributary_ready)"));
+    }
 }
 
 fn check_healthy(cluster: &Cluster) {

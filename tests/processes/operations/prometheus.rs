@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 use tributary_service::Topology;
+use tributary_service::limits::{Limit, NEAR_PERCENT};
 
 use super::SEEN_WITHIN;
 use crate::cluster::{scratch, text, wait_until};
@@ -44,6 +45,17 @@ fn each_alert_fires_for_its_fault_only() {
     let tests = read("alerts.test.yml");
     for name in read("alerts.yml").lines().filter_map(|line| line.split_once("- alert: ")) {
         assert!(tests.contains(&format!("alertname=\"{}\"", name.1)), "{name:?} has no test");
+    }
+}
+
+#[test]
+fn the_rules_and_the_manual_follow_the_table_of_limits() {
+    let read = |name| fs::read_to_string(file(name)).expect("read");
+    let near = format!("tributary_limit_max) >= {}", NEAR_PERCENT as f64 / 100.0);
+    assert!(read("alerts.yml").contains(&near), "{near}");
+    let manual = read("../MONITORING.md");
+    for Limit { name, .. } in Limit::ALL {
+        assert!(manual.contains(&format!("`{name}`")), "the manual lacks the limit {name}");
     }
 }
 
