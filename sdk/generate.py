@@ -7,8 +7,8 @@ from typing import Any
 
 # The description has them as strings. The SDKs make integers of them.
 AMOUNTS = (
-    "amount", "available", "balance", "held", "on_its_way", "paid_in", "paid_out", "received",
-    "refunded", "refunded_before", "remaining",
+    "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out",
+    "received", "refunded", "refunded_before", "released", "remaining",
 )  # fmt: skip
 HEAD = "Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit."
 PYTHON = {

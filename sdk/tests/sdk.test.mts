@@ -145,10 +145,34 @@ test("holds, splits and refunds", async () => {
   const held = await api.hold("a", hold);
   const paid = await api.capture("b", held.id, { amount: 500n, currency });
   assert.equal((await api.getHold(held.id)).remaining, 300n);
-  assert.equal((await api.void("c", held.id)).status, "voided");
-  assert.deepEqual((await api.split("d", split)).legs.map((it) => it.amount), [90n, 10n]);
+  const voided = await api.void("c", held.id, { customer: name });
+  assert.deepEqual([voided.status, voided.void_of, voided.released], ["voided", held.id, 300n]);
+  const again = await api.hold("a", hold);
+  assert.deepEqual([again.is_open, again.remaining], [false, 0n]);
+  const { id, legs } = await api.split("d", split);
+  assert.deepEqual(legs.map((it) => it.amount), [90n, 10n]);
   await has(9_400n);
+  const leg = await api.refund("f", { payment: id, amount: 90n, currency });
+  assert.deepEqual(leg.other_legs, [{ id: legs[1]!.id, payee: other.id, amount: 10n }]);
   assert.equal((await api.refund("e", { payment: paid.id, amount: 100n, currency })).refund_of, paid.id);
+});
+
+test("errors name the field and the first payment", async () => {
+  const { name, order } = await market("ts/errors");
+  const { id } = await api.pay("a", order(1n));
+  await assert.rejects(api.pay("b", { ...order(1n), payee: "nobody" }), { field: "payee", message: /field `payee`/ });
+  await assert.rejects(api.pay("a", order(2n)), { field: undefined, message: new RegExp(id) });
+  assert.equal((await api.getIdempotencyKey({ key: "a", payer: name })).id, id);
+});
+
+test("a merchant withdraws", async () => {
+  const { name, currency, has } = await market("ts/withdrawal");
+  await api.pay(name, { kind: "issue", payee: name, payee_type: "merchant", amount: 70n, currency });
+  const { available, float } = await api.getMerchant(name);
+  assert.deepEqual([available, float], [70n, 0n]);
+  const paid = await api.pay("b", { kind: "redeem", payer: name, payer_type: "merchant", amount: available, currency });
+  assert.deepEqual([paid.payer_type, paid.movement], ["merchant", "withdrawal"]);
+  await has(10_000n);
 });
 
 test("lists and statements", async () => {

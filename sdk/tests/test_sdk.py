@@ -193,11 +193,38 @@ class Market(unittest.TestCase):
         held = api.hold("a", hold)["id"]
         paid = api.capture("b", held, {"amount": 500, "currency": "GBP"})["id"]
         self.assertEqual(api.get_hold(held)["remaining"], 300)
-        self.assertEqual(api.void("c", held)["status"], "voided")
-        self.assertEqual([it["amount"] for it in api.split("d", split)["legs"]], [90, 10])
+        void = api.void("c", held, {"customer": name})
+        self.assertEqual((void["status"], void["void_of"], void["released"]), ("voided", held, 300))
+        again = api.hold("a", hold)
+        self.assertEqual((again["is_open"], again["remaining"]), (False, 0))
+        first, fee = api.split("d", split)["legs"]
+        self.assertEqual([first["amount"], fee["amount"]], [90, 10])
         self.has(9_400)
+        leg = api.refund("f", {"payment": first["id"], "amount": 90, "currency": "GBP"})
+        self.assertEqual(leg["other_legs"], [{"id": fee["id"], "payee": other["id"], "amount": 10}])
         refund = api.refund("e", {"payment": paid, "amount": 100, "currency": "GBP"})
         self.assertEqual(refund["refund_of"], paid)
+
+    def test_errors_name_field_and_first_payment(self) -> None:
+        paid = api.pay("a", self.order(1))["id"]
+        with self.assertRaisesRegex(NotAcceptedError, "field `payee`") as wrong:
+            api.pay("b", self.order(1) | {"payee": "nobody"})
+        self.assertEqual(wrong.exception.field, "payee")
+        with self.assertRaisesRegex(NotAcceptedError, paid) as reused:
+            api.pay("a", self.order(2))
+        self.assertIsNone(reused.exception.field)
+        self.assertEqual(api.get_idempotency_key({"key": "a", "payer": self.name})["id"], paid)
+
+    def test_a_merchant_withdraws(self) -> None:
+        name = self.name
+        deposit = NewPayment(kind="issue", payee=name, amount=70, currency="GBP")
+        api.pay(name, deposit | {"payee_type": "merchant"})
+        merchant = api.get_merchant(name)
+        self.assertEqual((merchant["available"], merchant["float"]), (70, 0))
+        withdrawal = NewPayment(kind="redeem", payer=name, amount=70, currency="GBP")
+        paid = api.pay("b", withdrawal | {"payer_type": "merchant"})
+        self.assertEqual((paid["payer_type"], paid["movement"]), ("merchant", "withdrawal"))
+        self.has(10_000)
 
     def test_lists_and_statements(self) -> None:
         api.pay_all((str(it), self.order(it) | {"reference": f"r{it}"}) for it in range(1, 6))

@@ -67,20 +67,24 @@ class Client:
         return [results[index] for index in range(len(results))]
 
     def refund(self, key: str, refund: m.NewRefund) -> m.Payment:
+        """Of a split it gives back one leg. `other_legs` names the rest."""
         return self._move(target("POST /v1/refunds"), key, refund)
 
     def split(self, key: str, split: m.NewSplit) -> m.Split:
         return cast(m.Split, self._send(target("POST /v1/splits"), split, checked_key(key)))
 
     def hold(self, key: str, hold: m.NewHold) -> m.Payment:
-        """The money is reserved, not paid."""
+        """The money is reserved, not paid. After a repetition, read `is_open`."""
         return self._move(target("POST /v1/holds"), key, hold)
 
-    def capture(self, key: str, hold_id: str, capture: m.NewCapture) -> m.Payment:
-        return self._move(target("POST /v1/holds/{id}/captures", hold_id), key, capture)
+    def capture(
+        self, key: str, hold_id: str, capture: m.NewCapture, query: m.CaptureHoldQuery | None = None
+    ) -> m.Payment:
+        return self._move(target("POST /v1/holds/{id}/captures", hold_id, query), key, capture)
 
-    def void(self, key: str, hold_id: str) -> m.Payment:
-        return self._move(target("POST /v1/holds/{id}/void", hold_id), key, {})
+    def void(self, key: str, hold_id: str, query: m.VoidHoldQuery | None = None) -> m.Payment:
+        """`released` is what the hold had left. `amount` is the hold's full amount."""
+        return self._move(target("POST /v1/holds/{id}/void", hold_id, query), key, {})
 
     def dry_run(self, key: str, payment: m.NewPayment) -> m.DryRun:
         """Moves nothing, and leaves the key unused."""
@@ -108,8 +112,12 @@ class Client:
         """It also returns a pending or refused payment: read `status`."""
         return cast(m.Payment, self._send(target("GET /v1/payments/{id}", payment_id, query)))
 
-    def get_hold(self, hold_id: str) -> m.Hold:
-        return cast(m.Hold, self._send(target("GET /v1/holds/{id}", hold_id)))
+    def get_hold(self, hold_id: str, query: m.GetHoldQuery | None = None) -> m.Hold:
+        return cast(m.Hold, self._send(target("GET /v1/holds/{id}", hold_id, query)))
+
+    def get_idempotency_key(self, query: m.GetIdempotencyKeyQuery) -> m.KeyUse:
+        """The first request with a key. `UnknownError` with the code `not_seen` if none is kept."""
+        return cast(m.KeyUse, self._send(target("GET /v1/idempotency-keys", query=query)))
 
     def payments(self, query: m.ListPaymentsQuery) -> Iterator[m.Payment]:
         """Newest first, through all pages. `limit` is the size of a page."""
@@ -139,9 +147,9 @@ class Client:
                 yield from self._stream(request, headers)
             time.sleep(RECONNECT_SECONDS)
 
-    def create_webhook(self, webhook: m.NewWebhook) -> m.Webhook:
-        """It is not repeated, because that could create two. Only this reply has the `secret`."""
-        return cast(m.Webhook, self._send_once(target("POST /v1/webhooks"), webhook))
+    def create_webhook(self, webhook: m.NewWebhook, key: str | None = None) -> m.Webhook:
+        """Only this reply has the `secret`. It is repeated only with an idempotency key."""
+        return cast(m.Webhook, self._send_once(target("POST /v1/webhooks"), webhook, key))
 
     def webhooks(self) -> Iterator[m.Webhook]:
         return self._list(target("GET /v1/webhooks"))
@@ -154,9 +162,11 @@ class Client:
     ) -> Iterator[m.Delivery]:
         return self._list(target("GET /v1/webhooks/{id}/deliveries", webhook_id, query))
 
-    def replay_webhook(self, webhook_id: str, replay: m.NewReplay) -> m.Webhook:
+    def replay_webhook(
+        self, webhook_id: str, replay: m.NewReplay, key: str | None = None
+    ) -> m.Webhook:
         request = target("POST /v1/webhooks/{id}/replays", webhook_id)
-        return cast(m.Webhook, self._send_once(request, replay))
+        return cast(m.Webhook, self._send_once(request, replay, key))
 
     def delete_webhook(self, webhook_id: str) -> None:
         call, request = self._call(), target("DELETE /v1/webhooks/{id}", webhook_id)
@@ -169,7 +179,10 @@ class Client:
         call, headers = self._call(), {"Idempotency-Key": key} if key else {}
         return call.repeat(lambda: call.read(request, body, headers, decode))
 
-    def _send_once(self, request: str, body: object) -> Any:
+    def _send_once(self, request: str, body: object, key: str | None) -> Any:
+        """It takes effect once: by its key, or because it is not repeated."""
+        if key is not None:
+            return self._send(request, body, checked_key(key))
         call = self._call()
         return call.once(lambda: call.read(request, body, {}, decode))
 

@@ -4,12 +4,16 @@ from .models import Payment, Problem
 
 
 class TributaryError(Exception):
-    """It does not mean "not paid": only `RefusedError` does."""
+    """It does not mean "not paid": only `RefusedError` does.
+
+    `field` names the field or header that is wrong. `problem` is the gateway's whole answer.
+    """
 
     def __init__(self, message: str, problem: Problem | None = None) -> None:
         super().__init__(message)
         self.problem = problem
         self.code = problem["code"] if problem else None
+        self.field = problem.get("field") if problem else None
 
 
 class PendingError(TributaryError):
@@ -33,7 +37,8 @@ class UnknownError(TributaryError):
 
 
 def error_of(problem: Problem, may_have_executed: bool = False) -> TributaryError:
-    message = f"{problem['code']}: {problem['detail']}"
+    place = f" (field `{field}`)" if (field := problem.get("field")) else ""
+    message = f"{problem['code']}: {problem['detail']}{place}"
     if problem["outcome"] == "refused":
         return RefusedError(message, problem)
     # A rejected repetition says nothing about an earlier attempt, unless the key has other content.

@@ -2,7 +2,9 @@
 
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-AMOUNTS = frozenset(["amount", "available", "balance", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "remaining"])
+AMOUNTS = frozenset(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining"])
+
+AccountType: TypeAlias = 'Literal["customer", "merchant", "issuer"]'
 
 Asset = TypedDict("Asset", {
     "currency": 'str',
@@ -51,7 +53,9 @@ DryRun = TypedDict("DryRun", {
     "id": 'str',
     "is_covered": NotRequired['bool | None'],
     "payee": 'str',
+    "payee_type": 'AccountType',
     "payer": 'str',
+    "payer_type": 'AccountType',
     "refusal": NotRequired['str | None'],
     "signing_hash": 'str',
 })
@@ -76,8 +80,11 @@ Hold = TypedDict("Hold", {
     "amount": 'int',
     "currency": 'str',
     "id": 'str',
+    "is_open": 'bool',
     "payee": 'str',
+    "payee_type": 'AccountType',
     "payer": 'str',
+    "payer_type": 'AccountType',
     "remaining": 'int',
     "until": 'str',
 })
@@ -95,15 +102,19 @@ KeyUse = TypedDict("KeyUse", {
     "code": 'str',
     "id": 'str',
     "kept_until": 'str',
+    "payer": 'str',
+    "payer_type": 'AccountType',
     "status": 'Status',
-    "url": NotRequired['str | None'],
+    "url": 'str',
 })
 
 Kind: TypeAlias = 'Literal["payment", "payout", "transfer", "issue", "redeem"]'
 
 Merchant = TypedDict("Merchant", {
+    "available": 'int',
     "balance": 'int',
     "currency": 'str',
+    "float": 'int',
     "id": 'str',
     "name": 'str',
     "on_its_way": NotRequired['int | None'],
@@ -138,7 +149,9 @@ NewHold = TypedDict("NewHold", {
     "id": NotRequired['str | None'],
     "owner_signature": NotRequired['str | None'],
     "payee": 'str',
+    "payee_type": NotRequired['AccountType | None'],
     "payer": 'str',
+    "payer_type": NotRequired['AccountType | None'],
     "reference": NotRequired['str | None'],
     "seconds": 'int',
 })
@@ -146,6 +159,7 @@ NewHold = TypedDict("NewHold", {
 NewLeg = TypedDict("NewLeg", {
     "amount": 'int',
     "payee": 'str',
+    "payee_type": NotRequired['AccountType | None'],
 })
 
 NewMerchant = TypedDict("NewMerchant", {
@@ -161,7 +175,9 @@ NewPayment = TypedDict("NewPayment", {
     "kind": NotRequired['Kind'],
     "owner_signature": NotRequired['str | None'],
     "payee": NotRequired['str | None'],
+    "payee_type": NotRequired['AccountType | None'],
     "payer": NotRequired['str | None'],
+    "payer_type": NotRequired['AccountType | None'],
     "reference": NotRequired['str | None'],
 })
 
@@ -188,6 +204,7 @@ NewSplit = TypedDict("NewSplit", {
     "legs": 'list[NewLeg]',
     "owner_signature": NotRequired['str | None'],
     "payer": 'str',
+    "payer_type": NotRequired['AccountType | None'],
     "reference": NotRequired['str | None'],
 })
 
@@ -208,6 +225,13 @@ Opened = TypedDict("Opened", {
     "currency": 'str',
     "id": 'str',
     "name": 'str',
+    "status": 'str',
+})
+
+OtherLeg = TypedDict("OtherLeg", {
+    "amount": 'int',
+    "id": 'str',
+    "payee": 'str',
 })
 
 Outcome: TypeAlias = 'Literal["refused", "not_accepted", "unknown"]'
@@ -218,16 +242,25 @@ Payment = TypedDict("Payment", {
     "code": 'str',
     "currency": 'str',
     "id": 'str',
+    "is_open": NotRequired['bool | None'],
     "kind": 'str',
     "leg_of": NotRequired['str | None'],
+    "movement": 'str',
+    "other_legs": NotRequired['list[OtherLeg] | None'],
     "payee": 'str',
+    "payee_type": 'AccountType',
     "payer": 'str',
+    "payer_type": 'AccountType',
     "reference": 'str',
     "refund_of": NotRequired['str | None'],
+    "released": NotRequired['int | None'],
+    "remaining": NotRequired['int | None'],
     "replayed": NotRequired['bool | None'],
     "status": 'Status',
     "time": NotRequired['str | None'],
+    "until": NotRequired['str | None'],
     "url": NotRequired['str | None'],
+    "void_of": NotRequired['str | None'],
 })
 
 PaymentList = TypedDict("PaymentList", {
@@ -242,7 +275,9 @@ Problem = TypedDict("Problem", {
     "title": 'str',
     "detail": 'str',
     "field": NotRequired['str | None'],
+    "first_id": NotRequired['str | None'],
     "id": NotRequired['str | None'],
+    "other_legs": NotRequired['list[OtherLeg] | None'],
     "type": 'str',
     "url": NotRequired['str | None'],
 })
@@ -310,8 +345,11 @@ VoidHoldQuery = TypedDict("VoidHoldQuery", {
 
 GetIdempotencyKeyQuery = TypedDict("GetIdempotencyKeyQuery", {
     "key": 'str',
-    "payer": 'str',
-    "payee": 'str',
+    "kind": NotRequired['Literal["payment", "payout", "transfer", "issue", "redeem"]'],
+    "payer": NotRequired['str'],
+    "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
+    "payee": NotRequired['str'],
+    "payee_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
 })
 
 ListMerchantsQuery = TypedDict("ListMerchantsQuery", {

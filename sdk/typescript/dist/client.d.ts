@@ -15,12 +15,14 @@ export declare class Client {
      * undecided payments are repeated, so these can execute after later ones.
      */
     payAll(payments: Iterable<readonly [string, m.NewPayment]>): Promise<(m.Payment | TributaryError)[]>;
+    /** Of a split it gives back one leg. `other_legs` names the rest. */
     refund(key: string, refund: m.NewRefund): Promise<m.Payment>;
     split(key: string, split: m.NewSplit): Promise<m.Split>;
-    /** The money is reserved, not paid. */
+    /** The money is reserved, not paid. After a repetition, read `is_open`. */
     hold(key: string, hold: m.NewHold): Promise<m.Payment>;
-    capture(key: string, holdId: string, capture: m.NewCapture): Promise<m.Payment>;
-    void(key: string, holdId: string): Promise<m.Payment>;
+    capture(key: string, holdId: string, capture: m.NewCapture, query?: m.CaptureHoldQuery): Promise<m.Payment>;
+    /** `released` is what the hold had left. `amount` is the hold's full amount. */
+    void(key: string, holdId: string, query?: m.VoidHoldQuery): Promise<m.Payment>;
     /** Moves nothing, and leaves the key unused. */
     dryRun(key: string, payment: m.NewPayment): Promise<m.DryRun>;
     dryRunHold(key: string, hold: m.NewHold): Promise<m.DryRun>;
@@ -31,7 +33,9 @@ export declare class Client {
     getMerchant(merchant: string): Promise<m.Merchant>;
     /** It also returns a pending or refused payment: read `status`. */
     getPayment(paymentId: string, query?: m.GetPaymentQuery): Promise<m.Payment>;
-    getHold(holdId: string): Promise<m.Hold>;
+    getHold(holdId: string, query?: m.GetHoldQuery): Promise<m.Hold>;
+    /** The first request with a key. `UnknownError` with the code `not_seen` if none is kept. */
+    getIdempotencyKey(query: m.GetIdempotencyKeyQuery): Promise<m.KeyUse>;
     /** Newest first, through all pages. `limit` is the size of a page. */
     payments(query: Omit<m.ListPaymentsQuery, "format">): AsyncGenerator<m.Payment, void>;
     merchants(query?: m.ListMerchantsQuery): AsyncGenerator<m.Merchant, void>;
@@ -44,11 +48,11 @@ export declare class Client {
      * last event. It throws if that fails until the deadline, or if the signal aborts.
      */
     streamEvents(query?: m.ListEventsQuery, signal?: AbortSignal): AsyncGenerator<m.Event, void>;
-    /** It is not repeated, because that could create two. Only this reply has the `secret`. */
-    createWebhook(webhook: m.NewWebhook): Promise<m.Webhook>;
+    /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
+    createWebhook(webhook: m.NewWebhook, key?: string): Promise<m.Webhook>;
     webhooks(): AsyncGenerator<m.Webhook, void>;
     getWebhook(webhookId: string): Promise<m.Webhook>;
     deliveries(webhookId: string, query?: m.ListDeliveriesQuery): AsyncGenerator<m.Delivery, void>;
-    replayWebhook(webhookId: string, replay: m.NewReplay): Promise<m.Webhook>;
+    replayWebhook(webhookId: string, replay: m.NewReplay, key?: string): Promise<m.Webhook>;
     deleteWebhook(webhookId: string): Promise<void>;
 }

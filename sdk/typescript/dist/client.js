@@ -58,21 +58,23 @@ export class Client {
         }
         return results;
     }
+    /** Of a split it gives back one leg. `other_legs` names the rest. */
     async refund(key, refund) {
         return this.#move(target("POST /v1/refunds"), key, refund);
     }
     async split(key, split) {
         return this.#keyed(target("POST /v1/splits"), key, split);
     }
-    /** The money is reserved, not paid. */
+    /** The money is reserved, not paid. After a repetition, read `is_open`. */
     async hold(key, hold) {
         return this.#move(target("POST /v1/holds"), key, hold);
     }
-    async capture(key, holdId, capture) {
-        return this.#move(target("POST /v1/holds/{id}/captures", holdId), key, capture);
+    async capture(key, holdId, capture, query) {
+        return this.#move(target("POST /v1/holds/{id}/captures", holdId, query), key, capture);
     }
-    async void(key, holdId) {
-        return this.#move(target("POST /v1/holds/{id}/void", holdId), key, {});
+    /** `released` is what the hold had left. `amount` is the hold's full amount. */
+    async void(key, holdId, query) {
+        return this.#move(target("POST /v1/holds/{id}/void", holdId, query), key, {});
     }
     /** Moves nothing, and leaves the key unused. */
     async dryRun(key, payment) {
@@ -100,8 +102,12 @@ export class Client {
     async getPayment(paymentId, query) {
         return this.#send(target("GET /v1/payments/{id}", paymentId, query));
     }
-    async getHold(holdId) {
-        return this.#send(target("GET /v1/holds/{id}", holdId));
+    async getHold(holdId, query) {
+        return this.#send(target("GET /v1/holds/{id}", holdId, query));
+    }
+    /** The first request with a key. `UnknownError` with the code `not_seen` if none is kept. */
+    async getIdempotencyKey(query) {
+        return this.#send(target("GET /v1/idempotency-keys", "", query));
     }
     /** Newest first, through all pages. `limit` is the size of a page. */
     payments(query) {
@@ -142,9 +148,9 @@ export class Client {
             await sleep(RECONNECT_MS, undefined, { signal });
         }
     }
-    /** It is not repeated, because that could create two. Only this reply has the `secret`. */
-    async createWebhook(webhook) {
-        return this.#send({ ...target("POST /v1/webhooks"), body: webhook }, false);
+    /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
+    async createWebhook(webhook, key) {
+        return this.#once(target("POST /v1/webhooks"), key, webhook);
     }
     webhooks() {
         return this.#list(target("GET /v1/webhooks"));
@@ -155,8 +161,8 @@ export class Client {
     deliveries(webhookId, query) {
         return this.#list(target("GET /v1/webhooks/{id}/deliveries", webhookId, query));
     }
-    async replayWebhook(webhookId, replay) {
-        return this.#send({ ...target("POST /v1/webhooks/{id}/replays", webhookId), body: replay }, false);
+    async replayWebhook(webhookId, replay, key) {
+        return this.#once(target("POST /v1/webhooks/{id}/replays", webhookId), key, replay);
     }
     async deleteWebhook(webhookId) {
         const call = this.#call();
@@ -169,6 +175,10 @@ export class Client {
     #keyed(request, key, body) {
         // The caller may change its object while the request is repeated.
         return this.#send({ ...request, body: structuredClone(body), headers: { "idempotency-key": checkedKey(key) } });
+    }
+    /** It takes effect once: by its key, or because it is not repeated. */
+    #once(request, key, body) {
+        return key === undefined ? this.#send({ ...request, body }, false) : this.#keyed(request, key, body);
     }
     async #move(request, key, body) {
         const payment = await this.#keyed(request, key, body);

@@ -4,6 +4,8 @@ export declare abstract class TributaryError extends Error {
     readonly problem?: Problem | undefined;
     abstract readonly outcome: "pending" | Problem["outcome"];
     readonly code: string | undefined;
+    /** The field or header that is wrong. */
+    readonly field: string | undefined;
     constructor(message: string, problem?: Problem | undefined);
 }
 /** The payment is on its way, and can still be refused. Repeat it later with the same key. */

@@ -3,11 +3,14 @@
 export class TributaryError extends Error {
     problem;
     code;
+    /** The field or header that is wrong. */
+    field;
     constructor(message, problem) {
         super(message);
         this.problem = problem;
         this.name = new.target.name;
         this.code = problem?.code;
+        this.field = problem?.field ?? undefined;
     }
 }
 /** The payment is on its way, and can still be refused. Repeat it later with the same key. */
@@ -32,7 +35,8 @@ export class UnknownError extends TributaryError {
     outcome = "unknown";
 }
 export function errorOf(problem, mayHaveExecuted) {
-    const message = `${problem.code}: ${problem.detail}`;
+    const place = problem.field ? ` (field \`${problem.field}\`)` : "";
+    const message = `${problem.code}: ${problem.detail}${place}`;
     if (problem.outcome === "refused")
         return new RefusedError(message, problem);
     // A rejected repetition says nothing about an earlier attempt, unless the key has other content.

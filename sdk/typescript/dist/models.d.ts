@@ -1,4 +1,5 @@
 export declare const AMOUNTS: Set<string>;
+export type AccountType = "customer" | "merchant" | "issuer";
 export interface Asset {
     currency: string;
     decimals: number;
@@ -39,7 +40,9 @@ export interface DryRun {
     id: string;
     is_covered?: boolean | null;
     payee: string;
+    payee_type: AccountType;
     payer: string;
+    payer_type: AccountType;
     refusal?: string | null;
     signing_hash: string;
 }
@@ -61,8 +64,11 @@ export interface Hold {
     amount: bigint;
     currency: string;
     id: string;
+    is_open: boolean;
     payee: string;
+    payee_type: AccountType;
     payer: string;
+    payer_type: AccountType;
     remaining: bigint;
     until: string;
 }
@@ -77,13 +83,17 @@ export interface KeyUse {
     code: string;
     id: string;
     kept_until: string;
+    payer: string;
+    payer_type: AccountType;
     status: Status;
-    url?: string | null;
+    url: string;
 }
 export type Kind = "payment" | "payout" | "transfer" | "issue" | "redeem";
 export interface Merchant {
+    available: bigint;
     balance: bigint;
     currency: string;
+    float: bigint;
     id: string;
     name: string;
     on_its_way?: bigint | null;
@@ -114,13 +124,16 @@ export interface NewHold {
     id?: string | null;
     owner_signature?: string | null;
     payee: string;
+    payee_type?: AccountType | null;
     payer: string;
+    payer_type?: AccountType | null;
     reference?: string | null;
     seconds: number;
 }
 export interface NewLeg {
     amount: bigint;
     payee: string;
+    payee_type?: AccountType | null;
 }
 export interface NewMerchant {
     currency: string;
@@ -134,7 +147,9 @@ export interface NewPayment {
     kind?: Kind;
     owner_signature?: string | null;
     payee?: string | null;
+    payee_type?: AccountType | null;
     payer?: string | null;
+    payer_type?: AccountType | null;
     reference?: string | null;
 }
 export type NewPayments = NewPayment | Array<NewPayment>;
@@ -157,6 +172,7 @@ export interface NewSplit {
     legs: Array<NewLeg>;
     owner_signature?: string | null;
     payer: string;
+    payer_type?: AccountType | null;
     reference?: string | null;
 }
 export interface NewVoid {
@@ -174,6 +190,12 @@ export interface Opened {
     currency: string;
     id: string;
     name: string;
+    status: string;
+}
+export interface OtherLeg {
+    amount: bigint;
+    id: string;
+    payee: string;
 }
 export type Outcome = "refused" | "not_accepted" | "unknown";
 export interface Payment {
@@ -182,16 +204,25 @@ export interface Payment {
     code: string;
     currency: string;
     id: string;
+    is_open?: boolean | null;
     kind: string;
     leg_of?: string | null;
+    movement: string;
+    other_legs?: Array<OtherLeg> | null;
     payee: string;
+    payee_type: AccountType;
     payer: string;
+    payer_type: AccountType;
     reference: string;
     refund_of?: string | null;
+    released?: bigint | null;
+    remaining?: bigint | null;
     replayed?: boolean | null;
     status: Status;
     time?: string | null;
+    until?: string | null;
     url?: string | null;
+    void_of?: string | null;
 }
 export interface PaymentList {
     data: Array<Payment>;
@@ -204,7 +235,9 @@ export interface Problem {
     title: string;
     detail: string;
     field?: string | null;
+    first_id?: string | null;
     id?: string | null;
+    other_legs?: Array<OtherLeg> | null;
     type: string;
     url?: string | null;
 }
@@ -259,8 +292,11 @@ export interface VoidHoldQuery {
 }
 export interface GetIdempotencyKeyQuery {
     key: string;
-    payer: string;
-    payee: string;
+    kind?: "payment" | "payout" | "transfer" | "issue" | "redeem";
+    payer?: string;
+    payer_type?: "customer" | "merchant" | "issuer";
+    payee?: string;
+    payee_type?: "customer" | "merchant" | "issuer";
 }
 export interface ListMerchantsQuery {
     limit?: number;

@@ -57,6 +57,7 @@ export class Client {
     return results;
   }
 
+  /** Of a split it gives back one leg. `other_legs` names the rest. */
   async refund(key: string, refund: m.NewRefund): Promise<m.Payment> {
     return this.#move(target("POST /v1/refunds"), key, refund);
   }
@@ -65,17 +66,18 @@ export class Client {
     return this.#keyed(target("POST /v1/splits"), key, split);
   }
 
-  /** The money is reserved, not paid. */
+  /** The money is reserved, not paid. After a repetition, read `is_open`. */
   async hold(key: string, hold: m.NewHold): Promise<m.Payment> {
     return this.#move(target("POST /v1/holds"), key, hold);
   }
 
-  async capture(key: string, holdId: string, capture: m.NewCapture): Promise<m.Payment> {
-    return this.#move(target("POST /v1/holds/{id}/captures", holdId), key, capture);
+  async capture(key: string, holdId: string, capture: m.NewCapture, query?: m.CaptureHoldQuery): Promise<m.Payment> {
+    return this.#move(target("POST /v1/holds/{id}/captures", holdId, query), key, capture);
   }
 
-  async void(key: string, holdId: string): Promise<m.Payment> {
-    return this.#move(target("POST /v1/holds/{id}/void", holdId), key, {});
+  /** `released` is what the hold had left. `amount` is the hold's full amount. */
+  async void(key: string, holdId: string, query?: m.VoidHoldQuery): Promise<m.Payment> {
+    return this.#move(target("POST /v1/holds/{id}/void", holdId, query), key, {});
   }
 
   /** Moves nothing, and leaves the key unused. */
@@ -112,8 +114,13 @@ export class Client {
     return this.#send(target("GET /v1/payments/{id}", paymentId, query));
   }
 
-  async getHold(holdId: string): Promise<m.Hold> {
-    return this.#send(target("GET /v1/holds/{id}", holdId));
+  async getHold(holdId: string, query?: m.GetHoldQuery): Promise<m.Hold> {
+    return this.#send(target("GET /v1/holds/{id}", holdId, query));
+  }
+
+  /** The first request with a key. `UnknownError` with the code `not_seen` if none is kept. */
+  async getIdempotencyKey(query: m.GetIdempotencyKeyQuery): Promise<m.KeyUse> {
+    return this.#send(target("GET /v1/idempotency-keys", "", query));
   }
 
   /** Newest first, through all pages. `limit` is the size of a page. */
@@ -156,9 +163,9 @@ export class Client {
     }
   }
 
-  /** It is not repeated, because that could create two. Only this reply has the `secret`. */
-  async createWebhook(webhook: m.NewWebhook): Promise<m.Webhook> {
-    return this.#send({ ...target("POST /v1/webhooks"), body: webhook }, false);
+  /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
+  async createWebhook(webhook: m.NewWebhook, key?: string): Promise<m.Webhook> {
+    return this.#once(target("POST /v1/webhooks"), key, webhook);
   }
 
   webhooks(): AsyncGenerator<m.Webhook, void> {
@@ -173,8 +180,8 @@ export class Client {
     return this.#list(target("GET /v1/webhooks/{id}/deliveries", webhookId, query));
   }
 
-  async replayWebhook(webhookId: string, replay: m.NewReplay): Promise<m.Webhook> {
-    return this.#send({ ...target("POST /v1/webhooks/{id}/replays", webhookId), body: replay }, false);
+  async replayWebhook(webhookId: string, replay: m.NewReplay, key?: string): Promise<m.Webhook> {
+    return this.#once(target("POST /v1/webhooks/{id}/replays", webhookId), key, replay);
   }
 
   async deleteWebhook(webhookId: string): Promise<void> {
@@ -190,6 +197,11 @@ export class Client {
   #keyed<T>(request: Request, key: string, body: object): Promise<T> {
     // The caller may change its object while the request is repeated.
     return this.#send({ ...request, body: structuredClone(body), headers: { "idempotency-key": checkedKey(key) } });
+  }
+
+  /** It takes effect once: by its key, or because it is not repeated. */
+  #once<T>(request: Request, key: string | undefined, body: object): Promise<T> {
+    return key === undefined ? this.#send({ ...request, body }, false) : this.#keyed(request, key, body);
   }
 
   async #move(request: Request, key: string, body: object): Promise<m.Payment> {

@@ -6,11 +6,14 @@ import type { Payment, Problem } from "./models.js";
 export abstract class TributaryError extends Error {
   abstract readonly outcome: "pending" | Problem["outcome"];
   readonly code: string | undefined;
+  /** The field or header that is wrong. */
+  readonly field: string | undefined;
 
   constructor(message: string, readonly problem?: Problem) {
     super(message);
     this.name = new.target.name;
     this.code = problem?.code;
+    this.field = problem?.field ?? undefined;
   }
 }
 
@@ -39,7 +42,8 @@ export class UnknownError extends TributaryError {
 }
 
 export function errorOf(problem: Problem, mayHaveExecuted: boolean): TributaryError {
-  const message = `${problem.code}: ${problem.detail}`;
+  const place = problem.field ? ` (field \`${problem.field}\`)` : "";
+  const message = `${problem.code}: ${problem.detail}${place}`;
   if (problem.outcome === "refused") return new RefusedError(message, problem);
   // A rejected repetition says nothing about an earlier attempt, unless the key has other content.
   if (problem.outcome === "not_accepted" && (!mayHaveExecuted || problem.status === 422)) {
