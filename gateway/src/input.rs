@@ -141,10 +141,13 @@ impl JsonBody {
 }
 
 fn invalid(error: &dyn fmt::Display, path: Option<&serde_path_to_error::Path>) -> Problem {
-    let problem = Code::InvalidRequest.because(wording::plain(&error.to_string()));
-    match path.filter(|path| path.iter().next().is_some()) {
-        Some(path) => problem.at(path),
-        None => problem,
+    let message = error.to_string();
+    let problem = Code::InvalidRequest.because(wording::plain(&message));
+    match (path.filter(|path| path.iter().next().is_some()), wording::named_field(&message)) {
+        (Some(path), Some(field)) => problem.at(format!("{path}.{field}")),
+        (Some(path), None) => problem.at(path),
+        (None, Some(field)) => problem.at(field),
+        (None, None) => problem,
     }
 }
 

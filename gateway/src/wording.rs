@@ -23,11 +23,18 @@ pub fn plain(message: &str) -> String {
         "u16" => up_to(u16::MAX.into()),
         "u32" => up_to(u32::MAX),
         "u64" | "usize" => "a whole number that is not negative, of at most 19 digits".to_owned(),
+        "unit" => "a string in place of the object".to_owned(),
         "a sequence" => "an array".to_owned(),
         other if other.starts_with("struct ") || other == "a map" => "an object".to_owned(),
         other => other.to_owned(),
     };
     format!("{found}{EXPECTED}{expected}{place}")
+}
+
+/// The field that is missing or given twice. The parser's own path ends before it.
+pub fn named_field(message: &str) -> Option<&str> {
+    let mut beginnings = ["missing field `", "duplicate field `"].into_iter();
+    Some(beginnings.find_map(|it| message.strip_prefix(it))?.split_once('`')?.0)
 }
 
 #[cfg(test)]

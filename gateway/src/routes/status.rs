@@ -7,9 +7,12 @@ use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
 use super::refunds::lookup_problem;
+use crate::accounts::Account;
+use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
-use crate::input::{Nothing, Query, Segment};
+use crate::input::{Nothing, Parsed, Query, Segment};
+use crate::parties::{AccountType, Kind, Party, Side};
 use crate::payment::{Payment, may_be_void};
 use crate::problem::Problem;
 
@@ -17,10 +20,29 @@ use crate::problem::Problem;
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct OfPayer {
-    /// The payer's id. Another institution can pay your merchant under the same payment id, so give
+    /// A name or an id. Another institution can pay your merchant under the same payment id, so give
     /// it when you ask about a payment that you sent.
     #[param(value_type = Option<String>, nullable = false)]
-    payer: Option<AccountId>,
+    payer: Option<Parsed<Account>>,
+    /// Whose name `payer` is. The default is `customer`.
+    #[param(inline, nullable = false)]
+    payer_type: Option<AccountType>,
+}
+
+impl OfPayer {
+    async fn find(self, caller: &Caller) -> Result<Option<AccountId>, Problem> {
+        let account = match self.payer {
+            None => return Ok(None),
+            Some(Parsed(Account::Id(id))) => {
+                return AccountType::of(id).check(self.payer_type, "payer_type").map(|()| Some(id));
+            }
+            Some(Parsed(name)) => Some(name),
+        };
+        // A merchant's key does not learn which names exist.
+        caller.require(Scope::Read)?;
+        let payer = Party { side: Side::Payer, account, sent_type: self.payer_type };
+        payer.find(caller, Kind::Transfer).await
+    }
 }
 
 #[derive(Serialize, ToSchema)]
@@ -38,9 +60,9 @@ pub struct ProofFile {
 pub async fn get_payment(
     caller: Caller,
     Segment(id): Segment<PaymentId>,
-    Query(OfPayer { payer }): Query<OfPayer>,
+    Query(payer): Query<OfPayer>,
 ) -> Result<Json<Payment>, Problem> {
-    let (payment, at) = find(&caller, id, payer).await?;
+    let (payment, at) = find(&caller, id, payer.find(&caller).await?).await?;
     let currency = caller.currency(payment.asset).await?;
     let (client, mut shown) =
         (caller.client(), Payment::recorded(&payment, currency, &at.receipt, at.time));

@@ -133,20 +133,20 @@ fn replies_and_errors_tell_whose_account_it_is() {
 fn a_merchant_withdraws_what_is_available(api: &Api, cluster: &Cluster) {
     cluster.says("merchants float shop 3.00 --low-mark 3.00", 0, &[]);
     api.pay("sale", &payment(1_000)).is(201, &json!({}));
-    let funds = json!({"balance": "1000", "available": "400", "float": "600"});
-    wait_until("the floats", WAIT, || api.get("/v1/merchants/shop").json["float"] == "600");
+    let funds = json!({"balance": "1000", "available": "700", "float": "300"});
+    wait_until("the settlement", WAIT, || api.get("/v1/merchants/shop").json["balance"] == "1000");
     api.get("/v1/merchants/shop").is(200, &funds);
-    assert_eq!(api.get("/v1/merchants").json["data"][0]["available"], "400");
+    assert_eq!(api.get("/v1/merchants").json["data"][0]["available"], "700");
 
     let withdrawal = |amount| pence(amount, &json!({"kind": "redeem", "payer": "shop"}));
     let unknown = api.pay("w1", &withdrawal(1)).has_problem(400, "unknown_account");
     unknown.blames("payer", "for a merchant, send `payer_type` as `merchant`");
     let of_merchant = |amount| with(withdrawal(amount), &json!({"payer_type": "merchant"}));
-    let short = json!({"detail": "the merchant has 4.00 GBP available and needs 10.00 GBP"});
+    let short = json!({"detail": "the merchant has 7.00 GBP available and needs 10.00 GBP"});
     api.pay("w1", &of_merchant(1_000)).is(402, &short);
     let done = json!({"movement": "withdrawal", "payer_type": "merchant", "payee_type": "issuer"});
-    api.pay("w2", &of_merchant(400)).is(201, &done);
-    api.get("/v1/merchants/shop").is(200, &json!({"available": "0", "paid_out": "400"}));
+    api.pay("w2", &of_merchant(700)).is(201, &done);
+    api.get("/v1/merchants/shop").is(200, &json!({"available": "0", "paid_out": "700"}));
     let payout = pence(50, &json!({"kind": "payout", "payer": "platform", "payee": "ann"}));
     let short = json!({"detail": "the merchant has 0.00 GBP available and needs 0.50 GBP"});
     api.pay("payout", &payout).is(402, &short);
@@ -202,6 +202,10 @@ fn a_key_is_found_by_names(api: &Api) {
     find("key=other&payer=ann").has_problem(404, "not_seen");
     find("key=w2&payer=shop").blames("payer", "send `payer_type` as `merchant`");
     find("key=sale").blames("payer", "missing");
+    find("payer=ann").blames("key", "missing");
+    let status = |payer: &str| api.get(&format!("/v1/payments/{}?payer={payer}", sale.field("id")));
+    status("ann").is(200, &json!({"status": "committed"}));
+    status("twin&payer_type=merchant").has_problem(404, "not_found");
 }
 
 fn the_name_of_a_closed_account_is_refused(api: &Api, cluster: &Cluster) {
