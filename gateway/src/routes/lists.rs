@@ -5,13 +5,12 @@ use std::str::FromStr;
 use axum::Json;
 use axum::http::{Uri, header};
 use axum::response::{IntoResponse as _, Response};
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, ChainId, HistoryEntry, PaymentCursor, TimeMs, csv_cell, reference_of,
+    AccountId, HistoryEntry, PaymentCursor, Receipt, TimeMs, csv_cell, reference_of,
 };
 use tributary_reports::times::parse_time;
-use tributary_reports::word;
+use tributary_reports::{PresentPayment, word};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::accounts::Account;
@@ -24,8 +23,6 @@ use crate::parties::AccountType;
 use crate::payment::{Payment, Status};
 use crate::problem::Problem;
 
-/// Each can make a node search its archive.
-const OUTCOMES_AT_ONCE_MAX: usize = 16;
 const COLUMNS: [&str; 12] = [
     "id",
     "time",
@@ -128,9 +125,13 @@ pub async fn list_payments(
     };
     let (client, cursor) = (caller.client(), filter.cursor.as_ref().map(|it| &it.0));
     let page = client.payment_page(account, cursor, &period, limit, &is_wanted).await?;
-    let rows = page.entries.into_iter().map(|(chain, entry)| row(&caller, chain, entry));
-    let rows = stream::iter(rows.collect::<Vec<_>>()).buffered(OUTCOMES_AT_ONCE_MAX);
-    let mut data: Vec<_> = rows.try_collect().await?;
+    let mut data = Vec::new();
+    for row in Box::pin(PresentPayment::list(&client, page.entries)).await? {
+        let HistoryEntry { payment, receipt, time, .. } = row.entry;
+        let receipt = Receipt { code: row.outcome, ..receipt };
+        let currency = caller.currency(payment.asset).await?;
+        data.push(Payment::recorded(&payment, currency, &receipt, time));
+    }
     data.retain(|it| filter.status.is_none_or(|status| status == it.status));
     let next = page.next.map(|cursor| with_cursor(&uri, &cursor.to_string()));
     let link = next.as_ref().map(|url| [(header::LINK, format!("<{url}>; rel=\"next\""))]);
@@ -154,18 +155,6 @@ fn check_status(status: Option<Status>, account: AccountId) -> Result<(), Proble
          /v1/events?{whose}={account}"
     );
     Err(Code::InvalidRequest.because(rule).at("status"))
-}
-
-/// The payer's history has a transfer to another chain as it left. Its chain tells how it ended.
-async fn row(caller: &Caller, chain: ChainId, entry: HistoryEntry) -> Result<Payment, Problem> {
-    let HistoryEntry { payment, mut receipt, time, .. } = entry;
-    if receipt.code.is_pending()
-        && let Some(latest) = Box::pin(caller.client().outcome_on(chain, payment.id)).await?
-        && latest.payment == Some(payment)
-    {
-        receipt = latest.receipt;
-    }
-    Ok(Payment::recorded(&payment, caller.currency(payment.asset).await?, &receipt, time))
 }
 
 pub fn page_limit(given: Option<usize>) -> Result<usize, Problem> {
