@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::once::OtherMachine;
 use crate::cluster::{Cluster, SMALL, scratch, shown, text};
