@@ -83,7 +83,8 @@ impl Probe {
     }
 
     fn limit(&self, name: &str) -> [i64; 2] {
-        ["used", "max"].map(|it| self.metric(&format!("tributary_limit_{it}{{limit=\"{name}\"}}")))
+        let labels = format!("{{limit=\"{name}\",scope=\"process\"}}");
+        ["used", "max"].map(|it| self.metric(&format!("tributary_limit_{it}{labels}")))
     }
 }
 
