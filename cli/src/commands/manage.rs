@@ -67,7 +67,7 @@ pub enum StatusCommand {
     /// End a freeze.
     #[command(alias = "unfreeze")]
     Reopen { name: Name },
-    /// Close it for good. A customer's account must be empty; a merchant can still pay out.
+    /// Close it for good. A customer's account must be empty; a merchant can still withdraw.
     Close { name: Name },
 }
 
