@@ -22,7 +22,7 @@ static FORMS: LazyLock<[Form; BUILT_IN.len()]> = LazyLock::new(|| {
         .map(|(_, text)| Form { map: Map::parse(text).expect("it is valid"), ..Form::default() })
 });
 
-fn read(mut bytes: &[u8], form: &Form) -> Result<Rows, FileError> {
+pub(crate) fn read(mut bytes: &[u8], form: &Form) -> Result<Rows, FileError> {
     let asset = |(id, code): (u32, &str)| AssetEntry {
         id: AssetId::new(id),
         code: code.parse().expect("a currency"),
@@ -75,7 +75,7 @@ pub(crate) fn compressed(bytes: &[u8]) {
 }
 
 /// The cells of each row, as the default map has them.
-fn facts(rows: &Rows) -> Vec<[String; 6]> {
+pub(crate) fn facts(rows: &Rows) -> Vec<[String; 6]> {
     let cells = |row: &Row| {
         let (payer, payee) = (&rows.parties[row.payer()], &rows.parties[row.payee()]);
         let kind = if row.kind == RowKind::Payment { "payment" } else { "refund" };

@@ -32,6 +32,7 @@ mod folder;
 mod frames;
 mod http_headers;
 mod import;
+mod import_forms;
 mod import_journal;
 mod log_rule;
 mod proof_file;

@@ -1,8 +1,8 @@
 //! All fuzz targets by name.
 
 use crate::{
-    archive, canonical, configuration, credentials, execution, frames, import, import_journal,
-    log_rule, proof_file, proofs, raft_messages, state, storage, texts, wire,
+    archive, canonical, configuration, credentials, execution, frames, import, import_forms,
+    import_journal, log_rule, proof_file, proofs, raft_messages, state, storage, texts, wire,
 };
 
 /// A decoder, with a property that must hold for any input.
@@ -27,7 +27,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 37] = [
+pub const TARGETS: [Target; 39] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -62,6 +62,8 @@ pub const TARGETS: [Target; 37] = [
     target("format_file", storage::format_file, storage::format_files, LINE),
     target("journal", import_journal::check, import_journal::samples, TEXT),
     target("rows_gz", import::compressed, import::compressed_samples, TEXT),
+    target("statement", import_forms::statement, import_forms::statements, TEXT),
+    target("workbook", import_forms::workbook, import_forms::workbooks, TEXT),
     target("proof_file", proof_file::check, proof_file::samples, STATE),
     target("credentials", credentials::check, credentials::samples, MESSAGE),
     target("key_file", credentials::key_file, credentials::key_files, LINE),

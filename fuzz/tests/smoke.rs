@@ -68,7 +68,7 @@ smoke_tests! {
     proofs, texts, rows, http_headers, topology, settings, genesis, client_file, log_rule, state,
     execution,
     stored_value, stored_block, served_blocks, log_mark, format_file, journal, rows_gz, proof_file,
-    credentials, key_file,
+    credentials, key_file, statement, workbook,
 }
 
 #[test]
