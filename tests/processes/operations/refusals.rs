@@ -57,10 +57,13 @@ pub fn check_last_key_is_revoked(cluster: &Cluster, prometheus: Option<&Promethe
     cluster.says(&check, 0, &["router ok"]);
 
     let keys = cluster.json(&["institutions", "keys"]);
-    let own = keys[0]["key"].as_str().expect("a key");
+    // The second one is for front-ends that sign their own batches.
+    let [own, second] = [0, 1].map(|index| keys[index]["key"].as_str().expect("a key"));
     let other = cluster.run(&["institutions", "new-key", shown(&cluster.path().join("other"))]);
     cluster.says(&format!("institutions add other --operator --key {}", other.trim()), 0, &[]);
-    cluster.says(&format!("institutions revoke-key 1 {own}"), 0, &[]);
+    for key in [second, own] {
+        cluster.says(&format!("institutions revoke-key 1 {key}"), 0, &[]);
+    }
     let unregistered = format!("its signing key {own} is not registered for institution 1");
     let parts = ["router-1 router NOT READY", &unregistered, "its last signing key is revoked"];
     cluster.says("status", 1, &parts);
