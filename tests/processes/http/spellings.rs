@@ -88,7 +88,7 @@ fn the_two_spellings_are_one_key_in_every_request() {
     api.get(&format!("/v1/idempotency-keys?key=a%22b&payer={payer}&payee={payee}"))
         .is(200, &json!({"id": id}));
 
-    let refund = json!({"payment": id, "amount": "30"});
+    let refund = json!({"payment": id, "amount": "30", "currency": "GBP"});
     let refunded = api.post("/v1/refunds", "back", &refund).is(201, &json!({})).field("id");
     api.post("/v1/refunds", "\"back\"", &refund).is(201, &json!({"id": refunded}));
 
