@@ -146,10 +146,14 @@ pub async fn list_payments(
 
 /// An empty list would say that there are no such payments.
 fn check_status(status: Option<Status>, account: AccountId) -> Result<(), Problem> {
-    let Some(status @ (Status::Refused | Status::Held | Status::Voided)) = status else {
-        return Ok(());
+    let whose = AccountType::of(account);
+    let status = match status {
+        None | Some(Status::Committed) => return Ok(()),
+        // A transfer has left its payer. A refund that waits has moved nothing.
+        Some(Status::Pending) if whose == AccountType::Customer => return Ok(()),
+        Some(status) => word(status),
     };
-    let (status, whose) = (word(status), AccountType::of(account).as_str());
+    let whose = whose.as_str();
     let rule = format!(
         "a list has only what moved money: read the events of type `payment.{status}` at \
          /v1/events?{whose}={account}"

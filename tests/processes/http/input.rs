@@ -44,6 +44,7 @@ fn a_wrong_request_is_told_its_field_and_line_and_pays_nothing() {
     }
     let no_amount = json!([{"payer": "ann", "payee": "shop", "currency": "GBP"}]);
     api.pay("", &no_amount).blames("[0].amount", "missing");
+    api.get("/v1/payments?merchant=shop&status=pending").blames("status", "`payment.pending`");
     api.get("/v1/events?chain=x").blames("chain", "expected a whole number");
     for status in ["refused", "held", "voided"] {
         let listed = api.get(&format!("/v1/payments?customer=ann&status={status}"));
