@@ -311,6 +311,7 @@ Webhook = TypedDict("Webhook", {
     "cursor": 'str',
     "failures": 'int',
     "id": 'str',
+    "paused_until": NotRequired['str | None'],
     "secret": NotRequired['str | None'],
     "status": 'WebhookStatus',
     "url": 'str',
@@ -377,6 +378,7 @@ ListPaymentsQuery = TypedDict("ListPaymentsQuery", {
 
 GetPaymentQuery = TypedDict("GetPaymentQuery", {
     "payer": NotRequired['str'],
+    "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
 })
 
 ListDeliveriesQuery = TypedDict("ListDeliveriesQuery", {

@@ -265,6 +265,7 @@ export interface Webhook {
     cursor: string;
     failures: number;
     id: string;
+    paused_until?: string | null;
     secret?: string | null;
     status: WebhookStatus;
     url: string;
@@ -320,6 +321,7 @@ export interface ListPaymentsQuery {
 }
 export interface GetPaymentQuery {
     payer?: string;
+    payer_type?: "customer" | "merchant" | "issuer";
 }
 export interface ListDeliveriesQuery {
     limit?: number;

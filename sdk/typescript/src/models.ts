@@ -309,6 +309,7 @@ export interface Webhook {
   cursor: string;
   failures: number;
   id: string;
+  paused_until?: string | null;
   secret?: string | null;
   status: WebhookStatus;
   url: string;
@@ -375,6 +376,7 @@ export interface ListPaymentsQuery {
 
 export interface GetPaymentQuery {
   payer?: string;
+  payer_type?: "customer" | "merchant" | "issuer";
 }
 
 export interface ListDeliveriesQuery {
