@@ -1,6 +1,5 @@
 //! A payment to a merchant never needs the HF chain.
 
-use nix::sys::signal::Signal;
 use serde_json::json;
 use tributary_client::{AccountId, PaymentId, TimeMs};
 
@@ -16,13 +15,13 @@ fn a_new_gateway_pays_merchants_by_name_while_the_hf_chain_stands() {
     cluster.says(&format!("chain move --slots {slot} --to {other}"), 0, &[]);
     pay_without_hf_chain(&cluster, "after");
     cluster.run(&["merchants", "--settled"]);
-    api.get("/v1/merchants/shop").is(200, &json!({"balance": "284"}));
-    api.ann_has(10_000 - 286);
+    api.get("/v1/merchants/shop").is(200, &json!({"balance": "288"}));
+    api.ann_has(10_000 - 292);
 }
 
-/// The shop gets 142, and the platform 1.
+/// The shop gets 144, and the platform 2.
 fn pay_without_hf_chain(cluster: &Cluster, round: &str) {
-    cluster.signal("hf-1", Signal::SIGSTOP);
+    let _paused = cluster.pause(&["hf-1"]);
     let api = Api::start(cluster, &[]);
     let (key, ok) = (|name| format!("{round} {name}"), json!({}));
     api.post("/v1/dry-runs", &key("p"), &payment(100)).is(200, &json!({"refusal": null}));
@@ -44,5 +43,5 @@ fn pay_without_hf_chain(cluster: &Cluster, round: &str) {
         .map(|payee| with(payment(3), &json!({"payee": payee, "idempotency_key": key(payee)})));
     let results = api.pay("", &json!(batch)).is(207, &ok).json["results"].take();
     assert_eq!([&results[0]["status"], &results[1]["status"]], [400, 201], "{results}");
-    cluster.signal("hf-1", Signal::SIGCONT);
+    cluster.says("pay ann shop=0.02,platform=0.01", 0, &["committed"]);
 }
