@@ -293,7 +293,7 @@ fn statements(bank: &Bank, old: &Programs) {
     bank.says("camt-own-transfer-back.xml --merchant own", 0, &["but an earlier import paid it"]);
 
     bank.is_paid("camt-shared-ref-files-1.xml --merchant files");
-    bank.says("camt-shared-ref-files-2.xml --merchant files", 1, &["fits two rows"]);
+    bank.says("camt-shared-ref-files-2.xml --merchant files", 1, &["column id", "fits two rows"]);
     bank.is_bad("camt-shared-bank-ref.xml --merchant shared", 2, "fits two rows");
     bank.says("camt052-report.xml --merchant total", 1, &["2 bad rows"]);
     assert_eq!(bank.elsewhere("camt052-report.xml --merchant total")["bad"], 2);

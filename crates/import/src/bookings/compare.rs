@@ -97,7 +97,10 @@ impl<T: Copy> Pairing<'_, T> {
             let is_same = |(it, _): &(Booked, T)| {
                 it.amount == row.amount && row.likeness(it) == Likeness::Same
             };
-            self.found[at] = self.left.range_mut(row.near()).find_map(|(_, all)| {
+            let own_day = row.identity.day;
+            let mut days = [own_day].into_iter().chain(row.near().filter(|day| *day != own_day));
+            self.found[at] = days.find_map(|day| {
+                let all = self.left.get_mut(&day)?;
                 let (_, origin) = all.remove(all.iter().rposition(is_same)?);
                 Some((Likeness::Same, origin))
             });

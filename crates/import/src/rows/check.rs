@@ -103,7 +103,11 @@ impl<'a> Checker<'a> {
         let name = |field: &Field| field.column_name(&StringRecord::new()).to_owned();
         let [payment, refund] = [RowKind::Payment, RowKind::Refund].map(|it| sides(&map, it));
         rows.columns = Columns {
-            reference: name(&map.reference),
+            // The reference of a booking begins with its account, which is never to be corrected.
+            reference: match map.reference.columns().last().filter(|_| !rows.bookings.is_empty()) {
+                Some(column) => column.name.clone(),
+                None => name(&map.reference),
+            },
             refund_of: name(&map.refund_of),
             customer: [name(payment[0].0), name(refund[0].0)],
             merchant: [name(payment[1].0), name(refund[1].0)],
