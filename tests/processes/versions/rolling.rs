@@ -50,8 +50,7 @@ fn nodes_first(release: Release) {
     // Old relays and clients go on under the newest rules.
     mixed.cluster.says("rules upgrade", 0, &["Chain 1 changed"]);
     load.wait_for_payments();
-    upgrade(&["relay-1"]);
-    upgrade(&["relay-2"]);
+    upgrade(&["relay-1", "relay-2"]);
     load.finish([&mixed.released, &mixed.today]);
 }
 

@@ -61,11 +61,12 @@ fn the_upgrade_waits_for_every_node_of_the_second_release_and_its_other_programs
     mixed.upgrade(&["router-1"]);
     eventually_says(&mixed, "Chains that would switch: 2");
     cluster.says("rules upgrade", 0, &[]);
-    fs::remove_file(cluster.path().join("router-1/upgraded")).expect("removed");
-    mixed.restart(&["router-1"]);
     // The old command line neither takes the rules back nor stumbles over them.
     old("rules upgrade");
     old("rules set --refund-period 90d");
+    fs::remove_file(cluster.path().join("router-1/upgraded")).expect("removed");
+    mixed.restart(&["router-1"]);
+    cluster.says("rules set --refund-period 91d", 0, &["91d"]);
     assert_eq!(versions(), [RULES_MAX; 2]);
     assert_eq!(old("pay ann shop 10.00 --key before")["id"], keyed["id"]);
     terms::check(cluster, released, [released, today]);

@@ -38,9 +38,16 @@ pub fn check(cluster: &Cluster, client: &Programs, [released, today]: [&Programs
     assert_eq!(json(client, "merchant inn")["merchant"]["balance"], "3600");
 
     let payments = [&keyed, &refund, &open, &capture, &void, &split];
-    let reads = ["account eve", "holds eve", "assets", "institutions", "rules", "operations"];
-    for read in payments.map(|id| format!("payment {id}")).iter().map(String::as_str).chain(reads) {
+    for read in ["account eve", "holds eve", "assets", "institutions", "rules", "operations"] {
         check_json(&json(released, read), &json(today, read), &["height"], read);
+    }
+    for read in payments.map(|id| format!("payment {id}")) {
+        // The release names no currency for a hold or a void.
+        let mut old = json(released, &read);
+        if old["payment"].is_null() {
+            old["currency"] = "GBP".into();
+        }
+        check_json(&old, &json(today, &read), &["height"], &read);
     }
     let [old, new] = [released, today]
         .map(|programs| programs.run(cluster.path(), &words("--output csv statement inn")));
