@@ -175,11 +175,10 @@ async fn show(
     };
     let currency = payment.map(|it| it.asset).or(asset).map(|asset| currency(client, asset));
     let (time, position) = at.map(|at| (iso(at.time), at.position.to_string())).unzip();
-    let typed = payment.zip(at).map(|(payment, at)| PaymentWords::of(&payment, &at.receipt));
-    let (shown_type, belongs_to) =
-        (typed.map(|it| it.type_field), typed.and_then(|it| it.belongs_to));
+    let words = payment.zip(at).map(|(payment, at)| PaymentWords::of(&payment, &at.receipt));
+    let (shown_type, movement) = words.map(|it| (it.type_field, it.movement)).unzip();
+    let belongs_to = words.and_then(|it| it.belongs_to);
     let refunded = refunded(client, report).await?;
-    let movement = typed.map(|it| it.movement);
     let (payer_type, payee_type) =
         payment.map(|it| (party_word(it.debit), party_word(it.credit))).unzip();
     let mut more = json!({
