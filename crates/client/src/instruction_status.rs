@@ -29,24 +29,28 @@ impl Client {
 
             // The id comes first: the key is then read no earlier than the time that ends the id.
             let answer = client.closest_outcome(payment).await?;
-            let (mut id, mut chain, mut found) = (payment.id, answer.chain, answer.found);
+            let mut candidates = vec![(payment.id, answer.chain, answer.found)];
             if let Some(key) = instruction.terms().key
                 && let Some(kept) = client.kept_key(Key(key), payment.debit, payment.credit).await?
             {
                 let first = client.closest_outcome(&Payment { id: kept.id, ..*payment }).await?;
-                (id, chain, found) = (kept.id, first.chain, first.found);
+                candidates.insert(0, (kept.id, first.chain, first.found));
             }
-            if let Some(found) = &found
-                && client.is_outcome_of(chain, found, &instruction.clone().with_id(id)).await?
-            {
-                let at = LocatedOutcome::new(chain, found);
-                let verdict = match found.receipt.code {
-                    code if code.is_pending() => Verdict::Pending(at),
-                    code if code.is_refused() => Verdict::Refused(at),
-                    _ => Verdict::Committed(at),
-                };
-                return Ok(PaymentReport::new(id, found.payment, verdict, Vec::new()));
+            // The own id counts too: another payment may have taken the key after it expired.
+            for &(id, chain, ref found) in &candidates {
+                if let Some(found) = found
+                    && client.is_outcome_of(chain, found, &instruction.clone().with_id(id)).await?
+                {
+                    let at = LocatedOutcome::new(chain, found);
+                    let verdict = match found.receipt.code {
+                        code if code.is_pending() => Verdict::Pending(at),
+                        code if code.is_refused() => Verdict::Refused(at),
+                        _ => Verdict::Committed(at),
+                    };
+                    return Ok(PaymentReport::new(id, found.payment, verdict, Vec::new()));
+                }
             }
+            let (_, chain, found) = candidates.swap_remove(0);
             let until = payment.id.time().plus_ms(client.genesis().parameters.id_window_back_ms);
             let verdict = match answer.time > until {
                 true => Verdict::NeverExecuted,
