@@ -6,9 +6,10 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
+use tributary_chain::terms::{CallerKey, PaymentTerms, Terms};
 use tributary_transport::{PeerLink, RequestError};
 use tributary_wire::router::RouterRequest;
-use tributary_wire::{decode, encode};
+use tributary_wire::{Canonical, decode, encode};
 
 use crate::id::wall_clock;
 
@@ -47,10 +48,20 @@ impl RouterAge {
         }
     }
 
-    fn is_old(&self) -> bool {
+    /// Whether the router has just refused aliases.
+    pub(crate) fn is_old(&self) -> bool {
         let refused_at_ms = self.refused_at_ms.load(Ordering::Relaxed);
         refused_at_ms > 0 && wall_clock().get().abs_diff(refused_at_ms) < OLD_FOR_MS
     }
+}
+
+/// A request with an alias that executes nothing, because it has no payment.
+pub(crate) fn probe() -> Bytes {
+    let key = CallerKey { hash: 0, keep_ms: 0, alias: Some(0) };
+    let terms = PaymentTerms { payment: 0, terms: Terms { key: Some(key), ..Terms::default() } };
+    let (payments, owner_signatures) = (Canonical(Vec::new()), Canonical(Vec::new()));
+    let terms = Canonical(vec![terms]);
+    encode(&RouterRequest::PayWithTerms { payments, owner_signatures, terms }).into()
 }
 
 /// `None` if the request has no aliases.

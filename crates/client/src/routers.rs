@@ -14,7 +14,7 @@ use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{decode, denial, encode, outdated};
 
 use crate::error::{AskError, ConnectError};
-use crate::old_router::RouterAge;
+use crate::old_router::{self, RouterAge};
 use crate::settings::ClientConfig;
 
 /// How long one attempt waits for a router, in ms: longer than a router retries a batch.
@@ -115,6 +115,14 @@ impl Routers {
         // This fails if a concurrent attempt has already changed the router.
         _ = self.current.compare_exchange(used, next, Ordering::Relaxed, Ordering::Relaxed);
         attempt
+    }
+
+    /// Whether the router in use is known to be from before version 8 of the rules.
+    pub(crate) async fn is_old(&self, deadline: Instant) -> bool {
+        let router = &self.all[self.current.load(Ordering::Relaxed)];
+        // Every router refuses the probe. Only the way in which it does so counts.
+        drop(self.ask(old_router::probe(), deadline).await);
+        router.age.is_old()
     }
 
     /// Repeats a request until a router answers it. Only for requests that change nothing.

@@ -42,7 +42,7 @@ pub struct RulesChanged {
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum RulesError {
-    /// These replicas could stop at the switch. Nothing was changed.
+    /// These replicas could stop at the switch, so their chains were not changed.
     #[error("not every replica knows rules version {RULES_MAX}: {}", list(.0))]
     Unready(Vec<UnreadyReplica>),
     /// The chain's version has no limits to set.
@@ -74,7 +74,7 @@ impl Client {
         Ok(all)
     }
 
-    /// Checks that every replica answers and knows the newest rules.
+    /// Checks that every replica answers and knows the newest rules, and that the router does.
     ///
     /// # Errors
     /// [`RulesError::Unready`], [`RulesError::Ask`].
@@ -98,7 +98,14 @@ impl Client {
                 }
             }
         }
-        if unready.is_empty() { Ok(()) } else { Err(RulesError::Unready(unready)) }
+        if !unready.is_empty() {
+            return Err(RulesError::Unready(unready));
+        }
+        if self.routers().is_old(deadline).await {
+            let reason = format!("the router does not know version {RULES_MAX} of the rules");
+            return Err(AskError::Refused(reason).into());
+        }
+        Ok(())
     }
 
     /// The chain is asked only if the router's topology differs from the genesis. So a chain without
@@ -140,7 +147,7 @@ impl Client {
     /// an operator may do so.
     ///
     /// # Errors
-    /// [`RulesError`].
+    /// [`RulesError`]. After [`RulesError::Unready`], the chains that it does not name are switched.
     pub async fn upgrade_added_chains(&self) -> Result<Vec<RulesChanged>, RulesError> {
         let (first, mut added): (Vec<_>, Vec<_>) = self
             .rules()
@@ -149,20 +156,21 @@ impl Client {
             .partition(|it| self.genesis().chain(it.chain).is_some());
         let version = first.iter().map(|it| it.value.version).min().unwrap_or_default();
         added.retain(|it| it.value.version < version);
+        if added.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut unready = match self.check_rules_known().await {
+            Err(RulesError::Unready(unready)) => unready,
+            checked => checked.map(|()| Vec::new())?,
+        };
+        unready.retain(|replica| added.iter().any(|it| it.chain == replica.chain));
         let mut changed = Vec::new();
         for AsOf { chain, .. } in added {
-            match self.check_rules_known().await {
-                Err(RulesError::Unready(mut unready)) => {
-                    unready.retain(|it| it.chain == chain);
-                    if !unready.is_empty() {
-                        return Err(RulesError::Unready(unready));
-                    }
-                }
-                checked => checked?,
+            if unready.iter().all(|replica| replica.chain != chain) {
+                changed.push(self.set_rules(SetRules { chain, version, limits: None }).await?);
             }
-            changed.push(self.set_rules(SetRules { chain, version, limits: None }).await?);
         }
-        Ok(changed)
+        if unready.is_empty() { Ok(changed) } else { Err(RulesError::Unready(unready)) }
     }
 
     /// Changes the limits of keys, holds and refunds on every chain. Only an operator may do so.

@@ -75,6 +75,7 @@ impl Client {
     /// chains carry it out by themselves, and [`Client::shape`] shows how far they are.
     ///
     /// Call [`Client::upgrade_rules`] first: the channel to a chain with older rules would stall.
+    /// Before slots move to an added chain, call [`Client::upgrade_added_chains`].
     ///
     /// # Errors
     /// [`OperationError`].

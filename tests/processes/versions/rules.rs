@@ -56,7 +56,9 @@ fn the_upgrade_waits_for_every_node_of_the_second_release_and_its_other_programs
 
     mixed.upgrade(&["shard-3"]);
     // An old router cannot pass the order on. Those of other institutions may stay old.
-    cluster.says("rules upgrade", 1, &[]);
+    for command in ["rules upgrade --dry-run", "rules upgrade"] {
+        cluster.says(command, 1, &["the router does not know", "upgrade the programs first"]);
+    }
     assert_eq!(versions(), [7; 2]);
     mixed.upgrade(&["router-1"]);
     eventually_says(&mixed, "Chains that would switch: 2");
