@@ -2,7 +2,10 @@
 
 use axum::Json;
 use serde::{Deserialize, Serialize};
-use tributary_client::{AccountId, LocatedOutcome, OutcomeCode, OutcomeProof, PaymentId, Verdict};
+use tributary_client::{
+    AccountId, AskError, Client, LocatedOutcome, OutcomeCode, OutcomeProof, PaymentId,
+    PaymentReport, Verdict,
+};
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
@@ -87,20 +90,17 @@ async fn find(
         payer.is_none_or(|payer| payer == it.debit)
             && merchant.is_none_or(|own| own == it.debit || own == it.credit)
     };
-    let mut report = match payer {
+    let report = match payer {
         Some(payer) => client.payment_of(id, payer).await?,
         None => client.payment(id).await?,
     };
-    if !report.payment.as_ref().is_some_and(is_wanted)
-        && let Some(other) = report.others.iter().find(|it| is_wanted(it))
+    let mut report = narrowed(&client, report, &is_wanted).await?;
+    // Another's payment under the id ends the wait for the HF chain, which can have the merchant's.
+    if let (Some(merchant), None) = (merchant, payer)
+        && report.verdict.outcome().is_some()
+        && !report.payment.as_ref().is_some_and(is_wanted)
     {
-        report = client.payment_status(other).await?;
-    }
-    // That report has a hold or void like an operation: as committed, and without its accounts.
-    if let (None, Verdict::Committed(at)) = (report.payment, &mut report.verdict)
-        && let Some(exact) = client.outcome_on(at.chain, id).await?
-    {
-        (report.payment, at.receipt) = (exact.payment, exact.receipt);
+        report = narrowed(&client, client.payment_of(id, merchant).await?, &is_wanted).await?;
     }
     match (report.payment.filter(is_wanted), report.verdict) {
         (Some(it), Verdict::Committed(at) | Verdict::Refused(at) | Verdict::Pending(at)) => {
@@ -112,6 +112,26 @@ async fn find(
         }
         _ => Err(Code::NotFound.because("the id was used for something else")),
     }
+}
+
+/// The report of the wanted payment, hold or void among those that have the id.
+async fn narrowed(
+    client: &Client,
+    mut report: PaymentReport,
+    is_wanted: &(impl Fn(&tributary_client::Payment) -> bool + Sync),
+) -> Result<PaymentReport, AskError> {
+    if !report.payment.as_ref().is_some_and(is_wanted)
+        && let Some(other) = report.others.iter().find(|it| is_wanted(it))
+    {
+        report = client.payment_status(other).await?;
+    }
+    // That report has a hold or void like an operation: as committed, and without its accounts.
+    if let (None, Verdict::Committed(at)) = (report.payment, &mut report.verdict)
+        && let Some(exact) = client.outcome_on(at.chain, report.id).await?
+    {
+        (report.payment, at.receipt) = (exact.payment, exact.receipt);
+    }
+    Ok(report)
 }
 
 /// Prove a payment's outcome

@@ -1,9 +1,9 @@
 //! A payment to a merchant never needs the HF chain.
 
 use serde_json::json;
-use tributary_client::{AccountId, PaymentId, TimeMs};
+use tributary_client::{AccountId, PaymentId, TimeMs, new_payment_id};
 
-use super::{Api, market, payment, with};
+use super::{Api, market, new_key, payment, with};
 use crate::cluster::Cluster;
 
 #[test]
@@ -17,6 +17,24 @@ fn a_new_gateway_pays_merchants_by_name_while_the_hf_chain_stands() {
     cluster.run(&["merchants", "--settled"]);
     api.get("/v1/merchants/shop").is(200, &json!({"balance": "288"}));
     api.ann_has(10_000 - 292);
+    a_withdrawal_is_not_denied_for_anothers_payment_with_its_id(&api, &cluster);
+}
+
+fn a_withdrawal_is_not_denied_for_anothers_payment_with_its_id(api: &Api, cluster: &Cluster) {
+    let id = new_payment_id();
+    let withdrawal = json!({"id": id, "kind": "redeem", "payer": "shop", "payer_type": "merchant"});
+    let withdrawal = with(withdrawal, &json!({"amount": "1", "currency": "GBP"}));
+    api.pay("", &withdrawal).is(201, &json!({}));
+    api.pay("", &with(payment(1), &json!({"id": id, "payee": "platform"}))).is(201, &json!({}));
+    let key = format!("Bearer {}", new_key(cluster, "--merchant", "shop"));
+    let status = |wait| {
+        let headers = [("authorization", key.as_str()), ("prefer", wait)];
+        api.send("GET", &format!("/v1/payments/{id}"), &headers, "")
+    };
+    let paused = cluster.pause(&["hf-1"]);
+    status("wait=2").has_problem(504, "no_answer");
+    drop(paused);
+    status("wait=60").is(200, &json!({"movement": "withdrawal"}));
 }
 
 /// The shop gets 144, and the platform 2.
