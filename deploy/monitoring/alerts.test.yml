@@ -380,3 +380,12 @@ tests:
             exp_annotations:
               summary: A certificate of ill has ended.
               description: Renew it now. After its end, its peers refuse new connections.
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_chain_rules_version{chain="1"}', values: "7x10 8x50"}
+      - {series: 'tributary_chain_rules_version{chain="2"}', values: "8x61"}
+      - {series: 'tributary_chain_rules_version{chain="5"}', values: "7x61"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryOldRules",alertstate="firing"})
+        eval_time: 61m
+        exp_samples: [{labels: '{chain="5",severity="warning"}', value: 1}]

@@ -131,10 +131,11 @@ groups:
       - alert: TributaryOldRules
         expr: >-
           max by (chain) (tributary_chain_lacks_terms) == 1
+          or max by (chain) (tributary_chain_rules_version) < scalar(max(tributary_chain_rules_version))
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The rules of chain {{ $labels.chain }} are too old for keys, holds, splits and refunds of payments."
+          summary: "The rules of chain {{ $labels.chain }} are too old for keys and holds, or older than those of another chain."
           description: "Run `tributary rules upgrade` once every program is upgraded."
       - alert: TributaryChainStuck
         expr: >-

@@ -106,6 +106,8 @@ pub struct ReplicaReport {
 pub struct LedgerReport {
     /// Whether its rules are too old for keys, holds, splits and refunds of payments.
     pub lacks_terms: bool,
+    /// The version of its rules. `None` for a user chain without slots: no account is under them.
+    pub rules_in_use: Option<u64>,
     /// Their numbers.
     pub validators: Vec<u16>,
     /// The most validators that it has ever had.

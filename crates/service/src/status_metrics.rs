@@ -107,6 +107,9 @@ impl Page<'_> {
         let old = all().map(|(chain, ledger)| (chain, u8::from(ledger.lacks_terms)));
         let help = "1 if the chain's rules are too old for keys, holds, splits and refunds.";
         self.many("tributary_chain_lacks_terms", help, old);
+        let rules = all().filter_map(|(chain, ledger)| Some((chain, ledger.rules_in_use?)));
+        let help = "The version of the rules, of the HF chain and of each chain with slots.";
+        self.many("tributary_chain_rules_version", help, rules);
     }
 
     fn limits(&mut self, status: &ProcessStatus) {

@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 use std::time::{Duration, Instant};
 
-use tributary_ledger::Ledger;
 use tributary_ledger::capacity::{Capacity, Fill};
+use tributary_ledger::{ChainKind, Ledger};
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::LedgerReport;
 use tributary_service::wall_clock;
@@ -38,8 +38,12 @@ impl LedgerReporter {
             return None;
         }
         let frozen = ledger.channel_status().into_iter().filter(|it| it.frozen.is_some());
+        let (rules, ranges) = (ledger.rules(), ledger.routes().user_ranges());
+        let is_in_use =
+            ledger.kind() == ChainKind::Hf || ranges.iter().any(|it| it.chain == ledger.chain());
         let report = LedgerReport {
-            lacks_terms: ledger.rules().limits.is_none(),
+            lacks_terms: rules.limits.is_none(),
+            rules_in_use: is_in_use.then_some(rules.version),
             validators: ledger.validators().numbers.clone(),
             validators_most: ledger.validators_most(),
             frozen: frozen.map(|channel| channel.peer).collect(),

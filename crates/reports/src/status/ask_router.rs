@@ -61,7 +61,10 @@ async fn ledgers(client: &Client, deadline: Instant) -> BTreeMap<ChainId, Ledger
         let mut report =
             LedgerReport { validators: now.numbers, validators_most, ..Default::default() };
         if let Some(rules) = rules.iter().flatten().find(|it| it.chain == chain) {
-            add_rules(&mut report, &rules.value, chain != client.genesis().hf_chain());
+            let has_users = chain != client.genesis().hf_chain();
+            let is_in_use = !has_users || client.routes().user_chains().contains(&chain);
+            report.rules_in_use = is_in_use.then_some(rules.value.version);
+            add_rules(&mut report, &rules.value, has_users);
         }
         ledgers.insert(chain, report);
     }

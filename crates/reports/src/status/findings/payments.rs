@@ -14,6 +14,7 @@ pub fn of(view: &ClusterView) -> Vec<Finding> {
     findings.extend(view.chains.iter().flat_map(of_ledger));
     findings.extend(view.processes.iter().flat_map(of_process_limits));
     findings.extend(of_old_rules(view));
+    findings.extend(of_unequal_rules(&view.chains));
     findings
 }
 
@@ -127,4 +128,21 @@ fn of_old_rules(view: &ClusterView) -> Option<Finding> {
         old.join(", ")
     );
     (!old.is_empty()).then(|| Finding::warning("old rules", text))
+}
+
+/// An added chain may begin with older rules than the others have, and get slots before an upgrade.
+pub(super) fn of_unequal_rules(chains: &[ChainView]) -> Vec<Finding> {
+    let ledgers = || chains.iter().filter_map(|it| Some((it.chain, it.ledger.as_ref()?)));
+    let newest = ledgers().filter_map(|(_, ledger)| ledger.rules_in_use).max().unwrap_or(0);
+    // Rules without terms have a finding of their own.
+    let candidates = ledgers().filter(|(_, ledger)| !ledger.lacks_terms);
+    let findings = candidates.filter_map(|(chain, ledger)| {
+        let version = ledger.rules_in_use.filter(|version| *version < newest)?;
+        let text = format!(
+            "chain {chain} has version {version} of the rules, and others have {newest}: accounts \
+             there lack the newer rules. Run `tributary rules upgrade`."
+        );
+        Some(Finding::warning(format!("rules {chain}"), text))
+    });
+    findings.collect()
 }

@@ -186,3 +186,29 @@ fn a_status_without_the_newer_fields_is_read() {
         {"leader":0,"term":0,"height":4,"votes":true,"should_lead":false,"problem":null}}}}"#;
     assert_eq!(findings(|it, _| *it = serde_json::from_str(old).unwrap()), [""; 0]);
 }
+
+#[test]
+fn a_chain_with_slots_and_older_rules_than_another_is_a_warning() {
+    let with = |versions: [Option<u64>; 3]| {
+        let chain = |(number, rules_in_use)| ChainView {
+            chain: ChainId::new(number),
+            commits: true,
+            leader: None,
+            term: 1,
+            height: None,
+            replicas: Vec::new(),
+            ledger: Some(LedgerReport { rules_in_use, ..LedgerReport::default() }),
+            ledger_is_from_router: false,
+        };
+        let chains: Vec<_> = (1..).zip(versions).map(chain).collect();
+        payments::of_unequal_rules(&chains).iter().map(Finding::to_string).collect::<Vec<_>>()
+    };
+    assert_eq!([with([Some(7); 3]), with([Some(8), Some(8), None])].concat(), [""; 0]);
+    assert_eq!(
+        with([Some(8), None, Some(7)]),
+        [
+            "warning: chain 3 has version 7 of the rules, and others have 8: accounts there lack the \
+          newer rules. Run `tributary rules upgrade`."
+        ]
+    );
+}
