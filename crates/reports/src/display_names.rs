@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::Path;
 
 use tributary_client::AccountName;
@@ -15,6 +15,9 @@ use tributary_files::PRIVATE_MODE;
 
 pub const FILE: &str = "display-names.tsv";
 const LOCK_FILE: &str = "display-names.lock";
+/// What a crash of a released program can have left.
+const OLD_DRAFT: &str = "display-names.new";
+const ROOT: u32 = 0;
 const EBADF: i32 = 9;
 
 /// By the name of the account, at the directory's own institution.
@@ -73,22 +76,43 @@ fn change(directory: &Path, edit: impl FnOnce(&mut DisplayNames)) -> io::Result<
     let path = directory.join(FILE);
     // They may have a name that is erased now.
     tributary_files::remove_drafts(&path)?;
+    match fs::remove_file(directory.join(OLD_DRAFT)) {
+        Err(error) if error.kind() == ErrorKind::NotFound => {}
+        removed => removed?,
+    }
     let mut lines = Vec::new();
     names.iter().try_for_each(|(account, text)| writeln!(lines, "{account}\t{text}"))?;
     tributary_files::replace(&path, lines, PRIVATE_MODE)
 }
 
-/// Programs of commit 411897f lock the directory. NFS locks only what is open for writing, so there
-/// the file alone is locked.
+/// Released programs lock the directory. NFS locks only what is open for writing, so there the file
+/// alone is locked.
 fn lock(directory: &Path) -> io::Result<[File; 2]> {
-    let mut options = File::options();
-    options.write(true).create(true).truncate(false).mode(PRIVATE_MODE);
-    let (file, folder) = (options.open(directory.join(LOCK_FILE))?, File::open(directory)?);
+    let (file, folder) = (open_lock_file(directory)?, File::open(directory)?);
     file.lock()?;
     match folder.lock() {
         Err(error) if error.raw_os_error() != Some(EBADF) => Err(error),
         _ => Ok([file, folder]),
     }
+}
+
+/// If root creates it, it belongs to the owner of the names, or else of the directory.
+fn open_lock_file(directory: &Path) -> io::Result<File> {
+    let path = directory.join(LOCK_FILE);
+    let file = match File::options().write(true).create_new(true).mode(PRIVATE_MODE).open(&path) {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+            return File::options().write(true).open(&path);
+        }
+        created => created?,
+    };
+    if file.metadata()?.uid() == ROOT {
+        let owned = match fs::symlink_metadata(directory.join(FILE)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => fs::metadata(directory)?,
+            names => names?,
+        };
+        fchown(&file, Some(owned.uid()), Some(owned.gid()))?;
+    }
+    Ok(file)
 }
 
 #[cfg(test)]
@@ -103,5 +127,23 @@ mod tests {
         assert_eq!(read(folder).unwrap(), [(name("ann"), "Ånn \"A\"".to_owned())].into());
         add(folder, &mut [(name("bob"), "Bob"), (name("cy"), "Cy")].into_iter()).unwrap();
         assert_eq!(fs::read_to_string(folder.join(FILE)).unwrap(), format!("{stored}cy\tCy\n"));
+    }
+
+    /// Only root can give a file away. For other users all files are their own before and after.
+    #[test]
+    fn an_erasure_leaves_no_old_draft_and_no_file_of_another_owner() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        let owner = |name: &str| fs::metadata(path(name)).unwrap().uid();
+        for name in [FILE, OLD_DRAFT] {
+            fs::write(path(name), "ann\tAnn\n").unwrap();
+        }
+        if owner(FILE) == ROOT {
+            std::os::unix::fs::chown(path(FILE), Some(4_711), None).unwrap();
+        }
+        let before = owner(FILE);
+        erase(directory.path(), "ann".parse().unwrap()).unwrap();
+        assert_eq!([FILE, LOCK_FILE].map(owner), [before; 2]);
+        assert!(!path(OLD_DRAFT).exists());
     }
 }
