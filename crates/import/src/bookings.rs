@@ -7,19 +7,21 @@
 mod compare;
 pub(crate) mod history;
 pub(crate) mod identity;
+mod likeness;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use anyhow::Result;
 use tributary_client::{Hash, OutcomeCode, PaymentId, Reference, reference_of, wall_clock};
 
-use self::compare::{Booked, DAYS_APART_MAX, Known, Likeness};
+use self::compare::Known;
 use self::history::Made;
-use self::identity::{Form, Identity, Mark, Named};
+use self::identity::{Form, Identity, Mark, Named, date_of};
+use self::likeness::{Booked, DAYS_APART_MAX, Likeness};
 use crate::former::Trace;
 use crate::import::{Import, State};
 use crate::items::ROW;
-use crate::rows::{Origin, Row};
+use crate::rows::{Former, Origin, Row};
 
 /// In the journal, before the identity of a booking that was paid without one.
 pub const IDENTIFIED: &str = "booking/";
@@ -213,8 +215,7 @@ impl Import {
         self.unpaid().filter_map(doubt).collect()
     }
 
-    /// A former reference is the same in every camt.053 only if it is the bank's. So any other row
-    /// may be a payment of its amount that has no identity, unless the journal has another day.
+    /// Rows that may be a payment without an identity, which was made under another reference.
     fn like_payments_without_identity(
         &mut self,
         payments: &Payments,
@@ -223,7 +224,10 @@ impl Import {
         let mut by_amount = HashMap::<_, Vec<_>>::new();
         for made in payments.made.iter().filter(|it| !explained.contains(&it.id)) {
             if self.identity_of(made).is_none() {
-                by_amount.entry((made.kind, made.merchant, made.amount)).or_default().push(made);
+                by_amount
+                    .entry((made.kind, made.merchant, made.amount.get()))
+                    .or_default()
+                    .push(made);
             }
         }
         if by_amount.is_empty() {
@@ -236,20 +240,45 @@ impl Import {
                 references.insert(entry.id, own.to_owned());
             }
         })?;
-        let doubt = |(index, row)| {
-            let Booked { identity, kind, customer, merchant, amount } = self.booked(row)?;
-            let is_stable = identity.traits.form == Form::Statement && identity.has(Mark::Entry);
-            let alike = by_amount.get(&(kind, merchant, amount)).filter(|_| !is_stable)?;
-            let day = identity.date().to_string();
-            let made = alike.iter().find(|made| {
-                (made.customer == customer || identity.traits.named == Named::Not)
-                    && made.time >= identity.time().minus_ms(EARLY_MS_MAX)
-                    && references.get(&made.id).is_none_or(|it| it.contains(&day))
-            })?;
+        // The payment may be after charges, or for the whole entry.
+        let (mut former_amounts, mut totals) = (HashMap::new(), HashMap::<_, u128>::new());
+        for Former { row, .. } in self.rows.formers.all() {
+            former_amounts.insert(row.record, row.amount.get());
+            *totals.entry(self.rows.entry(row)).or_default() += row.amount.get();
+        }
+        let doubt = |(index, row): (usize, &Row)| {
+            let booked = self.booked(row)?;
+            let others = [former_amounts.get(&row.record), totals.get(&self.rows.entry(row))];
+            let amounts = others.into_iter().flatten().copied().chain([row.amount.get()]);
+            let alike = amounts.filter_map(|it| by_amount.get(&(row.kind, booked.merchant, it)));
+            let made =
+                alike.flatten().find(|it| may_be_for(it, references.get(&it.id), &booked))?;
             Some((index, Source::Payment(made.id)))
         };
         Ok(self.unpaid().filter_map(doubt).collect())
     }
+}
+
+/// Whether a payment without an identity may be for a booking of its amount. It was made from a
+/// camt.053, and its `reference` in the journal has the day.
+fn may_be_for(made: &Made, reference: Option<&String>, booked: &Booked) -> bool {
+    let identity = &booked.identity;
+    let is_statement = identity.traits.form == Form::Statement;
+    let has_day = |day: u16| {
+        let date = || date_of(day).to_string();
+        reference.is_some_and(|it| it.contains(&date()))
+    };
+    // Another form may name the party in another way.
+    let is_of_party = made.customer == booked.customer
+        || identity.traits.named == Named::Not
+        || !is_statement && (!identity.has(Mark::Entry) || has_day(identity.day));
+    let is_of_day = || match reference {
+        // With the bank's reference, it would have been found as the row's former reading.
+        None => !(is_statement && identity.has(Mark::Entry)),
+        Some(_) if is_statement => has_day(identity.day),
+        Some(_) => booked.near().any(has_day),
+    };
+    is_of_party && made.time >= identity.time().minus_ms(EARLY_MS_MAX) && is_of_day()
 }
 
 impl Payments {

@@ -89,7 +89,8 @@ impl Import {
             let former = self.rows.formers.all()[at];
             let reference = self.rows.formers.reference(&former).to_owned();
             // The payment under it is then that row's.
-            let is_of_a_row = self.rows.find(&reference).is_some();
+            let is_other = |at: usize| self.rows.rows[at].record != former.row.record;
+            let is_of_a_row = self.rows.find(&reference).is_some_and(is_other);
             match (rows.get(&former.row.record), former.origin, trace) {
                 (None, _, Trace::Paid(_)) if !is_of_a_row => {
                     ignored.insert(former.row.record);
@@ -101,8 +102,8 @@ impl Import {
                     if !is_of_a_row =>
                 {
                     let reason = format!(
-                        "the same payment was imported as {}, perhaps from a workbook that shows it \
-                         with zeros; {WAY_OUT}",
+                        "the same payment was imported as {}, perhaps from a workbook that shows \
+                         its numbers with zeros; {WAY_OUT}",
                         shown(&reference)
                     );
                     self.refuse_if_unpaid(index, reason)?;
@@ -163,6 +164,8 @@ impl Import {
         // No account is opened, and none gets money, for a row that other accounts have paid.
         let row = &mut self.rows.rows[index];
         (row.customer, row.merchant) = parties(&former.row);
+        // The report has what was paid.
+        row.amount = former.row.amount;
         Ok(())
     }
 

@@ -185,11 +185,12 @@ fn forms(bank: &Bank) {
     bank.is_paid("camt054 --merchant forms");
     bank.is_paid("camt-total --merchant forms");
 
-    bank.vary(("camt-total", "camt-first"), |it| it.replace(">B1<", ">B2<"));
-    bank.vary(("camt054", "camt-second"), |it| it.replace(">B1<", ">B2<").replace(">I-", ">J-"));
+    let later = |it: &str| it.replace(">B1<", ">B2<").replace("03-02", "03-10");
+    bank.vary(("camt-total", "camt-first"), |it| later(&it));
+    bank.vary(("camt054", "camt-second"), |it| later(&it));
     bank.vary(("camt-total", "camt-both"), |it| {
         let entry = &it[it.find("<Ntry>").expect("an entry")..it.find(ENTRY_END).expect("its end")];
-        it.replace(ENTRY_END, &format!("{ENTRY_END}{}{ENTRY_END}", entry.replace(">B1<", ">B2<")))
+        it.replace(ENTRY_END, &format!("{ENTRY_END}{}{ENTRY_END}", later(entry)))
     });
     bank.says("camt-first --merchant forms", 0, &["1 submitted"]);
     bank.is_paid("camt-second --merchant forms");
@@ -297,6 +298,10 @@ fn statements(bank: &Bank, old: &Programs) {
     bank.is_bad("camt-shared-bank-ref.xml --merchant shared", 2, "fits two rows");
     bank.says("camt052-report.xml --merchant total", 1, &["2 bad rows"]);
     assert_eq!(bank.elsewhere("camt052-report.xml --merchant total")["bad"], 2);
+    bank.vary(("camt052-report.xml", "camt-bare"), |it| {
+        it.replace("<AcctSvcrRef>B1</AcctSvcrRef>", "")
+    });
+    bank.is_bad("camt-bare --merchant total", 2, "it cannot be told");
 }
 
 fn workbooks(bank: &Bank, old: &Programs) {
@@ -312,6 +317,8 @@ fn workbooks(bank: &Bank, old: &Programs) {
     );
     assert!(bank.released(old, &format!("padded-reference.xlsx {map}")));
     bank.is_bad(&format!("padded-reference.csv {map}"), 1, "was imported as \"till/42\"");
+    bank.vary(("padded-reference.csv", "invoice.csv"), |it| it.replace("000042", "INV-0042"));
+    bank.is_bad(&format!("invoice.csv {map}"), 1, "was imported as \"till/42\"");
     bank.is_paid(&format!("padded-reference.xlsx {map}"));
     bank.says(&format!("padded-reference.csv {map}"), 0, &["1 paid before"]);
 
@@ -322,6 +329,8 @@ fn workbooks(bank: &Bank, old: &Programs) {
     );
     let line = format!("padded-reference.xlsx {map} --opening-customers 500");
     assert!(bank.released(old, &line));
+    let as_text = bank.elsewhere(&line.replace(".xlsx", ".csv"));
+    assert_eq!([&as_text["bad"], &as_text["submitted"]], [1, 0], "{as_text}");
     bank.is_paid(&line);
     bank.says(&line, 0, &["money created 0.00", "000042, which an earlier version read as 42"]);
     bank.cluster.refused(&["account", "000042"]);

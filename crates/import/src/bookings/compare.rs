@@ -6,34 +6,9 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
-use tributary_client::{AccountId, Amount};
-
-use super::identity::{Identity, Mark, Named};
-use crate::rows::RowKind;
-
-/// Two forms may give one booking days that are so far apart: by a time zone, or because one of
-/// them has only the value date.
-pub const DAYS_APART_MAX: u16 = 5;
-
-/// A booking as a payment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct Booked {
-    pub identity: Identity,
-    pub kind: RowKind,
-    pub customer: AccountId,
-    pub merchant: AccountId,
-    pub amount: Amount,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Likeness {
-    Same,
-    /// What the two have does not tell.
-    Unsure,
-    Other,
-}
+use super::likeness::{Batch, Booked, DAYS_APART_MAX, Likeness};
 
 /// Earlier bookings by their day, each with where it is from.
 pub struct Known<T>(BTreeMap<u16, Vec<(Booked, T)>>);
@@ -109,7 +84,7 @@ impl<T: Copy> Pairing<'_, T> {
 
     /// One form has a batch as its total, and another has its transactions.
     fn pair_totals(&mut self) {
-        for at in self.open().into_iter().filter(|at| self.rows[*at].identity.is_blank()) {
+        for at in self.open().into_iter().filter(|at| self.rows[*at].lacks_details()) {
             let total = &self.rows[at];
             let Some(all) = self.left.get_mut(&total.identity.day) else { continue };
             let parts = || all.iter().filter(|(it, _)| total.is_total_of(it));
@@ -123,7 +98,7 @@ impl<T: Copy> Pairing<'_, T> {
             all.retain(|(total, origin)| {
                 let is_part =
                     |at: &usize| self.found[*at].is_none() && total.is_total_of(&self.rows[*at]);
-                let parts: Vec<_> = match total.identity.is_blank() {
+                let parts: Vec<_> = match total.lacks_details() {
                     true => open.iter().copied().filter(is_part).collect(),
                     false => return true,
                 };
@@ -137,163 +112,36 @@ impl<T: Copy> Pairing<'_, T> {
     }
 
     fn find_doubts(&mut self) {
-        for at in self.open() {
+        let open = self.open();
+        let own_sums = sums_of_batches(open.iter().map(|at| &self.rows[*at]));
+        let earlier = || self.left.values().flatten();
+        let sums = sums_of_batches(earlier().map(|(it, _)| it));
+        let sum_in = |sums: &Sums, it: &Booked| sums.get(&it.batch()?).copied();
+        let mut seen = HashSet::new();
+        let batches: Vec<_> = earlier()
+            .filter(|(it, _)| seen.insert(it.batch()))
+            .filter_map(|(it, origin)| Some((it, sum_in(&sums, it)?, *origin)))
+            .collect();
+        for at in open {
             let row = &self.rows[at];
+            let own_sum = sum_in(&own_sums, row);
             let mut near = self.left.range(row.near()).flat_map(|(_, all)| all);
-            let like = near.find(|(it, _)| row.likeness(it) != Likeness::Other);
-            self.found[at] = like.map(|(_, origin)| (Likeness::Unsure, *origin));
+            let like = near.find(|(it, _)| {
+                row.likeness(it) != Likeness::Other
+                    || own_sum.is_some_and(|sum| it.may_be_batch((row, sum)))
+            });
+            let batch = || batches.iter().find(|it| row.may_be_batch((it.0, it.1))).map(|it| it.2);
+            self.found[at] = like.map(|it| it.1).or_else(batch).map(|it| (Likeness::Unsure, it));
         }
     }
 }
 
-/// What two bookings have in common. A mark is `None` unless both have it.
-struct Common {
-    form: bool,
-    day: bool,
-    amount: bool,
-    customer: bool,
-    /// Both name their party in the same way, and not the same one.
-    has_two_parties: bool,
-    /// The bank's reference of one transaction is in both.
-    is_linked: bool,
-    /// A reference of the sender is in both.
-    sender: bool,
-    entry: Option<bool>,
-    transaction: Option<bool>,
-    number: Option<bool>,
-}
+type Sums = HashMap<Batch, u128>;
 
-impl Booked {
-    fn near(&self) -> std::ops::RangeInclusive<u16> {
-        self.identity.day.saturating_sub(DAYS_APART_MAX)..=self.identity.day + DAYS_APART_MAX
+fn sums_of_batches<'a>(all: impl Iterator<Item = &'a Booked>) -> Sums {
+    let mut sums = Sums::new();
+    for (batch, amount) in all.filter_map(|it| Some((it.batch()?, it.amount.get()))) {
+        *sums.entry(batch).or_default() += amount;
     }
-
-    fn shares(&self, other: &Self, mark: Mark) -> Option<bool> {
-        self.identity.shares(mark, &other.identity, mark)
-    }
-
-    fn is_comparable(&self, other: &Self) -> bool {
-        let (own, theirs) = (&self.identity, &other.identity);
-        let days_max = if own.traits.form == theirs.traits.form { 0 } else { DAYS_APART_MAX };
-        own.day.abs_diff(theirs.day) <= days_max
-            && (own.account, self.kind, self.merchant)
-                == (theirs.account, other.kind, other.merchant)
-    }
-
-    /// Whether this is an entry without details, and `part` a detail of it.
-    fn is_total_of(&self, part: &Self) -> bool {
-        let (own, theirs) = (&self.identity, &part.identity);
-        own.is_blank()
-            && own.day == theirs.day
-            && self.is_comparable(part)
-            && (theirs.traits.is_part || theirs.traits.form != own.traits.form)
-            && self.shares(part, Mark::Entry) == Some(true)
-    }
-
-    fn may_be_total_of(&self, part: &Self) -> bool {
-        let (own, theirs) = (self.identity.traits, part.identity.traits);
-        let lacks_details = own.is_total && !theirs.is_total;
-        self.identity.is_blank()
-            && self.identity.day == part.identity.day
-            && match self.shares(part, Mark::Entry) {
-                Some(true) => self.is_total_of(part),
-                _ if part.amount > self.amount => false,
-                Some(false) => lacks_details && own.form != theirs.form,
-                None => lacks_details || theirs.is_part,
-            }
-    }
-
-    pub fn likeness(&self, other: &Self) -> Likeness {
-        if !self.is_comparable(other) {
-            return Likeness::Other;
-        }
-        match self.by_marks(other) {
-            Likeness::Other if self.may_be_total_of(other) || other.may_be_total_of(self) => {
-                Likeness::Unsure
-            }
-            likeness => likeness,
-        }
-    }
-
-    fn common(&self, other: &Self) -> Common {
-        let (own, theirs) = (&self.identity, &other.identity);
-        let [entry, transaction, number] =
-            [Mark::Entry, Mark::Transaction, Mark::Number].map(|it| self.shares(other, it));
-        let (form, customer) =
-            (own.traits.form == theirs.traits.form, self.customer == other.customer);
-        // A notification can have as an entry what a statement has as a transaction of a batch.
-        let is_linked = own.shares(Mark::Transaction, theirs, Mark::Entry) == Some(true)
-            || own.shares(Mark::Entry, theirs, Mark::Transaction) == Some(true)
-            || transaction == Some(true) && !(form && entry == Some(false));
-        let has = |mark| self.shares(other, mark) == Some(true);
-        Common {
-            form,
-            day: own.day == theirs.day,
-            amount: self.amount == other.amount,
-            customer,
-            has_two_parties: !customer && own.traits.named == theirs.traits.named,
-            is_linked,
-            sender: has(Mark::EndToEnd) || has(Mark::Instruction),
-            entry,
-            transaction,
-            number,
-        }
-    }
-
-    /// Looks for what tells the two apart.
-    fn by_marks(&self, other: &Self) -> Likeness {
-        let (own, theirs) = (self.identity.traits, other.identity.traits);
-        let (same, differs) = (self.common(other), |mark| self.shares(other, mark) == Some(false));
-        let unsure_if = |it| if it { Likeness::Unsure } else { Likeness::Other };
-        let by_bank = same.entry == Some(true);
-        // Only one form is sure to write these, and a name, the same way each time.
-        let of_form = [Mark::Transaction, Mark::Instruction, Mark::Text];
-        let is_other_party = same.has_two_parties && (same.form || own.named == Named::ByAccount);
-        if differs(Mark::EndToEnd) {
-            unsure_if(same.is_linked && same.amount && same.customer)
-        } else if !same.is_linked && same.form && of_form.into_iter().any(differs) {
-            Likeness::Other
-        } else if !same.is_linked && same.entry == Some(false) {
-            unsure_if(!same.form && same.sender && same.amount && !is_other_party)
-        } else if !same.amount {
-            // One of them may be before charges.
-            let is_detail = !(same.form || own.is_part && theirs.is_part);
-            let is_one = same.is_linked || same.sender || by_bank && is_detail;
-            unsure_if(is_one && (same.customer || by_bank && !same.has_two_parties))
-        } else if is_other_party {
-            unsure_if(same.is_linked || by_bank && same.sender)
-        } else if same.is_linked || by_bank && same.sender {
-            Likeness::Same
-        } else if !same.day {
-            unsure_if(by_bank || same.sender)
-        } else {
-            self.by_weak_marks(other, &same)
-        }
-    }
-
-    /// For two bookings of one day and amount that have at most the bank's or the sender's
-    /// reference in common.
-    fn by_weak_marks(&self, other: &Self, same: &Common) -> Likeness {
-        let (own, theirs) = (self.identity.traits, other.identity.traits);
-        let same_if = |it| if it { Likeness::Same } else { Likeness::Unsure };
-        // One form may leave out the party's account, or the party.
-        let is_one_party = same.customer || !same.form && own.named != theirs.named;
-        let has_two_numbers = same.form && same.number == Some(false);
-        let is_renumbered = own.is_counted && theirs.is_counted;
-        let is_counted = own.is_counted || theirs.is_counted;
-        if same.entry == Some(true) {
-            let is_one_size = own.is_part == theirs.is_part && same.transaction != Some(false);
-            same_if(is_one_party && is_one_size && (!has_two_numbers || is_renumbered))
-        } else if same.sender {
-            same_if(same.customer && (!has_two_numbers || is_counted))
-        } else if same.transaction == Some(false) {
-            Likeness::Other
-        } else if same.number == Some(true) && (same.customer || !is_counted) {
-            same_if(is_one_party && own.is_part == theirs.is_part)
-        } else if has_two_numbers && !is_counted || !is_one_party {
-            Likeness::Other
-        } else {
-            Likeness::Unsure
-        }
-    }
+    sums
 }

@@ -59,7 +59,7 @@ pub enum Mark {
     Number,
     /// What the sender wrote.
     Text,
-    /// The statement, and the place in it.
+    /// Where it is, if nothing else tells: its statement and its place in that, or its time.
     Place,
 }
 
@@ -96,13 +96,11 @@ impl Identity {
         marks: &[(Mark, Option<&str>)],
     ) -> Self {
         let account = account.replace(' ', "").to_uppercase();
-        let hash = |text: &str| {
-            let parts = [b"booking\0", account.as_bytes(), b"\0", text.as_bytes()];
-            Domain::Content.hash_parts(&parts).short()
-        };
+        let hash =
+            |text: &str| Domain::Content.hash_parts(&[b"booking\0", text.as_bytes()]).short();
         let days = day.map_or(0, |day| (day - FIRST_DAY).whole_days());
         let day = u16::try_from(days).ok().filter(|day| day >> DAY_BITS == 0).unwrap_or(0);
-        let [low, high, ..] = hash("").to_le_bytes();
+        let [low, high, ..] = hash(&account).to_le_bytes();
         let mut own =
             Self { account: u16::from_le_bytes([low, high]), day, traits, kinds: 0, marks: 0 };
         let kept = || marks.iter().filter_map(|it| Some((it.0, it.1?))).take(MARKS_MAX as usize);
@@ -157,11 +155,6 @@ impl Identity {
         TimeMs::new(FIRST_DAY_MS + u64::from(self.day) * DAY_MS)
     }
 
-    /// Its day as a statement writes it.
-    pub fn date(&self) -> Date {
-        FIRST_DAY + time::Duration::days(self.day.into())
-    }
-
     pub const fn has(&self, kind: Mark) -> bool {
         self.kinds >> kind as u8 & 1 == 1
     }
@@ -180,6 +173,11 @@ impl Identity {
         Some(self.mark(own, width)? == other.mark(theirs, width)?)
     }
 
+    /// As much of a mark as every identity has.
+    pub fn short(&self, kind: Mark) -> Option<u128> {
+        self.mark(kind, MARK_BITS / MARKS_MAX)
+    }
+
     fn width(&self) -> u32 {
         MARK_BITS / self.kinds.count_ones().max(1)
     }
@@ -190,6 +188,11 @@ impl Identity {
         let shift = later * self.width() + self.width() - bits;
         self.has(kind).then(|| self.marks >> shift & ((1 << bits) - 1))
     }
+}
+
+/// The date of an [`Identity::day`].
+pub fn date_of(day: u16) -> Date {
+    FIRST_DAY + time::Duration::days(day.into())
 }
 
 #[cfg(test)]
@@ -211,7 +214,7 @@ mod tests {
         assert_eq!(rich.to_reference().to_string(), "fb4d6c09556687db3ecef714cc96bded");
         assert_eq!(Identity::from_reference(rich.to_reference()), Some(rich));
         assert_eq!(Identity::from_reference(Reference::from_text("INV-1").unwrap()), None);
-        assert_eq!(rich.date().to_string(), "2026-03-02");
+        assert_eq!(date_of(rich.day).to_string(), "2026-03-02");
 
         let (poor, single) = (of(&[entry]), of(&[(Mark::Entry, Some("T1"))]));
         assert_eq!(rich.shares(Mark::Entry, &poor, Mark::Entry), Some(true));

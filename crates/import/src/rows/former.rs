@@ -103,12 +103,11 @@ fn index_of(parties: &mut Vec<Party>, indexes: &mut HashMap<PartyKey, u32>, part
     })
 }
 
-/// A text that ends in a number with zeros before it, without these: `till/007` is `till/7`.
+/// The number that a text ends in, if it has zeros before it. A workbook's format may have added
+/// them, and all that follows the last `/`: `till/007` and `till/INV-007` are `till/7`.
 pub fn unpadded(text: &str) -> Option<String> {
     let start = text.bytes().rposition(|byte| !byte.is_ascii_digit()).map_or(0, |at| at + 1);
-    let (before, digits) = text.split_at_checked(start)?;
-    let is_own_cell = before.is_empty() || before.ends_with('/');
-    let number = digits.trim_start_matches('0');
-    (is_own_cell && !number.is_empty() && number.len() < digits.len())
-        .then(|| [before, number].concat())
+    let number = text.get(start..)?.strip_prefix('0')?.trim_start_matches('0');
+    let before = &text[..text.rfind('/').map_or(0, |at| at + 1)];
+    (!number.is_empty()).then(|| [before, number].concat())
 }

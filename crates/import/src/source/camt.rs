@@ -5,13 +5,12 @@ mod amounts;
 mod element;
 mod entry;
 
-use std::collections::HashMap;
 use std::io::Read;
 
 use csv::StringRecord;
 
 use self::element::Element;
-use self::entry::{COLUMNS, Entry};
+use self::entry::{COLUMNS, Entry, Seen};
 use super::header::Search;
 use super::xml::{self, Step};
 use super::{FileError, Sink};
@@ -40,8 +39,7 @@ struct Place {
     transactions: Vec<Element>,
     /// Of the element that began last.
     currency: Option<String>,
-    /// How many booked transactions had each account and id.
-    ids: HashMap<String, u32>,
+    seen: Seen,
 }
 
 pub fn is_statement(head: &[u8]) -> bool {
@@ -129,6 +127,6 @@ impl Place {
             own: &self.entry,
             transactions: &self.transactions,
         };
-        entry.write(&mut self.ids, sink)
+        entry.write(&mut self.seen, sink)
     }
 }

@@ -56,6 +56,9 @@ fn a_return_counts_like_a_reversal() {
     }
     let mixed = [at("", "5") + &party("Dbtr", "Ann"), at("", "7") + "<RtrInf/>"];
     assert_eq!(paid(&statement("12", "", &mixed)), ["Ann>bank-EUR 500"]);
+    let returned = [within("Refs/EndToEndId", "E") + "<RtrInf/>"];
+    let both = statement("5", "", &returned) + &statement("-5", &within("RvslInd", "1"), &returned);
+    assert!(reason(&within("Envelope", &both)).contains("reverses an earlier return"));
     for amount in ["5", "-5"] {
         assert!(reason(&statement(amount, &within("RvslInd", "maybe"), &[])).contains("rule"));
         assert!(reason(&statement(amount, "", &[]).replace("BOOK", "HELD")).contains("HELD"));

@@ -124,4 +124,9 @@ fn dates_and_times_are_read_from_one_cell_or_two() {
     let facts = facts(&read_as(workbook(&[file]), &with_map(map)).unwrap());
     let times = ["00:00:00 c>m 300", "12:00:00 c>m 200", "15:00:00 c>m 100"];
     assert_eq!(facts, times.map(|it| format!("2022-03-01 {it}")));
+    let (file, map) = (workbook(&["day,sum\n44621.5|mm:ss.0,1"]), map.replace(" {time}", ""));
+    assert_eq!(
+        crate::facts(&read_as(file, &with_map(&map)).unwrap()),
+        ["2022-03-01 12:00:00 c>m 100"]
+    );
 }

@@ -1,8 +1,9 @@
 //! Pairs of files in both orders: what the second one pays, and what it cannot tell.
 
-use tributary_client::{AccountClass, AssetEntry, AssetId, InstitutionId, Slot};
+use tributary_client::{AccountClass, AccountId, AssetEntry, AssetId, InstitutionId, Slot};
 
 use super::*;
+use crate::bookings::identity::Identity;
 use crate::map::{Map, built_in};
 use crate::rows::{self, Row};
 use crate::source::Form;
@@ -101,6 +102,11 @@ fn statements_that_overlap_have_a_booking_once() {
         ("53 10 [Ann i=I]", "53 5 [Bob]; 10 [Ann i=I]", Some(15)),
         ("53 n=1 10 [Ann]", "53 n=1 5 [Bob]; n=2 10 [Ann]", None),
         ("53 10 [Ann]", "53 10 [Ann]", None),
+        ("53 n=1 10 [Ann]", "53 n=1 10 [Ann]; n=2 10 [Ann]", Some(20)),
+        ("54 n=1 10 [Ann]", "54 n=1 10 [Ann]", None),
+        ("53 n=1 day=2026-03-02T09:00 10 [Ann]", "53 n=1 day=2026-03-02T15:00 10 [Ann]", None),
+        ("53 r=R 98", "53 r=R 100 [Ann]", None),
+        ("52 r=R day=2026-03-01 10 [Ann e=E]", "52 r=R 10 [Ann e=E]", None),
         ("53 10 [Ann text=March]", "53 10 [Ann text=April]", Some(20)),
         ("53 10 [Ann]", "53 10 [Bob]; 11 [Ann]; day=2026-03-03 10 [Ann]", Some(41)),
     ]);
@@ -142,6 +148,12 @@ fn the_three_forms_have_a_booking_once() {
         ("54 r=T1 10 [Ann]", "53 r=R count=2 30", None),
         (batch, "53 r=R 28", None),
         (batch, "53 30", None),
+        (batch, "53 r=Q 30", None),
+        (batch, "53 r=Q day=2026-03-03 count=2 30", None),
+        (batch, "53 r=R count=2 30 [Shop]", Some(30)),
+        ("54 n=N7 day=2026-03-03 10 [Ann]", "53 n=N7 10 [Ann]", None),
+        ("52 n=N7 r=Q 10 [Ann]", "53 n=N7 r=R 10 [Ann]", None),
+        ("52 n=N7 98 [Ann]", "53 n=N7 100 [Ann]", None),
         ("52 10 [Ann]", "53 r=R 10 [Ann]", None),
         ("52 10", "53 r=R 10 [Ann e=E]", None),
         ("54 r=R1 10 [Ann e=E]", "53 r=R2 10 [Ann e=E]", None),

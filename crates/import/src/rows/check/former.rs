@@ -1,7 +1,7 @@
 //! Works out the former readings of a record, by the same map as its row.
 
 use csv::StringRecord;
-use tributary_client::{Amount, AssetCode};
+use tributary_client::{AccountName, Amount, AssetCode};
 
 use super::{Checker, sides};
 use crate::limits::{ACCOUNTS_MAX, REFERENCE_BYTES_MAX};
@@ -104,9 +104,16 @@ impl Checker<'_> {
 
     /// The row without the zeros before its reference, and also without those before its names.
     fn without_zeros(&self, row: Row) -> Vec<Read> {
-        let Some(reference) = unpadded(self.rows.reference(&row)) else { return Vec::new() };
+        let own = self.rows.reference(&row);
+        let reference = unpadded(own);
+        let names: [Option<AccountName>; 2] =
+            self.parties_of(&row).map(|it| unpadded(it.name.as_str())?.parse().ok());
+        if reference.is_none() && names.iter().all(Option::is_none) {
+            return Vec::new();
+        }
+        let (is_padded, reference) =
+            (reference.is_some(), reference.unwrap_or_else(|| own.to_owned()));
         let first = Read { row, reference, parties: self.parties_of(&row).map(Party::clone) };
-        let names = first.parties.each_ref().map(|it| unpadded(it.name.as_str())?.parse().ok());
         let second = names.iter().any(Option::is_some).then(|| {
             let mut second = first.clone();
             for (party, name) in second.parties.iter_mut().zip(names) {
@@ -114,6 +121,6 @@ impl Checker<'_> {
             }
             second
         });
-        [first].into_iter().chain(second).collect()
+        is_padded.then_some(first).into_iter().chain(second).collect()
     }
 }

@@ -1,6 +1,6 @@
 //! The records of one entry.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use csv::StringRecord;
 use time::Date;
@@ -16,6 +16,7 @@ pub const COLUMNS: [&str; 9] =
 /// The bank transaction codes of returns and reversals. An entry without details has no other sign.
 const RETURN_CODES: [&str; 10] =
     ["RRTN", "RPCR", "UPDD", "PRDD", "RCDD", "UPCQ", "CQRV", "UPCT", "ARET", "AREV"];
+const UNDONE: &str = "this reverses an earlier return; whether it pays anything cannot be told";
 const DAY_BYTES: usize = "2026-03-31".len();
 
 pub struct Entry<'a> {
@@ -26,6 +27,15 @@ pub struct Entry<'a> {
     pub own: &'a Element,
     /// At least one.
     pub transactions: &'a [Element],
+}
+
+/// What the earlier entries of the file had.
+#[derive(Default)]
+pub struct Seen {
+    /// How many booked transactions had each account and id.
+    ids: HashMap<String, u32>,
+    /// The sender's reference and the amount of each return, and whether it is a debit.
+    returns: HashSet<(String, String, bool)>,
 }
 
 /// The cells in which the transactions of an entry differ.
@@ -41,12 +51,7 @@ struct Cells<'a> {
 }
 
 impl<'a> Entry<'a> {
-    /// `ids` counts the booked transactions of the file by account and id.
-    pub fn write(
-        &self,
-        ids: &mut HashMap<String, u32>,
-        sink: &mut dyn Sink,
-    ) -> Result<(), FileError> {
+    pub fn write(&self, seen: &mut Seen, sink: &mut dyn Sink) -> Result<(), FileError> {
         let sizes = amounts::of(self.own, self.transactions);
         let defect = match self.own.get(Name::Side) {
             Some("CRDT" | "DBIT") if sizes.is_some() => None,
@@ -70,7 +75,8 @@ impl<'a> Entry<'a> {
             let party = self.party(transaction, is_debit != is_reversal, None);
             let released = Cells { id: &id, reversal, is_debit, amount, currency, party };
 
-            let (own_id, reversal) = (self.distinct(&id, ids), self.reversal(transaction));
+            let (own_id, reversal) =
+                (self.distinct(&id, &mut seen.ids), self.reversal(transaction));
             let owner = self.statement.get(Name::Owner).filter(|_| reversal == "true");
             let party = self.party(transaction, is_debit != (reversal == "true"), owner);
             let (amount, currency) = today;
@@ -80,6 +86,9 @@ impl<'a> Entry<'a> {
             let (identity, (statement, entry)) =
                 (self.identity(transaction, at, party), self.numbers);
             let released = defect.is_none().then(|| self.record(released));
+            let is_undone =
+                reversal == "true" && self.undoes(transaction, (amount, is_debit), seen);
+            let defect = defect.or(is_undone.then_some(UNDONE));
             let booking = Some(BankBooking { identity, statement, entry });
             let extras = Extras { released: released.as_ref(), booking };
             sink.record_with(&Record { line: booked.line, cells: &cells, defect }, &extras)?;
@@ -136,6 +145,21 @@ impl<'a> Entry<'a> {
             None | Some("false" | "0") => "false",
             Some(other) => other,
         }
+    }
+
+    /// Whether this return is marked as a reversal, and the file had the opposite one. Alone, that
+    /// mark tells nothing: many banks put it on every return.
+    fn undoes(
+        &self,
+        transaction: &Element,
+        (amount, is_debit): (&str, bool),
+        seen: &mut Seen,
+    ) -> bool {
+        let Some(own) = transaction.get(Name::EndToEnd) else { return false };
+        let key = |is_debit| (own.to_owned(), amount.to_owned(), is_debit);
+        seen.returns.insert(key(is_debit));
+        matches!(self.own.get(Name::Reversal), Some("true" | "1"))
+            && seen.returns.contains(&key(!is_debit))
     }
 
     /// The other party. Some banks name the parties of a reversal as in the original, and others
@@ -202,14 +226,27 @@ impl<'a> Entry<'a> {
         let has_own_mark = has_strong_mark || instruction.is_some();
         let text = transaction.get(Name::Text).filter(|_| !has_own_mark).map(plain);
         let statement = self.statement.get(Name::Id).unwrap_or("");
-        let has_no_mark = !has_own_mark && entry.is_none() && number.is_none();
-        let place = has_no_mark.then(|| format!("{statement}/{}/{at}", self.numbers.1));
+        let number = number.filter(|_| entry.is_none() || !has_strong_mark);
+        let is_place = |it: u32| it == self.numbers.1 || it == self.numbers.1 - 1;
+        let is_counted = number.is_some_and(|number| {
+            number.parse().is_ok_and(is_place) || statement.len() > 1 && number.contains(statement)
+        });
+        let time = self.date().split_once('T').map(|(_, time)| time);
+        let place = match number {
+            _ if has_own_mark || entry.is_some() => None,
+            Some(_) if !is_counted => None,
+            // Statements that overlap may count alike. Notifications all begin with their first.
+            Some(_) if self.form != Form::Notification && party != [None, None] => {
+                time.map(str::to_owned)
+            }
+            _ => Some(format!("{statement}/{}/{at}/{}", self.numbers.1, time.unwrap_or(""))),
+        };
         let marks = [
             (Mark::Entry, entry),
             (Mark::Transaction, own),
             (Mark::EndToEnd, end_to_end.as_deref()),
             (Mark::Instruction, instruction),
-            (Mark::Number, number.filter(|_| entry.is_none() || !has_strong_mark)),
+            (Mark::Number, number),
             (Mark::Text, text.as_deref()),
             (Mark::Place, place.as_deref()),
         ];
@@ -221,10 +258,6 @@ impl<'a> Entry<'a> {
         let count = self.own.get(Name::BatchCount).and_then(|it| it.parse::<u64>().ok());
         let says_batch =
             count.is_some_and(|it| it > 1) || self.own.get(Name::DetailsElsewhere).is_some();
-        let is_place = |it: u32| it == self.numbers.1 || it == self.numbers.1 - 1;
-        let is_counted = marks[4].1.is_some_and(|number| {
-            number.parse().is_ok_and(is_place) || statement.len() > 1 && number.contains(statement)
-        });
         let (form, is_part) = (self.form, self.is_batch());
         let traits = Traits { form, named, is_part, is_total: says_batch && !is_part, is_counted };
         let day = Date::parse(self.day(), format_description!("[year]-[month]-[day]")).ok();

@@ -24,6 +24,8 @@ enum Role {
 #[derive(Default)]
 pub struct Writer {
     has_comma: bool,
+    /// Whether the map takes its time from several columns.
+    has_date_apart: bool,
     /// By column.
     roles: Vec<Role>,
 }
@@ -44,7 +46,8 @@ impl Writer {
         for (field, role) in names.chain([(map.amount_field(), Role::Amount)]) {
             field.columns().filter_map(|column| column.index).for_each(|at| roles[at] = role);
         }
-        Self { has_comma: map.has_decimal_comma(), roles }
+        let has_date_apart = map.time.columns().filter(|it| it.index.is_some()).count() > 1;
+        Self { has_comma: map.has_decimal_comma(), has_date_apart, roles }
     }
 
     /// The text that a released program read.
@@ -70,7 +73,7 @@ impl Writer {
     /// number format.
     pub fn shown(&self, value: &DataRef<'_>, column: usize, code: &str) -> Option<String> {
         match (value, self.roles.get(column).copied().unwrap_or(Role::Other)) {
-            (DataRef::DateTime(time), _) => Some(time_text(time, code)),
+            (DataRef::DateTime(time), _) => Some(time_text(time, code, self.has_date_apart)),
             (DataRef::Float(number), Role::Name) => {
                 format::apply(code, &number_text(*number), if self.has_comma { ',' } else { '.' })
             }
@@ -90,7 +93,7 @@ impl Writer {
 }
 
 /// A date, a time of day, or both. A date has its year first, whatever the format.
-fn time_text(time: &ExcelDateTime, code: &str) -> String {
+fn time_text(time: &ExcelDateTime, code: &str, has_date_apart: bool) -> String {
     let (year, month, day, ..) = time.to_ymd_hms_milli();
     let date = format!("{year:04}-{month:02}-{day:02}");
     let seconds = (time.as_f64().rem_euclid(1.0) * DAY_SECONDS).round().min(DAY_SECONDS - 1.0);
@@ -99,7 +102,7 @@ fn time_text(time: &ExcelDateTime, code: &str) -> String {
     let clock = format!("{hour:02}:{minute:02}:{second:02}");
     match format::shows_date_and_time(code) {
         _ if time.as_f64() < 1.0 => clock,
-        (false, true) => clock,
+        (false, true) if has_date_apart => clock,
         (_, false) if seconds == 0.0 => date,
         _ => format!("{date} {clock}"),
     }
