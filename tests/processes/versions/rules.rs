@@ -182,6 +182,7 @@ fn an_old_node_stops_with_a_sentence(mixed: &MixedCluster) {
             "not a valid remembered outcome code",
             "is no block body",
             "is not a valid version of the rules",
+            "this program does not know rules version",
         ];
         sentences.iter().any(|sentence| log().contains(sentence))
     });
