@@ -23,6 +23,8 @@ pub struct Layout {
     defaults: BTreeMap<String, String>,
     /// If there are any, the file has no columns but these and those of the map.
     other_columns: Vec<String>,
+    /// The file has none of these columns.
+    without: Vec<String>,
     usual_decimal: Option<Mark>,
     pub dates: Option<First>,
     /// For the report.
@@ -56,6 +58,9 @@ impl Layout {
 
     /// The columns that the header lacks, each once. `None` if it has one that it must not have.
     fn missing<'a>(&'a self, map: &'a Map, header: &Header) -> Option<Vec<&'a str>> {
+        if self.without.iter().any(|name| header.position(name).is_some()) {
+            return None;
+        }
         let (mut missing, mut found) = (Vec::new(), Vec::new());
         for column in map.columns() {
             let is_needed = !column.is_optional && of_column(&self.defaults, column).is_none();
@@ -82,6 +87,7 @@ static PLAIN: Layout = Layout {
     columns: BTreeMap::new(),
     defaults: BTreeMap::new(),
     other_columns: Vec::new(),
+    without: Vec::new(),
     usual_decimal: None,
     dates: None,
     note: None,

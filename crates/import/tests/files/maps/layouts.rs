@@ -45,6 +45,20 @@ fn a_row_of_a_statement_is_booked_unless_it_has_a_status() {
 }
 
 #[test]
+fn rows_that_move_no_money_of_customers_do_not_stop_a_file() {
+    let row = |rest: &str| format!("{PAYPAL}21/12/2026,11:00:00,,{rest},A");
+    assert_outcome("paypal", &row("General Withdrawal,Returned,EUR,-5.00"), "ignored");
+    assert_outcome(
+        "paypal",
+        &row("Bank Deposit to PP Account (Obselete),Completed,EUR,5"),
+        "ignored",
+    );
+    let fee_only = "id,Type,Source,Amount,Fee,Currency,Created (UTC)\n\
+                    txn_9,adjustment,du_1,0.00,-15.00,eur,2026-12-03 10:00";
+    assert_outcome("stripe", fee_only, "ignored");
+}
+
+#[test]
 fn a_header_that_is_not_read_is_named() {
     let french = "Date,Heure,Nom,Type,État,Devise,Brut,Frais,Net,Numéro de transaction";
     let itemised = "balance_transaction_id,created,currency,gross,reporting_category";
@@ -61,6 +75,7 @@ fn a_header_that_is_not_read_is_named() {
             "balance_transaction_id is missing",
         ),
         ("paypal", &PAYPAL.replace("Status,", ""), "column Status is missing"),
+        ("paypal", &PAYPAL.replace("Status,", "Description,"), "column Status is missing"),
         ("paypal", &STATEMENT.replace("Transaction ID,", ""), "column Transaction ID is missing"),
     ] {
         assert_refused(try_export(header, &with_map(map)), expected);
