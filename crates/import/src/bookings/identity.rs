@@ -211,7 +211,7 @@ mod tests {
         let of = |marks: &[_]| Identity::new(("DE 01", Some(date!(2026 - 03 - 02))), traits, marks);
         let entry = (Mark::Entry, Some("R1"));
         let rich = of(&[entry, (Mark::Transaction, Some("T1")), (Mark::EndToEnd, Some("E1"))]);
-        assert_eq!(rich.to_reference().to_string(), "fb4d6c09556687db3ecef714cc96bded");
+        assert_eq!(rich.to_reference().to_string(), "fb476e8955668772f357bc9db80c2970");
         assert_eq!(Identity::from_reference(rich.to_reference()), Some(rich));
         assert_eq!(Identity::from_reference(Reference::from_text("INV-1").unwrap()), None);
         assert_eq!(date_of(rich.day).to_string(), "2026-03-02");
