@@ -1,6 +1,7 @@
 //! `status`: every process and chain of any cluster, and what is wrong with them.
 
 pub mod front_end;
+mod gateway;
 mod tables;
 
 use std::path::Path;
@@ -32,8 +33,9 @@ pub struct StatusArguments {
 pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -> Result<ExitCode> {
     let deadline = Instant::now() + arguments.wait.unwrap_or_default();
     let (view, findings, is_well) = loop {
-        let (view, of_front_end) = look_as_front_end(layout).await?;
-        let mut findings = [findings::of(&view, wall_clock()), of_front_end].concat();
+        let (seen, of_gateway) = tokio::join!(look_as_front_end(layout), gateway::findings(layout));
+        let (view, of_front_end) = seen?;
+        let mut findings = [findings::of(&view, wall_clock()), of_front_end, of_gateway].concat();
         findings.sort_by_key(|finding| finding.level);
         let is_well = findings.iter().all(|finding| finding.level != Level::Error);
         if is_well || Instant::now() >= deadline {

@@ -6,6 +6,7 @@
 mod ask;
 mod ask_router;
 pub mod findings;
+pub mod gateway;
 mod process;
 pub mod values;
 pub mod view;

@@ -151,6 +151,8 @@ fn a_gateway_tells_what_it_cannot_reach_and_takes_new_certificates() {
     assert_eq!(probe.limit("gateway_body_bytes_of_key"), [128 << 20; 2]);
     assert_eq!(probe.limit("gateway_connections"), [16, 16_384]);
     assert_eq!(probe.limit("gateway_streams"), [0, 2_048]);
+    let said = ["this machine's gateway has 134217728 of", "certificate of this machine's gateway"];
+    cluster.says("status --wait 30s", 0, &said);
     drop(room);
 
     let (front_end, https) = (issue(&cluster, "front-end", 30), issue(&cluster, "https", 40));
@@ -170,6 +172,8 @@ fn a_gateway_tells_what_it_cannot_reach_and_takes_new_certificates() {
     gateway.logs("the gateway cannot reach chain 3");
     gateway.logs("the gateway reaches chain 3 again");
     wait_until("ready again", WAIT, || probe.get("readyz").0 == 200);
+    drop(gateway);
+    cluster.says("status --wait 30s", 0, &["this machine's gateway does not answer"]);
 }
 
 #[test]

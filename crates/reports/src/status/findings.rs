@@ -12,6 +12,7 @@ use tributary_client::TimeMs;
 use tributary_service::status::Disk;
 
 pub use self::payments::frozen_channel;
+pub(super) use self::payments::of_process_limits;
 use super::values::{bytes, day, offset, plain, version};
 use super::view::{ChainView, ClusterView, ProcessView, State};
 use crate::word;

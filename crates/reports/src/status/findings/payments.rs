@@ -4,7 +4,7 @@ use tributary_client::ChainId;
 use tributary_service::limits::{Limit, LimitUse};
 
 use super::Finding;
-use crate::status::view::{ChainView, ClusterView, InstitutionView, ProcessView};
+use crate::status::view::{ChainView, ClusterView, InstitutionView};
 
 /// With fewer, a chain stops as soon as one validator does. The alert rules have the same number.
 const VALIDATORS_MIN: usize = 3;
@@ -12,7 +12,10 @@ const VALIDATORS_MIN: usize = 3;
 pub fn of(view: &ClusterView) -> Vec<Finding> {
     let mut findings: Vec<_> = view.institutions.iter().filter_map(of_institution).collect();
     findings.extend(view.chains.iter().flat_map(of_ledger));
-    findings.extend(view.processes.iter().flat_map(of_process_limits));
+    for process in &view.processes {
+        let limits = process.status.as_ref().map_or(&[][..], |status| &status.limits);
+        findings.extend(of_process_limits(&process.name, limits));
+    }
     findings.extend(of_old_rules(view));
     findings.extend(of_unequal_rules(&view.chains));
     findings
@@ -85,9 +88,9 @@ fn of_chain_limit(view: &ChainView, it: &LimitUse) -> Finding {
 }
 
 /// These are warnings even when they are reached: callers try again, and a burst passes.
-fn of_process_limits(process: &ProcessView) -> impl Iterator<Item = Finding> {
-    let near = process.status.iter().flat_map(|it| &it.limits).filter(|it| it.is_near());
-    near.map(|it| Finding::warning(limit_subject(it, &process.name), limit_text(&process.name, it)))
+pub fn of_process_limits(name: &str, limits: &[LimitUse]) -> impl Iterator<Item = Finding> {
+    let near = limits.iter().filter(|it| it.is_near());
+    near.map(move |it| Finding::warning(limit_subject(it, name), limit_text(name, it)))
 }
 
 fn limit_subject(it: &LimitUse, owner: &str) -> String {
