@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn an_address_of_the_other_family_is_probed_too() {
         let Ok(socket) = UdpSocket::bind("[::1]:0") else {
-            return eprintln!("not run: this machine has no IPv6");
+            return tributary_testing::needs::skip("this machine has no IPv6");
         };
         let address = socket.local_addr().unwrap();
         drop(socket);
