@@ -77,6 +77,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("AnswerValue", "Validators", NEW_REPLY),
     ("Query", "Events", NEW_REQUEST),
     ("AnswerValue", "Events", NEW_REPLY),
+    ("Query", "VoidedHolds", "a new request: if it is refused, a void's event names no hold"),
+    ("AnswerValue", "VoidedHolds", NEW_REPLY),
     ("AnswerValue", "ShapeProof", NEW_REPLY),
     ("AnswerValue", "Withheld", "answers the new request `Outcome` only"),
     ("OutcomeCode", "held", OF_TERMS),
