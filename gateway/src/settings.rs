@@ -1,21 +1,17 @@
 //! The configuration file of a gateway.
 //!
 //! ```toml
-//! client = "client.toml"       # a front-end's or an auditor's
-//! api_keys = "api-keys"        # the directory of `tributary api keys`
+//! client = "client.toml"
+//! api_keys = "api-keys"
 //! listen = "0.0.0.0:8443"
-//! http = "127.0.0.1:8109"      # optional: health checks and metrics
-//! topology = "topology.toml"   # optional: pages then name the processes, and read their metrics
-//! customer_names = "names"     # optional: one on each line. Pages then show names instead of ids
-//! display_names = "."          # optional: the directory of `tributary names`
 //!
-//! [https]                      # optional if `listen` is a loopback address
+//! [https]
 //! certificate = "fullchain.pem"
 //! key = "privkey.pem"
 //!
-//! [webhooks]                   # optional
+//! [webhooks]
 //! directory = "/var/lib/tributary/webhooks"
-//! allow = ["10.1.0.0/16"]      # optional: networks beside the public ones
+//! allow = ["10.1.0.0/16"]
 //! ```
 
 use std::net::SocketAddr;
@@ -25,22 +21,33 @@ pub use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use tributary_service::settings::{Settings, SettingsError, resolve};
 
+/// The file of a gateway, such as `/etc/tributary/gateway.toml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GatewaySettings {
+    /// The `client.toml` with which the gateway reaches the cluster, as a front-end or an auditor.
     pub client: PathBuf,
+    /// The directory in which `tributary api keys create` stores the hashes of API keys.
     pub api_keys: PathBuf,
+    /// The address of the HTTP API and the pages.
     pub listen: SocketAddr,
+    /// The address for probes and metrics. If it is not set, the gateway serves none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<SocketAddr>,
+    /// The cluster's `topology.toml`. With it, the operator's pages name the processes and read
+    /// their metrics.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topology: Option<PathBuf>,
+    /// A file with one customer's name on each line. With it, pages show names instead of ids.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub customer_names: Option<PathBuf>,
+    /// The directory with the display names of `tributary names`, for the pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub display_names: Option<PathBuf>,
+    /// The certificate for HTTPS. It is needed unless `listen` is a loopback address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub https: Option<HttpsFiles>,
+    /// Switches webhooks on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhooks: Option<WebhookSettings>,
 }
@@ -48,8 +55,10 @@ pub struct GatewaySettings {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WebhookSettings {
+    /// The directory of the webhooks, their secrets and their progress. Gateways that share it
+    /// share the work.
     pub directory: PathBuf,
-    /// Webhooks may reach these networks, also by plain HTTP.
+    /// Networks that webhooks may reach beside the public addresses, also by plain HTTP.
     #[serde(default)]
     pub allow: Vec<IpNet>,
 }
@@ -58,7 +67,9 @@ pub struct WebhookSettings {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HttpsFiles {
+    /// The certificate chain as PEM, from any authority that the callers trust.
     pub certificate: PathBuf,
+    /// The private key of that certificate, as PEM.
     pub key: PathBuf,
 }
 

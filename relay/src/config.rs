@@ -1,16 +1,13 @@
 //! The configuration of a relay process.
 //!
 //! ```toml
-//! name = "relay-1"                 # as in topology.toml and in the certificate
+//! name = "relay-1"
 //! genesis = "../genesis.json"
-//! topology = "../topology.toml"    # also has the HTTP address of this relay
-//! rank = 0                         # optional: 0 delivers at once, a higher rank
-//!                                  # waits for the lower ones
-//! age_alarm_ms = 5000              # optional: alarm when a message waits longer
+//! topology = "../topology.toml"
 //!
 //! [tls]
 //! ca = "../ca/ca.pem"
-//! certificate = "certificate.pem"  # role relay, this name
+//! certificate = "certificate.pem"
 //! key = "key.pem"
 //! ```
 //!
@@ -26,18 +23,25 @@ use tributary_service::tls::TlsPaths;
 /// Highest rank. It bounds how long a relay waits for the others.
 pub const RANK_MAX: u32 = 16;
 
+/// The file of a relay, such as `/etc/tributary/relay.toml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RelayConfig {
+    /// This relay's name in the topology and in its certificate.
     pub name: String,
+    /// The cluster's `genesis.json`.
     pub genesis: PathBuf,
+    /// The cluster's `topology.toml`. It also has this relay's address for probes and metrics.
     pub topology: PathBuf,
-    /// 0 delivers at once. A higher rank waits for the lower ones.
+    /// The relay's place in line, from 0 to 16. Rank 0 delivers a message at once. A higher rank
+    /// first gives the lower ones time to deliver it, so that several relays do not repeat each
+    /// other's work.
     #[serde(default)]
     pub rank: u32,
-    /// Age of the oldest undelivered message of a channel that raises the alarm.
+    /// The relay logs and counts an alarm when a message has waited for this many milliseconds.
     #[serde(default = "age_alarm_ms_default")]
     pub age_alarm_ms: u64,
+    /// The certificates for mutual TLS with the rest of the cluster.
     pub tls: TlsPaths,
 }
 

@@ -1,28 +1,20 @@
 //! The configuration file of a router.
 //!
 //! ```toml
-//! name = "router-1"            # as in topology.toml and in the certificate
-//! institution = 1              # the institution that it serves; as in topology.toml
-//! signing_key = "router.key"   # a key that is registered for the institution
+//! name = "router-1"
+//! institution = 1
+//! signing_key = "router.key"
 //! genesis = "genesis.json"
 //! topology = "topology.toml"
-//! listen = "0.0.0.0:7101"      # optional: listen here, not at the topology's address
-//! http = "127.0.0.1:8101"      # optional, likewise
-//! shortcuts = true             # optional: front-ends on this machine use UNIX sockets
 //!
 //! [tls]
 //! ca = "ca.pem"
 //! certificate = "router-1.pem"
 //! key = "router-1.key.pem"
 //!
-//! [limits]                     # all optional
-//! requests_in_flight_max = 16384
-//! queue_payments_max = 16384   # of each batch queue
-//! payments_per_second_max = 100000 # of each front-end; default: no quota
+//! [limits]
+//! payments_per_second_max = 100000
 //! ```
-//!
-//! An auditor's router has the auditor's certificate, and neither `institution` nor `signing_key`.
-//! It is not in the topology, so it needs `listen` and `http`.
 
 use std::net::SocketAddr;
 use std::num::NonZero;
@@ -37,32 +29,38 @@ use tributary_wire::router::REQUEST_PAYMENTS_MAX;
 /// Most batch queues of one chain.
 pub const QUEUES_PER_CHAIN_MAX: u8 = 16;
 
-/// See the module documentation for an example.
+/// The file of a router, such as `/etc/tributary/router.toml`. An auditor's router has the
+/// auditor's certificate, and neither `institution` nor `signing_key`. It is not in the topology,
+/// so it needs `listen` and `http`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RouterSettings {
-    /// The name in its certificate and in the topology.
+    /// This router's name in the topology and in its certificate.
     pub name: String,
-    /// The router serves the front-ends of this institution and signs batches for it.
-    /// `None` for an auditor's router.
+    /// The number of the institution whose front-ends the router serves, and for which it signs
+    /// batches.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub institution: Option<InstitutionId>,
-    /// File with the seed of the key that signs batches.
+    /// The file with the key that signs batches. The key must be registered for the institution.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signing_key: Option<PathBuf>,
+    /// The cluster's `genesis.json`.
     pub genesis: PathBuf,
+    /// The cluster's `topology.toml`.
     pub topology: PathBuf,
-    /// Address for front-ends, if it is not the topology's.
+    /// The address for front-ends, such as `0.0.0.0:7101`, if it is not the one in the topology.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listen: Option<SocketAddr>,
-    /// Address for health checks and metrics, if it is not the topology's.
+    /// The address for probes and metrics, if it is not the one in the topology.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub http: Option<SocketAddr>,
     /// Whether a front-end that runs on the router's machine, as the same user, may use UNIX
     /// sockets instead of QUIC streams.
     #[serde(default = "tributary_service::settings::yes")]
     pub shortcuts: bool,
+    /// The certificates for mutual TLS with the rest of the cluster.
     pub tls: TlsPaths,
+    /// How much work the router accepts before it answers `overloaded`.
     #[serde(default)]
     pub limits: RouterLimits,
 }
@@ -78,12 +76,12 @@ pub struct RouterLimits {
     /// batches: one under way and one that waits. A longer queue adds delay, not throughput. Large
     /// requests of one front-end are admitted until they fill five eighths of all queues.
     pub queue_payments_max: u32,
-    /// Batch queues of each chain. Each has one batch under way, so this is also the number of
-    /// batches that a chain gets from this router at the same time. One queue gives the largest
-    /// batches and the fewest blocks. Two keep a distant chain busy while a reply travels.
+    /// Batch queues of each chain, at most 16. Each has one batch under way, so this is also the
+    /// number of batches that a chain gets from this router at the same time. One queue gives the
+    /// largest batches and the fewest blocks. Two keep a distant chain busy while a reply travels.
     #[serde(alias = "strands_per_chain")]
     pub queues_per_chain: NonZero<u8>,
-    /// Payments per second of each front-end; `None` for no quota.
+    /// The payments per second that each front-end may send. If it is not set, there is no quota.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments_per_second_max: Option<u32>,
 }

@@ -223,8 +223,11 @@ canonical!(AssetEntry { id: AssetId, code: AssetCode, scale: u8 });
 pub struct InstitutionEntry {
     /// The institution's number in accounts and certificates.
     pub id: InstitutionId,
+    /// The institution's name, as in `bravo/shop`.
     pub name: AccountName,
-    /// Keys that may sign the institution's batches; at most [`INSTITUTION_KEYS_MAX`].
+    /// The public keys that may sign the institution's batches.
+    ///
+    /// There are at most [`INSTITUTION_KEYS_MAX`].
     pub keys: Vec<PublicKey>,
     /// Whether the institution may change the registry.
     pub operator: bool,

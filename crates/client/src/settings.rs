@@ -1,10 +1,9 @@
 //! The client's configuration and its file.
 //!
 //! ```toml
-//! institution = 1                   # optional; as in the certificate
-//! routers = ["127.0.0.1:7101"]      # tried in this order; those with a host name come last
+//! institution = 1
+//! routers = ["127.0.0.1:7101"]
 //! genesis = "genesis.json"
-//! signing_key = "front-end.key"     # optional: a key that is registered for the institution
 //!
 //! [tls]
 //! ca = "ca/ca.pem"
@@ -144,21 +143,35 @@ fn load_key(path: &Path) -> Result<SigningKey, ConfigError> {
     read(path)?.trim_end().parse().map_err(|_| malformed(path, &wrong))
 }
 
+/// `client.toml` tells the command line, the Rust SDK and a gateway how to reach the cluster.
+/// Environment variables and `--set` do not apply to it.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ClientFile {
+    /// The number of your institution. If it is set, the certificate must be that of one of its
+    /// front-ends.
     institution: Option<InstitutionId>,
+    /// The addresses of your institution's routers. They are tried in this order, but those with a
+    /// host name come last.
     routers: Vec<String>,
+    /// The cluster's `genesis.json`. The client verifies all proofs against it.
     genesis: PathBuf,
+    /// The file with a key that is registered for the institution, for a client that signs batches
+    /// itself. Otherwise the router signs them.
     signing_key: Option<PathBuf>,
+    /// The certificates for mutual TLS with the rest of the cluster.
     tls: TlsFiles,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct TlsFiles {
+    /// The certificate of the cluster's CA, as PEM.
     ca: PathBuf,
+    /// The certificate of a front-end, a merchant or an auditor, as PEM. It decides what the client
+    /// may read and write.
     certificate: PathBuf,
+    /// The private key of that certificate, as PEM.
     key: PathBuf,
 }
 

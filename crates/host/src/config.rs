@@ -1,30 +1,22 @@
 //! The configuration of a node process (`shard-node` or `hf-aggregator`).
 //!
 //! ```toml
-//! name = "node-1"                  # as in topology.toml and in the certificate
-//! genesis = "../genesis.json"      # what the cluster began with
-//! birth = "birth.json"             # only for added chains; from `tributary chain birth`
-//! topology = "../topology.toml"    # see `tributary_service::topology`
-//! data_dir = "data"                # log, checkpoints, archive; see `--create-data`
-//! shortcuts = true                 # optional: peers on this machine use UNIX sockets
-//! spread_leaders = true            # optional: each chain returns to its preferred leader
-//! accept_unproved_snapshots = false # optional; see `deploy/README.md`, A lost disk
+//! name = "node-1"
+//! genesis = "../genesis.json"
+//! topology = "../topology.toml"
+//! data_dir = "data"
 //!
 //! [tls]
 //! ca = "../ca/ca.pem"
-//! certificate = "certificate.pem"  # role node, this name
+//! certificate = "certificate.pem"
 //! key = "key.pem"
 //!
-//! [[replica]]                      # exactly those that topology.toml gives this node
+//! [[replica]]
 //! chain = 1
-//! validator = 0                    # index in the genesis' validator list
-//! key = "../keys/chain-1-validator-0.seed" # 64 hexadecimal digits, mode 0600
+//! validator = 0
+//! key = "../keys/chain-1-validator-0.seed"
 //!
-//! [old_blocks]                     # optional; see `deploy/SIZING.md`
-//! directory = "/mnt/cheap/tributary"
-//! after_days = 90
-//!
-//! [limits]                         # optional, like each of its keys; see [`Limits`]
+//! [limits]
 //! chain_inputs_max = 4096
 //! ```
 //!
@@ -43,19 +35,22 @@ use tributary_types::ChainId;
 
 pub use crate::archive::old_blocks::OldBlocks;
 
-/// The whole file.
+/// The file of a `shard-node` or an `hf-aggregator`, such as `/etc/tributary/shard-node.toml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeConfig {
     /// This node's name in the topology and in its certificate.
     pub name: String,
-    /// The genesis file (JSON).
+    /// The cluster's `genesis.json`.
     pub genesis: PathBuf,
-    /// The HF chain's proof of the added chains that this node hosts.
+    /// The HF chain's proof of the added chains that this node hosts, from `tributary chain birth`.
+    /// Chains of the genesis need none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub birth: Option<PathBuf>,
+    /// The cluster's `topology.toml`. It says where this node listens, and where its peers are.
     pub topology: PathBuf,
-    /// Directory of all durable data. One process at a time may use it.
+    /// The directory of the log, the checkpoints and the archive of blocks. `--create-data` creates
+    /// it. One process at a time may use it.
     pub data_dir: PathBuf,
     /// Whether peers on the same machine and of the same user use UNIX sockets instead of
     /// QUIC streams.
@@ -64,16 +59,21 @@ pub struct NodeConfig {
     /// Whether this node asks for its share of the chains' leadership, and gives other nodes theirs.
     #[serde(default = "tributary_service::settings::yes")]
     pub spread_leaders: bool,
-    /// Whether a replica installs a state from another replica without a proof. Set it only while
-    /// a further replica is lost, so that no quorum can sign a state. Deprecated name:
-    /// `takes_unproved_states`.
+    /// Whether a replica installs a state from another replica without a proof. A dishonest leader
+    /// could then invent money. Set it only while a further replica is lost, so that no quorum can
+    /// sign a state.
     #[serde(default, alias = "takes_unproved_states")]
     pub accept_unproved_snapshots: bool,
+    /// The certificates for mutual TLS with the rest of the cluster.
     pub tls: TlsPaths,
+    /// The replicas that this node hosts: exactly those that the topology gives it.
     #[serde(rename = "replica")]
     pub replicas: Vec<ReplicaConfig>,
+    /// Moves old blocks to a cheaper disk. Without this section they stay in `data_dir`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub old_blocks: Option<OldBlocks>,
+    /// Lengths of queues, sizes of caches and numbers of threads. A request that finds a limit
+    /// reached is answered `overloaded`.
     #[serde(default)]
     pub limits: Limits,
 }
@@ -81,10 +81,12 @@ pub struct NodeConfig {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplicaConfig {
+    /// The chain's number.
     pub chain: ChainId,
-    /// Index in its validator set.
+    /// The validator's number: its index in the chain's list in the genesis, or the number that it
+    /// got when it was added.
     pub validator: u16,
-    /// File with the validator's signing seed.
+    /// The file with the validator's signing key: 64 hexadecimal digits, with mode 0600.
     pub key: PathBuf,
 }
 
@@ -95,8 +97,9 @@ pub struct ReplicaConfig {
 pub struct Limits {
     /// Requests that may wait for one chain. As many messages of its peers may wait too.
     pub chain_inputs_max: usize,
-    /// Bytes of all requests that are worked on. One peer may hold at most as many as remain free,
-    /// so half of them if it is alone. The same holds for submissions and waiters.
+    /// Bytes of all requests that the node works on; at least 16 MiB. One peer may hold at most as
+    /// many as remain free, so half of them if it is alone. Peers share `submissions_max` and
+    /// `waiters_max` in the same way.
     pub request_bytes_max: usize,
     /// Batches of all chains that are being verified or executed.
     pub submissions_max: usize,
@@ -107,18 +110,19 @@ pub struct Limits {
     /// Reads of the archive that wait or run. If this is at least `waiters_max`, no peer alone
     /// can take them all.
     pub archive_reads_max: usize,
+    /// Threads that read old blocks from the archive.
     pub archive_read_threads: usize,
     /// Payments in decoded blocks that are cached for readers.
     pub cached_payments_max: usize,
-    /// Requests that may wait for something newer or for a certificate.
+    /// Requests that may wait for a newer block or for a certificate.
     pub waiters_max: usize,
     /// Threads that verify signatures; 0 for one per core.
     pub signature_threads: usize,
     /// Owner signatures, verified at admission, that are remembered for execution. Each takes
     /// about 20 bytes; 0 for none.
     pub remembered_signatures_max: usize,
-    /// Bytes of bodies after which a chain saves a checkpoint. By default it is the chain's share
-    /// of the bytes that a process may have without a checkpoint.
+    /// Bytes of blocks after which a chain saves a checkpoint of its state. If it is not set, the
+    /// node's chains share 192 MiB, and each gets between 16 and 64 MiB.
     pub checkpoint_after_bytes: Option<usize>,
     /// Blocks after which a chain saves a checkpoint, if they come before those bytes.
     pub checkpoint_after_blocks: u64,

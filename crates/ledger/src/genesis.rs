@@ -55,9 +55,12 @@ impl Decode for ChainKind {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChainSpec {
+    /// The chain's number.
     pub id: ChainId,
+    /// `user` or `hf`.
     pub kind: ChainKind,
-    /// The keys that sign its headers, in order.
+    /// The public keys of the validators, which sign its headers. A validator's number is its index
+    /// here.
     pub validators: Vec<PublicKey>,
 }
 canonical!(ChainSpec { id: ChainId, kind: ChainKind, validators: Vec<PublicKey> });
@@ -66,25 +69,28 @@ canonical!(ChainSpec { id: ChainId, kind: ChainKind, validators: Vec<PublicKey> 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Parameters {
-    /// First version of the rules of execution, at most [`RULES_MAX`]. The module
-    /// [`crate::rules_version`] tells what each version does.
+    /// The version of the rules of execution with which the chains begin.
+    ///
+    /// It is at most [`RULES_MAX`]. The module [`crate::rules_version`] tells what each version
+    /// does.
     #[serde(default = "rules_first")]
     pub rules: u64,
     /// Block time between two settlements of a user chain.
     pub settlement_interval_ms: u64,
-    /// How far an id's time may be before block time.
+    /// How far the time in a payment's id may be before block time. An older id is `expired`.
     pub id_window_back_ms: u64,
-    /// How far an id's time may be after block time.
+    /// How far the time in a payment's id may be after block time. A later id is `from_future`.
     pub id_window_ahead_ms: u64,
     /// Most that block time advances in one block.
     pub time_step_ms_max: u64,
-    /// With this many unacknowledged statements, a chain stops settling.
+    /// A user chain stops settling while the HF chain has not acknowledged this many of its
+    /// statements.
     pub statements_unacknowledged_max: u64,
-    /// Most refunds and payouts of one chain that may wait for money. A value above
-    /// [`WAITING_REFUNDS_OF_CHAIN_MAX`] has the same effect as that limit. In old versions of the
-    /// rules this is the limit for each proxy.
+    /// Most refunds and payouts of one chain that may wait for money. A value above 32,768 has the
+    /// same effect as that limit.
     ///
-    /// [`WAITING_REFUNDS_OF_CHAIN_MAX`]: crate::limits::WAITING_REFUNDS_OF_CHAIN_MAX
+    /// It is [`WAITING_REFUNDS_OF_CHAIN_MAX`](crate::limits::WAITING_REFUNDS_OF_CHAIN_MAX). In old
+    /// versions of the rules this is the limit for each proxy.
     pub waiting_refunds_max: u64,
 }
 
@@ -126,22 +132,26 @@ impl Default for Parameters {
     }
 }
 
-/// The file that defines a cluster.
+/// `genesis.json` defines a cluster. `tributary deploy create` or `tributary cluster up` writes it.
+/// Its hash is the cluster's identity, so it must never change once the cluster has started. Later
+/// changes of chains, currencies, institutions and rules are made by commands, and stand in blocks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Genesis {
-    /// For people only.
+    /// A name for people, of up to 64 bytes.
     pub cluster: String,
     /// Block time of every chain at height 0.
     pub created: TimeMs,
     /// User chains and exactly one HF chain, ascending by id.
     pub chains: Vec<ChainSpec>,
-    /// The first assets of the registry.
+    /// The currencies with which the cluster begins.
     pub assets: Vec<AssetEntry>,
-    /// The first institutions of the registry. At least one must be an operator.
+    /// The institutions with which the cluster begins. At least one must be an operator.
     pub institutions: Vec<InstitutionEntry>,
-    /// The chain of each slot.
+    /// The first route table: a `version`, and the lists `user` and `hf`. Each entry of a list
+    /// gives the slots from `first` to `last` to a `chain`.
     pub routes: RouteTable,
+    /// The parameters of execution, which are equal on all chains.
     #[serde(default = "parameters_first")]
     pub parameters: Parameters,
     /// Later chains, from a verified [`ShapeProof`](crate::ShapeProof). They are part of neither

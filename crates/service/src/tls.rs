@@ -10,10 +10,11 @@ use crate::settings::{SettingsError, resolve};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TlsPaths {
-    /// The CA certificate of the cluster.
+    /// The certificate of the cluster's CA, as PEM.
     pub ca: PathBuf,
-    /// The certificate chain of this process.
+    /// The certificate chain of this process, as PEM. It names the process and its role.
     pub certificate: PathBuf,
+    /// The private key of that certificate, as PEM.
     pub key: PathBuf,
 }
 

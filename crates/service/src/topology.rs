@@ -3,23 +3,20 @@
 //!
 //! ```toml
 //! [[node]]
-//! name = "node-1"                  # the name in the node's certificate
-//! role = "shard-node"              # or "hf-aggregator"
-//! address = "10.0.0.1:7001"        # QUIC, mutual TLS
-//! http = "10.0.0.1:8001"           # /healthz /readyz /metrics
-//! replicas = [
-//!     { chain = 1, validator = 0 }, # index in the genesis, or a later number
-//!     { chain = 2, validator = 0 },
-//! ]
+//! name = "node-1"
+//! role = "shard-node"
+//! address = "10.0.0.1:7001"
+//! http = "10.0.0.1:8001"
+//! replicas = [{ chain = 1, validator = 0 }, { chain = 2, validator = 0 }]
 //!
 //! [[router]]
-//! name = "router-1"                # the name in the router's certificate
-//! institution = 1                  # it signs batches for this institution
+//! name = "router-1"
+//! institution = 1
 //! address = "10.0.0.1:7101"
 //! http = "10.0.0.1:8101"
 //!
 //! [[relay]]
-//! name = "relay-1"                 # the name in the relay's certificate
+//! name = "relay-1"
 //! http = "10.0.0.1:8201"
 //! ```
 //!
@@ -70,8 +67,9 @@ impl fmt::Display for NodeRole {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ReplicaPlace {
+    /// The chain's number.
     pub chain: ChainId,
-    /// The validator's number.
+    /// The validator's number in that chain.
     pub validator: u16,
 }
 
@@ -80,11 +78,13 @@ pub struct ReplicaPlace {
 pub struct NodeEntry<A = SocketAddr> {
     /// The name in its certificate.
     pub name: String,
+    /// `shard-node` for replicas of user chains, or `hf-aggregator` for one of the HF chain.
     pub role: NodeRole,
-    /// QUIC address.
+    /// Its address for nodes, routers and relays (QUIC over UDP).
     pub address: A,
-    /// HTTP address for health checks and metrics.
+    /// Its address for probes and metrics (HTTP over TCP).
     pub http: A,
+    /// The replicas that it hosts; at least one.
     pub replicas: Vec<ReplicaPlace>,
 }
 
@@ -93,11 +93,11 @@ pub struct NodeEntry<A = SocketAddr> {
 pub struct RouterEntry<A = SocketAddr> {
     /// The name in its certificate.
     pub name: String,
-    /// It signs batches for this institution.
+    /// The number of the institution for which it signs batches.
     pub institution: InstitutionId,
-    /// QUIC address.
+    /// Its address for front-ends (QUIC over UDP).
     pub address: A,
-    /// HTTP address for health checks and metrics.
+    /// Its address for probes and metrics (HTTP over TCP).
     pub http: A,
 }
 
@@ -106,18 +106,23 @@ pub struct RouterEntry<A = SocketAddr> {
 pub struct RelayEntry<A = SocketAddr> {
     /// The name in its certificate.
     pub name: String,
-    /// HTTP address for health checks and metrics.
+    /// Its address for probes and metrics (HTTP over TCP).
     pub http: A,
 }
 
-/// The processes of a cluster.
+/// `topology.toml` lists the processes of a cluster, and is the same on every machine. It has no
+/// secrets, and running processes follow changes of it. An address is an IPv4 address or a host
+/// name, with a port. Environment variables and `--set` do not apply to it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, bound(deserialize = "A: Deserialize<'de>"))]
 pub struct Topology<A = SocketAddr> {
+    /// The shard nodes and HF aggregators.
     #[serde(rename = "node", default)]
     pub nodes: Vec<NodeEntry<A>>,
+    /// The routers of all institutions.
     #[serde(rename = "router", default)]
     pub routers: Vec<RouterEntry<A>>,
+    /// The relays.
     #[serde(rename = "relay", default)]
     pub relays: Vec<RelayEntry<A>>,
 }

@@ -19,9 +19,10 @@ const DAY: Duration = Duration::from_secs(24 * 3_600);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OldBlocks {
-    /// It must exist, so that nothing is written where a disk is not mounted. Each node makes a folder
-    /// with its name there.
+    /// The directory for old blocks. It must exist, so that nothing is written where a disk is not
+    /// mounted. Each node makes a folder with its name there.
     pub directory: PathBuf,
+    /// The age in days at which a block moves.
     pub after_days: u32,
 }
 
