@@ -86,7 +86,7 @@
 //!
 //! Submitting is safe to repeat: an id never executes twice. The client submits an unanswered
 //! item again under the same id, through another router if need be, until it has a definite
-//! answer or the deadline passes; see [`submit`]. Reads are linearizable: a chain's leader
+//! answer or the deadline passes. Reads are linearizable: a chain's leader
 //! answers each one after it has confirmed that it still leads.
 //!
 //! # Many payments in one call
@@ -168,92 +168,49 @@
 
 #![warn(missing_docs)]
 
-pub mod access;
-pub mod client;
-pub mod settings;
+mod admin;
+mod compat;
+mod connect;
+mod errors;
+mod pay;
+mod read;
 
-pub mod draft;
-pub mod execute;
-pub mod id;
-pub mod instruction;
-mod instruction_status;
-mod lookup;
-pub mod operations;
-pub mod order;
-pub mod paid;
-mod reasons;
-pub mod refunds;
-pub mod submit;
-pub mod undecided;
+#[doc(hidden)]
+pub use compat::paths::*;
 
-pub mod account_statement;
-pub mod accounts;
-pub mod blocks;
-pub mod books;
-pub mod chains;
-pub mod clock;
-pub mod events;
-pub mod holds;
-pub mod money;
-pub mod named_router;
-pub mod names;
-mod payable;
-pub mod payment_list;
-pub mod payments;
-pub mod proofs;
-pub mod registry;
-pub mod rules;
-pub mod settled;
-pub mod totals;
-pub mod validators;
-mod voids;
-#[doc(inline)]
-pub use tributary_decisions::sdk::verdict;
-
-pub mod error;
-
-mod certificate;
-mod chain_outcome;
-mod csv_cell;
-mod old_router;
-mod routers;
-mod shape;
-
-pub use access::Access;
-pub use account_statement::{AccountStatement, Movement, StatementError};
-pub use accounts::{HistoryPages, MerchantPages, MerchantReport};
-pub use chains::ChainOverview;
-pub use client::{AsOf, Client};
-pub use clock::ClockOffset;
-pub use csv_cell::csv_cell;
-pub use draft::PaymentDraft;
-pub use error::{
+pub use admin::chains::ChainOverview;
+pub use admin::clock::ClockOffset;
+pub use admin::opening::NewUser;
+pub use admin::operations::{operation, status_change};
+pub use admin::rules::{RulesChanged, RulesError, UnreadyReplica};
+pub use connect::access::Access;
+pub use connect::client::{AsOf, Client};
+pub use connect::named_router::{NamedRouter, NamedRouterError};
+pub use connect::settings::{ClientConfig, ConfigError, DEADLINE_DEFAULT, load_genesis};
+pub use errors::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, OperationError,
-    ResolveError, SettledError,
+    ResolveError,
 };
-pub use events::{EventCursor, EventFilter, EventPage};
-pub use execute::Done;
-pub use holds::HoldReport;
-pub use id::{new_payment_id, new_payment_ids, wall_clock};
-pub use instruction::{EmptyKey, Instruction, KEY_KEPT_MIN, Key};
-pub use lookup::{LookupError, OtherPayer};
-pub use money::{AmountText, AmountTextError, Money};
-pub use named_router::{NamedRouter, NamedRouterError};
-pub use names::NewUser;
-pub use operations::{operation, status_change};
-pub use order::{Order, reference_of};
-pub use paid::{Paid, PayError};
-pub use payable::PayableMerchant;
-pub use payment_list::{InvalidCursor, PaymentCursor, PaymentPage};
-pub use proofs::{verify_balance, verify_outcome};
-pub use refunds::Refundable;
-pub use rules::{RulesChanged, RulesError, UnreadyReplica};
-pub use settings::{ClientConfig, ConfigError, load_genesis};
-pub use totals::MerchantTotals;
-pub use undecided::{ItemError, ItemResult};
-#[expect(deprecated, reason = "programs use the old name")]
-pub use verdict::Located;
-pub use verdict::{LocatedOutcome, PaymentReport, Verdict};
+pub use pay::conclude::{Paid, PayError};
+pub use pay::draft::PaymentDraft;
+pub use pay::holds::HoldReport;
+pub use pay::id::{new_payment_id, new_payment_ids, wall_clock};
+pub use pay::lookup::{LookupError, OtherPayer};
+pub use pay::order::{Order, reference_of};
+pub use pay::refunds::Refundable;
+pub use pay::request::{EmptyKey, Instruction, KEY_KEPT_MIN, Key};
+pub use pay::send::Done;
+pub use read::account_statement::{AccountStatement, Movement, StatementError};
+pub use read::accounts::{HistoryPages, MerchantPages, MerchantReport};
+pub use read::csv_cell::csv_cell;
+pub use read::events::{EventCursor, EventFilter, EventPage};
+pub use read::money::{AmountText, AmountTextError, Money};
+pub use read::payable::PayableMerchant;
+pub use read::payment_list::{InvalidCursor, PaymentCursor, PaymentPage};
+pub use read::proofs::{verify_balance, verify_outcome};
+pub use read::totals::{MerchantFunds, MerchantTotals, MovementKind, MovementSums};
+pub use tributary_decisions::sdk::undecided::{ItemError, ItemResult};
+pub use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, Verdict};
 
 /// Operations and what they contain.
 pub use tributary_chain::operation::{

@@ -1,0 +1,103 @@
+//! Reads for an explorer: blocks, their payments and statements, and one chain's view of a payment.
+//!
+//! Programs of the first release refuse these requests.
+
+use tokio::time::Instant;
+use tributary_ledger::proof::BlockProof;
+use tributary_types::{BlockHeight, ChainId, PaymentId, Position};
+use tributary_wire::blocks::{BlockView, BlocksFrom, WantedRows};
+use tributary_wire::query::{AnswerValue, Events, EventsFrom, PaymentFound, Query};
+use tributary_wire::router::{RouterReply, RouterRequest, SentBatch};
+
+use crate::connect::client::{AsOf, Client};
+use crate::errors::AskError;
+
+impl Client {
+    /// Up to `limit` consecutive blocks. There can be fewer, but at least one if there is any.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn blocks(
+        &self,
+        chain: ChainId,
+        from: BlocksFrom,
+        rows: WantedRows,
+        limit: u32,
+    ) -> Result<AsOf<Vec<BlockView>>, AskError> {
+        self.read_as(chain, Query::Blocks { from, rows, limit }, "blocks", |value| match value {
+            AnswerValue::Blocks(blocks) => Some(blocks),
+            _ => None,
+        })
+        .await
+    }
+
+    /// A proof of a block's header; `None` if the chain has no such block yet.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn prove_block(
+        &self,
+        chain: ChainId,
+        height: BlockHeight,
+    ) -> Result<Option<BlockProof>, AskError> {
+        let is_it = |it: &BlockProof| (it.header.chain, it.header.height) == (chain, height);
+        let pick = |value| match value {
+            AnswerValue::BlockProof(proof) if proof.as_deref().is_none_or(is_it) => Some(proof),
+            _ => None,
+        };
+        let answer = self.read_as(chain, Query::ProveBlock(height), "a block's proof", pick);
+        let Some(mut proof) = answer.await?.value else { return Ok(None) };
+        proof.shape = self.proof_of_chain(chain).await?;
+        proof.certificate.successions =
+            self.successions(&proof.header, &proof.descendants, proof.shape.as_deref()).await?;
+        Ok(Some(*proof))
+    }
+
+    /// The events of one chain from a position on, for all accounts that the certificate may read.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer, or has not reached the position.
+    pub async fn events_at(
+        &self,
+        chain: ChainId,
+        from: Position,
+        limit: u32,
+    ) -> Result<Events, AskError> {
+        let query = Query::Events { account: None, from: EventsFrom::Position(from), limit };
+        let answer = self.read_as(chain, query, "events", |value| match value {
+            AnswerValue::Events(events) => Some(events),
+            _ => None,
+        });
+        Ok(answer.await?.value)
+    }
+
+    /// The latest outcome of an id on one chain. It is no verdict, because another chain may decide:
+    /// see [`Client::payment`].
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn outcome_on(
+        &self,
+        chain: ChainId,
+        id: PaymentId,
+    ) -> Result<Option<PaymentFound>, AskError> {
+        Ok(self.read_outcome(chain, Query::Outcome(id)).await?.answer.found)
+    }
+
+    /// When the router sent the batch that has an outcome at this position. `None` if another router
+    /// sent it, or if this one no longer remembers.
+    ///
+    /// # Errors
+    /// [`AskError`] if no router answers.
+    pub async fn sent_batch(
+        &self,
+        chain: ChainId,
+        position: Position,
+    ) -> Result<Option<SentBatch>, AskError> {
+        let request = RouterRequest::SentBatch { chain, position };
+        match self.routers().ask_until_answered(&request, Instant::now() + self.deadline()).await? {
+            RouterReply::SentBatch(found) => Ok(found),
+            _ => Err(AskError::OtherAnswer { asked: "the time of a batch" }),
+        }
+    }
+}

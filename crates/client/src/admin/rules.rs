@@ -1,0 +1,221 @@
+//! Reads the rules of the chains, and upgrades them while the cluster runs.
+
+use std::fmt;
+
+use thiserror::Error;
+use tokio::time::Instant;
+use tributary_chain::Action;
+use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules, TermLimits};
+use tributary_ledger::RulesView;
+use tributary_ledger::rules_version::RULES_MAX;
+use tributary_types::{ChainId, PaymentId};
+use tributary_wire::query::{AnswerValue, Query};
+use tributary_wire::router::{Outcome, RouterReply, RouterRequest};
+
+use crate::admin::operations::operation;
+use crate::connect::client::{AsOf, Client};
+use crate::errors::{AskError, OperationError};
+
+/// A replica that is not known to support the newest rules.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UnreadyReplica {
+    /// Its chain.
+    pub chain: ChainId,
+    /// Its index in the validator set.
+    pub validator: u16,
+    /// The newest version that its program knows; `None` if it did not answer.
+    pub knows: Option<u64>,
+}
+
+/// The operation that changed the rules of one chain, at the end of its block.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RulesChanged {
+    /// [`Client::prove_payment`] proves it.
+    pub id: PaymentId,
+    /// Its chain and block.
+    pub outcome: Outcome,
+}
+
+/// The rules are not changed on every chain. Repeating the call goes on with the rest.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum RulesError {
+    /// These replicas could stop at the switch, so their chains were not changed.
+    #[error("not every replica knows rules version {RULES_MAX}: {}", list(.0))]
+    Unready(Vec<UnreadyReplica>),
+    /// The chain's version has no limits to set.
+    #[error("chain {0} has no such limits yet: upgrade its rules first")]
+    NotUpgraded(ChainId),
+    /// This chain did not confirm the change.
+    #[error("chain {0}: {1}")]
+    Operation(ChainId, OperationError),
+    /// A router or chain did not answer. Routers of the first release refuse the request.
+    #[error(transparent)]
+    Ask(#[from] AskError),
+}
+
+impl Client {
+    /// The rules of every chain, ascending by chain.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer. Programs of the first release refuse the request.
+    pub async fn rules(&self) -> Result<Vec<AsOf<RulesView>>, AskError> {
+        self.learn_added_chains().await?;
+        let mut all = Vec::new();
+        for chain in self.chain_ids() {
+            let answer = self.read_as(chain, Query::Rules, "rules", |value| match value {
+                AnswerValue::Rules(rules) => Some(rules),
+                _ => None,
+            });
+            all.push(answer.await?);
+        }
+        Ok(all)
+    }
+
+    /// Checks that every replica answers and knows the newest rules, and that the router does.
+    ///
+    /// # Errors
+    /// [`RulesError::Unready`], [`RulesError::Ask`].
+    pub async fn check_rules_known(&self) -> Result<(), RulesError> {
+        let deadline = Instant::now() + self.deadline();
+        let reply = self.routers().ask_until_answered(&RouterRequest::KnownRules, deadline).await?;
+        let RouterReply::KnownRules(answers) = reply else {
+            return Err(AskError::OtherAnswer { asked: "the known rules" }.into());
+        };
+        let mut unready = Vec::new();
+        if answers.iter().any(|it| self.genesis().chain(it.0).is_none()) {
+            self.learn_added_chains().await?;
+        }
+        for chain in self.chain_ids() {
+            let asked = answers.iter().filter(|it| it.0 == chain).map(|it| it.1).collect();
+            for validator in self.validator_numbers(chain, asked).await? {
+                let answer = answers.iter().find(|it| (it.0, it.1) == (chain, validator));
+                let knows = answer.and_then(|answer| answer.2);
+                if knows < Some(RULES_MAX) {
+                    unready.push(UnreadyReplica { chain, validator, knows });
+                }
+            }
+        }
+        if !unready.is_empty() {
+            return Err(RulesError::Unready(unready));
+        }
+        if self.routers().is_old(deadline).await {
+            let reason = format!("the router does not know version {RULES_MAX} of the rules");
+            return Err(AskError::Refused(reason).into());
+        }
+        Ok(())
+    }
+
+    /// The chain is asked only if the router's topology differs from the genesis. So a chain without
+    /// a leader is reported by its replicas.
+    async fn validator_numbers(
+        &self,
+        chain: ChainId,
+        asked: Vec<u16>,
+    ) -> Result<Vec<u16>, AskError> {
+        let count = self.genesis().chain(chain).map_or(0, |spec| spec.validators.len());
+        let first: Vec<u16> = (0..).take(count).collect();
+        if count > 0 && asked == first {
+            return Ok(first);
+        }
+        match self.validators(chain).await {
+            Ok(view) => Ok(view.value.validators.all().collect()),
+            Err(AskError::Refused(_)) if count > 0 => Ok(first),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Switches every chain that has older rules to the newest ones. Only an operator may do so.
+    /// **There is no way back**: older programs cannot run these chains afterwards.
+    ///
+    /// # Errors
+    /// [`RulesError`].
+    pub async fn upgrade_rules(&self) -> Result<Vec<RulesChanged>, RulesError> {
+        self.check_rules_known().await?;
+        let mut changed = Vec::new();
+        for old in self.rules().await?.into_iter().filter(|it| it.value.version < RULES_MAX) {
+            let set = SetRules { chain: old.chain, version: RULES_MAX, limits: None };
+            changed.push(self.set_rules(set).await?);
+        }
+        Ok(changed)
+    }
+
+    /// An added chain begins with version 7 of the rules. This switches such chains to the version
+    /// that all chains of the genesis have, so that accounts lose no rule when they move there. Only
+    /// an operator may do so.
+    ///
+    /// # Errors
+    /// [`RulesError`]. After [`RulesError::Unready`], the chains that it does not name are switched.
+    pub async fn upgrade_added_chains(&self) -> Result<Vec<RulesChanged>, RulesError> {
+        let (first, mut added): (Vec<_>, Vec<_>) = self
+            .rules()
+            .await?
+            .into_iter()
+            .partition(|it| self.genesis().chain(it.chain).is_some());
+        let version = first.iter().map(|it| it.value.version).min().unwrap_or_default();
+        added.retain(|it| it.value.version < version);
+        if added.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut unready = match self.check_rules_known().await {
+            Err(RulesError::Unready(unready)) => unready,
+            checked => checked.map(|()| Vec::new())?,
+        };
+        unready.retain(|replica| added.iter().any(|it| it.chain == replica.chain));
+        let mut changed = Vec::new();
+        for AsOf { chain, .. } in added {
+            if unready.iter().all(|replica| replica.chain != chain) {
+                changed.push(self.set_rules(SetRules { chain, version, limits: None }).await?);
+            }
+        }
+        if unready.is_empty() { Ok(changed) } else { Err(RulesError::Unready(unready)) }
+    }
+
+    /// Changes the limits of keys, holds and refunds on every chain. Only an operator may do so.
+    ///
+    /// # Errors
+    /// [`RulesError`].
+    pub async fn change_limits(
+        &self,
+        change: impl Fn(&mut TermLimits),
+    ) -> Result<Vec<RulesChanged>, RulesError> {
+        let mut changed = Vec::new();
+        for AsOf { chain, value, .. } in self.rules().await? {
+            let mut limits = value.limits.ok_or(RulesError::NotUpgraded(chain))?;
+            change(&mut limits);
+            if Some(limits) != value.limits {
+                // A chain keeps its newer version, and every router can decode this one.
+                let version = *SETTABLE_VERSIONS.start();
+                let set = SetRules { chain, version, limits: Some(limits) };
+                changed.push(self.set_rules(set).await?);
+            }
+        }
+        Ok(changed)
+    }
+
+    async fn set_rules(&self, set: SetRules) -> Result<RulesChanged, RulesError> {
+        let operation = operation(Action::SetRules(set));
+        let id = operation.id;
+        let outcome = self.commit_operation(operation).await;
+        Ok(RulesChanged {
+            id,
+            outcome: outcome.map_err(|it| RulesError::Operation(set.chain, it))?,
+        })
+    }
+}
+
+impl fmt::Display for UnreadyReplica {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "validator {} of chain {} ", self.validator, self.chain)?;
+        match self.knows {
+            Some(version) => write!(f, "knows only version {version}"),
+            None => f.write_str("does not answer"),
+        }
+    }
+}
+
+fn list(replicas: &[UnreadyReplica]) -> String {
+    replicas.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+}

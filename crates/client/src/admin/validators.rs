@@ -1,0 +1,62 @@
+//! Reads and changes the validators of a chain, and proves later validators from the first ones.
+
+use tributary_chain::succession::{ChangeValidators, Succession, ValidatorOrder};
+use tributary_chain::{Action, Header};
+use tributary_ledger::{ShapeProof, ValidatorsView};
+use tributary_types::ChainId;
+use tributary_wire::query::{AnswerValue, Query};
+
+use crate::admin::operations::operation;
+use crate::connect::client::{AsOf, Client};
+use crate::errors::{AskError, OperationError};
+
+impl Client {
+    /// The validators of a chain, and the change under way.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer. Older programs refuse the request.
+    pub async fn validators(&self, chain: ChainId) -> Result<AsOf<ValidatorsView>, AskError> {
+        let answer = self.read_once(chain, Query::Validators).await?;
+        let AnswerValue::Validators(view) = answer.value else {
+            return Err(AskError::OtherAnswer { asked: "the validators" });
+        };
+        Ok(AsOf { chain, height: answer.height, time: answer.time, value: *view })
+    }
+
+    /// Gives a chain an order about its validators. Only an operator may do so. `Ok` means that it is
+    /// recorded: the chain carries it out by itself, and [`Client::validators`] shows how far it is.
+    ///
+    /// Call [`Client::upgrade_rules`] first: the channel to a chain with older rules would stall.
+    ///
+    /// # Errors
+    /// [`OperationError`].
+    pub async fn change_validators(
+        &self,
+        chain: ChainId,
+        order: ValidatorOrder,
+    ) -> Result<(), OperationError> {
+        let action = Action::ChangeValidators(ChangeValidators { chain, order });
+        self.commit_operation(operation(action)).await.map(drop)
+    }
+
+    /// What leads from a chain's first validators to those of the last header. `shape` is needed for
+    /// an added chain.
+    pub(crate) async fn successions(
+        &self,
+        header: &Header,
+        descendants: &[Header],
+        shape: Option<&ShapeProof>,
+    ) -> Result<Vec<Succession>, AskError> {
+        let signed = descendants.last().unwrap_or(header);
+        let added = shape.and_then(|it| it.added.iter().find(|added| added.id == signed.chain));
+        let first = self.genesis().validator_set(signed.chain);
+        let first = first.as_ref().or(added.map(|added| &added.validators));
+        if first.is_none_or(|first| first.hash() == signed.validator_set) {
+            return Ok(Vec::new());
+        }
+        let mut all = self.validators(signed.chain).await?.value.validators.successions;
+        let last = all.iter().position(|it| it.next.hash() == signed.validator_set);
+        all.truncate(last.map_or(0, |last| last + 1));
+        Ok(all)
+    }
+}

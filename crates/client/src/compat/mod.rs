@@ -1,0 +1,3 @@
+//! What only programs that were written against a released SDK use. The documentation hides it.
+
+pub(crate) mod paths;

@@ -1,0 +1,180 @@
+//! The connections to the institution's routers. One of them is in use; after a failure the next
+//! one takes its place.
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
+use tributary_transport::{Backoff, Endpoint, Expected, PeerLink, RequestError, Role, RoleKind};
+use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
+use tributary_wire::{decode, denial, encode, outdated};
+
+use crate::connect::old_router::{self, RouterAge};
+use crate::connect::settings::ClientConfig;
+use crate::errors::{AskError, ConnectError};
+
+/// How long one attempt waits for a router, in ms: longer than a router retries a batch.
+const ROUTER_WAIT_MS_MAX: u64 = 20_000;
+
+/// The result of one request to one router.
+pub(crate) enum Attempt {
+    /// A reply, which can be an error.
+    Reply(RouterReply),
+    /// The request was not sent, so nothing was executed.
+    NotSent(String),
+    /// The request was sent, but no usable reply came. It may have been executed.
+    Lost(String),
+}
+
+pub(crate) struct Routers {
+    endpoint: Endpoint,
+    all: Vec<Router>,
+    /// Index of the router in use.
+    current: AtomicUsize,
+    /// They end when this is dropped.
+    _lookups: JoinSet<()>,
+}
+
+struct Router {
+    link: PeerLink,
+    age: RouterAge,
+    /// Why its host name has no address.
+    lookup_failure: Option<watch::Receiver<Option<String>>>,
+}
+
+impl Router {
+    /// Why there is no connection, if more is known than that.
+    fn obstacle(&self) -> Option<String> {
+        let failure = self.lookup_failure.as_ref().filter(|_| !self.link.is_connected());
+        self.link.revoked().or_else(|| failure?.borrow().clone())
+    }
+}
+
+impl Routers {
+    /// Starts to connect to all routers, in the background.
+    pub(crate) fn open(config: &ClientConfig) -> Result<Self, ConnectError> {
+        let credentials = &config.credentials;
+        if config.router_count() == 0 {
+            return Err(ConnectError::NoRouter);
+        }
+        let endpoint = Endpoint::client(credentials)
+            .map_err(|error| ConnectError::Endpoint(error.to_string()))?;
+        // The router of another institution would refuse these payments, and could lie about them.
+        let router = match credentials.identity().role.router() {
+            Some(Role::Router(institution)) => Expected::router_of(institution),
+            _ => Expected::named(RoleKind::Auditor, &credentials.identity().name),
+        };
+        let connect = |address: SocketAddr| endpoint.connect(address, router.clone());
+        let (mut all, mut lookups) = (Vec::new(), JoinSet::new());
+        for address in &config.routers {
+            let link = connect(*address);
+            all.push(Router { link, age: RouterAge::default(), lookup_failure: None });
+        }
+        for named in &config.named_routers {
+            // A link waits while its port is 0.
+            let (link, (failure, failed)) = (connect(([0; 4], 0).into()), watch::channel(None));
+            lookups.spawn(named.clone().follow(link.clone(), failure));
+            all.push(Router { link, age: RouterAge::default(), lookup_failure: Some(failed) });
+        }
+        Ok(Self { endpoint, all, current: AtomicUsize::new(0), _lookups: lookups })
+    }
+
+    pub(crate) const fn endpoint(&self) -> &Endpoint {
+        &self.endpoint
+    }
+
+    /// Sends an encoded [`RouterRequest`] once, to the router in use. If the attempt fails, or an
+    /// outcome is unknown, the client uses the next router from then on.
+    pub(crate) async fn ask(&self, request: Bytes, deadline: Instant) -> Attempt {
+        let used = self.current.load(Ordering::Relaxed);
+        let router = &self.all[used];
+        let limit = deadline.min(Instant::now() + Duration::from_millis(ROUTER_WAIT_MS_MAX));
+        let reply = timeout_at(limit, router.age.request(&router.link, request)).await;
+        let attempt = match reply {
+            Ok(Ok(bytes)) => match decode(&bytes) {
+                Ok(reply) if has_all_outcomes(&reply) => return Attempt::Reply(reply),
+                Ok(reply) => Attempt::Reply(reply),
+                Err(error) => Attempt::Lost(error.to_string()),
+            },
+            Ok(Err(RequestError::Refused(reason))) => {
+                return Attempt::Reply(RouterReply::Error(RouterError::Refused(reason)));
+            }
+            Ok(Err(error)) if error.was_sent() => Attempt::Lost(error.to_string()),
+            Ok(Err(error)) => {
+                Attempt::NotSent(router.obstacle().unwrap_or_else(|| error.to_string()))
+            }
+            Err(_) => {
+                Attempt::Lost(router.obstacle().unwrap_or_else(|| "no answer in time".into()))
+            }
+        };
+        let next = (used + 1) % self.all.len();
+        // This fails if a concurrent attempt has already changed the router.
+        _ = self.current.compare_exchange(used, next, Ordering::Relaxed, Ordering::Relaxed);
+        attempt
+    }
+
+    /// Whether the router in use is known to be from before version 8 of the rules.
+    pub(crate) async fn is_old(&self, deadline: Instant) -> bool {
+        let router = &self.all[self.current.load(Ordering::Relaxed)];
+        // Every router refuses the probe. Only the way in which it does so counts.
+        drop(self.ask(old_router::probe(), deadline).await);
+        router.age.is_old()
+    }
+
+    /// Repeats a request until a router answers it. Only for requests that change nothing.
+    pub(crate) async fn ask_until_answered(
+        &self,
+        request: &RouterRequest,
+        deadline: Instant,
+    ) -> Result<RouterReply, AskError> {
+        let (begin, request) = (Instant::now(), Bytes::from(encode(request)));
+        let mut backoff = Backoff::new();
+        loop {
+            let (last, hint_ms) = match self.ask(request.clone(), deadline).await {
+                Attempt::Reply(RouterReply::Error(error)) => match error {
+                    RouterError::Overloaded { retry_after_ms } => {
+                        (error.to_string(), retry_after_ms)
+                    }
+                    RouterError::OutcomeUnknown(reason) => (reason, 0),
+                    RouterError::Refused(ref text) if let Some(reason) = denial::reason(text) => {
+                        return Err(AskError::Denied(reason.to_owned()));
+                    }
+                    RouterError::Refused(text) if outdated::is_one(&text) => {
+                        return Err(AskError::Moved(text));
+                    }
+                    RouterError::Malformed { .. } | RouterError::Refused(_) => {
+                        return Err(AskError::Refused(error.to_string()));
+                    }
+                },
+                Attempt::Reply(reply) => return Ok(reply),
+                Attempt::NotSent(reason) | Attempt::Lost(reason) => (reason, 0),
+            };
+            let revoked: Option<Vec<_>> = self.all.iter().map(|it| it.link.revoked()).collect();
+            if let Some(reason) = revoked.and_then(|mut reasons| reasons.pop()) {
+                return Err(AskError::Denied(reason));
+            }
+            backoff.wait(hint_ms, deadline).await;
+            if Instant::now() >= deadline {
+                let waited_ms = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);
+                return Err(AskError::Unreachable { waited_ms, last });
+            }
+        }
+    }
+}
+
+/// Whether no outcome is unknown. If one is, the router may have no connection to the chain, and
+/// another router may have one.
+fn has_all_outcomes(reply: &RouterReply) -> bool {
+    let is_unknown = |error: &RouterError| matches!(error, RouterError::OutcomeUnknown(_));
+    match reply {
+        RouterReply::Error(error) => !is_unknown(error),
+        RouterReply::Outcomes(outcomes) => {
+            !outcomes.iter().any(|outcome| outcome.as_ref().is_err_and(is_unknown))
+        }
+        _ => true,
+    }
+}

@@ -1,0 +1,185 @@
+//! The client's configuration and its file.
+//!
+//! ```toml
+//! institution = 1
+//! routers = ["127.0.0.1:7101"]
+//! genesis = "genesis.json"
+//!
+//! [tls]
+//! ca = "ca/ca.pem"
+//! certificate = "front-end/certificate.pem"
+//! key = "front-end/key.pem"
+//! ```
+//!
+//! Relative paths start at the directory of the file. Unknown keys are errors.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::Deserialize;
+use thiserror::Error;
+use tributary_ledger::genesis::Genesis;
+use tributary_routing::PlacementRule;
+use tributary_transport::Credentials;
+use tributary_types::{InstitutionId, SigningKey};
+
+use crate::connect::access::Access;
+use crate::connect::named_router::NamedRouter;
+
+/// The configuration for [`Client::connect`](crate::Client::connect).
+#[derive(Debug, Clone)]
+pub struct ClientConfig {
+    /// Routers of the institution. The client uses the first one that answers, and changes to
+    /// another one if it fails.
+    pub routers: Vec<SocketAddr>,
+    /// Further routers, by host name. The client follows a name to its new address.
+    pub named_routers: Vec<NamedRouter>,
+    /// The client's certificate and key. It is of a front-end, a merchant or an auditor.
+    pub credentials: Credentials,
+    /// The genesis of the cluster. The client verifies all proofs against it.
+    pub genesis: Genesis,
+    /// A key that is registered for the institution, to sign batches with
+    /// [`Client::sign_batches`](crate::Client::sign_batches). Payments that are submitted in other
+    /// ways are signed by the router.
+    pub signing_key: Option<SigningKey>,
+    /// Rules that choose the slot of an account when it is opened. Without rules, accounts are
+    /// spread over all slots.
+    pub placement: Vec<PlacementRule>,
+    /// How long `connect` and every other method retry; see
+    /// [`Client::with_deadline`](crate::Client::with_deadline).
+    pub deadline: Duration,
+}
+
+/// The deadline of a client that is configured with a file.
+pub const DEADLINE_DEFAULT: Duration = Duration::from_secs(60);
+
+/// The configuration cannot be used.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum ConfigError {
+    /// A file cannot be read.
+    #[error("{path}: {source}")]
+    Unreadable {
+        /// The file.
+        path: String,
+        /// The error of the operating system.
+        source: std::io::Error,
+    },
+    /// The content of a file is wrong.
+    #[error("{path}: {reason}")]
+    Malformed {
+        /// The file.
+        path: String,
+        /// What is wrong, and where in the file.
+        reason: String,
+    },
+    /// The certificate or its key cannot be used.
+    #[error("credentials: {0}")]
+    Credentials(String),
+}
+
+impl ClientConfig {
+    /// Reads a client file and all files that it names.
+    ///
+    /// # Errors
+    /// [`ConfigError`], which names the file.
+    pub fn load(path: &Path) -> Result<Self, ConfigError> {
+        let text = read(path)?;
+        let file: ClientFile =
+            toml::from_str(&text).map_err(|error| malformed(path, &error.message()))?;
+        let base = path.parent().unwrap_or(Path::new(""));
+        let tls = file.tls;
+        let credentials =
+            Credentials::load(&base.join(tls.ca), &base.join(tls.certificate), &base.join(tls.key))
+                .map_err(|error| ConfigError::Credentials(error.to_string()))?;
+        let identity = credentials.identity();
+        if let Some(expected) = file.institution
+            && Access::of(identity.role).and_then(Access::institution) != Some(expected)
+        {
+            let reason = format!("{identity} is no front-end of institution {expected}");
+            return Err(ConfigError::Credentials(reason));
+        }
+        let signing_key = file.signing_key.map(|path| load_key(&base.join(path))).transpose()?;
+        let (mut routers, mut named_routers) = (Vec::new(), Vec::new());
+        for router in &file.routers {
+            match router.parse() {
+                Ok(address) => routers.push(address),
+                Err(_) => named_routers.push(router.parse().map_err(|it| malformed(path, &it))?),
+            }
+        }
+        Ok(Self {
+            routers,
+            named_routers,
+            credentials,
+            genesis: load_genesis(&base.join(file.genesis))?,
+            signing_key,
+            placement: Vec::new(),
+            deadline: DEADLINE_DEFAULT,
+        })
+    }
+
+    /// How many routers there are, by address and by name.
+    #[must_use]
+    pub const fn router_count(&self) -> usize {
+        self.routers.len() + self.named_routers.len()
+    }
+}
+
+/// Reads and checks a genesis file.
+///
+/// # Errors
+/// [`ConfigError`], which names the file.
+pub fn load_genesis(path: &Path) -> Result<Genesis, ConfigError> {
+    let genesis: Genesis =
+        serde_json::from_str(&read(path)?).map_err(|error| malformed(path, &error))?;
+    genesis.validate().map_err(|error| malformed(path, &error))?;
+    Ok(genesis)
+}
+
+/// Reads a signing key. The error never contains the content of the file.
+fn load_key(path: &Path) -> Result<SigningKey, ConfigError> {
+    let wrong = "does not hold a seed of 64 hexadecimal digits";
+    read(path)?.trim_end().parse().map_err(|_| malformed(path, &wrong))
+}
+
+/// `client.toml` tells the command line, the Rust SDK and a gateway how to reach the cluster.
+/// Environment variables and `--set` do not apply to it.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ClientFile {
+    /// The number of your institution. If it is set, the certificate must be that of one of its
+    /// front-ends.
+    institution: Option<InstitutionId>,
+    /// The addresses of your institution's routers. They are tried in this order, but those with a
+    /// host name come last.
+    routers: Vec<String>,
+    /// The cluster's `genesis.json`. The client verifies all proofs against it.
+    genesis: PathBuf,
+    /// The file with a key that is registered for the institution, for a client that signs batches
+    /// itself. Otherwise the router signs them.
+    signing_key: Option<PathBuf>,
+    /// The certificates for mutual TLS with the rest of the cluster.
+    tls: TlsFiles,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TlsFiles {
+    /// The certificate of the cluster's CA, as PEM.
+    ca: PathBuf,
+    /// The certificate of a front-end, a merchant or an auditor, as PEM. It decides what the client
+    /// may read and write.
+    certificate: PathBuf,
+    /// The private key of that certificate, as PEM.
+    key: PathBuf,
+}
+
+fn read(path: &Path) -> Result<String, ConfigError> {
+    let failed = |source| ConfigError::Unreadable { path: path.display().to_string(), source };
+    std::fs::read_to_string(path).map_err(failed)
+}
+
+fn malformed(path: &Path, reason: &dyn std::fmt::Display) -> ConfigError {
+    ConfigError::Malformed { path: path.display().to_string(), reason: reason.to_string() }
+}

@@ -1,0 +1,17 @@
+//! Paying: payments, refunds, holds and splits.
+//!
+//! Begin with `request`, then read `send`, `submit` and `conclude`.
+
+pub(crate) mod conclude;
+pub(crate) mod draft;
+pub(crate) mod holds;
+pub(crate) mod id;
+pub(crate) mod lookup;
+pub(crate) mod order;
+pub(crate) mod reasons;
+pub(crate) mod refunds;
+pub(crate) mod request;
+pub(crate) mod request_status;
+pub(crate) mod send;
+pub(crate) mod submit;
+pub(crate) mod voids;

@@ -1,0 +1,134 @@
+//! Why a payment or operation was refused, in words for people.
+
+use tokio::time::{Instant, timeout_at};
+use tributary_types::payment::Payment;
+use tributary_types::{AccountClass, AccountId, Amount, Detail, OutcomeCode, PaymentId, Receipt};
+
+use crate::admin::clock::ClockOffset;
+use crate::connect::client::Client;
+use crate::pay::conclude::PayError;
+use crate::pay::request::{Instruction, Key};
+
+const DAY_SECONDS: u64 = 24 * 3_600;
+
+impl PayError {
+    /// The same error for a reader who may not learn how much money `payer` has.
+    #[must_use]
+    pub fn without_balance(mut self, payer: AccountId) -> Self {
+        if let Self::Refused { code, reason, outcome, .. } = &mut self
+            && matches!(outcome.receipt.detail(), Detail::Available(_))
+        {
+            *reason = about_payer(payer, *code);
+            outcome.receipt = Receipt::repeating(*code, outcome.position);
+        }
+        self
+    }
+}
+
+impl Client {
+    pub(crate) fn refusal_reason(&self, payment: &Payment, receipt: &Receipt) -> String {
+        let money = |amount: Amount| self.money(amount, payment.asset);
+        match receipt.detail() {
+            // A merchant's balance can be higher: its float is on the user chains.
+            Detail::Available(available) if payment.debit.class() == AccountClass::Hf => {
+                let (available, needed) = (money(available), money(payment.amount));
+                format!("the merchant has {available} available and needs {needed}")
+            }
+            Detail::Available(available) => {
+                format!("the payer has {} and needs {}", money(available), money(payment.amount))
+            }
+            Detail::Remaining(rest) => {
+                format!("{}: {} is left", receipt.code.reason(), money(rest))
+            }
+            Detail::Refunded(sum) => format!("{} of the payment is refunded so far", money(sum)),
+            Detail::BlockTime(_) | Detail::LongestMs(_) => reason(payment.id, receipt),
+            _ => about_payer(payment.debit, receipt.code),
+        }
+    }
+
+    /// Adds the first payment of the key to `key_reused`. The error stands without it too, so it is
+    /// returned as it is if the chain does not tell that payment.
+    pub(crate) async fn naming_first_use(
+        &self,
+        instruction: &Instruction,
+        mut error: PayError,
+        deadline: Instant,
+    ) -> PayError {
+        let Payment { debit, credit, .. } = *instruction.payment();
+        if let PayError::NotAccepted { outcome: Some(outcome), reason, first, .. } = &mut error
+            && outcome.receipt.code == OutcomeCode::KeyReused
+            && let Some(key) = instruction.terms().key
+            && let Ok(Ok(Some(kept))) =
+                timeout_at(deadline, self.kept_key(Key(key), debit, credit)).await
+        {
+            *first = Some(kept.id);
+            *reason =
+                format!("the key was used with other content, by {} ({})", kept.id, kept.code);
+        }
+        error
+    }
+}
+
+/// The reason as far as it needs no amounts.
+pub(crate) fn reason(id: PaymentId, receipt: &Receipt) -> String {
+    match receipt.detail() {
+        Detail::BlockTime(time) => {
+            format!("its time is {} the chain's clock", ClockOffset::between(id.time(), time))
+        }
+        Detail::LongestMs(limit) => {
+            format!("{}: the limit is {}", receipt.code.reason(), period(limit / 1_000))
+        }
+        _ => receipt.code.reason().to_owned(),
+    }
+}
+
+/// To a shop, "the payer" is its customer. So a merchant that pays is called the merchant.
+fn about_payer(payer: AccountId, code: OutcomeCode) -> String {
+    match code.reason().strip_prefix("the payer") {
+        Some(rest) if payer.class() == AccountClass::Hf => format!("the merchant{rest}"),
+        _ => code.reason().to_owned(),
+    }
+}
+
+fn period(seconds: u64) -> String {
+    match (seconds / DAY_SECONDS, seconds % DAY_SECONDS) {
+        (1, 0) => format!("1 day ({seconds} seconds)"),
+        (days @ 2.., 0) => format!("{days} days ({seconds} seconds)"),
+        _ => format!("{seconds} seconds"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_types::{InstitutionId, Slot, TimeMs};
+
+    use super::*;
+
+    #[test]
+    fn a_merchant_that_pays_is_not_called_the_payer() {
+        let words = |class, code| {
+            let (name, slot) = ("shop".parse().unwrap(), Slot::new(1).unwrap());
+            about_payer(AccountId::named(class, InstitutionId::new(1), &name, slot), code)
+        };
+        for (code, rest) in [
+            (OutcomeCode::InsufficientFunds, " has too little money"),
+            (OutcomeCode::DebitAccountFrozen, "'s account is frozen"),
+        ] {
+            assert_eq!(words(AccountClass::Hf, code), format!("the merchant{rest}"));
+            assert_eq!(words(AccountClass::User, code), format!("the payer{rest}"));
+        }
+    }
+
+    #[test]
+    fn a_period_that_is_too_long_is_told_the_limit() {
+        for (ms, limit) in [
+            (2_678_400_000, "31 days (2678400 seconds)"),
+            (86_400_000, "1 day (86400 seconds)"),
+            (90_500, "90 seconds"),
+        ] {
+            let receipt = Receipt::refused(OutcomeCode::PeriodTooLong, Amount::new(ms));
+            let said = reason(PaymentId::new(TimeMs::new(1), [1; 10]), &receipt);
+            assert!(said.ends_with(&format!(": the limit is {limit}")), "{said}");
+        }
+    }
+}

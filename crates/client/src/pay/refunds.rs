@@ -1,0 +1,105 @@
+//! Refunds that name their payment. The chain makes sure that they never exceed it.
+
+use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms, SPLIT_LEGS_MAX};
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, Amount, ChainId, Link, OutcomeCode, PaymentId, PaymentKind};
+use tributary_wire::query::{AnswerValue, Query};
+
+use crate::connect::client::Client;
+use crate::errors::AskError;
+use crate::pay::id::new_payment_id;
+use crate::pay::lookup::LookupError;
+use crate::pay::request::Instruction;
+
+/// A committed payment to a merchant, with the proof that its refunds need.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Refundable {
+    /// The payment, capture or leg of a split.
+    pub payment: Payment,
+    /// The sum of its committed and waiting refunds when it was read.
+    pub refunded: Amount,
+    /// If it is a leg: the id of its split, which is also the id of the first leg.
+    pub leg_of: Option<PaymentId>,
+    chain: ChainId,
+    proved: ProvedPayment,
+}
+
+impl Refundable {
+    /// What was not refunded when it was read.
+    #[must_use]
+    pub fn rest(&self) -> Amount {
+        self.payment.amount.checked_sub(self.refunded).unwrap_or_default()
+    }
+
+    /// A refund of `amount`, under a new id and with the payment's reference.
+    ///
+    /// `refunded_before` is the refunded sum that the person saw who decided on this refund. If the
+    /// chain has another sum, it refuses. So a double click refunds once.
+    pub fn refund(&self, amount: Amount, refunded_before: Option<Amount>) -> Instruction {
+        let (debit, credit) = (self.payment.credit, self.payment.debit);
+        let (id, kind) = (new_payment_id(), PaymentKind::Refund);
+        let terms = RefundTerms { refunded_before, original: self.proved.clone() };
+        let refund = Payment { id, kind, debit, credit, amount, ..self.payment };
+        Instruction::new(refund, Purpose::Refund(Box::new(terms)))
+    }
+}
+
+impl Client {
+    /// Reads what a refund of this payment needs. With its `customer`, only that one's chain is asked.
+    ///
+    /// # Errors
+    /// [`LookupError`].
+    pub async fn refundable(
+        &self,
+        id: PaymentId,
+        customer: Option<AccountId>,
+    ) -> Result<Refundable, LookupError> {
+        let (chain, payment, receipt) = self.look_up(id, customer, OutcomeCode::Committed).await?;
+        let proved = self.prove_on(chain, id).await?.and_then(|proof| proof.into_payment());
+        let proved = proved.ok_or(AskError::OtherAnswer { asked: "the proof of a payment" })?;
+        let refunded = self.refunded(payment.debit, id).await?;
+        let leg_of = match receipt.link() {
+            Some(Link::LegOf(split)) => Some(split),
+            _ => None,
+        };
+        Ok(Refundable { payment, refunded, leg_of, chain, proved })
+    }
+
+    /// The other legs of a payment's split, as far as the certificate may read them. A refund gives
+    /// back one leg, and none of these. Nothing is read for a payment that is no leg.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn other_legs(&self, of: &Refundable) -> Result<Vec<Payment>, AskError> {
+        let Some(split) = of.leg_of else { return Ok(Vec::new()) };
+        let ids = (0..).take(SPLIT_LEGS_MAX).map(|number| split.leg(number));
+        let mut legs = Vec::new();
+        for id in ids.filter(|id| *id != of.payment.id) {
+            let outcome = self.read_outcome(of.chain, Query::Outcome(id)).await?;
+            let found = outcome.answer.found;
+            match found.filter(|it| it.receipt.link() == Some(Link::LegOf(split))) {
+                Some(leg) => legs.extend(leg.payment),
+                None if outcome.is_withheld => {}
+                None => break,
+            }
+        }
+        Ok(legs)
+    }
+
+    /// The sum of a payment's committed and waiting refunds. `payer` is its debit account. After
+    /// the refund period the chain no longer has the sum, and this returns zero.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn refunded(&self, payer: AccountId, payment: PaymentId) -> Result<Amount, AskError> {
+        self.following(|client| async move {
+            let (chain, query) = (client.chain_of(payer), Query::Refunded(payer, payment));
+            let answer = client.read_as(chain, query, "refunds", |value| match value {
+                AnswerValue::Refunded(found) => Some(found),
+                _ => None,
+            });
+            Ok(answer.await?.value.map_or(Amount::ZERO, |found| found.refunded))
+        })
+        .await
+    }
+}

@@ -1,0 +1,120 @@
+//! What became of an [`Instruction`]: found by its key or its id, and compared with its content.
+
+use tributary_chain::terms::Purpose;
+use tributary_decisions::sdk::verdict::{ChainAnswer, LocatedOutcome, PaymentReport, Verdict};
+use tributary_routing::routing_account;
+use tributary_types::payment::Payment;
+use tributary_types::{ChainId, Link, OutcomeCode};
+use tributary_wire::query::{PaymentFound, Query};
+
+use crate::connect::client::Client;
+use crate::errors::AskError;
+use crate::pay::request::{Instruction, Key};
+
+impl Client {
+    /// As [`Client::payment_status`], which knows nothing of keys and holds.
+    ///
+    /// While the instruction's key is kept, this reports the first submission with that key, under
+    /// that one's id. A hold or void that was carried out is [`Verdict::Committed`]. If the id or key
+    /// was used for other content, `others` has that payment.
+    ///
+    /// # Errors
+    /// [`AskError`] if the instruction's chain does not answer.
+    pub async fn instruction_status(
+        &self,
+        instruction: &Instruction,
+    ) -> Result<PaymentReport, AskError> {
+        self.following(|client| async move {
+            let payment = instruction.payment();
+
+            // The id comes first: the key is then read no earlier than the time that ends the id.
+            let answer = client.closest_outcome(payment).await?;
+            let mut candidates = vec![(payment.id, answer.chain, answer.found)];
+            if let Some(key) = instruction.terms().key
+                && let Some(kept) = client.kept_key(Key(key), payment.debit, payment.credit).await?
+            {
+                let first = client.closest_outcome(&Payment { id: kept.id, ..*payment }).await?;
+                candidates.insert(0, (kept.id, first.chain, first.found));
+            }
+            // The own id counts too: another payment may have taken the key after it expired.
+            for &(id, chain, ref found) in &candidates {
+                if let Some(found) = found
+                    && client.is_outcome_of(chain, found, &instruction.clone().with_id(id)).await?
+                {
+                    let at = LocatedOutcome::new(chain, found);
+                    let verdict = match found.receipt.code {
+                        code if code.is_pending() => Verdict::Pending(at),
+                        code if code.is_refused() => Verdict::Refused(at),
+                        _ => Verdict::Committed(at),
+                    };
+                    return Ok(PaymentReport::new(id, found.payment, verdict, Vec::new()));
+                }
+            }
+            let (_, chain, found) = candidates.swap_remove(0);
+            let until = payment.id.time().plus_ms(client.genesis().parameters.id_window_back_ms);
+            let verdict = match answer.time > until {
+                true => Verdict::NeverExecuted,
+                false => Verdict::NotSeen { until, chains: vec![chain] },
+            };
+            let others = found.and_then(|found| found.payment).into_iter().collect();
+            Ok(PaymentReport::new(payment.id, None, verdict, others))
+        })
+        .await
+    }
+
+    /// Asks every chain that may have executed the payment. The time is the earliest of them.
+    async fn closest_outcome(&self, payment: &Payment) -> Result<ChainAnswer, AskError> {
+        let mut answers = Vec::new();
+        for chain in self.chains_of(routing_account(payment.debit, payment.credit)) {
+            answers.push(self.read_outcome(chain, Query::Outcome(payment.id)).await?.answer);
+        }
+        let time = answers.iter().map(|answer| answer.time).min().unwrap_or_default();
+        answers.sort_by_key(|answer| {
+            let found = answer.found.as_ref().and_then(|found| found.payment);
+            (found != Some(*payment), found.is_none_or(|it| it.debit != payment.debit))
+        });
+        Ok(ChainAnswer { time, ..answers.swap_remove(0) })
+    }
+
+    async fn is_outcome_of(
+        &self,
+        chain: ChainId,
+        found: &PaymentFound,
+        instruction: &Instruction,
+    ) -> Result<bool, AskError> {
+        let (payment, terms, receipt) = (instruction.payment(), instruction.terms(), found.receipt);
+        if found.payment != Some(*payment) {
+            return Ok(false);
+        }
+        // A refusal does not tell its terms, and moved nothing whatever they were.
+        if receipt.code.is_refused() {
+            return Ok(true);
+        }
+        if receipt.link() != terms.link(payment.id) {
+            return Ok(false);
+        }
+        Ok(match terms.purpose {
+            Purpose::Hold { .. } => receipt.code == OutcomeCode::Held,
+            Purpose::Void(_) => receipt.code == OutcomeCode::Voided,
+            Purpose::Split(_) => self.has_exactly_its_legs(chain, instruction).await?,
+            _ => !receipt.code.is_hold_or_void(),
+        })
+    }
+
+    async fn has_exactly_its_legs(
+        &self,
+        chain: ChainId,
+        split: &Instruction,
+    ) -> Result<bool, AskError> {
+        let id = split.payment().id;
+        let expected = split.legs().map(Some).chain([None]);
+        for (number, expected) in (0..=u16::MAX).zip(expected).skip(1) {
+            let found = self.outcome_on(chain, id.leg(number)).await?;
+            let leg = found.filter(|it| it.receipt.link() == Some(Link::LegOf(id)));
+            if leg.and_then(|leg| leg.payment) != expected {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}

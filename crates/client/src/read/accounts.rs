@@ -1,0 +1,260 @@
+//! Reads accounts, merchants and their histories.
+
+use std::ops::Range;
+
+use tributary_ledger::{AccountView, MerchantView, ProxyView};
+use tributary_types::{AccountId, ChainId, Position, TimeMs};
+use tributary_wire::query::{AnswerValue, HistoryEntry, PAGE_ENTRIES_MAX, Query};
+
+use crate::connect::client::{AsOf, Client};
+use crate::errors::AskError;
+
+/// A merchant on all chains.
+///
+/// A merchant has one proxy on each user chain, which takes its payments there. The HF chain has
+/// the totals of all chains. Where a proxy's counters are higher than the merchant's entry for that
+/// chain, the difference is on its way to the HF chain.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MerchantReport {
+    /// The merchant on the HF chain.
+    pub merchant: AsOf<MerchantView>,
+    /// Its proxies, ascending by chain. A chain that does not know the merchant yet is absent.
+    pub proxies: Vec<AsOf<ProxyView>>,
+}
+
+impl Client {
+    /// A user or issuer account; `None` if it does not exist.
+    ///
+    /// # Errors
+    /// [`AskError`] if its chain does not answer.
+    pub async fn account(&self, account: AccountId) -> Result<Option<AsOf<AccountView>>, AskError> {
+        self.following(|client| async move {
+            let query = Query::Account(account);
+            let answer =
+                client.read_as(
+                    client.chain_of(account),
+                    query,
+                    "an account",
+                    |value| match value {
+                        AnswerValue::Account(found) => Some(found),
+                        _ => None,
+                    },
+                );
+            Ok(answer.await?.transpose())
+        })
+        .await
+    }
+
+    /// A merchant as the HF chain knows it; `None` if it does not exist.
+    ///
+    /// # Errors
+    /// [`AskError`] if the HF chain does not answer.
+    pub async fn settled_merchant(
+        &self,
+        account: AccountId,
+    ) -> Result<Option<AsOf<MerchantView>>, AskError> {
+        let query = Query::Merchant(account);
+        let answer =
+            self.read_as(self.chain_of(account), query, "a merchant", |value| match value {
+                AnswerValue::Merchant(found) => Some(found),
+                _ => None,
+            });
+        Ok(answer.await?.transpose())
+    }
+
+    /// A merchant and all its proxies; `None` if it does not exist.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer.
+    pub async fn merchant(&self, account: AccountId) -> Result<Option<MerchantReport>, AskError> {
+        self.following(|client| async move {
+            let Some(merchant) = client.settled_merchant(account).await? else {
+                return Ok(None);
+            };
+            let mut proxies = Vec::new();
+            for chain in client.user_chains() {
+                let query = Query::Proxy(account);
+                let answer = client.read_as(chain, query, "a proxy", |value| match value {
+                    AnswerValue::Proxy(found) => Some(found),
+                    _ => None,
+                });
+                proxies.extend(answer.await?.transpose());
+            }
+            Ok(Some(MerchantReport { merchant, proxies }))
+        })
+        .await
+    }
+
+    /// The merchants that the certificate may read, page by page, oldest first.
+    #[must_use]
+    pub fn merchants(&self) -> MerchantPages {
+        let chains = self.routes().hf_chains();
+        MerchantPages { client: self.clone(), chains: chains.into_iter(), current: None }
+    }
+
+    /// The newest `count` payments of a user in a period of block time, newest first, each with the
+    /// chain that executed it.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer.
+    pub async fn account_history(
+        &self,
+        account: AccountId,
+        period: &Range<TimeMs>,
+        count: usize,
+    ) -> Result<Vec<(ChainId, HistoryEntry)>, AskError> {
+        self.following(|client| async move {
+            let mut newest = Vec::new();
+            for chain in client.chains_of(account) {
+                let entries = client.history(chain, account).take_within(period, count).await?;
+                newest.extend(entries.into_iter().map(|entry| (chain, entry)));
+                newest.sort_by_key(|(_, entry)| std::cmp::Reverse(entry.time));
+                newest.truncate(count);
+            }
+            Ok(newest)
+        })
+        .await
+    }
+
+    /// An account's payments on one chain, page by page, newest first. A merchant has a history on
+    /// every chain, and a user on every chain that had its slot: see [`Client::account_history`].
+    #[must_use]
+    pub fn history(&self, chain: ChainId, account: AccountId) -> HistoryPages {
+        HistoryPages { client: self.clone(), chain, account, before: None }
+    }
+}
+
+/// Pages of [`Client::merchants`].
+pub struct MerchantPages {
+    client: Client,
+    chains: std::vec::IntoIter<ChainId>,
+    /// The chain being read and the number of its next merchant.
+    current: Option<(ChainId, u32)>,
+}
+
+impl MerchantPages {
+    /// Leaves out the oldest `count` merchants. Call it before the first page is read.
+    #[must_use]
+    pub fn skip(mut self, count: u32) -> Self {
+        self.current = self.chains.next().map(|chain| (chain, count));
+        self
+    }
+
+    /// The next page; `None` after the last one.
+    ///
+    /// # Errors
+    /// [`AskError`] if the HF chain does not answer. The next call reads the same page again.
+    pub async fn next(&mut self) -> Result<Option<AsOf<Vec<MerchantView>>>, AskError> {
+        loop {
+            let current = self.current.or_else(|| self.chains.next().map(|chain| (chain, 0)));
+            let Some((chain, from)) = current else {
+                return Ok(None);
+            };
+            self.current = current;
+            let query = Query::Merchants { from, limit: PAGE_ENTRIES_MAX };
+            let answer = self.client.read_as(chain, query, "merchants", |value| match value {
+                AnswerValue::Merchants(page) => Some(page),
+                _ => None,
+            });
+            let page = answer.await?;
+            let count = u32::try_from(page.value.len()).unwrap_or(u32::MAX);
+            self.current = (count == PAGE_ENTRIES_MAX).then(|| (chain, from.saturating_add(count)));
+            if count > 0 {
+                return Ok(Some(page));
+            }
+        }
+    }
+
+    /// All merchants of the remaining pages.
+    ///
+    /// # Errors
+    /// [`AskError`] if the HF chain does not answer.
+    pub async fn collect(mut self) -> Result<Vec<MerchantView>, AskError> {
+        let mut merchants = Vec::new();
+        while let Some(page) = self.next().await? {
+            merchants.extend(page.value);
+        }
+        Ok(merchants)
+    }
+}
+
+/// Pages of [`Client::history`].
+pub struct HistoryPages {
+    client: Client,
+    chain: ChainId,
+    account: AccountId,
+    /// Position of the last entry that was read.
+    before: Option<Position>,
+}
+
+impl HistoryPages {
+    /// Continues with the entries that are older than the entry at `position`.
+    #[must_use]
+    pub fn before(self, position: Position) -> Self {
+        Self { before: Some(position), ..self }
+    }
+
+    /// The next page; `None` after the last one.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer. The next call reads the same page again.
+    pub async fn next(&mut self) -> Result<Option<Vec<HistoryEntry>>, AskError> {
+        self.page(PAGE_ENTRIES_MAX).await
+    }
+
+    /// The next `count` entries, or all remaining ones if there are fewer.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn take(mut self, count: usize) -> Result<Vec<HistoryEntry>, AskError> {
+        let mut entries = Vec::new();
+        while entries.len() < count {
+            let wanted = u32::try_from(count - entries.len()).unwrap_or(u32::MAX);
+            let Some(page) = self.page(wanted).await? else { break };
+            entries.extend(page);
+        }
+        Ok(entries)
+    }
+
+    /// Like [`HistoryPages::take`], for the entries of a period of block time.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn take_within(
+        mut self,
+        period: &Range<TimeMs>,
+        count: usize,
+    ) -> Result<Vec<HistoryEntry>, AskError> {
+        let mut entries = Vec::new();
+        // The first page is often enough, so it is no longer than needed.
+        let mut limit = u32::try_from(count).unwrap_or(u32::MAX);
+        while entries.len() < count
+            && let Some(page) = self.page(limit).await?
+        {
+            let is_past = page.last().is_some_and(|entry| entry.time < period.start);
+            entries.extend(page.into_iter().filter(|entry| period.contains(&entry.time)));
+            if is_past {
+                break;
+            }
+            limit = PAGE_ENTRIES_MAX;
+        }
+        entries.truncate(count);
+        Ok(entries)
+    }
+
+    /// The next entries, at most `limit` and at most a page. The chain can return fewer, but at
+    /// least one unless there is none.
+    pub(crate) async fn page(&mut self, limit: u32) -> Result<Option<Vec<HistoryEntry>>, AskError> {
+        let Self { account, before, .. } = *self;
+        let query = Query::History { account, before, limit: limit.min(PAGE_ENTRIES_MAX) };
+        let answer = self.client.read_as(self.chain, query, "a history", |value| match value {
+            AnswerValue::History(entries) => Some(entries),
+            _ => None,
+        });
+        let page = answer.await?.value;
+        let Some(last) = page.last() else { return Ok(None) };
+        self.before = Some(last.position);
+        Ok(Some(page))
+    }
+}

@@ -1,0 +1,190 @@
+//! The payments of an account on all chains, newest first, page by page.
+//!
+//! The first page fixes the newest entry of each chain. So later payments change no further page,
+//! and a cursor works for any client of the cluster, at any time.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::ops::Range;
+use std::str::FromStr;
+
+use thiserror::Error;
+use tributary_types::{AccountClass, AccountId, BlockHeight, ChainId, Position, TimeMs};
+use tributary_wire::query::{HistoryEntry, PAGE_ENTRIES_MAX};
+
+use crate::connect::client::Client;
+use crate::errors::AskError;
+
+/// After so many entries that were not wanted, a page ends early.
+const SKIPPED_MAX: usize = 50_000;
+/// More chains than a cluster can have.
+pub(crate) const CURSOR_CHAINS_MAX: usize = 1_024;
+
+/// One page of [`Client::payment_page`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PaymentPage {
+    /// Each with the chain that executed it. There can be few or none although more pages follow.
+    pub entries: Vec<(ChainId, HistoryEntry)>,
+    /// `None` on the last page.
+    pub next: Option<PaymentCursor>,
+}
+
+/// Where a list goes on. Its text has only letters, digits, `.` and `_`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PaymentCursor(Vec<(ChainId, Start)>);
+
+/// A text is no [`PaymentCursor`] or [`EventCursor`](crate::EventCursor).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
+#[error("this is no cursor of this list")]
+pub struct InvalidCursor;
+
+/// Chains read only from their newest entry, or before a known one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Start {
+    /// No entry of the chain was returned yet, and this is the first.
+    At(Position),
+    Before(Position),
+}
+
+/// One chain's part of a list.
+struct Part {
+    chain: ChainId,
+    start: Start,
+    pages: crate::HistoryPages,
+    /// Read and not returned. Empty at the end of the history.
+    ahead: VecDeque<HistoryEntry>,
+}
+
+impl Client {
+    /// Up to `count` wanted payments of a user or merchant in a period of block time. For a further
+    /// page, pass the cursor of the last one, and otherwise the same arguments.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer, or refuses a cursor of another account.
+    pub async fn payment_page(
+        &self,
+        account: AccountId,
+        cursor: Option<&PaymentCursor>,
+        period: &Range<TimeMs>,
+        count: usize,
+        is_wanted: &(impl Fn(&HistoryEntry) -> bool + Sync),
+    ) -> Result<PaymentPage, AskError> {
+        self.following(|client| async move {
+            let first_read = u32::try_from(count).unwrap_or(u32::MAX).saturating_add(1);
+            let mut parts = client.open_parts(account, cursor, first_read).await?;
+            let (mut entries, mut skipped) = (Vec::new(), 0);
+            loop {
+                parts.retain(|part| part.ahead.front().is_some_and(|it| it.time >= period.start));
+                let newest = parts.iter_mut().max_by_key(|part| (part.ahead[0].time, part.chain));
+                let Some(part) = newest else { return Ok(PaymentPage { entries, next: None }) };
+                if entries.len() >= count || skipped >= SKIPPED_MAX {
+                    let next = parts.iter().map(|part| (part.chain, part.start)).collect();
+                    return Ok(PaymentPage { entries, next: Some(PaymentCursor(next)) });
+                }
+                match part.take().await?.filter(|it| it.time < period.end && is_wanted(it)) {
+                    Some(entry) => entries.push((part.chain, entry)),
+                    None => skipped += 1,
+                }
+            }
+        })
+        .await
+    }
+
+    async fn open_parts(
+        &self,
+        account: AccountId,
+        cursor: Option<&PaymentCursor>,
+        limit: u32,
+    ) -> Result<Vec<Part>, AskError> {
+        let starts: Vec<_> = match (cursor, account.class()) {
+            (Some(cursor), _) => cursor.0.iter().map(|it| (it.0, Some(it.1))).collect(),
+            (None, AccountClass::Hf) => self.chain_ids().into_iter().map(|it| (it, None)).collect(),
+            (None, _) => self.chains_of(account).into_iter().map(|it| (it, None)).collect(),
+        };
+        let mut parts = Vec::new();
+        for (chain, start) in starts {
+            let mut pages = self.history(chain, account);
+            if let Some(Start::Before(position)) = start {
+                pages = pages.before(position);
+            }
+            let (mut ahead, mut limit) = (VecDeque::new(), limit);
+            while ahead.is_empty()
+                && let Some(page) = pages.page(limit).await?
+            {
+                let is_later = |it: &HistoryEntry| matches!(start, Some(Start::At(first)) if it.position > first);
+                ahead.extend(page.into_iter().filter(|it| !is_later(it)));
+                limit = PAGE_ENTRIES_MAX;
+            }
+            if let Some(first) = ahead.front() {
+                let start = start.unwrap_or(Start::At(first.position));
+                parts.push(Part { chain, start, pages, ahead });
+            }
+        }
+        Ok(parts)
+    }
+}
+
+impl Part {
+    async fn take(&mut self) -> Result<Option<HistoryEntry>, AskError> {
+        let Some(entry) = self.ahead.pop_front() else { return Ok(None) };
+        self.start = Start::Before(entry.position);
+        if self.ahead.is_empty() {
+            self.ahead = self.pages.next().await?.unwrap_or_default().into();
+        }
+        Ok(Some(entry))
+    }
+}
+
+impl fmt::Display for PaymentCursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (index, (chain, start)) in self.0.iter().enumerate() {
+            let (kind, position) = match start {
+                Start::At(position) => ('a', position),
+                Start::Before(position) => ('b', position),
+            };
+            let separator = if index == 0 { "" } else { "_" };
+            write!(f, "{separator}{chain}.{kind}.{}.{}", position.height(), position.index())?;
+        }
+        Ok(())
+    }
+}
+
+impl FromStr for PaymentCursor {
+    type Err = InvalidCursor;
+
+    fn from_str(text: &str) -> Result<Self, InvalidCursor> {
+        let part = |text: &str| {
+            let [chain, kind, height, index] = text.split('.').collect::<Vec<_>>()[..] else {
+                return None;
+            };
+            let position =
+                Position::new(BlockHeight::new(height.parse().ok()?), index.parse().ok()?)?;
+            let start = match kind {
+                "a" => Start::At(position),
+                "b" => Start::Before(position),
+                _ => return None,
+            };
+            Some((ChainId::new(chain.parse().ok()?), start))
+        };
+        let parts: Vec<_> =
+            text.split('_').map(part).collect::<Option<_>>().ok_or(InvalidCursor)?;
+        let is_valid = parts.len() <= CURSOR_CHAINS_MAX
+            && (1..parts.len()).all(|end| parts[..end].iter().all(|it| it.0 != parts[end].0));
+        is_valid.then_some(Self(parts)).ok_or(InvalidCursor)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cursor_is_read_from_its_text_and_from_nothing_else() {
+        let text = "3.a.17.0_1.b.1099511627775.16777215";
+        assert_eq!(text.parse::<PaymentCursor>().unwrap().to_string(), text);
+        for wrong in ["", "3.a.17", "3.c.17.0", "3.a.17.16777216", "3.a.1.0_", "3.a.1.0_3.b.2.0"] {
+            assert_eq!(wrong.parse::<PaymentCursor>(), Err(InvalidCursor), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! The status of payments: read from every chain, or followed on one chain until it is final.
+
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, judge};
+use tributary_routing::routing_account;
+use tributary_types::payment::Payment;
+use tributary_types::{AccountClass, AccountId, ChainId, PaymentId};
+
+use crate::connect::client::Client;
+use crate::errors::{AskError, FinalError};
+use crate::read::chain_outcome::{ChainOutcome, withheld};
+
+const FINAL_POLL_INTERVAL_MS: u64 = 20;
+/// Payments that one call polls at the same time.
+const POLLS_MAX: usize = 64;
+
+/// Whether the status of an id waits for the HF chain.
+#[derive(Clone, Copy)]
+enum HfChain {
+    Needed,
+    /// The id alone is asked for, so a user chain that has committed it gives the answer.
+    NeededUnlessCommitted,
+    /// It can only have other payments under the id.
+    Optional,
+}
+
+impl HfChain {
+    fn for_payments_of(account: AccountId) -> Self {
+        if account.class() == AccountClass::User { Self::Optional } else { Self::Needed }
+    }
+}
+
+impl Client {
+    /// The status of a payment or operation by its id: committed, refused, pending, never
+    /// executed, or not seen yet. A hold or void reads as an operation: its report has no payment.
+    ///
+    /// Another institution can have submitted a different payment under the same id on another
+    /// chain. If you have the payment itself, ask [`Client::payment_status`].
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer. The HF chain need not if a user chain has committed
+    /// the id.
+    /// [`AskError::Denied`] if the id is known only from payments between other parties.
+    pub async fn payment(&self, id: PaymentId) -> Result<PaymentReport, AskError> {
+        self.judge(id, None, HfChain::NeededUnlessCommitted).await
+    }
+
+    /// As [`Client::payment`], for an id that `payer` has used. A user's needs no HF chain.
+    ///
+    /// # Errors
+    /// As [`Client::payment`].
+    pub async fn payment_of(
+        &self,
+        id: PaymentId,
+        payer: AccountId,
+    ) -> Result<PaymentReport, AskError> {
+        self.judge(id, None, HfChain::for_payments_of(payer)).await
+    }
+
+    /// The status of exactly this payment, whatever else was submitted under its id. For the
+    /// payment of an instruction, ask [`Client::instruction_status`].
+    ///
+    /// This is how to find out for certain whether a payment was executed: after a crash, after
+    /// a deadline, or when a submission returned `expired`. Only [`Verdict::NeverExecuted`]
+    /// says that no submission of it ever executed or can execute.
+    ///
+    /// [`Verdict::NeverExecuted`]: crate::Verdict::NeverExecuted
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer. The HF chain need not for a payment from or to a user.
+    pub async fn payment_status(&self, payment: &Payment) -> Result<PaymentReport, AskError> {
+        let routing = routing_account(payment.debit, payment.credit);
+        self.judge(payment.id, Some(payment), HfChain::for_payments_of(routing)).await
+    }
+
+    /// The old name of [`Client::payment_status`].
+    ///
+    /// # Errors
+    /// As [`Client::payment_status`].
+    #[deprecated(note = "renamed: use `payment_status`")]
+    pub async fn what_became_of(&self, payment: &Payment) -> Result<PaymentReport, AskError> {
+        self.payment_status(payment).await
+    }
+
+    async fn judge(
+        &self,
+        id: PaymentId,
+        wanted: Option<&Payment>,
+        hf_chain: HfChain,
+    ) -> Result<PaymentReport, AskError> {
+        self.following(|client| async move {
+            let answers = client.outcomes_on_all_chains(id, hf_chain).await?;
+            // A withheld outcome is never that of a payment which this client may read.
+            let is_own = wanted.is_some_and(|it| {
+                client.access().covers(it.debit) || client.access().covers(it.credit)
+            });
+            let may_be_withheld =
+                answers.iter().any(|it| it.is_withheld && !(is_own && it.has_time()));
+            let mut answers: Vec<_> = answers.into_iter().map(|it| it.answer).collect();
+            answers.sort_by_key(|answer| answer.chain);
+            let window_back_ms = client.genesis().parameters.id_window_back_ms;
+            let report = judge(id, wanted, &answers, &client.known_shape().routes, window_back_ms);
+            if may_be_withheld && report.verdict.outcome().is_none() {
+                return Err(withheld(id));
+            }
+            Ok(report)
+        })
+        .await
+    }
+
+    /// Leaves out an HF chain that is late and not needed.
+    async fn outcomes_on_all_chains(
+        &self,
+        id: PaymentId,
+        hf_chain: HfChain,
+    ) -> Result<Vec<ChainOutcome>, AskError> {
+        let (mut of_users, mut of_hf) = (JoinSet::new(), JoinSet::new());
+        for chain in self.chain_ids() {
+            let reads = if chain == self.genesis().hf_chain() { &mut of_hf } else { &mut of_users };
+            let client = self.clone();
+            reads.spawn(async move { client.payment_on(chain, id).await });
+        }
+        let answers: Result<Vec<_>, AskError> = of_users.join_all().await.into_iter().collect();
+        let mut answers = answers?;
+        let mut found = answers.iter().filter_map(|it| it.answer.found.as_ref());
+        let is_needed = match hf_chain {
+            HfChain::Needed => true,
+            HfChain::NeededUnlessCommitted => !found.any(|it| it.receipt.code.is_committed()),
+            HfChain::Optional => false,
+        };
+        let of_hf = match is_needed {
+            true => of_hf.join_all().await,
+            false => timeout(self.hf_wait(), of_hf.join_all()).await.unwrap_or_default(),
+        };
+        for answer in of_hf {
+            if is_needed || !matches!(answer, Err(AskError::Unreachable { .. })) {
+                answers.push(answer?);
+            }
+        }
+        Ok(answers)
+    }
+
+    /// Waits until payments that are `awaiting_funds` or `in_transit` are final. Returns their
+    /// final outcomes in the order given. The chain beside each id is the one of the
+    /// [`Outcome`](crate::Outcome) that was pending.
+    ///
+    /// # Errors
+    /// [`FinalError`] for the first payment that is not final at the client's deadline, or that
+    /// its chain does not know.
+    pub async fn wait_until_final(
+        &self,
+        pending: &[(PaymentId, ChainId)],
+    ) -> Result<Vec<LocatedOutcome>, FinalError> {
+        let mut not_polled_yet = pending.iter().copied().enumerate();
+        let mut polls = JoinSet::<Result<(usize, LocatedOutcome), FinalError>>::new();
+        let mut outcomes = Vec::with_capacity(pending.len());
+        loop {
+            while polls.len() < POLLS_MAX
+                && let Some((index, (id, chain))) = not_polled_yet.next()
+            {
+                let client = self.clone();
+                polls.spawn(async move { Ok((index, client.final_on(chain, id).await?)) });
+            }
+            match polls.join_next().await {
+                Some(Ok(outcome)) => outcomes.push(outcome?),
+                Some(Err(error)) => std::panic::resume_unwind(error.into_panic()),
+                None => break,
+            }
+        }
+        outcomes.sort_by_key(|(index, _)| *index);
+        Ok(outcomes.into_iter().map(|(_, outcome)| outcome).collect())
+    }
+
+    /// The old name of [`Client::wait_until_final`].
+    ///
+    /// # Errors
+    /// As [`Client::wait_until_final`].
+    #[deprecated(note = "renamed: use `wait_until_final`")]
+    pub async fn finals(
+        &self,
+        pending: &[(PaymentId, ChainId)],
+    ) -> Result<Vec<LocatedOutcome>, FinalError> {
+        self.wait_until_final(pending).await
+    }
+
+    /// Polls a chain until it has a final outcome of the payment.
+    pub(crate) async fn final_on(
+        &self,
+        chain: ChainId,
+        id: PaymentId,
+    ) -> Result<LocatedOutcome, FinalError> {
+        let begin = Instant::now();
+        loop {
+            let outcome = self.payment_on(chain, id).await?;
+            if outcome.is_withheld {
+                return Err(withheld(id).into());
+            }
+            let Some(found) = outcome.answer.found else {
+                return Err(FinalError::Unknown { id, chain });
+            };
+            let code = found.receipt.code;
+            if !code.is_pending() {
+                return Ok(LocatedOutcome::new(chain, &found));
+            }
+            let waited = begin.elapsed();
+            if waited >= self.deadline() {
+                let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
+                return Err(FinalError::Deadline { id, chain, code, waited_ms });
+            }
+            sleep(Duration::from_millis(FINAL_POLL_INTERVAL_MS)).await;
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Proofs of payments and balances. A chain makes them. They are verified against the genesis
+//! alone, without a cluster.
+
+use tributary_ledger::genesis::Genesis;
+use tributary_ledger::proof::{OutcomeProof, ProofError, StateProof};
+use tributary_types::{AccountId, ChainId, PaymentId};
+use tributary_wire::query::{AnswerValue, Query};
+
+use crate::connect::client::Client;
+use crate::errors::AskError;
+
+impl Client {
+    /// A proof of the outcome of a payment or operation, from the chain that decided it; `None` if
+    /// no chain has an outcome.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer.
+    pub async fn prove_payment(&self, id: PaymentId) -> Result<Option<OutcomeProof>, AskError> {
+        let Some(chain) = self.payment(id).await?.verdict.outcome().map(|at| at.chain) else {
+            return Ok(None);
+        };
+        self.prove_on(chain, id).await
+    }
+
+    pub(crate) async fn prove_on(
+        &self,
+        chain: ChainId,
+        id: PaymentId,
+    ) -> Result<Option<OutcomeProof>, AskError> {
+        let pick = |value| match value {
+            AnswerValue::OutcomeProof(None) => Some(None),
+            AnswerValue::OutcomeProof(Some(proof)) => {
+                (proof.subject.id() == Some(id)).then_some(Some(*proof))
+            }
+            _ => None,
+        };
+        let read = |query| self.read_as(chain, query, "an outcome proof", pick);
+        // Old programs know only the first query. It is refused for outcomes that they do not know.
+        let answer = match read(Query::ProvePayment(id)).await {
+            Err(first @ AskError::Refused(_)) => match read(Query::ProveOutcome(id)).await {
+                Err(AskError::Refused(_)) => Err(first),
+                second => second,
+            },
+            first => first,
+        };
+        let Some(mut proof) = answer?.value else { return Ok(None) };
+        proof.shape = self.proof_of_chain(chain).await?;
+        proof.certificate.successions =
+            self.successions(&proof.header, &proof.descendants, proof.shape.as_deref()).await?;
+        Ok(Some(proof))
+    }
+
+    /// A proof of the balance of an account or merchant at the last certified block of its chain;
+    /// `None` if there is no such account.
+    ///
+    /// # Errors
+    /// [`AskError`] if its chain does not answer.
+    pub async fn prove_balance(&self, account: AccountId) -> Result<Option<StateProof>, AskError> {
+        self.following(|client| async move {
+            let query = Query::ProveAccount(account);
+            let chain = client.chain_of(account);
+            let answer = client.read_as(chain, query, "a balance proof", |value| match value {
+                AnswerValue::StateProof(None) => Some(None),
+                AnswerValue::StateProof(Some(proof)) => {
+                    (proof.leaf.account() == account).then_some(Some(*proof))
+                }
+                _ => None,
+            });
+            let Some(mut proof) = answer.await?.value else { return Ok(None) };
+            proof.shape = client.proof_of_chain(chain).await?;
+            proof.certificate.successions = client
+                .successions(&proof.header, &proof.descendants, proof.shape.as_deref())
+                .await?;
+            Ok(Some(proof))
+        })
+        .await
+    }
+}
+
+/// Verifies a proof of a payment's outcome against the genesis, offline.
+///
+/// # Errors
+/// [`ProofError`] if the proof does not hold.
+pub fn verify_outcome(proof: &OutcomeProof, genesis: &Genesis) -> Result<(), ProofError> {
+    proof.verify(genesis)
+}
+
+/// Verifies a proof of a balance against the genesis, offline.
+///
+/// # Errors
+/// [`ProofError`] if the proof does not hold.
+pub fn verify_balance(proof: &StateProof, genesis: &Genesis) -> Result<(), ProofError> {
+    proof.verify(genesis)
+}

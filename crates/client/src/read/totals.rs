@@ -1,0 +1,170 @@
+//! The sums that explain a merchant's balance.
+
+use serde::Serialize;
+use tributary_ledger::{Balance, MerchantView};
+use tributary_types::payment::Payment;
+use tributary_types::{AccountId, Link, OutcomeCode, PaymentKind};
+use tributary_wire::query::HistoryEntry;
+
+use crate::read::accounts::MerchantReport;
+
+/// What a payment does with money. [`PaymentKind`] is only what its sender declared.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MovementKind {
+    /// From a customer to a merchant. Captures and legs of splits are payments.
+    Payment,
+    /// From a merchant to a customer, naming the payment that it gives back.
+    Refund,
+    /// From a merchant to a customer, naming no payment.
+    Payout,
+    /// To the issuer: the money leaves for a bank.
+    Withdrawal,
+    /// From the issuer: the money enters from a bank.
+    Deposit,
+    /// Between two merchants, or between two customers.
+    Transfer,
+}
+
+impl MovementKind {
+    /// The kind of a payment with this outcome and [link](tributary_types::Receipt::link).
+    #[must_use]
+    pub const fn of(payment: &Payment, code: OutcomeCode, link: Option<Link>) -> Self {
+        match (payment.kind, link) {
+            (PaymentKind::Payment, _) => Self::Payment,
+            (_, Some(Link::RefundOf(_))) => Self::Refund,
+            // A refusal has no link, so only the declared kind is known.
+            (PaymentKind::Refund, _) if code.is_refused() => Self::Refund,
+            (PaymentKind::Refund | PaymentKind::Payout, _) => Self::Payout,
+            (PaymentKind::Redeem, _) => Self::Withdrawal,
+            (PaymentKind::Issue, _) => Self::Deposit,
+            (PaymentKind::Transfer, _) => Self::Transfer,
+        }
+    }
+}
+
+/// The two parts of a merchant's settled balance, in minor units.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct MerchantFunds {
+    /// What can be withdrawn or transferred now, unless the merchant is frozen.
+    pub available: Balance,
+    /// What is on the user chains, for refunds and payouts.
+    pub float: Balance,
+}
+
+impl MerchantFunds {
+    /// Needs only the HF chain's view of the merchant.
+    #[must_use]
+    pub fn of(merchant: &MerchantView) -> Self {
+        let available = Balance::from(merchant.available);
+        Self { available, float: merchant.balance.minus(available) }
+    }
+}
+
+/// Where a merchant's money came from and went to, in minor units.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
+#[non_exhaustive]
+pub struct MerchantTotals {
+    /// Payments of customers.
+    pub received: Balance,
+    /// Refunds and payouts.
+    pub refunded: Balance,
+    /// Withdrawals, and transfers to other merchants.
+    pub paid_out: Balance,
+    /// Deposits, such as opening money, and transfers from other merchants.
+    pub paid_in: Balance,
+}
+
+impl MerchantTotals {
+    /// The settled totals since the merchant was opened. Their [`sum`](Self::sum) is its balance.
+    #[must_use]
+    pub fn of(merchant: &MerchantView) -> Self {
+        // The account's debits and credits also count what it exchanged with its own proxies.
+        let proxies = || merchant.chains.iter();
+        let swept = proxies().map(|proxy| Balance::from(proxy.counters.swept)).sum();
+        let sent = proxies().map(|proxy| Balance::from(proxy.funds_sent)).sum();
+        Self {
+            received: merchant.received.into(),
+            refunded: merchant.refunded.into(),
+            paid_out: Balance::from(merchant.debits).minus(sent),
+            paid_in: Balance::from(merchant.credits).minus(swept),
+        }
+    }
+
+    /// Received − refunded − paid out + paid in.
+    #[must_use]
+    pub fn sum(&self) -> Balance {
+        self.received.minus(self.refunded).minus(self.paid_out).plus(self.paid_in)
+    }
+}
+
+/// The sums of a merchant's movements by their kind, in minor units. None is negative.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize)]
+#[non_exhaustive]
+pub struct MovementSums {
+    /// From customers.
+    pub payments: Balance,
+    /// To customers, naming a payment.
+    pub refunds: Balance,
+    /// To customers, naming no payment.
+    pub payouts: Balance,
+    /// To the issuer.
+    pub withdrawals: Balance,
+    /// From the issuer.
+    pub deposits: Balance,
+    /// From other merchants.
+    pub transfers_in: Balance,
+    /// To other merchants.
+    pub transfers_out: Balance,
+}
+
+impl MovementSums {
+    /// Counts an entry of the merchant's history.
+    pub fn add(&mut self, merchant: AccountId, entry: &HistoryEntry) {
+        let HistoryEntry { payment, receipt, .. } = entry;
+        let sum = match MovementKind::of(payment, receipt.code, receipt.link()) {
+            MovementKind::Payment => &mut self.payments,
+            MovementKind::Refund => &mut self.refunds,
+            MovementKind::Payout => &mut self.payouts,
+            MovementKind::Withdrawal => &mut self.withdrawals,
+            MovementKind::Deposit => &mut self.deposits,
+            MovementKind::Transfer if payment.debit == merchant => &mut self.transfers_out,
+            MovementKind::Transfer => &mut self.transfers_in,
+        };
+        *sum = sum.plus(payment.amount.into());
+    }
+
+    /// The same money in the four totals that the chains keep.
+    #[must_use]
+    pub fn totals(&self) -> MerchantTotals {
+        MerchantTotals {
+            received: self.payments,
+            refunded: self.refunds.plus(self.payouts),
+            paid_out: self.withdrawals.plus(self.transfers_out),
+            paid_in: self.deposits.plus(self.transfers_in),
+        }
+    }
+}
+
+impl MerchantReport {
+    /// What can be withdrawn now: the balance less the [float](Self::float).
+    #[must_use]
+    pub fn available(&self) -> Balance {
+        MerchantFunds::of(&self.merchant.value).available
+    }
+
+    /// The part of the balance that is on the user chains, for refunds and payouts.
+    #[must_use]
+    pub fn float(&self) -> Balance {
+        MerchantFunds::of(&self.merchant.value).float
+    }
+
+    /// Payments less refunds that are final on the user chains and not in the balance yet.
+    #[must_use]
+    pub fn on_its_way(&self) -> Balance {
+        let counters = self.proxies.iter().map(|proxy| proxy.value.counters);
+        let committed: Balance = counters.map(|it| Balance::of(it.received, it.refunded)).sum();
+        let settled = &self.merchant.value;
+        committed.minus(Balance::of(settled.received, settled.refunded))
+    }
+}
