@@ -8,8 +8,8 @@
 
 use tributary_types::ChainId;
 
-use crate::compaction::Tail;
 use crate::config::Limits;
+use crate::engine::Tail;
 
 /// Number of chains with different offsets. Chains whose numbers are equal modulo this have the
 /// same offset.

@@ -16,13 +16,11 @@ use tributary_ledger::{BlockResult, Ledger};
 use tributary_types::BlockHeight;
 use tributary_types::codec::decode_exact;
 
-use crate::compaction::Tail;
 use crate::effect::{Effect, ExecutedBlock, Fatality, Reply};
-use crate::engine::{Role, Work};
-use crate::log::LogPosition;
+use crate::engine::{LogPosition, Role, Tail, Work};
 use crate::peer::PeerMessage;
 use crate::pending::{InFlight, Requests};
-use crate::raft_codec::{RaftMessage, holds_a_body, kind_of};
+use crate::raft::codec::{RaftMessage, holds_a_body, kind_of};
 use crate::recovery::check_replay;
 use crate::replica::Replica;
 use crate::snapshot::SnapshotQueue;

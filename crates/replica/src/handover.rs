@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 use raft::eraftpb::{Message, MessageType};
 
-use crate::engine::raft_id;
+use crate::raft::engine::raft_id;
 use crate::replica::Replica;
 
 /// How long the preferred validator follows without a fault before it asks to lead. So a machine

@@ -1,6 +1,6 @@
 //! What an operator needs to know of a replica. The host asks a few times a second.
 
-use crate::engine::raft_id;
+use crate::raft::engine::raft_id;
 use crate::replica::Replica;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

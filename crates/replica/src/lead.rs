@@ -24,7 +24,7 @@ use tributary_types::codec::Encode;
 use crate::effect::{Reply, RequestId};
 use crate::membership::Duty;
 use crate::pending::{Gathered, InFlight, Item};
-use crate::raft_codec::ENTRY_BYTES_MAX;
+use crate::raft::codec::ENTRY_BYTES_MAX;
 use crate::reads::Reads;
 use crate::replica::Replica;
 

@@ -37,8 +37,6 @@ pub mod replica;
 
 mod checkpoints;
 mod clock;
-mod compaction;
-mod disk_recovery;
 mod drive;
 mod handover;
 mod health;
@@ -54,15 +52,8 @@ mod votes;
 
 pub mod signing;
 
-mod election;
 mod engine;
-mod guard;
-mod leader_commit;
-mod log;
-pub mod raft_codec;
-mod sent_snapshots;
-mod unpersisted;
-mod voters;
+mod raft;
 
 pub mod config;
 pub mod effect;
@@ -80,6 +71,14 @@ pub use peer::{
     CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, DiskRecoveryRequest, HeaderVote,
     KnownMembers, PeerMessage, RaftStatus, ShutdownNotice, SnapshotMessage,
 };
-pub use raft_codec::RaftMessage;
+pub use raft::codec::RaftMessage;
 pub use replica::Replica;
 pub use validators::CLOCK_INTERVAL_MS;
+
+/// The paths that released programs know.
+#[doc(hidden)]
+pub mod raft_codec {
+    pub use crate::raft::codec::{
+        CONTEXT_BYTES_MAX, ENTRIES_MAX, ENTRY_BYTES_MAX, RaftMessage, VOTERS_MAX,
+    };
+}

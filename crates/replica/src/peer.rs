@@ -9,7 +9,7 @@ use tributary_ledger::Page;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::{BlockHeight, Hash, Signature, TimeMs, canonical, canonical_enum};
 
-use crate::raft_codec::RaftMessage;
+use crate::raft::codec::RaftMessage;
 
 /// Most pages of one snapshot.
 pub const SNAPSHOT_PAGES_MAX: usize = 1 << 20;

@@ -21,7 +21,7 @@ use tributary_types::codec::{Encode, encode_list};
 
 use crate::config::Limits;
 use crate::effect::RequestId;
-use crate::log::LogPosition;
+use crate::engine::LogPosition;
 
 /// What a request puts into a block.
 #[derive(Debug, Clone)]

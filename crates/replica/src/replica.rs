@@ -42,20 +42,20 @@ use tributary_types::{BlockHeight, Hash, TimeMs};
 
 use crate::checkpoints::{Checkpoints, first_offset};
 use crate::clock::Clocks;
-use crate::compaction::Tail;
 use crate::config::{ReplicaConfig, Restored, StartError};
-use crate::disk_recovery::DiskRecovery;
 use crate::drive::UnfinishedWork;
 use crate::effect::{Effect, Fatality, Now, ReplicaStatus, Reply, RequestId};
-use crate::engine::{Engine, EngineConfig};
+use crate::engine::{LogPosition, Tail};
 use crate::handover::Handover;
-use crate::log::LogPosition;
 use crate::membership::Membership;
 use crate::pending::{InFlight, Pending};
+use crate::raft::disk_recovery::DiskRecovery;
+use crate::raft::engine::{Engine, EngineConfig};
+use crate::raft::recovery::recover_log;
+use crate::raft::voters;
 use crate::reads::Reads;
-use crate::recovery::{check_replay, recover_ledger, recover_log};
+use crate::recovery::{check_replay, recover_ledger};
 use crate::snapshot::{SnapshotQueue, VerifiedSnapshot};
-use crate::voters;
 use crate::votes::Votes;
 
 /// Most raft ticks in one call. Further ticks that are due follow in later calls. So a process that

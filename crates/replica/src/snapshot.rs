@@ -21,15 +21,15 @@ use raft::eraftpb::Message;
 use tributary_chain::{Certificate, Header, ValidatorSet};
 use tributary_ledger::{IndexKey, Ledger, Page};
 
-use crate::disk_recovery::ASK_INTERVAL_MS;
 use crate::effect::{Effect, Fatality, PeerError};
-use crate::log::LogPosition;
+use crate::engine::LogPosition;
 use crate::peer::{PeerMessage, SnapshotMessage};
-use crate::raft_codec::RaftMessage;
+use crate::raft::codec::RaftMessage;
+use crate::raft::disk_recovery::ASK_INTERVAL_MS;
+use crate::raft::voters;
 use crate::recovery::check_replay;
 use crate::replica::Replica;
 use crate::store::Checkpoint;
-use crate::voters;
 
 /// A received and verified state that raft may install.
 pub(crate) struct VerifiedSnapshot {

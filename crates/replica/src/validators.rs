@@ -9,9 +9,9 @@ use raft::eraftpb::Message;
 use tributary_chain::Header;
 
 use crate::effect::{Effect, Now, PeerError};
-use crate::engine::raft_id;
 use crate::peer::{CertifiedHeader, ClockNotice, HeaderVote, PeerMessage, ShutdownNotice};
-use crate::raft_codec::RaftMessage;
+use crate::raft::codec::RaftMessage;
+use crate::raft::engine::raft_id;
 use crate::replica::Replica;
 use crate::signing::IDLE_MS;
 use crate::votes::{Counted, Tallied};

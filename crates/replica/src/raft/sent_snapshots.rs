@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use raft::{ProgressState, SnapshotStatus};
 
-use crate::engine::{Engine, raft_id};
+use super::engine::{Engine, raft_id};
 
 /// Ticks since each snapshot left this node, by raft id of the follower.
 #[derive(Debug, Default)]

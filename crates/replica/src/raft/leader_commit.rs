@@ -12,7 +12,7 @@
 use raft::StateRole;
 use raft::eraftpb::{Message, MessageType};
 
-use crate::engine::Engine;
+use super::engine::Engine;
 
 /// Heartbeats without index and append after which the follower's own commit index counts as the
 /// leader's.

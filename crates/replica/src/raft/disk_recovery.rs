@@ -36,9 +36,9 @@ use tributary_chain::certificate::VALIDATORS_MAX;
 use tributary_ledger::Validators;
 use tributary_types::TimeMs;
 
+use super::engine::{Engine, raft_id};
+use super::guard::NUMBER_LIMIT;
 use crate::effect::{Effect, Now, PeerError};
-use crate::engine::{Engine, raft_id};
-use crate::guard::NUMBER_LIMIT;
 use crate::peer::{DiskRecoveryReply, DiskRecoveryRequest, KnownMembers, PeerMessage, RaftStatus};
 use crate::replica::Replica;
 

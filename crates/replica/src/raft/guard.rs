@@ -35,8 +35,8 @@
 use raft::eraftpb::{Entry, Message, MessageType};
 use raft::{INVALID_ID, Raft, StateRole};
 
-use crate::log::MemoryLog;
-use crate::raft_codec::holds_a_body;
+use super::codec::holds_a_body;
+use super::log::MemoryLog;
 
 /// Terms and indexes must be below this. Those of honest peers stay below it for longer than any
 /// cluster lives.
@@ -201,7 +201,7 @@ mod tests {
     use slog::{Discard, Logger, o};
 
     use super::*;
-    use crate::log::LogPosition;
+    use crate::engine::LogPosition;
 
     fn entry(index: u64, term: u64) -> Entry {
         Entry { index, term, data: vec![1].into(), ..Entry::default() }

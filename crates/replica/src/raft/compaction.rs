@@ -13,17 +13,9 @@ use std::collections::BTreeMap;
 
 use raft::{ProgressState, StateRole};
 
-use crate::engine::Engine;
+use super::engine::Engine;
+use crate::engine::Tail;
 use crate::store::LogWrite;
-
-/// How many bytes of entries to keep.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Tail {
-    /// Kept even if all followers have them.
-    pub bytes: usize,
-    /// Upper limit of what is kept for a connected follower that lacks it.
-    pub lag_bytes: usize,
-}
 
 /// Ticks since each follower was last heard, by raft id. raft's own record is not enough: it is
 /// cleared with each election timeout.

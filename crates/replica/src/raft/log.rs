@@ -9,15 +9,10 @@ use std::ops::RangeInclusive;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
+use crate::engine::LogPosition;
+
 /// Bytes that are counted for each entry in addition to its data.
 const ENTRY_OVERHEAD_BYTES: usize = 24;
-
-/// An index of the log with its term.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct LogPosition {
-    pub index: u64,
-    pub term: u64,
-}
 
 /// See the module head.
 #[derive(Debug, Clone)]

@@ -12,8 +12,8 @@ use raft::eraftpb::{
 use raft::{INVALID_ID, INVALID_INDEX, StateRole};
 use tributary_ledger::Validators;
 
-use crate::engine::{Engine, raft_id};
-use crate::log::LogPosition;
+use super::engine::{Engine, raft_id};
+use crate::engine::LogPosition;
 
 /// The type of the entries that switch the validators.
 pub(crate) const SWITCH_ENTRY: EntryType = EntryType::EntryConfChangeV2;

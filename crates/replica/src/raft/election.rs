@@ -10,7 +10,7 @@
 use raft::StateRole;
 use tributary_types::ChainId;
 
-use crate::engine::{Engine, raft_id};
+use super::engine::{Engine, raft_id};
 
 /// Ticks after which a candidate repeats its request for votes. The others may have refused because
 /// they had not yet learned that the leader has ended.
@@ -24,7 +24,7 @@ impl Engine {
     /// has those before the snapshot. The node still counts the ticks without a leader, so it votes
     /// for others in time.
     ///
-    /// A node that `abstains` because its disk was lost ([`crate::disk_recovery`]) does not stand
+    /// A node that `abstains` because its disk was lost ([`super::disk_recovery`]) does not stand
     /// either.
     ///
     /// A candidate that is not elected stands again after half the timeout: the votes were split,

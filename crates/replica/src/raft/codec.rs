@@ -10,8 +10,8 @@ use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType, Snapshot};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 
+use super::voters::SWITCH_ENTRY;
 use crate::store::LogEntry;
-use crate::voters::SWITCH_ENTRY;
 
 /// Most bytes of one log entry. Blocks have up to about 1 MiB, except those of a single larger
 /// batch or delivery.
