@@ -3,7 +3,8 @@
 use crate::amount::Amount;
 use crate::id::{ChainId, TimeMs};
 use crate::link::Link;
-use crate::receipt::{OutcomeCode, Position, Receipt};
+use crate::outcome::OutcomeCode;
+use crate::receipt::{Position, Receipt};
 
 /// What a receipt says besides its code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
