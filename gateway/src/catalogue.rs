@@ -1,7 +1,7 @@
 //! Every `code` of a problem, with its status: the gateway's own, and the ledger's refusals.
 
 use serde::Serialize;
-use tributary_client::{OutcomeCode, is_remembered};
+use tributary_types::{NotAcceptedCause, OutcomeClass, OutcomeCode};
 use utoipa::ToSchema;
 
 /// What a problem means for the money.
@@ -69,15 +69,16 @@ impl From<Code> for ProblemType {
 
 impl From<OutcomeCode> for ProblemType {
     fn from(code: OutcomeCode) -> Self {
-        use OutcomeCode::{Expired, IdReused, KeyReused, LimitReached, TooManyKeys, Unauthorized};
-        let (status, outcome) = match code {
-            IdReused | KeyReused => (422, Outcome::NotAccepted),
-            Unauthorized => (403, Outcome::NotAccepted),
-            TooManyKeys | LimitReached => (429, Outcome::NotAccepted),
-            // The SDK reports it only after it has found that no submission executed.
-            Expired => (402, Outcome::Refused),
-            _ if is_remembered(code) => (402, Outcome::Refused),
-            _ => (400, Outcome::NotAccepted),
+        use OutcomeClass::{Committed, Expired, Held, NotAccepted, Pending, Refused, Voided};
+        let (status, outcome) = match code.class() {
+            NotAccepted(NotAcceptedCause::Invalid) => (400, Outcome::NotAccepted),
+            NotAccepted(NotAcceptedCause::Forbidden) => (403, Outcome::NotAccepted),
+            NotAccepted(NotAcceptedCause::Reused) => (422, Outcome::NotAccepted),
+            NotAccepted(NotAcceptedCause::NoRoom) => (429, Outcome::NotAccepted),
+            // The SDK reports `expired` only after it has found that no submission executed.
+            Refused | Expired => (402, Outcome::Refused),
+            // These are no refusals, and are not in the catalogue.
+            Committed | Pending | Held | Voided => (402, Outcome::Refused),
         };
         Self { code: code.as_str(), status, title: code.reason(), outcome }
     }

@@ -15,6 +15,7 @@ use tributary_chain::{Batch, SealedBatch};
 use tributary_decisions::router::retry_state::{NextStep, RetryState};
 use tributary_service::wall_clock;
 use tributary_transport::{Backoff, PeerLink, RequestError};
+use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
 use tributary_types::{AccountId, ChainId};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf, Submitted};
 use tributary_wire::query::{Answer, AnswerValue, Query};
@@ -32,8 +33,6 @@ pub const READ_TIMEOUT_MS: u64 = 5_000;
 const ATTEMPT_MS_MAX: u64 = 4_000;
 /// How long a replica may take to report its status, in ms.
 const STATUS_MS_MAX: u64 = 1_000;
-/// The newest rules of programs that refuse [`Query::KnownRules`].
-const RULES_OF_FIRST_RELEASE: u64 = 5;
 
 /// The link to the node of each validator.
 pub type Replicas = BTreeMap<u16, PeerLink>;

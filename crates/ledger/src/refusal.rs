@@ -1,7 +1,7 @@
 //! The two kinds of rejection. A [`Refusal`] concerns a payment or operation, and is recorded in
 //! the block. A [`RuleBroken`] concerns a message, and proves that its source's quorum is faulty.
 
-use tributary_types::{AccountId, Amount, OutcomeCode, Receipt, TimeMs};
+use tributary_types::{AccountId, Amount, OutcomeClass, OutcomeCode, Receipt, TimeMs};
 
 /// Why a payment or operation is refused, with the detail for the receipt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,26 +47,14 @@ impl From<Refusal> for Receipt {
 /// An outcome is final for the id if money moved or waits, or if the state of an account was the
 /// reason to refuse. Other reasons do not concern the payment itself: too early, too late, wrong
 /// chain, no authority, no capacity. Then the same id may be submitted again.
+#[inline]
 #[must_use]
 pub const fn is_remembered(code: OutcomeCode) -> bool {
-    !matches!(
-        code,
-        OutcomeCode::Expired
-            | OutcomeCode::FromFuture
-            | OutcomeCode::IdReused
-            | OutcomeCode::Moved
-            | OutcomeCode::WrongChain
-            | OutcomeCode::Malformed
-            | OutcomeCode::Unauthorized
-            | OutcomeCode::UnknownKey
-            | OutcomeCode::OwnerSignatureMissing
-            | OutcomeCode::OwnerSignatureInvalid
-            | OutcomeCode::LimitReached
-            | OutcomeCode::PeriodTooLong
-            | OutcomeCode::KeyReused
-            | OutcomeCode::TooManyKeys
-            | OutcomeCode::ProofInvalid
-    )
+    use OutcomeClass::{Committed, Expired, Held, NotAccepted, Pending, Refused, Voided};
+    match code.class() {
+        Committed | Pending | Held | Voided | Refused => true,
+        Expired | NotAccepted(_) => false,
+    }
 }
 
 /// A certified message that a chain that follows the rules never sends, so its source's quorum is

@@ -31,7 +31,7 @@ pub use institution::{InstitutionId, InstitutionIdError};
 pub use key::{PublicKey, Signature, SigningKey};
 pub use link::Link;
 pub use name::{AccountName, NameError};
-pub use outcome::OutcomeCode;
+pub use outcome::{NotAcceptedCause, OutcomeClass, OutcomeCode};
 pub use payment::{PaymentId, PaymentKind, PaymentRecord, Reference};
 pub use reason::Detail;
 pub use receipt::{Position, Receipt};

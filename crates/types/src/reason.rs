@@ -1,4 +1,4 @@
-//! What a receipt means: its code in words, and its detail with a type.
+//! The detail of a receipt, with the type that its code gives it.
 
 use crate::amount::Amount;
 use crate::id::{ChainId, TimeMs};
@@ -69,60 +69,6 @@ impl Receipt {
             (OutcomeCode::RefundedTotalDiffers, _) => Detail::Refunded(self.detail),
             (OutcomeCode::PeriodTooLong, Ok(limit)) => Detail::LongestMs(limit),
             _ => self.link().map_or(Detail::None, Detail::Link),
-        }
-    }
-}
-
-impl OutcomeCode {
-    /// The code in words, for people. The words may change; programs compare the code.
-    #[must_use]
-    pub const fn reason(self) -> &'static str {
-        match self {
-            Self::Committed => "it was executed",
-            Self::AwaitingFunds => "it waits for the merchant's money",
-            Self::InTransit => "the money is on its way to the payee's chain",
-            Self::AmountZero => "the amount is zero",
-            Self::AmountOverflow => "the amount is too large",
-            Self::AssetMismatch => "payer, payee and amount must have the same currency",
-            Self::UnknownAsset => "the currency is not registered",
-            Self::SameAccount => "the same account is named twice",
-            Self::KindMismatch => "there is no such kind of payment between these accounts",
-            Self::UnknownDebitAccount => "the account does not exist",
-            Self::UnknownCreditAccount => "the payee's account does not exist",
-            Self::DebitAccountFrozen => "the payer's account is frozen",
-            Self::CreditAccountFrozen => "the payee's account is frozen",
-            Self::DebitAccountClosed => "the payer's account is closed",
-            Self::CreditAccountClosed => "the payee's account is closed",
-            Self::InsufficientFunds => "the payer has too little money",
-            Self::TooManyWaiting => "too many refunds or transfers wait",
-            Self::IdReused => "the id was used with other content, which may have been executed",
-            Self::Expired => "the time in the id is too long ago",
-            Self::FromFuture => "the time in the id is in the future",
-            Self::Unauthorized => "this institution has no right to do that",
-            Self::OwnerSignatureMissing => "the payer's account needs its owner's signature",
-            Self::OwnerSignatureInvalid => "the owner's signature is wrong",
-            Self::UnknownKey => "the signing key is not registered for the institution",
-            Self::Moved => "the account has moved to another chain",
-            Self::WrongChain => "another chain is responsible",
-            Self::Malformed => "a field has an impossible value",
-            Self::AccountExists => "the account exists with another currency, owner or float",
-            Self::AccountNotEmpty => "the account has money or waits for some",
-            Self::RegistryConflict => "it contradicts the registry or an order under way",
-            Self::LimitReached => "a limit of the chain is reached",
-            Self::StatusConflict => "a closed account stays closed",
-            Self::WeakKey => "signatures of this key can be forged",
-            Self::Held => "the money is reserved",
-            Self::Voided => "the rest of the hold is released",
-            Self::HoldNotOpen => "the hold is captured, voided or expired, or never existed",
-            Self::CaptureExceedsHold => "the amount is above the rest of the hold",
-            Self::PeriodTooLong => "the hold or key would last longer than the chain allows",
-            Self::KeyReused => "the key was used with other content, which may have been executed",
-            Self::TooManyKeys => "the chain has no room for more keys of this institution",
-            Self::ProofInvalid => "the proof of the payment to refund does not hold",
-            Self::NotRefundable => "only a committed payment to this merchant can be refunded",
-            Self::RefundPeriodOver => "the payment is too old for a refund",
-            Self::RefundExceedsPayment => "the refunds together would exceed the payment",
-            Self::RefundedTotalDiffers => "the payment's earlier refunds have another sum",
         }
     }
 }

@@ -15,7 +15,7 @@
 use serde::{Serialize, Serializer};
 use tributary_routing::{RouteTable, route};
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, OutcomeCode, PaymentId, Position, Receipt, TimeMs};
+use tributary_types::{ChainId, OutcomeClass, OutcomeCode, PaymentId, Position, Receipt, TimeMs};
 use tributary_wire::query::PaymentFound;
 
 /// The answer of one chain about an id.
@@ -180,10 +180,14 @@ pub fn judge(
     });
     let KnownOutcome { chain, found } = credited.unwrap_or(decisive);
     let located = LocatedOutcome::new(*chain, found);
-    let verdict = match located.receipt.code {
-        code if code.is_committed() => Verdict::Committed(located),
-        code if code.is_pending() => Verdict::Pending(located),
-        _ => Verdict::Refused(located),
+    let verdict = match located.receipt.code.class() {
+        OutcomeClass::Committed => Verdict::Committed(located),
+        OutcomeClass::Pending => Verdict::Pending(located),
+        OutcomeClass::Refused | OutcomeClass::Expired | OutcomeClass::NotAccepted(_) => {
+            Verdict::Refused(located)
+        }
+        // Neither pays anything.
+        OutcomeClass::Held | OutcomeClass::Voided => Verdict::Refused(located),
     };
     PaymentReport { id, payment, verdict, others }
 }

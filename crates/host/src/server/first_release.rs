@@ -12,7 +12,7 @@ use tributary_wire::query::{AnswerValue, PaymentFound};
 /// [`NodeError::Refused`] for a proof with newer content: a proof cannot be reworded.
 pub fn reword(value: AnswerValue) -> Result<AnswerValue, NodeError> {
     match value {
-        AnswerValue::Payment(Some(found)) if found.receipt.code.is_of_terms() => {
+        AnswerValue::Payment(Some(found)) if !found.receipt.code.is_of_first_release() => {
             // Like an operation, a hold or void is executed and pays nothing.
             let (payment, code) = match found.receipt.code.is_hold_or_void() {
                 true => (None, OutcomeCode::Committed),
@@ -30,7 +30,7 @@ pub fn reword(value: AnswerValue) -> Result<AnswerValue, NodeError> {
 
 const fn is_newer(proof: &OutcomeProof) -> bool {
     match &proof.subject {
-        OutcomeSubject::Payment(_) => proof.receipt.code.is_of_terms(),
+        OutcomeSubject::Payment(_) => !proof.receipt.code.is_of_first_release(),
         OutcomeSubject::Operation(operation) => !operation.action.is_of_first_release(),
     }
 }

@@ -269,8 +269,10 @@ fn a_new_outcome_goes_only_to_programs_that_know_it() {
     for known in OUTCOMES {
         assert!(today.contains(&known), "outcome {known:?} must keep its number and its name");
     }
-    for (number, name) in today {
-        if !OUTCOMES.contains(&(number, name)) {
+    for (code, (number, name)) in OutcomeCode::ALL.iter().zip(today) {
+        let is_known = OUTCOMES.contains(&(number, name));
+        assert_eq!(code.is_of_first_release(), is_known, "{name} declares the wrong rules");
+        if !is_known {
             check_later("OutcomeCode", name);
         }
     }
