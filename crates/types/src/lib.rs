@@ -26,7 +26,7 @@ pub use amount::{Amount, AmountError};
 pub use codec::{Decode, DecodeError, Encode, Reader};
 pub use hash::{Domain, Hash};
 pub use host_name::is_host_name;
-pub use id::{AssetCode, AssetId, BlockHeight, ChainId, TimeMs};
+pub use id::{AssetCode, AssetId, BlockHeight, ChainId, TimeMs, millis};
 pub use institution::{InstitutionId, InstitutionIdError};
 pub use key::{PublicKey, Signature, SigningKey};
 pub use link::Link;
