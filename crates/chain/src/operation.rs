@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_types::codec::{decode_list, encode_list};
+use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
 use tributary_types::{
     AccountId, AccountName, Amount, AssetCode, AssetId, ChainId, Decode, DecodeError, Encode,
     InstitutionId, PaymentId, PublicKey, Reader, canonical, canonical_enum,
@@ -13,7 +14,7 @@ use tributary_types::{
 use crate::placement::PlaceAccount;
 use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
-use crate::succession::ChangeValidators;
+use crate::succession::{ChangeValidators, ValidatorOrder};
 
 /// Most batch keys of one institution. The limit ensures that a registry message fits a delivery.
 pub const INSTITUTION_KEYS_MAX: usize = 64;
@@ -95,36 +96,107 @@ canonical_enum!(Action, "action", {
     10 => ChangeValidators(ChangeValidators),
 });
 
+/// The properties of an action that routers, ledger and SDK go by: see [`Action::info`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ActionInfo<'a> {
+    /// The first version of the rules that has the action.
+    pub first_rules: u64,
+    pub target: Target,
+    pub effect: Effect<'a>,
+}
+
+/// What an action changes. That decides which chain executes it, and which institution may order it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Target {
+    /// A user account, on the chain that has its slot, by the institution that sponsors it.
+    User(AccountId),
+    /// A merchant, on the HF chain, by the institution that sponsors it.
+    Merchant(AccountId),
+    /// The whole cluster, on the HF chain, by an operator.
+    Cluster,
+    /// The chain that the action names, by an operator.
+    Chain(ChainId),
+}
+
+/// What an action means for the payments that follow it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Effect<'a> {
+    /// It opens this user account, whose owner may sign payments of the same block.
+    OpensUser(&'a OpenAccount),
+    /// User chains refuse some payments until they learn of it, so the SDK waits for that.
+    AllowsPayments,
+    /// Nothing has to be prepared or awaited.
+    Other,
+}
+
 impl Action {
+    /// The table of all actions: first version of the rules, target, effect. It has no wildcard, so
+    /// a new action or a new kind of change does not compile without its row.
+    #[must_use]
+    pub const fn info(&self) -> ActionInfo<'_> {
+        use Effect::{AllowsPayments, OpensUser, Other};
+        use RegistryChange::{AddKey, Asset, Institution, RevokeKey};
+        use Target::{Chain, Cluster, Merchant, User};
+        let (first_rules, target, effect) = match self {
+            Self::OpenAccount(open) => (1, User(open.account), OpensUser(open)),
+            Self::PlaceAccount(place) => (7, User(place.open.account), OpensUser(&place.open)),
+            Self::SetAccountStatus(set) => (1, User(set.account), Other),
+            Self::OpenMerchant(open) => (1, Merchant(open.account), AllowsPayments),
+            Self::SetMerchantStatus(set) => match set.status {
+                AccountStatus::Open => (1, Merchant(set.account), AllowsPayments),
+                AccountStatus::Frozen | AccountStatus::Closed => (1, Merchant(set.account), Other),
+            },
+            Self::SetFloat(set) => (1, Merchant(set.account), Other),
+            Self::Register(Asset(_) | Institution(_) | AddKey(_)) => (1, Cluster, AllowsPayments),
+            Self::Register(RevokeKey(_)) => (1, Cluster, Other),
+            Self::SetRules(set) => (6, Chain(set.chain), Other),
+            Self::ChangeShape(
+                ShapeChange::AddChain(_)
+                | ShapeChange::CancelChain(_)
+                | ShapeChange::MoveSlots(_)
+                | ShapeChange::PauseMove(_)
+                | ShapeChange::ResumeMove(_)
+                | ShapeChange::AbortMove(_)
+                | ShapeChange::AddPlacement(_)
+                | ShapeChange::EndPlacement(_),
+            ) => (7, Cluster, Other),
+            Self::ChangeValidators(ChangeValidators {
+                chain,
+                order: ValidatorOrder::Change(_) | ValidatorOrder::Abort(_),
+            }) => (7, Chain(*chain), Other),
+        };
+        ActionInfo { first_rules, target, effect }
+    }
+
     /// The user account that it opens.
     #[must_use]
     pub const fn opening(&self) -> Option<&OpenAccount> {
-        match self {
-            Self::OpenAccount(open) | Self::PlaceAccount(PlaceAccount { open, .. }) => Some(open),
-            _ => None,
-        }
+        if let Effect::OpensUser(open) = self.info().effect { Some(open) } else { None }
     }
 
-    /// Whether programs of the first release can decode it.
+    /// The user account that it opens or changes.
     #[must_use]
-    pub const fn is_of_first_release(&self) -> bool {
-        !matches!(self, Self::SetRules(_)) && !self.needs_shape()
-    }
-
-    /// Whether it came with version 7 of the rules.
-    #[must_use]
-    pub const fn needs_shape(&self) -> bool {
-        matches!(self, Self::ChangeShape(_) | Self::PlaceAccount(_) | Self::ChangeValidators(_))
+    pub const fn user(&self) -> Option<AccountId> {
+        if let Target::User(account) = self.info().target { Some(account) } else { None }
     }
 
     /// The chain of an action that names its chain itself.
     #[must_use]
     pub const fn named_chain(&self) -> Option<ChainId> {
-        match self {
-            Self::SetRules(SetRules { chain, .. })
-            | Self::ChangeValidators(ChangeValidators { chain, .. }) => Some(*chain),
-            _ => None,
-        }
+        if let Target::Chain(chain) = self.info().target { Some(chain) } else { None }
+    }
+
+    /// Whether programs of release 0.1 can decode it.
+    #[must_use]
+    pub const fn is_of_first_release(&self) -> bool {
+        self.info().first_rules <= RULES_OF_FIRST_RELEASE
+    }
+
+    /// Whether it came with version 7 of the rules. Only old programs call this.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn needs_shape(&self) -> bool {
+        self.info().first_rules == 7
     }
 }
 

@@ -51,12 +51,7 @@ impl AccountChecks {
             }
             match subject {
                 Subject::Operation(operation) => {
-                    let account = match &operation.action {
-                        Action::OpenAccount(open) => open.account,
-                        Action::PlaceAccount(place) => place.open.account,
-                        Action::SetAccountStatus(set) => set.account,
-                        _ => continue,
-                    };
+                    let Some(account) = operation.action.user() else { continue };
                     let key = (account, operation.id);
                     self.once.operation(chain, key, receipt.code).map_err(&twice)?;
                     if receipt.code.is_committed() {

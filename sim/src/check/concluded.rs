@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::terms::Terms;
-use tributary_chain::{Action, Body, Header};
+use tributary_chain::{Body, Header};
 use tributary_ledger::BlockOutcomes;
 use tributary_ledger::outcome::Subject;
 use tributary_routing::routing_account;
@@ -176,12 +176,7 @@ impl Concluded {
             Subject::Payment(record) => {
                 record.parse().ok().map(|it| routing_account(it.debit, it.credit))
             }
-            Subject::Operation(operation) => match &operation.action {
-                Action::OpenAccount(open) => Some(open.account),
-                Action::PlaceAccount(place) => Some(place.open.account),
-                Action::SetAccountStatus(set) => Some(set.account),
-                _ => None,
-            },
+            Subject::Operation(operation) => operation.action.user(),
         };
         let had_slot = |it: &&SlotRange| account.is_some_and(|account| it.has_user(account));
         let chains = self.former_owners.iter().filter(had_slot).map(|it| it.chain).chain([chain]);

@@ -7,7 +7,6 @@
 
 use std::collections::BTreeMap;
 
-use tributary_chain::placement::PlaceAccount;
 use tributary_chain::{AccountStatus, Action};
 use tributary_ledger::{AccountView, Ledger};
 use tributary_routing::{RouteTable, route_account};
@@ -45,14 +44,12 @@ impl Places {
 
     /// An operation was committed.
     pub fn operation(&mut self, action: &Action) {
-        match action {
-            Action::OpenAccount(open) | Action::PlaceAccount(PlaceAccount { open, .. }) => {
-                let (asset, owner, status) = (open.asset, open.owner, AccountStatus::Open);
-                let row = Row { asset, owner, status, debits: 0, credits: 0 };
-                self.accounts.entry(open.account).or_insert((row, None));
-            }
-            Action::SetAccountStatus(set) => self.change(set.account, |it| it.status = set.status),
-            _ => {}
+        if let Some(open) = action.opening() {
+            let (asset, owner, status) = (open.asset, open.owner, AccountStatus::Open);
+            let row = Row { asset, owner, status, debits: 0, credits: 0 };
+            self.accounts.entry(open.account).or_insert((row, None));
+        } else if let Action::SetAccountStatus(set) = action {
+            self.change(set.account, |it| it.status = set.status);
         }
     }
 

@@ -5,6 +5,7 @@
 //! is allowed is the ledger's decision, and a block records it.
 
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
+use tributary_chain::operation::Target;
 use tributary_chain::terms::{self, PaymentTerms};
 use tributary_chain::{Action, Operation};
 use tributary_routing::{RouteError, RouteTable, route, route_account};
@@ -101,17 +102,10 @@ pub fn chain_of_operation(
 /// the registry or the rules.
 #[must_use]
 pub fn account_of_operation(action: &Action) -> Option<(AccountId, AccountClass)> {
-    match action {
-        Action::OpenAccount(open) => Some((open.account, AccountClass::User)),
-        Action::PlaceAccount(place) => Some((place.open.account, AccountClass::User)),
-        Action::SetAccountStatus(set) => Some((set.account, AccountClass::User)),
-        Action::OpenMerchant(open) => Some((open.account, AccountClass::Hf)),
-        Action::SetMerchantStatus(set) => Some((set.account, AccountClass::Hf)),
-        Action::SetFloat(set) => Some((set.account, AccountClass::Hf)),
-        Action::Register(_)
-        | Action::SetRules(_)
-        | Action::ChangeShape(_)
-        | Action::ChangeValidators(_) => None,
+    match action.info().target {
+        Target::User(account) => Some((account, AccountClass::User)),
+        Target::Merchant(account) => Some((account, AccountClass::Hf)),
+        Target::Cluster | Target::Chain(_) => None,
     }
 }
 
