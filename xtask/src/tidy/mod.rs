@@ -9,6 +9,7 @@ use crate::repository::Repository;
 
 mod adr;
 mod functions;
+mod hashes;
 mod heads;
 mod heavy;
 mod layers;
@@ -40,7 +41,7 @@ impl Finding {
     }
 }
 
-const RULES: [fn(&Repository) -> Vec<Finding>; 12] = [
+const RULES: [fn(&Repository) -> Vec<Finding>; 13] = [
     unparsed,
     layers::check,
     heavy::check,
@@ -52,6 +53,7 @@ const RULES: [fn(&Repository) -> Vec<Finding>; 12] = [
     statics::check,
     leftovers::check,
     links::check,
+    hashes::check,
     adr::check,
 ];
 
