@@ -2,10 +2,10 @@
 
 use anyhow::Result;
 
-use crate::command;
+use crate::{command, reference};
 
-/// Formats, applies clippy's machine-applicable suggestions, and formats again. If a step fails,
-/// earlier changes stay.
+/// Formats, applies clippy's machine-applicable suggestions, formats again, and writes the generated
+/// files. If a step fails, earlier changes stay.
 pub fn run() -> Result<()> {
     // Code that does not compile yet can still be formatted, so this comes first.
     format()?;
@@ -18,7 +18,8 @@ pub fn run() -> Result<()> {
         "--workspace",
         "--all-targets",
     ]))?;
-    format()
+    format()?;
+    reference::run(&reference::Options::default())
 }
 
 fn format() -> Result<()> {

@@ -1,7 +1,7 @@
 //! `cargo xtask`: the repository's development tasks.
 //!
-//! Only `fix` rewrites sources. The gates (`test`, `tidy`) only read them. No dependency of this
-//! crate needs C++ or libclang, because `setup` installs those.
+//! `fix` and `reference` rewrite files. The gates (`test`, `tidy`) only read them. No dependency of
+//! this crate needs C++ or libclang, because `setup` installs those.
 
 use std::env;
 use std::ffi::OsString;
@@ -22,6 +22,7 @@ mod lines;
 mod package;
 mod pages;
 mod readme;
+mod reference;
 mod repository;
 mod rocksdb;
 mod sabotage;
@@ -65,8 +66,10 @@ enum Task {
     Pages(pages::Options),
     /// Check the rules of the repository that the compiler does not check
     Tidy,
-    /// Format the sources and apply clippy's fixes
+    /// Format the sources, apply clippy's fixes, and write the generated files
     Fix,
+    /// Write docs/reference and gateway/openapi.json from the code
+    Reference(reference::Options),
     /// Count the lines of Rust per crate
     Lines,
     /// Fuzz every decoder of network and files, guided by coverage
@@ -101,6 +104,7 @@ fn main() -> ExitCode {
         Task::Sdks(options) => sdks::run_task(&options),
         Task::Tidy => tidy::run(),
         Task::Fix => fix::run(),
+        Task::Reference(options) => reference::run(&options),
         Task::Lines => lines::run(),
         Task::Fuzz(options) => fuzz::run(&options),
         Task::Chaos(options) => chaos::run(&options),

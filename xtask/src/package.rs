@@ -30,6 +30,8 @@ const COMPLETIONS: [(&str, &str); 3] = [
 const UNIT: &str = "tributary@.service";
 /// The pages of `deploy`. Messages of the program refer to the first one.
 const GUIDES: [&str; 4] = ["README.md", "BACKUP.md", "MONITORING.md", "SIZING.md"];
+/// What an operator needs of `docs`.
+const PAGES: [&str; 2] = ["UPGRADING.md", "reference"];
 const SCRIPTS: [&str; 2] = ["postinst", "postrm"];
 /// Programs of the scripts and the unit that a minimal Debian lacks, with their packages.
 const NEEDED: [(&str, &str); 2] = [("useradd", "passwd"), ("kill", "procps")];
@@ -153,7 +155,8 @@ fn install(program: &Path, prefix: &Path) -> Result<()> {
     let mut copy = command::program("cp");
     let examples = ["three-institutions", "monitoring", "container"].map(|name| deploy.join(name));
     let guides = GUIDES.map(|name| deploy.join(name));
-    command::run(copy.arg("--recursive").args(examples).args(guides).arg(&documents))
+    let pages = PAGES.map(|name| root.join("docs").join(name));
+    command::run(copy.arg("--recursive").args(examples).args(guides).args(pages).arg(&documents))
 }
 
 fn create_debian(root: &Path, version: &str) -> Result<PathBuf> {
