@@ -13,10 +13,10 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::Message;
 use tributary_types::{AccountClass, Amount, AssetId, BlockHeight, ChainId, TimeMs};
 
-use crate::account::Account;
 use crate::balance::Balance;
 use crate::ledger::{ChainState, Ledger};
-use crate::shape::ShapeMessage;
+use crate::resharding::ShapeMessage;
+use crate::state::account::Account;
 
 /// The books of one chain after one block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

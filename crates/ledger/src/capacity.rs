@@ -5,10 +5,10 @@
 use tributary_chain::ValidatorSet;
 use tributary_types::{ChainId, InstitutionId, TimeMs};
 
-use crate::expiring::{Entry, ExpiringTable};
+use crate::collections::expiring::{Entry, ExpiringTable};
 use crate::ledger::{ChainState, Ledger};
 use crate::limits::{EXPIRED_PER_BLOCK_MAX, OUTBOX_REQUESTS_MAX, ROWS_MAX, UNANSWERED_MAX};
-use crate::shape::ANSWERS_OF_INSTITUTION_MAX;
+use crate::resharding::ANSWERS_OF_INSTITUTION_MAX;
 use crate::user::UserChain;
 use crate::validators::Validators;
 

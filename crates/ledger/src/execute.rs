@@ -6,18 +6,29 @@
 //!
 //! Execution cannot fail. The receipt of an item and the result of a delivery report their errors.
 
+pub(crate) mod block;
+pub(crate) mod movement;
+pub(crate) mod operation;
+pub mod owners;
+pub(crate) mod party;
+pub(crate) mod payment;
+mod read_ahead;
+pub(crate) mod rules_change;
+
 use tributary_chain::{Action, Batch, Body, Delivery, Header, InboxError, Message, Operation};
 use tributary_types::{Amount, ChainId, Hash, OutcomeCode, Position, Receipt};
 
-use crate::block::{Block, block_time};
-use crate::id_window::{Fingerprint, Fingerprints, IdLookup};
+use crate::execute::block::{Block, block_time};
+use crate::execute::movement::Movement;
+use crate::execute::owners::{
+    BatchSignatureResults, InlineVerifier, SignatureResult, SignatureVerifier,
+};
+use crate::execute::payment::{PaymentContext, PaymentSignature, moved};
 use crate::ledger::{BlockResult, ChainState, Ledger};
-use crate::movement::Movement;
 use crate::outcome::{Subject, receipts_root};
-use crate::owners::{BatchSignatureResults, InlineVerifier, SignatureResult, SignatureVerifier};
-use crate::payment::{PaymentContext, PaymentSignature, moved};
 use crate::refusal::{Refusal, RuleBroken, is_remembered};
-use crate::shape::Item;
+use crate::resharding::Item;
+use crate::state::id_window::{Fingerprint, Fingerprints, IdLookup};
 
 /// Number of payments that are hashed together.
 const CHUNK_PAYMENTS: usize = 64;

@@ -19,9 +19,9 @@ use crate::limits::{
     CHAINS_MAX, CLUSTER_NAME_BYTES_MAX, ID_WINDOW_MS_MAX, STATEMENTS_UNACKNOWLEDGED_MAX,
     WAITING_REFUNDS_MAX,
 };
-use crate::registry::{Registry, RegistryError};
 use crate::rules_version::{RULES_FIRST, RULES_MAX, RULES_OF_NEW_GENESIS};
 use crate::shape::AddedChain;
+use crate::state::registry::{Registry, RegistryError};
 
 /// The kind of accounts that a chain has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -13,11 +13,11 @@ use std::collections::BTreeMap;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::{ChainId, Hash, canonical};
 
-use crate::core::Core;
-use crate::hashed::Hashed;
+use crate::collections::hashed::Hashed;
+use crate::collections::table::Table;
 use crate::limits::CHAINS_MAX;
-use crate::merchant::Merchant;
-use crate::table::Table;
+use crate::state::Core;
+use crate::state::merchant::Merchant;
 
 /// The part of the state that only the HF chain has.
 #[derive(Debug, Clone)]

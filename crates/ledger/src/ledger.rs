@@ -20,14 +20,14 @@ use tributary_types::{
     PublicKey, TimeMs,
 };
 
-use crate::core::Core;
+use crate::collections::index_key::IndexKey;
 use crate::genesis::{ChainKind, Genesis, GenesisError, Parameters};
 use crate::hf::HfChain;
-use crate::index_key::IndexKey;
 use crate::outcome::{BlockOutcomes, receipts_root};
-use crate::page::SpareBuffer;
-use crate::registry::Registry;
-use crate::roots::StateParts;
+use crate::state::Core;
+use crate::state::page::SpareBuffer;
+use crate::state::registry::Registry;
+use crate::state::roots::StateParts;
 use crate::user::UserChain;
 use crate::view::{
     AccountView, ChannelStatus, MerchantView, ProxyView, SettlementStatus, StoredOutcome,

@@ -10,7 +10,7 @@ use tributary_chain::{Body, DenseTree, Operation};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::{Domain, Hash, PaymentRecord, Position, Receipt};
 
-use crate::leaves::{Leaves, leaf};
+use crate::collections::leaves::{Leaves, leaf};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct BlockOutcomes {

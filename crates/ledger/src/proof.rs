@@ -25,10 +25,10 @@ use tributary_chain::{Body, Certificate, CertificateError, Header, Operation};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, ChainId, Hash, PaymentId, PaymentRecord, Position, Receipt};
 
+use crate::collections::row::Row;
 use crate::genesis::Genesis;
 use crate::outcome::{BlockOutcomes, Subject, outcome_leaf, receipts_root};
-use crate::roots::StateParts;
-use crate::row::Row;
+use crate::state::roots::StateParts;
 use crate::{account::Account, merchant::Merchant, proxy::Proxy};
 
 /// One row of a state.

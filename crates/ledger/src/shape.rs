@@ -1,44 +1,10 @@
-//! Chains join a running cluster, and slots move between user chains.
-//!
-//! The HF chain takes the operator's [`orders`]. It copies its registry and merchants to a new chain
-//! ([`joining`]), and moves slots one small group at a time ([`steps`]):
-//!
-//! ```text
-//!  HF ──Expect──▶ receiver ──Ready──▶ HF ──Give──▶ giver ──rows, HandOver──▶ receiver
-//!                                     ▲              │ Given                    │ Taken
-//!                                     └──────────────┴──────────────────────────┘
-//! ```
-//!
-//! At every moment an account is live on the giver ([`give`]), in the channel, or live on the
-//! receiver ([`take`]). Nothing undoes a hand-over. Ids stay where they were used: the receiver asks
-//! about each id that is old enough to have been used before ([`former_owners`], [`ownership`]).
-//!
-//! [`placement`] rules choose the slots of new accounts.
-
-mod former_owners;
-mod give;
-mod joining;
-mod message;
-mod orders;
-mod ownership;
-mod placement;
-mod receive;
-mod state;
-mod steps;
-mod take;
+//! The shape of a cluster: its added chains, its route table, and the moves of slots under way.
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::ValidatorSet;
 use tributary_routing::RouteTable;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
-use tributary_types::{AccountClass, AccountId, ChainId, Slot, SlotRange, TimeMs, canonical};
-
-pub(crate) use self::former_owners::{ANSWERS_OF_INSTITUTION_MAX, NewQuestions};
-pub(crate) use self::message::{ShapeMessage, TransferMoved};
-pub(crate) use self::ownership::Item;
-pub(crate) use self::state::ShapeState;
-
-use crate::ledger::{ChainState, Ledger};
+use tributary_types::{ChainId, Slot, SlotRange, TimeMs, canonical};
 
 /// An enum without fields, encoded as one byte.
 macro_rules! byte_enum {
@@ -235,48 +201,4 @@ pub struct ShapeView {
     pub merchants: u64,
     pub moves: Vec<Move>,
     pub step: Option<Step>,
-}
-
-impl Ledger {
-    /// `None` on a user chain, and before version 7 of the rules.
-    #[must_use]
-    pub fn shape(&self) -> Option<ShapeView> {
-        let ChainState::Hf(hf) = &self.chain_state else { return None };
-        let plan = self.core.shape.plan.get();
-        self.core.rules.version.has_shape.then(|| ShapeView {
-            routes: self.routes().clone(),
-            added: self.core.shape.added.get().clone(),
-            joining: plan.joining.clone(),
-            merchants: hf.merchants.rows().len() as u64,
-            moves: plan
-                .moves
-                .iter()
-                .map(|it| Move { ranges: orders::ascending(&it.ranges), ..it.clone() })
-                .collect(),
-            step: plan.step,
-        })
-    }
-
-    /// A reader that knows fewer active chains may leave out one that has executed payments. 0 if
-    /// no slot has left or come.
-    #[must_use]
-    pub const fn chains_needed(&self) -> u64 {
-        self.core.shape.slots.get().chains_needed
-    }
-
-    /// Whether slots move in this cluster, and this is a user account of another chain. A read of it
-    /// here would wrongly find nothing.
-    #[must_use]
-    pub fn is_elsewhere(&self, account: AccountId) -> bool {
-        self.core.shape.has_moves()
-            && account.class() == AccountClass::User
-            && self.core.owner_of(account) != self.chain()
-    }
-
-    /// Whether this is the HF chain, and `peer` is joining or cancelled.
-    #[must_use]
-    pub fn is_inactive(&self, peer: ChainId) -> bool {
-        matches!(self.chain_state, ChainState::Hf(_))
-            && self.core.shape.status(peer).is_some_and(|status| status != ChainStatus::Active)
-    }
 }

@@ -21,13 +21,13 @@ pub use self::refunds::RefundedPayment;
 pub(crate) use self::state::TermsState;
 
 use self::state::PendingTerms;
-use crate::block::Block;
-use crate::id_window::{Fingerprint, IdLookup};
+use crate::execute::block::Block;
+use crate::execute::movement::Movement;
+use crate::execute::payment::PaymentContext;
 use crate::ledger::{ChainState, Ledger};
-use crate::movement::Movement;
-use crate::payment::PaymentContext;
 use crate::refusal::{Refusal, is_remembered};
-use crate::shape::Item;
+use crate::resharding::Item;
+use crate::state::id_window::{Fingerprint, IdLookup};
 
 impl Ledger {
     /// `is_proved` tells whether the proof in a refund's terms holds.

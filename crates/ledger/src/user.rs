@@ -19,12 +19,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_types::AccountId;
 
-use crate::block::Block;
-use crate::core::Core;
-use crate::hashed::Hashed;
-use crate::proxy::Proxy;
-use crate::queue::Queue;
-use crate::table::Table;
+use crate::collections::hashed::Hashed;
+use crate::collections::queue::Queue;
+use crate::collections::table::Table;
+use crate::execute::block::Block;
+use crate::state::Core;
+use crate::state::proxy::Proxy;
 
 use settlement::Settlement;
 use transfers::Transfers;

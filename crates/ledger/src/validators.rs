@@ -22,11 +22,11 @@ use tributary_types::{
     ChainId, Encode as _, Hash, InstitutionId, OutcomeCode, PublicKey, canonical,
 };
 
-use crate::core::Core;
 use crate::ledger::Ledger;
 use crate::limits::FORMER_SETS_BYTES_MAX;
 use crate::refusal::Refusal;
-use crate::shape::ShapeMessage;
+use crate::resharding::ShapeMessage;
+use crate::state::Core;
 
 /// More than one succession needs for each of its validators: a key, a vote, and a share of the rest.
 const SUCCESSION_BYTES_PER_VALIDATOR: usize = 128;

@@ -10,14 +10,14 @@ use tributary_chain::message::{Fund, FundRequest, Statement, StatementRow};
 use tributary_chain::{AccountStatus, Counters, Message};
 use tributary_types::{Amount, AssetId, ChainId, TimeMs};
 
-use crate::account::ControlTotals;
-use crate::core::Core;
+use crate::collections::table::ROWS_AHEAD;
 use crate::hf::{HfChain, LastStatement};
 use crate::limits::PROXY_TOTAL_MAX;
-use crate::merchant::Merchant;
 use crate::refusal::RuleBroken;
-use crate::shape::ShapeMessage;
-use crate::table::ROWS_AHEAD;
+use crate::resharding::ShapeMessage;
+use crate::state::Core;
+use crate::state::account::ControlTotals;
+use crate::state::merchant::Merchant;
 
 /// A merchant's new totals after one checked row.
 struct Credited {

@@ -8,12 +8,12 @@ use tributary_chain::operation::{
 };
 use tributary_types::{AccountClass, InstitutionId, OutcomeCode, TimeMs};
 
-use crate::core::Core;
+use crate::execute::operation::{check_account, check_opening, check_status_change};
 use crate::hf::HfChain;
-use crate::merchant::Merchant;
-use crate::operation::{check_account, check_opening, check_status_change};
 use crate::refusal::Refusal;
-use crate::registry::RegistryError;
+use crate::state::Core;
+use crate::state::merchant::Merchant;
+use crate::state::registry::RegistryError;
 
 impl HfChain {
     /// Executes an operation whose id was checked.

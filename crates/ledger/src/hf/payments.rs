@@ -2,14 +2,14 @@
 
 use tributary_types::{AccountId, Amount, OutcomeCode, Position, Receipt};
 
-use crate::account;
-use crate::core::Core;
+use crate::execute::movement::HfMovement;
+use crate::execute::party::{Party, check_parties};
+use crate::execute::payment::{PaymentContext, moved};
 use crate::hf::HfChain;
-use crate::merchant::Merchant;
-use crate::movement::HfMovement;
-use crate::party::{Party, check_parties};
-use crate::payment::{PaymentContext, moved};
 use crate::refusal::Refusal;
+use crate::state::Core;
+use crate::state::account;
+use crate::state::merchant::Merchant;
 
 impl HfChain {
     /// Executes a payment whose format and id were checked.

@@ -7,7 +7,7 @@ use tributary_routing::RouteTable;
 
 use super::{ProofError, read_canonical, verify_descent, verify_state, write_canonical};
 use crate::genesis::Genesis;
-use crate::roots::StateParts;
+use crate::state::roots::StateParts;
 
 /// The part of a [`RoutesProof`] that the ledger has. Headers and certificate are missing.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,7 +8,8 @@ use tributary_types::{Domain, Hash};
 use super::{ProofError, RoutesProof, RoutesProofParts, read_canonical, write_canonical};
 use crate::genesis::Genesis;
 use crate::ledger::Ledger;
-use crate::shape::{AddedChain, ShapeState};
+use crate::resharding::ShapeState;
+use crate::shape::AddedChain;
 
 /// The part of a [`ShapeProof`] that the ledger has. Headers and certificate are missing.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,13 +12,13 @@ use tributary_types::{
 };
 
 use crate::balance::Balance;
-use crate::block::Block;
-use crate::core::Core;
-use crate::expiring::{Entry, ExpiringTable};
+use crate::collections::expiring::{Entry, ExpiringTable};
+use crate::execute::block::Block;
+use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
 use crate::limits::{HOLDS_MAX, HOLDS_RELEASED_PER_BLOCK_MAX};
-use crate::payment::PaymentContext;
 use crate::refusal::Refusal;
+use crate::state::Core;
 use crate::user::UserChain;
 
 /// An open hold.

@@ -11,13 +11,13 @@ use tributary_types::{
     Receipt, TimeMs, canonical,
 };
 
-use crate::block::Block;
-use crate::core::Core;
-use crate::expiring::Entry;
+use crate::collections::expiring::Entry;
+use crate::execute::block::Block;
+use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
 use crate::limits::KEYS_MAX;
-use crate::payment::PaymentContext;
 use crate::refusal::Refusal;
+use crate::state::Core;
 
 /// Identifies a key. Keys of different institutions or payers never meet. Where a merchant or
 /// issuer pays a user, that user counts too, because it determines the chain.

@@ -14,15 +14,15 @@ use tributary_types::{
     SignatureCheck, TimeMs, canonical,
 };
 
-use crate::block::Block;
-use crate::core::Core;
-use crate::expiring::Entry;
+use crate::collections::expiring::Entry;
+use crate::execute::block::Block;
+use crate::execute::owners::SignatureVerifier;
+use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
 use crate::limits::REFUNDED_MAX;
 use crate::outcome::{Subject, outcome_leaf, receipts_root};
-use crate::owners::SignatureVerifier;
-use crate::payment::PaymentContext;
 use crate::refusal::Refusal;
+use crate::state::Core;
 use crate::user::UserChain;
 
 /// A payment that has refunds.

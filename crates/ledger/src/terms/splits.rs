@@ -7,11 +7,11 @@ use tributary_chain::terms::{self, Leg};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, Amount, Link, OutcomeCode, PaymentRecord, Receipt};
 
-use crate::block::Block;
-use crate::core::Core;
-use crate::id_window::Fingerprint;
-use crate::payment::{PaymentContext, RowHints};
+use crate::execute::block::Block;
+use crate::execute::payment::{PaymentContext, RowHints};
 use crate::refusal::Refusal;
+use crate::state::Core;
+use crate::state::id_window::Fingerprint;
 use crate::user::UserChain;
 
 impl UserChain {

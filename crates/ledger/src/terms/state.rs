@@ -5,11 +5,11 @@ use tributary_types::{InstitutionId, Link, PaymentId, PaymentRecord, Receipt, Ti
 
 use super::holds::Holds;
 use super::{KeptKey, RefundedPayment};
-use crate::block::Block;
-use crate::core::Core;
-use crate::expiring::{Entry, ExpiringTable, Paged};
+use crate::collections::expiring::{Entry, ExpiringTable, Paged};
+use crate::execute::block::Block;
 use crate::limits::{EXPIRED_PER_BLOCK_MAX, ROWS_MAX};
-use crate::page::section;
+use crate::state::Core;
+use crate::state::page::section;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TermsState {

@@ -11,11 +11,11 @@ use tributary_chain::Message;
 use tributary_chain::message::{Fund, FundRequest};
 use tributary_types::Amount;
 
-use crate::block::Block;
-use crate::core::Core;
-use crate::proxy::{FundsRequested, Proxy};
-use crate::queue::Queue;
+use crate::collections::queue::Queue;
+use crate::execute::block::Block;
 use crate::refusal::RuleBroken;
+use crate::state::Core;
+use crate::state::proxy::{FundsRequested, Proxy};
 use crate::user::UserChain;
 use crate::user::waiting::WaitingRefund;
 

@@ -4,11 +4,11 @@ use tributary_chain::message::MerchantNotice;
 use tributary_chain::{AccountStatus, Message};
 use tributary_types::{AccountClass, ChainId};
 
-use crate::block::Block;
-use crate::core::Core;
-use crate::proxy::Proxy;
+use crate::execute::block::Block;
 use crate::refusal::RuleBroken;
-use crate::shape::ShapeMessage;
+use crate::resharding::ShapeMessage;
+use crate::state::Core;
+use crate::state::proxy::Proxy;
 use crate::user::UserChain;
 
 impl UserChain {

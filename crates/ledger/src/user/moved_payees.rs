@@ -11,11 +11,11 @@ use tributary_types::{ChainId, OutcomeCode, PaymentRecord, Position};
 
 use super::UserChain;
 use super::transfers::{credit_transfer, return_money};
-use crate::block::Block;
-use crate::core::Core;
-use crate::payment::moved;
+use crate::execute::block::Block;
+use crate::execute::payment::moved;
 use crate::refusal::{Refusal, RuleBroken};
-use crate::shape::TransferMoved;
+use crate::resharding::TransferMoved;
+use crate::state::Core;
 
 impl UserChain {
     /// Applies this reply to the oldest unanswered transfer to `source`.

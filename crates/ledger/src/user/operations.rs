@@ -4,10 +4,10 @@ use tributary_chain::operation::{AccountStatus, Action, OpenAccount, SetStatus};
 use tributary_chain::placement::{PlaceAccount, in_slot};
 use tributary_types::{AccountClass, InstitutionId, OutcomeCode, TimeMs};
 
-use crate::account::Account;
-use crate::core::Core;
-use crate::operation::{check_account, check_opening, check_status_change};
+use crate::execute::operation::{check_account, check_opening, check_status_change};
 use crate::refusal::Refusal;
+use crate::state::Core;
+use crate::state::account::Account;
 use crate::user::UserChain;
 
 impl UserChain {

@@ -4,12 +4,12 @@ use tributary_chain::Counters;
 use tributary_types::payment::Payment;
 use tributary_types::{Amount, OutcomeCode, Position, Receipt};
 
-use crate::block::Block;
-use crate::core::Core;
-use crate::movement::{UserMovement, user_chain_of};
-use crate::party::check_parties;
-use crate::payment::{PaymentContext, RowHints, moved};
+use crate::execute::block::Block;
+use crate::execute::movement::{UserMovement, user_chain_of};
+use crate::execute::party::check_parties;
+use crate::execute::payment::{PaymentContext, RowHints, moved};
 use crate::refusal::Refusal;
+use crate::state::Core;
 use crate::user::UserChain;
 use crate::user::waiting::WaitingRefund;
 

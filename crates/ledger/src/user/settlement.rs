@@ -15,10 +15,10 @@ use tributary_chain::{Message, Outbox};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::{AccountId, Amount, AssetId, BlockHeight, Hash, TimeMs, canonical};
 
-use crate::block::Block;
 use crate::books::CarriedMoney;
-use crate::core::Core;
+use crate::execute::block::Block;
 use crate::limits::{ASSETS_MAX, STATEMENTS_UNACKNOWLEDGED_MAX};
+use crate::state::Core;
 use crate::user::UserChain;
 use crate::view::SettlementStatus;
 

@@ -16,15 +16,15 @@ use tributary_types::{
     Receipt,
 };
 
-use crate::block::Block;
-use crate::core::Core;
+use crate::collections::queue::Queue;
+use crate::execute::block::Block;
+use crate::execute::movement::{Movement, UserMovement, check_user_slot};
+use crate::execute::party::{Party, check_debit, check_parties};
+use crate::execute::payment::{PaymentContext, moved};
 use crate::limits::UNANSWERED_MAX;
-use crate::movement::{Movement, UserMovement, check_user_slot};
-use crate::party::{Party, check_debit, check_parties};
-use crate::payment::{PaymentContext, moved};
-use crate::queue::Queue;
 use crate::refusal::{Refusal, RuleBroken};
-use crate::shape::{ShapeMessage, TransferMoved};
+use crate::resharding::{ShapeMessage, TransferMoved};
+use crate::state::Core;
 use crate::user::UserChain;
 
 /// Unanswered transfers, by the payee's chain.

@@ -6,8 +6,8 @@
 
 use tributary_types::AccountId;
 
-use crate::proxy::Proxy;
-use crate::table::Table;
+use crate::collections::table::Table;
+use crate::state::proxy::Proxy;
 
 /// A set of row numbers of proxies.
 #[derive(Debug, Clone, Default)]
@@ -123,7 +123,7 @@ mod tests {
     use tributary_types::{AccountClass, AssetId, InstitutionId, Slot};
 
     use super::*;
-    use crate::index_key::IndexKey;
+    use crate::collections::index_key::IndexKey;
 
     fn open(proxies: &mut Table<Proxy>, count: usize) {
         let slot = Slot::new(3).unwrap();

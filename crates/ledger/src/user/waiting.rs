@@ -15,14 +15,14 @@ use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, OutcomeCode, PaymentRecord, Receipt};
 
-use crate::block::Block;
-use crate::core::Core;
+use crate::collections::queue::Queue;
+use crate::execute::block::Block;
+use crate::execute::party::check_parties;
+use crate::execute::payment::moved;
 use crate::limits::WAITING_REFUNDS_OF_CHAIN_MAX;
-use crate::party::check_parties;
-use crate::payment::moved;
-use crate::queue::Queue;
 use crate::refusal::Refusal;
-use crate::rules::Rules;
+use crate::state::Core;
+use crate::state::rules::Rules;
 use crate::user::UserChain;
 
 /// A refund or payout in a proxy's queue.

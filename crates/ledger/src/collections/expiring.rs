@@ -1,0 +1,252 @@
+//! A table of entries that leave again: by their time, or when they are removed.
+//!
+//! A new entry takes the lowest free row, so all replicas have the same rows. The rows alone are
+//! state; the indexes are derived from them. The indexes are B-trees: clients choose the keys, and a
+//! hash table of millions of entries would stop the chain while it grows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+use std::ops::RangeInclusive;
+
+use tributary_chain::merkle::{DenseTree, TreeCommitment};
+use tributary_types::codec::{Decode, Encode, Reader, decode_list, encode_list};
+use tributary_types::{Domain, Hash, InstitutionId, TimeMs};
+
+use crate::collections::leaves::Leaves;
+use crate::collections::number_set::NumberSet;
+use crate::limits::GROUP_ROWS_MAX;
+
+/// Single rows are never proved, so several share a leaf. That saves memory and hashing.
+const ROWS_PER_LEAF: u32 = 8;
+const ROWS_PER_PAGE: u32 = 512;
+
+pub(crate) trait Entry: Encode + Decode + Copy {
+    type Key: Ord + Copy + Debug;
+    /// Most entries of all institutions together. Those of one hand-over may come on top.
+    const COUNT_MAX: usize;
+
+    /// This and the other two properties never change.
+    fn key(&self) -> Self::Key;
+    /// Entries expire in the order of this time.
+    fn time(&self) -> TimeMs;
+    /// The institution whose room the entry takes.
+    fn institution(&self) -> InstitutionId;
+}
+
+/// What roots and checkpoints need of a table, whatever its entries are.
+pub(crate) trait Paged {
+    fn commit(&mut self) -> TreeCommitment;
+    fn page_count(&self) -> u32;
+    /// Pages changed by the commits since the last call, ascending.
+    fn take_dirty_pages(&mut self) -> Vec<u32>;
+    fn encode_page(&self, number: u32, out: &mut Vec<u8>);
+    /// Pages must come in ascending order.
+    fn restore_page(&mut self, number: u32, bytes: &[u8]) -> Result<(), String>;
+    /// Whether indexes and tree match the rows. The table must be committed.
+    fn is_consistent(&self) -> bool;
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct ExpiringTable<E: Entry> {
+    rows: Vec<Option<E>>,
+    indexes: Indexes<E::Key>,
+    tree: DenseTree,
+    touched_leaves: NumberSet,
+    dirty_pages: NumberSet,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Indexes<K> {
+    by_key: BTreeMap<K, u32>,
+    by_time: BTreeSet<(TimeMs, u32)>,
+    free: BTreeSet<u32>,
+    /// Only institutions with entries.
+    counts: BTreeMap<InstitutionId, u64>,
+}
+
+impl<E: Entry> Default for ExpiringTable<E> {
+    fn default() -> Self {
+        let (by_key, by_time, free, counts) = Default::default();
+        let indexes = Indexes { by_key, by_time, free, counts };
+        let (rows, tree, touched_leaves, dirty_pages) = Default::default();
+        Self { rows, indexes, tree, touched_leaves, dirty_pages }
+    }
+}
+
+impl<E: Entry> ExpiringTable<E> {
+    pub(crate) fn get(&self, key: E::Key) -> Option<&E> {
+        self.rows[*self.indexes.by_key.get(&key)? as usize].as_ref()
+    }
+
+    pub(crate) fn get_mut(&mut self, key: E::Key) -> Option<&mut E> {
+        self.row_mut(*self.indexes.by_key.get(&key)?).as_mut()
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &E> {
+        self.rows.iter().flatten()
+    }
+
+    /// Ascending by key.
+    pub(crate) fn range(&self, keys: RangeInclusive<E::Key>) -> impl Iterator<Item = &E> {
+        self.indexes.by_key.range(keys).filter_map(|(_, row)| self.rows[*row as usize].as_ref())
+    }
+
+    pub(crate) fn take_range(&mut self, keys: RangeInclusive<E::Key>) -> Vec<E> {
+        let keys: Vec<_> = self.range(keys).map(E::key).collect();
+        keys.into_iter().filter_map(|key| self.remove(key)).collect()
+    }
+
+    /// Whether this many entries of a hand-over fit.
+    pub(crate) fn can_take(&self, count: usize) -> bool {
+        self.len() + count <= E::COUNT_MAX + GROUP_ROWS_MAX
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.indexes.by_key.len()
+    }
+
+    /// Number of leaves changed since the last commit.
+    pub(crate) const fn touched(&self) -> usize {
+        self.touched_leaves.len()
+    }
+
+    /// Whether an institution that may have `limit` entries can add one.
+    pub(crate) fn has_room(&self, institution: InstitutionId, limit: u64) -> bool {
+        let count = self.indexes.counts.get(&institution).copied().unwrap_or(0);
+        count < limit && self.len() < E::COUNT_MAX
+    }
+
+    /// The caller must have checked that the key is new and that there is room.
+    pub(crate) fn insert(&mut self, entry: E) {
+        let number = self.indexes.free.pop_first().unwrap_or_else(|| self.push_row());
+        self.fill(number, entry);
+    }
+
+    pub(crate) fn remove(&mut self, key: E::Key) -> Option<E> {
+        let number = self.indexes.by_key.remove(&key)?;
+        let entry = self.row_mut(number).take()?;
+        let Indexes { by_time, free, counts, .. } = &mut self.indexes;
+        by_time.remove(&(entry.time(), number));
+        free.insert(number);
+        match counts.get_mut(&entry.institution()) {
+            Some(count @ 2..) => *count -= 1,
+            _ => drop(counts.remove(&entry.institution())),
+        }
+        Some(entry)
+    }
+
+    /// The entry that expires next.
+    pub(crate) fn first(&self) -> Option<&E> {
+        self.rows[self.indexes.by_time.first()?.1 as usize].as_ref()
+    }
+
+    /// Removes the entries whose time is `through` or earlier, at most `limit`.
+    pub(crate) fn expire(&mut self, through: TimeMs, limit: usize) {
+        for _ in 0..limit {
+            let Some(due) = self.first().filter(|entry| entry.time() <= through) else { return };
+            self.remove(due.key());
+        }
+    }
+
+    /// The entries of each institution that [`ExpiringTable::expire`] would leave.
+    pub(crate) fn counts_after(
+        &self,
+        through: TimeMs,
+        limit: usize,
+    ) -> BTreeMap<InstitutionId, u64> {
+        let mut counts = self.indexes.counts.clone();
+        let due = self.indexes.by_time.range(..=(through, u32::MAX)).take(limit);
+        for entry in due.filter_map(|(_, row)| self.rows[*row as usize].as_ref()) {
+            counts.entry(entry.institution()).and_modify(|count| *count -= 1);
+        }
+        counts
+    }
+
+    fn push_row(&mut self) -> u32 {
+        let number = u32::try_from(self.rows.len()).expect("a table has at most COUNT_MAX rows");
+        self.rows.push(None);
+        if number.is_multiple_of(ROWS_PER_LEAF) {
+            self.tree.push(Hash::ZERO);
+        }
+        self.touched_leaves.mark(number / ROWS_PER_LEAF);
+        number
+    }
+
+    fn fill(&mut self, number: u32, entry: E) {
+        self.indexes.by_key.insert(entry.key(), number);
+        self.indexes.by_time.insert((entry.time(), number));
+        *self.indexes.counts.entry(entry.institution()).or_default() += 1;
+        *self.row_mut(number) = Some(entry);
+    }
+
+    fn row_mut(&mut self, number: u32) -> &mut Option<E> {
+        self.touched_leaves.mark(number / ROWS_PER_LEAF);
+        &mut self.rows[number as usize]
+    }
+
+    fn append(&mut self, rows: &[Option<E>]) -> Result<(), String> {
+        for row in rows {
+            let number = self.push_row();
+            match row {
+                Some(entry) if self.get(entry.key()).is_some() => {
+                    return Err("an entry exists twice".to_owned());
+                }
+                Some(entry) => self.fill(number, *entry),
+                None => drop(self.indexes.free.insert(number)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Appends nothing if there is no such group.
+    fn encode_group(&self, number: u32, rows_per_group: u32, out: &mut Vec<u8>) {
+        if let Some(rows) = self.rows.chunks(rows_per_group as usize).nth(number as usize) {
+            encode_list(rows, out);
+        }
+    }
+}
+
+impl<E: Entry> Paged for ExpiringTable<E> {
+    fn commit(&mut self) -> TreeCommitment {
+        let touched = self.touched_leaves.take_sorted();
+        let mut leaves = Leaves::new(Domain::Entries, touched.len());
+        for leaf in &touched {
+            leaves.push(|out| self.encode_group(*leaf, ROWS_PER_LEAF, out));
+            self.dirty_pages.mark(leaf * ROWS_PER_LEAF / ROWS_PER_PAGE);
+        }
+        self.tree.set_each(&touched, &leaves.finish());
+        self.tree.commit()
+    }
+
+    fn page_count(&self) -> u32 {
+        u32::try_from(self.rows.len()).unwrap_or(u32::MAX).div_ceil(ROWS_PER_PAGE)
+    }
+
+    fn take_dirty_pages(&mut self) -> Vec<u32> {
+        self.dirty_pages.take_sorted()
+    }
+
+    fn encode_page(&self, number: u32, out: &mut Vec<u8>) {
+        self.encode_group(number, ROWS_PER_PAGE, out);
+    }
+
+    fn restore_page(&mut self, number: u32, bytes: &[u8]) -> Result<(), String> {
+        let before = self.rows.len();
+        if before != number as usize * ROWS_PER_PAGE as usize
+            || before >= E::COUNT_MAX + GROUP_ROWS_MAX
+        {
+            return Err(format!("{before} rows come before this page"));
+        }
+        let mut reader = Reader::new(bytes);
+        let rows = decode_list(&mut reader, "rows", ROWS_PER_PAGE as usize);
+        let rows = rows.and_then(|rows| reader.finish().map(|()| rows));
+        self.append(&rows.map_err(|error| error.to_string())?)
+    }
+
+    fn is_consistent(&self) -> bool {
+        let mut rebuilt = Self::default();
+        rebuilt.append(&self.rows).is_ok()
+            && rebuilt.indexes == self.indexes
+            && rebuilt.commit() == self.tree.commitment()
+    }
+}

@@ -1,0 +1,207 @@
+//! A table has rows in order of opening, an index by id, and a Merkle tree.
+//!
+//! A row never changes its number. [`Table::row_mut`] records which rows change. When a header
+//! needs a state root, [`Table::commit`] hashes each changed row once and updates the tree nodes
+//! above. So the cost depends on the changed rows, not on the size of the table.
+
+mod row_hints;
+
+use tributary_chain::merkle::{DenseTree, MerklePath, TreeCommitment};
+use tributary_types::codec::encode_list;
+use tributary_types::{AccountId, Hash};
+
+pub(crate) use self::row_hints::{ROWS_AHEAD, SLOTS_AHEAD};
+
+use self::row_hints::RowHintIter;
+use crate::collections::index::Index;
+use crate::collections::index_key::IndexKey;
+use crate::collections::leaves::Leaves;
+use crate::collections::number_set::NumberSet;
+use crate::collections::row::Row;
+use crate::limits::ROWS_MAX;
+
+/// This many leaves are hashed before they are written to the tree.
+const RUN_ROWS: usize = 8_192;
+
+#[derive(Debug, Clone)]
+pub(crate) struct Table<R> {
+    rows: Vec<R>,
+    index: Index,
+    tree: DenseTree,
+    /// Rows changed since the last commit.
+    touched: NumberSet,
+    /// Pages changed since the last call of `take_dirty_pages`.
+    dirty_pages: NumberSet,
+}
+
+impl<R: Row> Table<R> {
+    pub(crate) fn new(key: IndexKey) -> Self {
+        Self {
+            rows: Vec::new(),
+            index: Index::with_capacity(0, key),
+            tree: DenseTree::default(),
+            touched: NumberSet::default(),
+            dirty_pages: NumberSet::default(),
+        }
+    }
+
+    /// A committed table with these rows. `None` if two rows have the same id.
+    pub(crate) fn of(rows: Vec<R>, key: IndexKey) -> Option<Self> {
+        let mut leaves = Leaves::new(R::DOMAIN, rows.len());
+        rows.iter().for_each(|row| leaves.push(|out| row.encode(out)));
+        let mut index = Index::with_capacity(rows.len(), key);
+        for (number, row) in rows.iter().enumerate() {
+            let (id, number) = (row.id(), u32::try_from(number).ok()?);
+            let hash = key.hash(id.get());
+            if index.find(hash, |other| rows[other as usize].id() == id).is_some() {
+                return None;
+            }
+            index.insert(hash, number, |other| key.hash(rows[other as usize].id().get()));
+        }
+        let tree = DenseTree::from_leaves(leaves.finish());
+        Some(Self {
+            rows,
+            index,
+            tree,
+            touched: NumberSet::default(),
+            dirty_pages: NumberSet::default(),
+        })
+    }
+
+    pub(crate) const fn key(&self) -> IndexKey {
+        self.index.key()
+    }
+
+    /// The row number of an id.
+    pub(crate) fn find(&self, id: AccountId) -> Option<u32> {
+        self.index.find(self.key().hash(id.get()), |row| self.rows[row as usize].id() == id)
+    }
+
+    /// The row number of an id. `row_hint` is the probable one.
+    pub(crate) fn find_with_hint(&self, id: AccountId, row_hint: Option<u32>) -> Option<u32> {
+        let found = row_hint.filter(|row| self.row(*row).id() == id);
+        found.or_else(|| self.find(id))
+    }
+
+    /// Prefetches the index slot for an id with this hash.
+    pub(crate) fn prefetch_slot(&self, hash: u64) {
+        self.index.prefetch(hash);
+    }
+
+    /// Prefetches the probable row of an id with this hash. Returns its number.
+    pub(crate) fn prefetch_row(&self, hash: u64) -> Option<u32> {
+        let row = self.index.probable(hash)?;
+        self.row(row).prefetch();
+        self.touched.prefetch(row);
+        Some(row)
+    }
+
+    /// The probable row number of each id, for [`Table::find_with_hint`]. Prefetches index slots
+    /// and rows.
+    pub(crate) fn row_hints<I: Iterator<Item = AccountId>>(&self, ids: I) -> RowHintIter<'_, R, I> {
+        RowHintIter::new(self, ids)
+    }
+
+    pub(crate) fn get(&self, id: AccountId) -> Option<&R> {
+        self.find(id).map(|number| self.row(number))
+    }
+
+    pub(crate) fn row(&self, number: u32) -> &R {
+        &self.rows[number as usize]
+    }
+
+    /// A row, for changes.
+    pub(crate) fn row_mut(&mut self, number: u32) -> &mut R {
+        self.touched.mark(number);
+        &mut self.rows[number as usize]
+    }
+
+    pub(crate) fn prefetch(&self, number: u32) {
+        self.row(number).prefetch();
+    }
+
+    /// Prefetches the row that is [`ROWS_AHEAD`] places after `place` in `numbers`.
+    pub(crate) fn prefetch_ahead(&self, numbers: &[u32], place: usize) {
+        if let Some(number) = numbers.get(place + ROWS_AHEAD) {
+            self.prefetch(*number);
+        }
+    }
+
+    /// Whether another row fits.
+    pub(crate) fn has_room(&self) -> bool {
+        self.rows.len() < ROWS_MAX
+    }
+
+    /// Adds a row and returns its number. The caller must have checked that the id is new and that
+    /// [`Table::has_room`].
+    pub(crate) fn insert(&mut self, row: R) -> u32 {
+        let number = u32::try_from(self.rows.len()).expect("a table has at most ROWS_MAX rows");
+        let key = self.key();
+        let hash = key.hash(row.id().get());
+        self.rows.push(row);
+        let rows = &self.rows;
+        self.index.insert(hash, number, |other| key.hash(rows[other as usize].id().get()));
+        self.tree.push(Hash::ZERO);
+        self.touched.mark(number);
+        number
+    }
+
+    pub(crate) fn rows(&self) -> &[R] {
+        &self.rows
+    }
+
+    /// Number of rows changed since the last commit.
+    pub(crate) const fn touched(&self) -> usize {
+        self.touched.len()
+    }
+
+    /// Updates the tree.
+    pub(crate) fn commit(&mut self) -> TreeCommitment {
+        let touched = self.touched.take_sorted();
+        for run in touched.chunks(RUN_ROWS) {
+            let mut leaves = Leaves::new(R::DOMAIN, run.len());
+            for (place, number) in run.iter().enumerate() {
+                self.prefetch_ahead(run, place);
+                leaves.push(|out| self.row(*number).encode(out));
+                self.dirty_pages.mark(number / R::ROWS_PER_PAGE);
+            }
+            self.tree.set_each(run, &leaves.finish());
+        }
+        self.tree.commit()
+    }
+
+    /// The root and leaf count of the tree, as of the last commit.
+    pub(crate) fn commitment(&self) -> TreeCommitment {
+        self.tree.commitment()
+    }
+
+    /// The row with this id and its Merkle path, as of the last commit.
+    pub(crate) fn prove(&self, id: AccountId) -> Option<(&R, MerklePath)> {
+        let number = self.find(id)?;
+        Some((self.row(number), self.tree.path(number)?))
+    }
+
+    /// Pages changed since the last call, ascending.
+    pub(crate) fn take_dirty_pages(&mut self) -> Vec<u32> {
+        self.dirty_pages.take_sorted()
+    }
+
+    pub(crate) fn page_count(&self) -> u32 {
+        u32::try_from(self.rows.len()).unwrap_or(u32::MAX).div_ceil(R::ROWS_PER_PAGE)
+    }
+
+    /// The approximate size of a page, by the size of the first row.
+    pub(crate) fn page_bytes_estimate(&self) -> usize {
+        let row = self.rows.first().map_or(0, |row| row.to_bytes().len());
+        size_of::<u32>() + R::ROWS_PER_PAGE as usize * row
+    }
+
+    /// Appends the canonical bytes of a page. Appends nothing if the page does not exist.
+    pub(crate) fn encode_page(&self, number: u32, out: &mut Vec<u8>) {
+        let start = number as usize * R::ROWS_PER_PAGE as usize;
+        let end = (start + R::ROWS_PER_PAGE as usize).min(self.rows.len());
+        if let Some(rows) = self.rows.get(start..end).filter(|rows| !rows.is_empty()) {
+            encode_list(rows, out);
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! The checks that all payments have in common.
+//!
+//! All checks come before any write, in a fixed order. The first failed check determines the
+//! receipt's code.
+
+use tributary_chain::terms::{Terms, owner_message};
+use tributary_types::payment::Payment;
+use tributary_types::{
+    AccountId, Amount, AssetId, InstitutionId, OutcomeCode, PaymentRecord, Position, Receipt,
+    Signature,
+};
+
+use crate::execute::owners::SignatureResult;
+use crate::execute::party::Party;
+use crate::refusal::Refusal;
+use crate::state::Core;
+use crate::state::account::Account;
+
+/// A payment of a batch, and what its execution needs to know of the batch.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct PaymentContext<'a> {
+    pub(crate) payment: &'a Payment,
+    pub(crate) record: &'a PaymentRecord,
+    /// The probable row numbers of its accounts.
+    pub(crate) row_hints: RowHints,
+    /// The institution that signed the batch.
+    pub(crate) institution: InstitutionId,
+    pub(crate) owner_signature: Option<PaymentSignature<'a>>,
+    /// The position that its outcome will have.
+    pub(crate) position: Position,
+}
+
+/// The probable row numbers of both sides of a payment. [`crate::collections::table::Table::find_with_hint`]
+/// checks them.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct RowHints {
+    pub(crate) debit: Option<u32>,
+    pub(crate) credit: Option<u32>,
+}
+
+/// An owner's signature over a payment, and the result if it was verified ahead.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct PaymentSignature<'a> {
+    pub(crate) signature: &'a Signature,
+    /// The signature covers them too.
+    pub(crate) terms: Option<&'a Terms>,
+    pub(crate) result: Option<SignatureResult>,
+}
+
+/// A receipt for moved money, with the links to the histories of both accounts.
+pub(crate) const fn moved(
+    code: OutcomeCode,
+    previous_debit: Position,
+    previous_credit: Position,
+) -> Receipt {
+    Receipt { code, replay: false, detail: Amount::ZERO, previous_debit, previous_credit }
+}
+
+impl PaymentContext<'_> {
+    /// Checks that the asset exists and that the institution sponsors the debit account.
+    pub(crate) fn check_authority(&self, core: &Core) -> Result<(), Refusal> {
+        core.check_asset(self.payment.asset)?;
+        if self.payment.debit.institution() == self.institution {
+            Ok(())
+        } else {
+            Err(OutcomeCode::Unauthorized.into())
+        }
+    }
+
+    /// Checks the upper limit of one payment.
+    pub(crate) fn check_amount(&self, core: &Core) -> Result<(), Refusal> {
+        if self.payment.amount.get() > core.rules.version.payment_amount_max {
+            return Err(OutcomeCode::AmountOverflow.into());
+        }
+        Ok(())
+    }
+
+    /// Checks the owner's signature if the debit account requires one.
+    pub(crate) fn check_owner(&self, debit: &Account, core: &Core) -> Result<(), Refusal> {
+        let Some(owner) = &debit.owner else { return Ok(()) };
+        let missing = OutcomeCode::OwnerSignatureMissing;
+        let PaymentSignature { signature, terms, result } = self.owner_signature.ok_or(missing)?;
+        let holds = match result {
+            Some(result) if result.key == *owner => result.holds,
+            _ => owner.verifies(&owner_message(&core.rules.cluster, self.record, terms), signature),
+        };
+        if holds { Ok(()) } else { Err(OutcomeCode::OwnerSignatureInvalid.into()) }
+    }
+}
+
+impl Core {
+    pub(crate) fn check_asset(&self, asset: AssetId) -> Result<(), Refusal> {
+        match self.registry.get().asset(asset) {
+            Some(_) => Ok(()),
+            None => Err(OutcomeCode::UnknownAsset.into()),
+        }
+    }
+
+    /// The row number of the debit account. `row_hint` is the probable one.
+    pub(crate) fn debit_account(
+        &self,
+        id: AccountId,
+        row_hint: Option<u32>,
+    ) -> Result<u32, Refusal> {
+        let found = self.accounts.find_with_hint(id, row_hint);
+        let found = found.filter(|number| !self.accounts.row(*number).is_pointer());
+        found.ok_or_else(|| OutcomeCode::UnknownDebitAccount.into())
+    }
+
+    /// The row number of the credit account. `row_hint` is the probable one.
+    pub(crate) fn credit_account(
+        &self,
+        id: AccountId,
+        row_hint: Option<u32>,
+    ) -> Result<u32, Refusal> {
+        let found = self.accounts.find_with_hint(id, row_hint);
+        let found = found.filter(|number| !self.accounts.row(*number).is_pointer());
+        found.ok_or_else(|| OutcomeCode::UnknownCreditAccount.into())
+    }
+
+    /// Moves money between two accounts of this chain. All other checks must have passed.
+    pub(crate) fn move_between_accounts(
+        &mut self,
+        debit: u32,
+        credit: u32,
+        amount: Amount,
+        position: Position,
+    ) -> Result<Receipt, Refusal> {
+        let debits = self.debits_after(debit, amount)?;
+        let credits = self.accounts.row(credit).credits_after(amount)?;
+        let previous_debit = self.accounts.row_mut(debit).debit(debits, position);
+        let previous_credit = self.accounts.row_mut(credit).credit(credits, position);
+        Ok(moved(OutcomeCode::Committed, previous_debit, previous_credit))
+    }
+}
+
+impl Account {
+    pub(crate) const fn party(&self) -> Party {
+        Party { asset: self.asset, status: self.status, pays_when_closed: false }
+    }
+}

@@ -1,0 +1,86 @@
+//! A chain changes its rules at the end of a block.
+//!
+//! Each chain has its own operation and switches at its own height. A new kind of message waits in
+//! its channel until the receiver has switched, so chains of different versions work together.
+
+use serde::{Deserialize, Serialize};
+use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules, TermLimits};
+use tributary_types::{BlockHeight, InstitutionId, OutcomeCode};
+
+use crate::execute::block::Block;
+use crate::ledger::Ledger;
+use crate::refusal::Refusal;
+use crate::state::Core;
+
+/// The rules of a chain, and how much of its room all institutions together use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RulesView {
+    pub version: u64,
+    /// The last block before this version; 0 if the genesis named it.
+    pub since: BlockHeight,
+    /// `None` if the version has no payments with terms.
+    pub limits: Option<TermLimits>,
+    pub keys: u64,
+    pub holds: u64,
+    /// Payments with refunds.
+    pub refunded: u64,
+}
+
+impl Ledger {
+    /// The rules for the next block.
+    #[must_use]
+    pub fn rules(&self) -> RulesView {
+        let (rules, terms) = (&self.core.rules, &self.core.terms);
+        let state = rules.state.get();
+        RulesView {
+            version: state.version,
+            since: state.since,
+            limits: rules.version.has_terms.then_some(state.limits),
+            keys: terms.keys.len() as u64,
+            holds: terms.holds.table.len() as u64,
+            refunded: terms.refunded.len() as u64,
+        }
+    }
+
+    /// Whether nodes show an institution only what concerns it.
+    #[must_use]
+    pub const fn restricts_reads(&self) -> bool {
+        self.core.rules.version.restricts_reads
+    }
+}
+
+impl Core {
+    pub(crate) fn check_rules_change(
+        &self,
+        institution: InstitutionId,
+        set: &SetRules,
+    ) -> Result<(), Refusal> {
+        if !SETTABLE_VERSIONS.contains(&set.version) {
+            Err(OutcomeCode::Malformed.into())
+        } else if set.chain != self.rules.chain {
+            Err(OutcomeCode::WrongChain.into())
+        } else if !self.registry.get().is_operator(institution) {
+            Err(OutcomeCode::Unauthorized.into())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Applies the changes that a block has committed. Runs after everything else in it.
+    pub(crate) fn change_rules(&mut self, block: &Block) {
+        for set in &block.rules_changes {
+            let mut state = *self.rules.state.get();
+            if let Some(limits) = set.limits {
+                // Refunded sums up to the cutoff are gone. A longer period must not reach them.
+                if self.rules.version.has_terms {
+                    state.refund_floor = state.refund_cutoff(block.time);
+                }
+                state.limits = limits;
+            }
+            if set.version > state.version {
+                (state.version, state.since) = (set.version, block.height);
+            }
+            self.rules.set_state(state);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The messages between chains about the shape.
+
+use tributary_chain::Message;
+use tributary_chain::placement::PlacementEntry;
+use tributary_chain::set_rules::TermLimits;
+use tributary_chain::shape::ShapeBytes;
+use tributary_routing::RouteTable;
+use tributary_types::codec::{Encode as _, decode_exact};
+use tributary_types::{ChainId, PaymentId, Slot, TimeMs, canonical, canonical_enum};
+
+use super::former_owners::{FormerOwner, IdQuestion};
+use crate::refusal::RuleBroken;
+use crate::shape::{AddedChain, Group, IdUse, Obstacle};
+use crate::state::account::Account;
+use crate::terms::{Hold, KeptKey, RefundedPayment};
+
+#[derive(Debug, Clone)]
+pub(crate) enum ShapeMessage {
+    // From the HF chain.
+    Chain(AddedChain),
+    Limits(TermLimits),
+    Routes(RouteTable),
+    Placement(PlacementEntry),
+    /// This and `Give` have the table before the step.
+    Expect((Group, RouteTable)),
+    Give((Group, RouteTable)),
+
+    // To the HF chain. Each begins with the number of the group.
+    Ready(u64),
+    Declined((u64, Obstacle)),
+    /// With the last slot, and the number of accounts.
+    Given((u64, (Slot, u32))),
+    Taken((u64, Slot)),
+
+    // From giver to receiver, in this order. Accounts ascend.
+    Accounts(Vec<Account>),
+    Holds(Vec<Hold>),
+    Refunded(Vec<RefundedPayment>),
+    Keys(Vec<KeptKey>),
+    HandOver(HandOver),
+
+    // Between user chains.
+    IdQuestions(Vec<IdQuestion>),
+    IdAnswers(Vec<(IdQuestion, IdUse)>),
+    TransferMoved(TransferMoved),
+
+    /// Between any chains, with the version of the set. Only its acknowledgement matters.
+    NewValidators(u64),
+}
+
+canonical_enum!(ShapeMessage, "shape message", {
+    1 => Chain(AddedChain),
+    2 => Limits(TermLimits),
+    3 => Routes(RouteTable),
+    4 => Expect((Group, RouteTable)),
+    5 => Give((Group, RouteTable)),
+    6 => Ready(u64),
+    7 => Declined((u64, Obstacle)),
+    8 => Given((u64, (Slot, u32))),
+    9 => Taken((u64, Slot)),
+    10 => Accounts(Vec<Account>),
+    11 => Holds(Vec<Hold>),
+    12 => Refunded(Vec<RefundedPayment>),
+    13 => Keys(Vec<KeptKey>),
+    14 => HandOver(HandOver),
+    15 => IdQuestions(Vec<IdQuestion>),
+    16 => IdAnswers(Vec<(IdQuestion, IdUse)>),
+    17 => TransferMoved(TransferMoved),
+    18 => Placement(PlacementEntry),
+    19 => NewValidators(u64),
+});
+
+/// All rows are sent. The receiver owns the group's slots up to `last`.
+#[derive(Debug, Clone)]
+pub(crate) struct HandOver {
+    pub(super) last: Slot,
+    /// The giver, and the chains before it.
+    pub(super) former_owners: Vec<FormerOwner>,
+    /// The giver has forgotten the refunds of payments up to this time.
+    pub(super) refund_cutoff: TimeMs,
+}
+
+canonical!(HandOver { last: Slot, former_owners: Vec<FormerOwner>, refund_cutoff: TimeMs });
+
+/// The reply to a transfer whose payee is on another chain. No money was taken.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct TransferMoved {
+    pub(crate) id: PaymentId,
+    pub(crate) to: ChainId,
+}
+
+canonical!(TransferMoved { id: PaymentId, to: ChainId });
+
+impl ShapeMessage {
+    /// Whether a message is [`ShapeMessage::IdAnswers`], without decoding it.
+    pub(super) fn is_answers(message: &Message) -> bool {
+        let Message::Shape(bytes) = message else { return false };
+        bytes.0.first() == Self::IdAnswers(Vec::new()).to_bytes().first()
+    }
+
+    pub(crate) fn of(bytes: &ShapeBytes) -> Result<Self, RuleBroken> {
+        decode_exact(&bytes.0).map_err(|_| RuleBroken("malformed message about the shape"))
+    }
+}
+
+impl From<ShapeMessage> for Message {
+    fn from(message: ShapeMessage) -> Self {
+        Self::Shape(ShapeBytes(message.to_bytes()))
+    }
+}

@@ -1,0 +1,235 @@
+//! What a chain stores about the shape, and how it learns of chains and route tables.
+
+use tributary_chain::placement::PlacementEntry;
+use tributary_chain::{Inbox, ValidatorSet};
+use tributary_routing::{RouteTable, route_account};
+use tributary_types::{AccountId, ChainId, Domain, Hash, SlotRange, TimeMs, canonical};
+
+use super::ShapeMessage;
+use super::former_owners::{FormerOwner, IdAnswer};
+use super::give::RowsBySlot;
+use crate::collections::expiring::{ExpiringTable, Paged as _};
+use crate::collections::hashed::Hashed;
+use crate::limits::CHAINS_MAX;
+use crate::shape::{AddedChain, ChainStatus, Group, Joining, Move, Step};
+use crate::state::Core;
+use crate::validators::{PeerValidators, Validators};
+
+/// Before version 7 of the rules it never changes, and no root or page contains it.
+#[derive(Debug, Clone)]
+pub(crate) struct ShapeState {
+    /// Ascending, without this chain itself.
+    pub(crate) added: Hashed<Vec<AddedChain>>,
+    pub(crate) placement: Hashed<Vec<PlacementEntry>>,
+    pub(crate) validators: Hashed<Validators>,
+    pub(crate) peer_validators: Hashed<PeerValidators>,
+    pub(super) plan: Hashed<Plan>,
+    pub(super) slots: Hashed<Slots>,
+    pub(crate) answers: ExpiringTable<IdAnswer>,
+    pub(super) rows_by_slot: RowsBySlot,
+    /// As of the last commit: the hash of all in `StateParts::registry` but `added` and `placement`.
+    pub(crate) rest: Hash,
+}
+
+/// The changes under way. Empty on a user chain.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Plan {
+    pub(super) joining: Vec<Joining>,
+    pub(super) moves: Vec<Move>,
+    pub(super) moves_ordered: u64,
+    pub(super) step: Option<Step>,
+    pub(super) steps_started: u64,
+    /// The chains to which the current route table was not sent yet.
+    pub(super) outdated: Vec<ChainId>,
+}
+
+canonical!(Plan {
+    joining: Vec<Joining>,
+    moves: Vec<Move>,
+    moves_ordered: u64,
+    step: Option<Step>,
+    steps_started: u64,
+    outdated: Vec<ChainId>,
+});
+
+/// A chain's own part in moves.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Slots {
+    /// Whether this is a user chain that was added, or has learnt of a move.
+    pub(super) has_moves: bool,
+    /// Whether it has moves and no slots. It then keeps no floats.
+    pub(super) is_empty: bool,
+    /// [`Group::chains`] of the last group that left or came.
+    pub(super) chains_needed: u64,
+    pub(super) expected: Option<Group>,
+    /// The group to hand over, and the block time at which the chain stops trying.
+    pub(super) leaving: Option<(Group, TimeMs)>,
+    /// Descending by `newest_id`.
+    pub(super) former_owners: Vec<FormerOwner>,
+    /// One entry for each unanswered message with questions about ids.
+    pub(super) asked: Vec<ChainId>,
+    /// The refund cutoffs that slots came with, while they are later than this chain's own.
+    pub(super) refund_floors: Vec<(SlotRange, TimeMs)>,
+}
+
+canonical!(Slots {
+    has_moves: bool,
+    is_empty: bool,
+    chains_needed: u64,
+    expected: Option<Group>,
+    leaving: Option<(Group, TimeMs)>,
+    former_owners: Vec<FormerOwner>,
+    asked: Vec<ChainId>,
+    refund_floors: Vec<(SlotRange, TimeMs)>,
+});
+
+pub(crate) struct ShapePage {
+    added: Vec<AddedChain>,
+    placement: Vec<PlacementEntry>,
+    plan: Plan,
+    slots: Slots,
+    routes: RouteTable,
+    validators: Validators,
+    peer_validators: PeerValidators,
+}
+
+canonical!(ShapePage {
+    added: Vec<AddedChain>,
+    placement: Vec<PlacementEntry>,
+    plan: Plan,
+    slots: Slots,
+    routes: RouteTable,
+    validators: Validators,
+    peer_validators: PeerValidators,
+});
+
+impl ShapeState {
+    pub(crate) fn new(is_added: bool, validators: ValidatorSet) -> Self {
+        let slots = Slots { has_moves: is_added, is_empty: is_added, ..Slots::default() };
+        Self {
+            added: Hashed::new(Vec::new()),
+            placement: Hashed::new(Vec::new()),
+            validators: Hashed::new(Validators::first(validators)),
+            peer_validators: Hashed::new(PeerValidators::default()),
+            plan: Hashed::new(Plan::default()),
+            slots: Hashed::new(slots),
+            answers: ExpiringTable::default(),
+            rows_by_slot: RowsBySlot::default(),
+            rest: Hash::ZERO,
+        }
+    }
+
+    pub(crate) const fn has_moves(&self) -> bool {
+        self.slots.get().has_moves
+    }
+
+    pub(crate) const fn keeps_floats(&self) -> bool {
+        !self.slots.get().is_empty
+    }
+
+    /// `None` for a chain of the genesis.
+    pub(crate) fn status(&self, chain: ChainId) -> Option<ChainStatus> {
+        self.added.get().iter().find(|added| added.id == chain).map(|added| added.status)
+    }
+
+    /// Extends the hash of registry, rules and terms by the shape.
+    pub(crate) fn commit(&mut self, before: Hash) -> Hash {
+        let own = ((self.plan.commit(), self.slots.commit()), self.answers.commit());
+        let validators = (self.validators.commit(), self.peer_validators.commit());
+        self.rest = Domain::StatePart.hash_value(&(before, (own, validators)));
+        Self::root(self.rest, self.added.commit(), self.placement.commit())
+    }
+
+    pub(crate) fn root(rest: Hash, added: Hash, placement: Hash) -> Hash {
+        Domain::StatePart.hash_value(&(rest, (added, placement)))
+    }
+
+    /// Whether the page changed since the last call.
+    pub(crate) const fn take_dirty(&mut self) -> bool {
+        self.added.take_dirty()
+            | self.placement.take_dirty()
+            | self.validators.take_dirty()
+            | self.peer_validators.take_dirty()
+            | self.plan.take_dirty()
+            | self.slots.take_dirty()
+    }
+}
+
+impl Core {
+    /// The chain of an account by this chain's table. It is exact for this chain's own slots.
+    pub(crate) fn owner_of(&self, account: AccountId) -> ChainId {
+        route_account(account, &self.rules.routes)
+    }
+
+    /// Up to this time, the refunds of payments in the chosen slots may be forgotten.
+    pub(crate) fn refund_cutoff(&self, time: TimeMs, chosen: impl Fn(SlotRange) -> bool) -> TimeMs {
+        let floors = self.shape.slots.get().refund_floors.iter().filter(|it| chosen(it.0));
+        floors.map(|it| it.1).fold(self.rules.state.get().refund_cutoff(time), Ord::max)
+    }
+
+    pub(super) fn tell_hf_chain(&mut self, message: ShapeMessage) {
+        self.channels.send(self.rules.hf_chain, message.into());
+    }
+
+    /// Whether a chain with this id can be added. Channels are numbered in the order of the ids.
+    pub(super) fn can_add(&self, chain: ChainId) -> bool {
+        chain != self.rules.chain
+            && self.channels.peers().all(|peer| peer < chain)
+            && self.rules.user_chains.len() + 1 < CHAINS_MAX
+    }
+
+    /// Opens the channel and the control accounts. [`Core::can_add`] must hold.
+    pub(super) fn add_chain(&mut self, added: AddedChain) {
+        self.add_peer(added);
+        let assets: Vec<_> = self.registry.get().assets().map(|asset| asset.id).collect();
+        assets.into_iter().for_each(|asset| self.open_controls(asset));
+    }
+
+    fn add_peer(&mut self, added: AddedChain) {
+        self.channels.add(added.id, Inbox::new(added.validators.clone()));
+        self.rules.user_chains.push(added.id);
+        self.rules.user_chains.sort_unstable();
+        self.shape.added.change().push(added);
+    }
+
+    pub(super) fn set_routes(&mut self, routes: RouteTable) {
+        // A group is announced for one version of the table.
+        self.shape.slots.change().expected = None;
+        (self.rules.routes_hash, self.rules.routes) = (routes.hash(), routes);
+    }
+
+    /// The block time from which an empty block starts or ends a step.
+    pub(crate) fn shape_due(&self) -> Option<TimeMs> {
+        let leaving = self.shape.slots.get().leaving.map(|(_, until)| until);
+        leaving.or_else(|| self.next_group().map(|(order, _)| order.not_before))
+    }
+
+    pub(crate) fn shape_page(&self) -> ShapePage {
+        ShapePage {
+            added: self.shape.added.get().clone(),
+            placement: self.shape.placement.get().clone(),
+            plan: self.shape.plan.get().clone(),
+            slots: self.shape.slots.get().clone(),
+            routes: self.rules.routes.clone(),
+            validators: self.shape.validators.get().clone(),
+            peer_validators: self.shape.peer_validators.get().clone(),
+        }
+    }
+
+    pub(crate) fn restore_shape(&mut self, page: ShapePage) -> Result<(), String> {
+        let ShapePage { added, placement, plan, slots, routes, validators, peer_validators } = page;
+        validators.verify(&self.rules.cluster, self.rules.chain, &self.rules.first_validators)?;
+        self.shape.validators = Hashed::new(validators);
+        self.shape.peer_validators = Hashed::new(peer_validators);
+        for added in added {
+            if !self.can_add(added.id) {
+                return Err(format!("chain {} is out of order, or one too many", added.id));
+            }
+            self.add_peer(added);
+        }
+        self.set_routes(routes);
+        self.shape.placement = Hashed::new(placement);
+        (self.shape.plan, self.shape.slots) = (Hashed::new(plan), Hashed::new(slots));
+        Ok(())
+    }
+}
