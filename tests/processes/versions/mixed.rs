@@ -10,13 +10,14 @@
 //! scratch/cluster/shard-1/       of each process: configuration, data, and
 //!                     upgraded   the next start is of today's version
 //!                     lost       the next start finds the disk lost, and begins with an empty one
+//!                     away       the next start waits until this file is gone
 //! ```
 
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
@@ -29,6 +30,8 @@ use crate::cluster::{Cluster, scratch, wait_until};
 const ROLES: [&str; 4] = ["shard-node", "hf-aggregator", "router", "relay"];
 /// Logs are cut soon, so that a node with a lost disk needs a snapshot and old blocks.
 const NODE_SETTINGS: &str = "--set limits.checkpoint_after_blocks=20 --set limits.log_tail_bytes=0";
+/// A log that begins after this entry was cut. A new one begins with the first.
+const CUT_INDEX_MIN: f64 = 10.0;
 /// How long a process may take until it runs as another version and is ready.
 const UPGRADED_WITHIN: Duration = Duration::from_secs(60);
 /// How often leaders are restarted until a certain version leads.
@@ -76,6 +79,7 @@ impl MixedCluster {
             r#"#!/bin/sh
 {begin}
 own="${{2%/*}}"
+while [ -e "$own/away" ]; do sleep 0.05; done
 if [ -e "$own/upgraded" ]; then
     set -- "{today}/tributary" run "$role" "$@"
 else
@@ -100,7 +104,7 @@ esac
     /// Restarts processes as today's version, all at once, and waits until they are ready.
     pub fn upgrade(&self, names: &[&str]) {
         for name in names {
-            fs::write(self.cluster.path().join(name).join("upgraded"), "").expect("written");
+            fs::write(self.mark(name, "upgraded"), "").expect("written");
         }
         self.restart(names);
         let are_upgraded = || names.iter().all(|name| self.is_upgraded(name));
@@ -119,28 +123,54 @@ esac
         self.cluster.says("status --wait 60", 0, &[]);
     }
 
-    /// Nodes lose their disks when they next stop.
+    /// Nodes lose their disks when they are next restarted.
     pub fn lose_disks(&self, names: &[&str]) {
         for name in names {
-            fs::write(self.cluster.path().join(name).join("lost"), "").expect("written");
+            fs::write(self.mark(name, "lost"), "").expect("written");
+            fs::write(self.mark(name, "away"), "").expect("written");
         }
+    }
+
+    /// The file by which a process's launcher is told something.
+    fn mark(&self, name: &str, mark: &str) -> PathBuf {
+        self.cluster.path().join(name).join(mark)
+    }
+
+    /// Only a leader cuts its log early. One that has just taken over still has the first block,
+    /// and would refill a lost disk from its log.
+    fn wait_for_cut_logs(&self, away: &[&str]) {
+        wait_until("every leader has cut its log", UPGRADED_WITHIN, || {
+            (1..).zip(self.leaders()).all(|(chain, leader)| {
+                let label = format!(r#"chain="{chain}""#);
+                // Release 0.1 has one metric for all of Raft's figures.
+                let is_first = |line: &str| {
+                    line.starts_with("tributary_raft_first_index{")
+                        || (line.starts_with("tributary_raft{") && line.contains(r#""first""#))
+                };
+                !away.contains(&leader.as_str())
+                    && self.sum(&leader, |it| is_first(it) && it.contains(&label)) > CUT_INDEX_MIN
+            })
+        });
+    }
+
+    /// The sum of the chosen lines of a node's metrics.
+    fn sum(&self, name: &str, is_chosen: impl Fn(&str) -> bool) -> f64 {
+        let topology = Topology::load(&self.cluster.path().join("topology.toml"));
+        let metrics = metrics(topology.expect("a topology").node(name).expect("a node").http);
+        let lines = metrics.lines().filter(|line| is_chosen(line));
+        lines.filter_map(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok()).sum()
     }
 
     /// Waits until nodes that lost their disks have got all old blocks from the others. They must
     /// have got a state too: a log that was cut does not begin with the first block.
     pub fn wait_for_old_blocks(&self, names: &[&str]) {
-        let topology = Topology::load(&self.cluster.path().join("topology.toml"));
-        let topology = topology.expect("a topology");
         for name in names {
-            let http = topology.node(name).expect("a node").http;
-            wait_until(&format!("{name} has old blocks"), UPGRADED_WITHIN, || {
-                let metrics = metrics(http);
-                let sum = |metric: &str| -> f64 {
-                    let lines = metrics.lines().filter(|line| line.starts_with(metric));
-                    lines.filter_map(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok()).sum()
-                };
+            let sum = |metric: &str| self.sum(name, |line| line.starts_with(metric));
+            wait_until(&format!("{name} fetches old blocks"), UPGRADED_WITHIN, || {
+                sum("tributary_archive_fetched_blocks_total{") > 0.0
+            });
+            wait_until(&format!("{name} has all old blocks"), UPGRADED_WITHIN, || {
                 sum("tributary_archive_missing_blocks{") == 0.0
-                    && sum("tributary_archive_fetched_blocks_total{") > 0.0
             });
         }
     }
@@ -181,6 +211,12 @@ esac
         wait_until(&format!("{names:?} run again"), UPGRADED_WITHIN, || {
             pids.iter().all(|(name, before)| self.cluster.pid(name) != *before)
         });
+        let away = names.iter().copied().filter(|name| self.mark(name, "away").exists());
+        let away: Vec<_> = away.collect();
+        if !away.is_empty() {
+            self.wait_for_cut_logs(&away);
+            away.iter().for_each(|name| fs::remove_file(self.mark(name, "away")).expect("removed"));
+        }
         self.cluster.wait_ready();
     }
 
