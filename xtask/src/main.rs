@@ -12,6 +12,7 @@ use clap::{Parser, Subcommand};
 use xtask::{command, optimize};
 
 mod chaos;
+mod cluster;
 mod coverage;
 mod demo;
 mod deny;

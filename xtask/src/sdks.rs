@@ -3,14 +3,13 @@
 //! All work is done on a temporary copy. The tests use the installed packages and a real cluster.
 //! Only `--write` changes the checkout.
 
-use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
-use std::time::{Duration, Instant};
-use std::{env, thread};
+use std::process::Command;
+use std::{env, fs};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
+use crate::cluster::{Cluster, Gateway};
 use crate::command::{self, program, run};
 use crate::scripts::{self, NPM_INSTALL};
 use crate::setup;
@@ -20,7 +19,6 @@ const PROGRAMS: [(&str, &str); 3] =
     [("php", "php-cli"), ("javac", "default-jdk-headless"), ("curl", "curl")];
 const GENERATED: [&str; 3] =
     ["python/tributary_api/models.py", "typescript/src/models.ts", "typescript/dist"];
-const GATEWAY_WAIT: Duration = Duration::from_secs(60);
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -60,8 +58,8 @@ fn check(tributary: &Path, write: bool, tally: &mut Tally) -> Result<()> {
 }
 
 fn test(scratch: &Scratch, tributary: &Path, tally: &mut Tally) -> Result<()> {
-    let mut cluster = Cluster { tributary, folder: scratch.folder.join("cluster"), gateway: None };
-    let (url, key) = cluster.start()?;
+    let mut cluster = Cluster::up(tributary, &scratch.folder.join("cluster"))?;
+    let Gateway { url, key, .. } = cluster.start_gateway(&[])?;
     let mut test = |runner, command: &mut Command| {
         command.env("SHARED_DATA", command::root().join("../shared/data"));
         tally
@@ -149,56 +147,6 @@ impl Drop for Scratch {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.folder) {
             eprintln!("cannot remove {}: {error}", self.folder.display());
-        }
-    }
-}
-
-/// A small cluster and its gateway. Both are stopped when it is dropped.
-struct Cluster<'a> {
-    tributary: &'a Path,
-    folder: PathBuf,
-    gateway: Option<Child>,
-}
-
-impl Cluster<'_> {
-    /// Returns the gateway's address and a key with all scopes.
-    fn start(&mut self) -> Result<(String, String)> {
-        let mut up = self.command("cluster up --chains 2 --replicas 1 --relays 1 --dir");
-        command::read(up.arg(&self.folder))?;
-        let mut create = self.command("api keys create tests --scopes pay,refund,read,admin");
-        let key = command::read(&mut create)?.trim().to_owned();
-        let log = self.folder.join("gateway.log");
-        let mut serve = self.command("api serve --listen 127.0.0.1:0 --allow-webhooks 127.0.0.0/8");
-        let gateway = self.gateway.insert(serve.stderr(File::create(&log)?).spawn()?);
-        let deadline = Instant::now() + GATEWAY_WAIT;
-        loop {
-            let text = fs::read_to_string(&log)?;
-            let rest = text.split_once("listening at ").map_or("", |(_, rest)| rest);
-            if let Some((url, _)) = rest.split_once('\n') {
-                return Ok((url.to_owned(), key));
-            }
-            let is_starting = gateway.try_wait()?.is_none() && Instant::now() < deadline;
-            ensure!(is_starting, "the gateway does not start:\n{text}");
-            thread::park_timeout(Duration::from_millis(50));
-        }
-    }
-
-    fn command(&self, words: &str) -> Command {
-        let mut command = program(self.tributary);
-        command.env("TRIBUTARY_CLUSTER", &self.folder).args(words.split(' '));
-        command
-    }
-}
-
-impl Drop for Cluster<'_> {
-    fn drop(&mut self) {
-        if let Some(gateway) = &mut self.gateway
-            && let Err(error) = gateway.kill().and_then(|()| gateway.wait())
-        {
-            eprintln!("cannot stop the gateway: {error}");
-        }
-        if let Err(error) = command::read(&mut self.command("cluster down")) {
-            eprintln!("cannot stop the cluster: {error:#}");
         }
     }
 }

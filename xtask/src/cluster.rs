@@ -1,0 +1,83 @@
+//! A small cluster and its gateway, for the tasks that need real ones.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+
+use crate::command::{self, program};
+
+const GATEWAY_WAIT: Duration = Duration::from_secs(60);
+const SERVE: &str = "api serve --listen 127.0.0.1:0 --allow-webhooks 127.0.0.0/8";
+
+/// It is stopped, with its gateway, when it is dropped.
+pub struct Cluster {
+    tributary: PathBuf,
+    folder: PathBuf,
+    gateway: Option<Child>,
+}
+
+pub struct Gateway {
+    pub url: String,
+    /// It has all scopes.
+    pub key: String,
+    pub pid: u32,
+}
+
+impl Cluster {
+    pub fn up(tributary: &Path, folder: &Path) -> Result<Self> {
+        let cluster = Self { tributary: tributary.into(), folder: folder.into(), gateway: None };
+        let mut up = cluster.command(&[], "cluster up --chains 2 --replicas 1 --relays 1 --dir");
+        command::read(up.arg(folder))?;
+        Ok(cluster)
+    }
+
+    /// `under` is a program that runs the gateway, with its arguments, or empty.
+    pub fn start_gateway(&mut self, under: &[&str]) -> Result<Gateway> {
+        let mut create = self.command(&[], "api keys create tests --scopes pay,refund,read,admin");
+        let key = command::read(&mut create)?.trim().to_owned();
+        let log = self.folder.join("gateway.log");
+        let started = self.command(under, SERVE).stderr(File::create(&log)?).spawn()?;
+        let gateway = self.gateway.insert(started);
+        let deadline = Instant::now() + GATEWAY_WAIT;
+        loop {
+            let text = fs::read_to_string(&log)?;
+            let rest = text.split_once("listening at ").map_or("", |(_, rest)| rest);
+            if let Some((url, _)) = rest.split_once('\n') {
+                return Ok(Gateway { url: url.to_owned(), key, pid: gateway.id() });
+            }
+            let is_starting = gateway.try_wait()?.is_none() && Instant::now() < deadline;
+            ensure!(is_starting, "the gateway does not start:\n{text}");
+            thread::park_timeout(Duration::from_millis(50));
+        }
+    }
+
+    fn command(&self, under: &[&str], words: &str) -> Command {
+        let mut command = match under.split_first() {
+            Some((runner, arguments)) => {
+                let mut command = program(runner);
+                command.args(arguments).arg(&self.tributary);
+                command
+            }
+            None => program(&self.tributary),
+        };
+        command.env("TRIBUTARY_CLUSTER", &self.folder).args(words.split(' '));
+        command
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        if let Some(gateway) = &mut self.gateway
+            && let Err(error) = gateway.kill().and_then(|()| gateway.wait())
+        {
+            eprintln!("cannot stop the gateway: {error}");
+        }
+        if let Err(error) = command::read(&mut self.command(&[], "cluster down")) {
+            eprintln!("cannot stop the cluster: {error:#}");
+        }
+    }
+}
