@@ -1,23 +1,25 @@
 //! `cargo xtask instructions`: counts the instructions of hot functions and compares them with
 //! stored figures.
 //!
-//! The example `execution` of `crates/ledger` does fixed work under callgrind, whose count does not
-//! depend on the load of the machine. It does depend on the processor: BLAKE3 chooses its
-//! instructions at run time, and valgrind may offer fewer than the processor has. The limit is
+//! The example `execution` of `crates/ledger` and a real gateway do fixed work under callgrind, whose
+//! count does not depend on the load of the machine. It does depend on the processor: BLAKE3 chooses
+//! its instructions at run time, and valgrind may offer fewer than the processor has. The limit is
 //! therefore generous, and finds a lost factor, not a lost percent.
 
-use std::fs;
-use std::path::Path;
+mod gateway;
+
+use std::path::{Path, PathBuf};
+use std::{env, fs};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use toml::Table;
 
 use crate::command::target_dir;
-use crate::{command, setup};
+use crate::{command, scripts, setup};
 
 /// The stored figures, from the root of the checkout.
-const STORED: &str = "crates/ledger/examples/execution/instructions.toml";
+const STORED: &str = "xtask/instructions.toml";
 /// More than this above the stored figure is an error. More than this below it asks for a new
 /// figure.
 const PERCENT_MAX: f64 = 25.0;
@@ -29,6 +31,9 @@ pub struct Options {
     /// Use the programs of the last build
     #[arg(long)]
     built: bool,
+    /// Count the gateway of this `tributary`, such as an earlier one, instead of the built one
+    #[arg(long)]
+    program: Option<PathBuf>,
 }
 
 /// Counts every stored case.
@@ -37,8 +42,8 @@ pub struct Options {
 /// A case takes many more instructions than stored, or a program fails. If callgrind is missing,
 /// nothing is counted, which is an error in CI only.
 pub fn run(options: &Options) -> Result<()> {
-    if let Err(error) = setup::install_program("valgrind", "valgrind") {
-        if std::env::var_os("CI").is_some() {
+    if let Err(error) = setup::install_tools(&[("valgrind", "valgrind"), ("curl", "curl")]) {
+        if env::var_os("CI").is_some() {
             return Err(error);
         }
         println!("instructions not counted: {error:#}");
@@ -46,24 +51,45 @@ pub fn run(options: &Options) -> Result<()> {
     }
     if !options.built {
         // The features of the whole workspace avoid a second build.
-        let build = ["build", "--release", "--locked", "--workspace", "--example", "execution"];
-        command::run(&mut command::cargo(build))?;
+        let build = ["build", "--release", "--locked", "--workspace", "--bins"];
+        command::run(command::cargo(build).args(["--example", "execution"]))?;
     }
-    let program = target_dir()?.join("release").join("examples").join("execution");
     let text = fs::read_to_string(command::root().join(STORED)).context(STORED)?;
     let stored: Table = text.parse().context(STORED)?;
-    let mut found = Vec::new();
-    for (case, stored) in stored {
-        let stored = stored.as_integer().and_then(|stored| u64::try_from(stored).ok());
-        let stored = stored.with_context(|| format!("{STORED}: {case} is not a number"))?;
-        let count = count(&program, &case)?;
-        println!("{case:<12}{count:>14} instructions, {:+6.1} %", more_percent(count, stored));
-        found.push((case, count, stored));
-    }
+    let example = target_dir()?.join("release/examples/execution");
+    let mut found = count_part(&stored, "ledger", |case| count(&example, case))?;
+
+    let tributary = options.program.as_ref().map(std::path::absolute).transpose()?;
+    let tributary = tributary.map_or_else(scripts::built_program, Ok)?;
+    let folder = env::temp_dir().join(format!("tributary-instructions-{}", std::process::id()));
+    fs::create_dir(&folder).with_context(|| format!("creating {}", folder.display()))?;
+    let of_gateway = gateway::Counted::start(&tributary, &folder)
+        .and_then(|mut gateway| count_part(&stored, "gateway", |case| gateway.count(case)));
+    fs::remove_dir_all(&folder).with_context(|| format!("removing {}", folder.display()))?;
+    found.extend(of_gateway?);
     judge(&found)
 }
 
-/// Counts the instructions of one case.
+/// Each case of one table of the stored figures, with its count and its stored figure.
+fn count_part(
+    stored: &Table,
+    part: &str,
+    mut count: impl FnMut(&str) -> Result<u64>,
+) -> Result<Vec<(String, u64, u64)>> {
+    let cases = stored.get(part).and_then(|cases| cases.as_table());
+    let mut found = Vec::new();
+    for (case, stored) in cases.with_context(|| format!("{STORED} has no table {part}"))? {
+        let name = format!("{part}.{case}");
+        let stored = stored.as_integer().and_then(|stored| u64::try_from(stored).ok());
+        let stored = stored.with_context(|| format!("{STORED}: {name} is not a number"))?;
+        let count = count(case)?;
+        println!("{name:<18}{count:>14} instructions, {:+6.1} %", more_percent(count, stored));
+        found.push((name, count, stored));
+    }
+    Ok(found)
+}
+
+/// Counts the instructions of one case of the example.
 fn count(program: &Path, case: &str) -> Result<u64> {
     let mut valgrind = command::program("valgrind");
     valgrind.args(["--tool=callgrind", "--callgrind-out-file=/dev/null", COUNTED]);

@@ -11,6 +11,7 @@ use tributary_types::codec::{Encode as _, decode_exact};
 use tributary_types::{Domain, Hash};
 
 use crate::fixture::{World, assert_committed};
+use crate::terms;
 
 const ACCOUNTS: usize = 4_096;
 const MERCHANTS: usize = 64;
@@ -20,8 +21,9 @@ const LEAVES: u32 = 16_384;
 const LEAF_STEP: usize = 8;
 
 /// The cases, by name.
-const CASES: [(&str, fn()); 5] = [
+const CASES: [(&str, fn()); 6] = [
     ("execute", execute),
+    ("keyed", keyed),
     ("state", state),
     ("known-ids", known_ids),
     ("merkle", merkle),
@@ -57,6 +59,15 @@ fn counted(work: &mut dyn FnMut()) {
 fn execute() {
     let mut world = World::user_chain(ACCOUNTS, MERCHANTS);
     let body = world.uniform_payments(PAYMENTS);
+    counted(&mut || {
+        assert_committed(&world.run(&body));
+    });
+}
+
+/// A block of new payments, each with a key of its own.
+fn keyed() {
+    let mut world = World::user_chain(ACCOUNTS, MERCHANTS);
+    let body = terms::keys(&mut world);
     counted(&mut || {
         assert_committed(&world.run(&body));
     });

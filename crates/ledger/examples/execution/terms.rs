@@ -68,7 +68,7 @@ fn with_terms(world: &mut World, change: impl Fn(u32, &mut Payment) -> Terms) ->
     body
 }
 
-fn keys(world: &mut World) -> Body {
+pub fn keys(world: &mut World) -> Body {
     with_terms(world, |_, payment| Terms {
         key: Some(CallerKey::new(&payment.id.to_string(), DAY_MS)),
         ..Terms::default()
