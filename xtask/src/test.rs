@@ -5,6 +5,7 @@
 //! tests.
 
 mod gates;
+mod rust;
 
 use std::fmt;
 use std::process::ExitCode;
@@ -15,13 +16,26 @@ use clap::builder::PossibleValuesParser;
 
 use crate::tally::Tally;
 use crate::{command, readme};
-use gates::GATES;
+use gates::{GATES, QUICK};
 
 #[derive(clap::Args)]
 pub struct Options {
     /// Run only this gate, and those that it needs; may be repeated
     #[arg(long, value_name = "GATE", value_parser = PossibleValuesParser::new(GATES.map(|it| it.name)))]
     only: Vec<String>,
+    /// Run only the quick tests: the pure crates, the golden hashes and some seeds of the simulator
+    #[arg(long, conflicts_with = "only")]
+    quick: bool,
+    /// Of the Rust tests, run only those that have one of these in their name
+    #[arg(value_name = "NAME")]
+    names: Vec<String>,
+}
+
+/// What a gate is given.
+struct Run<'a> {
+    /// Parts of the names of the chosen Rust tests. Empty for all.
+    names: &'a [String],
+    tally: Tally,
 }
 
 /// One step of the run.
@@ -29,7 +43,7 @@ struct Gate {
     name: &'static str,
     /// An earlier gate without which this one cannot run.
     needs: Option<&'static str>,
-    run: fn(&mut Tally) -> Result<()>,
+    run: fn(&mut Run) -> Result<()>,
 }
 
 #[must_use]
@@ -41,7 +55,14 @@ pub fn run(options: &Options) -> ExitCode {
     let is_ci = std::env::var_os("CI").is_some();
     // Outside of CI, people may edit files during the run.
     let before = is_ci.then(checkout_state);
-    let mut report = run_gates(&chosen(&GATES, &options.only), is_ci);
+    let gates = match options {
+        Options { quick: true, .. } => vec![&QUICK],
+        Options { only, names, .. } if only.is_empty() && !names.is_empty() => {
+            chosen(&GATES, &["tests".to_owned()])
+        }
+        Options { only, .. } => chosen(&GATES, only),
+    };
+    let mut report = run_gates(&gates, &options.names, is_ci);
     if let Some(Err(error)) = before.map(check_unchanged) {
         report.tally.failed += 1;
         report.tally.failures.push(format!("{error:#}"));
@@ -62,7 +83,7 @@ fn chosen<'a>(gates: &'a [Gate], names: &[String]) -> Vec<&'a Gate> {
     chosen
 }
 
-fn run_gates(gates: &[&Gate], is_ci: bool) -> Report {
+fn run_gates(gates: &[&Gate], names: &[String], is_ci: bool) -> Report {
     let mut report = Report::default();
     for gate in gates {
         let name = gate.name;
@@ -72,8 +93,9 @@ fn run_gates(gates: &[&Gate], is_ci: bool) -> Report {
             continue;
         }
         println!("\n=== {name}");
-        let (start, mut tally) = (Instant::now(), Tally::default());
-        let outcome = (gate.run)(&mut tally).and_then(|()| {
+        let (start, mut run) = (Instant::now(), Run { names, tally: Tally::default() });
+        let (outcome, mut tally) = ((gate.run)(&mut run), run.tally);
+        let outcome = outcome.and_then(|()| {
             ensure!(!is_ci || tally.skipped == 0, "CI skips no test");
             Ok(())
         });
@@ -127,7 +149,7 @@ impl fmt::Display for Report {
         for failure in &self.tally.failures {
             writeln!(formatter, "failed: {failure}")?;
         }
-        if !self.unpassed.is_empty() {
+        if !self.unpassed.is_empty() && self.unpassed != [QUICK.name] {
             let gates = self.unpassed.join(" --only ");
             writeln!(formatter, "run these gates again with: cargo xtask test --only {gates}")?;
         }
@@ -141,25 +163,25 @@ mod tests {
 
     use super::*;
 
-    fn passes_two(tally: &mut Tally) -> Result<()> {
+    fn passes_two(Run { tally, .. }: &mut Run) -> Result<()> {
         tally.passed += 2;
         Ok(())
     }
 
-    fn fails_two(tally: &mut Tally) -> Result<()> {
+    fn fails_two(Run { tally, .. }: &mut Run) -> Result<()> {
         tally.failed += 2;
         tally.failures.extend(["one", "two"].map(str::to_owned));
         bail!("the runner failed")
     }
 
-    fn skips(tally: &mut Tally) -> Result<()> {
+    fn skips(Run { tally, .. }: &mut Run) -> Result<()> {
         tally.skip("there is no browser".to_owned());
         Ok(())
     }
 
     /// The report, without its times.
     fn ending(gates: &[Gate], is_ci: bool) -> String {
-        let report = run_gates(&chosen(gates, &[]), is_ci).to_string();
+        let report = run_gates(&chosen(gates, &[]), &[], is_ci).to_string();
         report.split_once("in all\n").unwrap().1.to_owned()
     }
 

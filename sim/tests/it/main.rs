@@ -9,6 +9,7 @@ mod model_liars;
 mod model_operations;
 mod model_workload;
 mod model_world;
+mod quick;
 mod quorum;
 mod regressions;
 mod seeds;

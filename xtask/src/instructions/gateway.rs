@@ -33,8 +33,7 @@ impl Counted {
         let counts = format!("--callgrind-out-file={}", folder.join("counts").display());
         // The number of threads would otherwise depend on the machine.
         let under = ["env", "TOKIO_WORKER_THREADS=1", "valgrind", "--tool=callgrind"];
-        let gateway =
-            cluster.start_gateway(&[&under[..], &[&counts, &pipes(folder)]].concat())?;
+        let gateway = cluster.start_gateway(&[&under[..], &[&counts, &pipes(folder)]].concat())?;
         let counted = Self { gateway, folder: folder.into(), dumps: 0, _cluster: cluster };
         counted.post("customers", &[json!({"name": "ann", "currency": "GBP"})])?;
         counted.post("merchants", &[json!({"name": "shop", "currency": "GBP"})])?;

@@ -1,38 +1,40 @@
 //! The gates of `cargo xtask test`, in their order.
 
-use std::process::Command;
-use std::{env, fs, io};
+use anyhow::Result;
 
-use anyhow::{Context, Result};
-
-use super::Gate;
-use crate::tally::{Runner, Tally};
+use super::rust::{self, workspace, workspace_tests};
+use super::{Gate, Run};
+use crate::tally::Runner;
 use crate::{chaos, command, deny, instructions, package, pages, readme, sdks, setup, tidy};
 
 const SETUP: Option<&str> = Some("setup");
 const PROGRAMS: Option<&str> = Some("programs");
 
+/// What `--quick` runs.
+pub const QUICK: Gate = gate("quick", None, |run| rust::quick(run.names, &mut run.tally));
+
 /// The quick ones are first.
-pub const GATES: [Gate; 16] = [
+pub const GATES: [Gate; 17] = [
     gate("setup", None, |_| setup::install()),
-    gate("tools", None, |_| install_tools()),
     gate("format", None, |_| command::run(&mut command::cargo(["fmt", "--all", "--check"]))),
     gate("tidy", None, |_| tidy::run()),
+    gate("quick-tests", SETUP, |run| rust::first(run.names, &mut run.tally)),
+    gate("tools", None, |_| install_tools()),
     gate("lints", SETUP, |_| {
         let lints = ["--all-targets", "--keep-going", "--", "-D", "warnings"];
         command::run(workspace(&["clippy"]).args(lints))
     }),
     gate("licences", None, |_| deny::check_tree()),
-    gate("advisories", None, deny::check_advisories),
+    gate("advisories", None, |run| deny::check_advisories(&mut run.tally)),
     gate("programs", SETUP, |_| {
-        command::run(workspace(&["build"]).args(["--bins", "--example", "released-*"]))
+        command::run(workspace_tests(&["build"]).args(["--bins", "--example", "released-*"]))
     }),
-    gate("tests", PROGRAMS, run_tests),
-    gate("doc-tests", PROGRAMS, |tally| {
-        tally.run(Runner::Cargo, workspace(&["test"]).args(["--doc", "--no-fail-fast"]))
+    gate("tests", PROGRAMS, |run| rust::rest(run.names, &mut run.tally)),
+    gate("doc-tests", PROGRAMS, |run| {
+        run.tally.run(Runner::Cargo, workspace(&["test"]).args(["--doc", "--no-fail-fast"]))
     }),
-    gate("sdks", PROGRAMS, sdks::gate),
-    gate("pages", PROGRAMS, pages::gate),
+    gate("sdks", PROGRAMS, |run| sdks::gate(&mut run.tally)),
+    gate("pages", PROGRAMS, |run| pages::gate(&mut run.tally)),
     gate("package", PROGRAMS, |_| package::check()),
     gate("instructions", PROGRAMS, |_| instructions::run(&instructions::Options::default())),
     gate("docs", SETUP, |_| {
@@ -44,7 +46,7 @@ pub const GATES: [Gate; 16] = [
 const fn gate(
     name: &'static str,
     needs: Option<&'static str>,
-    run: fn(&mut Tally) -> Result<()>,
+    run: fn(&mut Run) -> Result<()>,
 ) -> Gate {
     Gate { name, needs, run }
 }
@@ -63,31 +65,4 @@ fn install_tools() -> Result<()> {
         }
         installed => installed,
     }
-}
-
-/// A call of cargo on the whole workspace. All gates use the same profile.
-fn workspace(subcommand: &[&str]) -> Command {
-    let mut cargo = command::cargo(subcommand);
-    cargo.args(["--release", "--locked", "--workspace"]);
-    // See `tests/build.rs`.
-    if command::root().join("../shared/releases").is_dir() {
-        cargo.env("TRIBUTARY_HAS_RELEASES", "1");
-    }
-    cargo
-}
-
-fn run_tests(tally: &mut Tally) -> Result<()> {
-    let (runner, subcommand) = if command::succeeds(&mut command::cargo(["nextest", "--version"])) {
-        (Runner::Nextest, ["nextest", "run"])
-    } else {
-        (Runner::Cargo, ["test", "--tests"])
-    };
-    let skipped = env::temp_dir().join(format!("tributary-skipped-{}", std::process::id()));
-    let used = |done: io::Result<()>| done.with_context(|| skipped.display().to_string());
-    used(fs::write(&skipped, ""))?;
-    let mut cargo = workspace(&subcommand);
-    let outcome = tally.run(runner, cargo.arg("--no-fail-fast").env("TRIBUTARY_SKIPPED", &skipped));
-    used(fs::read_to_string(&skipped).map(|recorded| tally.take_skipped(&recorded)))?;
-    used(fs::remove_file(&skipped))?;
-    outcome
 }

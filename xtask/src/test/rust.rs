@@ -1,0 +1,119 @@
+//! Runs the tests that are written in Rust: the quick ones, or all.
+
+use std::num::NonZeroUsize;
+use std::process::Command;
+use std::{env, fs, io, thread};
+
+use anyhow::{Context, Result};
+
+use crate::command;
+use crate::tally::{Runner, Tally};
+
+/// The crates without files, sockets and clocks. All their tests are quick, and the golden hashes
+/// are among them.
+const PURE: [&str; 7] = [
+    "tributary-types",
+    "tributary-chain",
+    "tributary-routing",
+    "tributary-ledger",
+    "tributary-replica",
+    "tributary-wire",
+    "tributary-decisions",
+];
+const SIMULATOR: &str = "tributary-sim";
+/// The simulator's quick tests have this in their names.
+const QUICK_SIMULATIONS: &str = "quick::";
+
+/// A call of cargo on the whole workspace. All gates use the same profile.
+pub fn workspace(subcommand: &[&str]) -> Command {
+    let mut cargo = command::cargo(subcommand);
+    cargo.args(["--release", "--locked", "--workspace"]);
+    // See `tests/build.rs`.
+    if command::root().join("../shared/releases").is_dir() {
+        cargo.env("TRIBUTARY_HAS_RELEASES", "1");
+    }
+    cargo
+}
+
+/// The same, for a call that compiles tests.
+pub fn workspace_tests(subcommand: &[&str]) -> Command {
+    let mut cargo = workspace(subcommand);
+    cargo.env("CARGO_BUILD_RUSTC_WRAPPER", command::root().join("xtask/rustc-for-tests"));
+    cargo
+}
+
+/// `--quick`: compiles only the pure crates and the simulator, incrementally. With names, it runs
+/// the tests of those crates that have one in their own name, quick or not.
+pub fn quick(names: &[String], tally: &mut Tally) -> Result<()> {
+    let cargo = |subcommand: &[&str], packages: &[&str]| {
+        let mut cargo = command::cargo(subcommand);
+        cargo.args(["--locked", "--lib", "--test=it", "--no-fail-fast"]);
+        cargo.args(packages.iter().map(|package| format!("--package={package}")));
+        cargo
+    };
+    let both = [&PURE[..], &[SIMULATOR]].concat();
+    if has_nextest() {
+        let mut nextest = cargo(&["nextest", "run", "--cargo-profile=quick"], &both);
+        if names.is_empty() {
+            nextest.args(["--filterset", &quick_filter()]);
+        }
+        return run(Runner::Nextest, nextest.args(names), tally);
+    }
+    let test = |packages| cargo(&["test", "--profile=quick"], packages);
+    if !names.is_empty() {
+        return run(Runner::Cargo, test(&both).arg("--").args(names), tally);
+    }
+    command::all([
+        run(Runner::Cargo, &mut test(&PURE), tally),
+        run(Runner::Cargo, test(&[SIMULATOR]).arg(QUICK_SIMULATIONS), tally),
+    ])
+}
+
+/// The start of a full run: the quick tests in `tests/it/`, which need none of the programs.
+pub fn first(names: &[String], tally: &mut Tally) -> Result<()> {
+    // Otherwise `rest` runs them too.
+    if names.is_empty() && has_nextest() {
+        let mut nextest = workspace_tests(&["nextest", "run", "--test=it", "--no-fail-fast"]);
+        run(Runner::Nextest, nextest.args(["--filterset", &first_filter()]), tally)?;
+    }
+    Ok(())
+}
+
+/// All tests that `first` leaves, or those that have one of the names in their own.
+pub fn rest(names: &[String], tally: &mut Tally) -> Result<()> {
+    if !has_nextest() {
+        let mut cargo = workspace_tests(&["test", "--tests", "--no-fail-fast"]);
+        return run(Runner::Cargo, cargo.arg("--").args(names), tally);
+    }
+    let mut nextest = workspace_tests(&["nextest", "run", "--tests", "--no-fail-fast"]);
+    if names.is_empty() {
+        nextest.args(["--filterset", &format!("not ({})", first_filter())]);
+    }
+    run(Runner::Nextest, nextest.args(names), tally)
+}
+
+fn quick_filter() -> String {
+    let pure = PURE.map(|package| format!("package(={package})")).join(" | ");
+    format!("{pure} | (package(={SIMULATOR}) & test({QUICK_SIMULATIONS}))")
+}
+
+fn first_filter() -> String {
+    format!("kind(test) & ({})", quick_filter())
+}
+
+fn has_nextest() -> bool {
+    command::succeeds(&mut command::cargo(["nextest", "--version"]))
+}
+
+fn run(runner: Runner, cargo: &mut Command, tally: &mut Tally) -> Result<()> {
+    let skipped = env::temp_dir().join(format!("tributary-skipped-{}", std::process::id()));
+    let used = |done: io::Result<()>| done.with_context(|| skipped.display().to_string());
+    used(fs::write(&skipped, ""))?;
+    // Two for each core: see `.config/nextest.toml`.
+    let threads = 2 * thread::available_parallelism().map_or(1, NonZeroUsize::get);
+    cargo.env("NEXTEST_TEST_THREADS", threads.to_string());
+    let outcome = tally.run(runner, cargo.env("TRIBUTARY_SKIPPED", &skipped));
+    used(fs::read_to_string(&skipped).map(|recorded| tally.take_skipped(&recorded)))?;
+    used(fs::remove_file(&skipped))?;
+    outcome
+}
