@@ -1,36 +1,33 @@
-//! Carries out what raft asks for: sends messages, writes the log, executes blocks.
+//! Carries out what the engine asks for: sends messages, writes the log, executes blocks.
 //!
-//! One piece of work is finished before raft is asked for the next. So when raft asks for a
-//! snapshot, the executed state is at least as new as the snapshot's index.
+//! One piece of work is finished before the engine is asked for the next. So when the engine asks
+//! for a snapshot, the executed state is at least as new as the snapshot's index.
 //!
 //! Work is done in small steps. The next step begins only when all effects of the earlier ones are
 //! taken. So messages and writes do not wait for the execution of a block, and the callers of a
 //! block do not wait for its signature.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
-use raft::eraftpb::{Entry, Message};
+use bytes::Bytes;
 use tributary_chain::Body;
 use tributary_ledger::{BlockResult, Ledger};
 use tributary_types::BlockHeight;
 use tributary_types::codec::decode_exact;
 
 use crate::effect::{Effect, ExecutedBlock, Fatality, Reply};
-use crate::engine::{LogPosition, Role, Tail, Work};
-use crate::peer::PeerMessage;
-use crate::pending::{InFlight, Requests};
-use crate::raft::codec::{RaftMessage, holds_a_body, kind_of};
+use crate::engine::{Committed, CommittedEntries, LogPosition, Outgoing, Role, Tail, Work};
+use crate::pending::Requests;
 use crate::recovery::check_replay;
 use crate::replica::Replica;
 use crate::snapshot::SnapshotQueue;
 use crate::store::Checkpoint;
 
-/// The part of a piece of raft's work that is not done yet.
+/// The part of a piece of the engine's work that is not done yet.
 #[derive(Debug)]
 pub(crate) struct UnfinishedWork {
     /// Entries to execute.
-    committed: VecDeque<Entry>,
+    committed: CommittedEntries,
     /// Read barriers that hold once the entries are executed, as context and index.
     reads: Vec<(u64, u64)>,
 }
@@ -42,7 +39,7 @@ impl UnfinishedWork {
 }
 
 impl Replica {
-    /// Works until neither raft nor the leader's duties have anything left to do.
+    /// Works until neither the engine nor the leader's duties have anything left to do.
     pub(crate) fn drive(&mut self) {
         while self.advance() {}
     }
@@ -57,9 +54,11 @@ impl Replica {
         } else if self.snapshot_queue.take_due() {
             self.send_due_snapshots();
         } else if let Some(mut unfinished_work) = self.unfinished_work.take() {
-            if let Some(entry) = unfinished_work.committed.pop_front() {
+            if let Some(entry) = unfinished_work.committed.next() {
                 self.unfinished_work = Some(unfinished_work);
-                self.commit(&entry);
+                if let Err(fatality) = entry.and_then(|entry| self.commit(entry)) {
+                    self.stop(fatality);
+                }
             } else {
                 self.confirm_reads(unfinished_work.reads);
             }
@@ -85,7 +84,7 @@ impl Replica {
             self.emit(Effect::Persist(number, write));
         }
         self.unfinished_work =
-            Some(UnfinishedWork { committed: work.committed.into(), reads: work.reads });
+            Some(UnfinishedWork { committed: work.committed, reads: work.reads });
     }
 
     fn confirm_reads(&mut self, barriers: Vec<(u64, u64)>) {
@@ -96,7 +95,7 @@ impl Replica {
     }
 
     fn answer_reads(&mut self) {
-        let applied = self.engine.log().applied().index;
+        let applied = self.engine.last_applied().index;
         // Validators do not sign the header at height 0, which comes from the genesis. So it proves
         // nothing.
         let header = self.ledger.header();
@@ -129,77 +128,59 @@ impl Replica {
         }
     }
 
-    pub(crate) fn send(&mut self, mut message: Message) {
-        let Some(to) = message.to.checked_sub(1).and_then(|index| u16::try_from(index).ok()) else {
-            return;
-        };
-        if message.has_snapshot() {
-            self.send_snapshot(to, message);
-        } else {
-            self.handover.add_offer(&mut message);
-            let message = PeerMessage::Raft(RaftMessage(message));
-            self.emit(Effect::Send { to, message });
+    pub(crate) fn send(&mut self, outgoing: Outgoing) {
+        match outgoing {
+            Outgoing::Message { to, message } => self.emit(Effect::Send { to, message }),
+            Outgoing::Snapshot { to, announcement } => self.send_snapshot(to, announcement),
         }
     }
 
-    /// Handles an entry that is durable on a quorum and on this replica.
-    fn commit(&mut self, entry: &Entry) {
-        if !holds_a_body(entry) {
-            let kind = kind_of(entry.entry_type);
-            self.stop(Fatality::UnknownEntry { index: entry.index, kind });
-            return;
-        }
-        let proposed = self.take_in_flight(entry);
-        // The first entry of a term is empty and makes no block.
-        if !entry.data.is_empty() {
-            let is_own = proposed.is_some();
-            let (body, requests) = match proposed {
-                Some(block) => (block.body, block.requests),
-                None => match decode_exact::<Body>(&entry.data) {
-                    Ok(body) => (body, Requests::default()),
-                    Err(error) => {
-                        self.stop(Fatality::Undecodable { index: entry.index, error });
-                        return;
-                    }
-                },
-            };
-            self.execute(entry, &body, &requests, is_own);
+    /// Executes the entry's block, if it has one, and tells the engine.
+    fn commit(&mut self, Committed { position, body }: Committed) -> Result<(), Fatality> {
+        let index = position.index;
+        let proposed = self.in_flight.pop_front_if(|block| block.position == position);
+        match (body, proposed) {
+            (None, _) => {}
+            (Some(bytes), Some(own)) => self.execute(&bytes, &own.body, &own.requests, true)?,
+            (Some(bytes), None) => {
+                let body =
+                    decode_exact(&bytes).map_err(|error| Fatality::Undecodable { index, error })?;
+                self.execute(&bytes, &body, &Requests::default(), false)?;
+            }
         }
         if !self.is_stopped() {
-            self.engine.applied(entry.index);
+            self.engine.applied(index);
         }
-    }
-
-    /// The block in flight for this entry, if this replica proposed it.
-    fn take_in_flight(&mut self, entry: &Entry) -> Option<InFlight> {
-        let position = LogPosition { index: entry.index, term: entry.term };
-        self.in_flight.pop_front_if(|block| block.position == position)
+        Ok(())
     }
 
     /// Executes a block. If this replica proposed it (`is_own`), the host has already verified the
     /// signatures of its batches.
-    fn execute(&mut self, entry: &Entry, body: &Body, requests: &Requests, is_own: bool) {
-        let body_root = Body::root_of_bytes(&entry.data);
+    fn execute(
+        &mut self,
+        bytes: &Bytes,
+        body: &Body,
+        requests: &Requests,
+        is_own: bool,
+    ) -> Result<(), Fatality> {
+        let body_root = Body::root_of_bytes(bytes);
         let verifier = self.config.verifier.as_ref();
         let execute = if is_own { Ledger::execute_own } else { Ledger::execute_with };
         let BlockResult { header, outcomes, deliveries } =
             execute(&mut self.ledger, body, body_root, verifier);
-        if let Err(fatality) = check_replay(&self.cluster, &header, self.certified_before.as_ref())
-        {
-            self.stop(fatality);
-            return;
-        }
+        check_replay(&self.cluster, &header, self.certified_before.as_ref())?;
         // The host stores the block for readers before the callers get their replies.
-        let block = Arc::new(ExecutedBlock { header, body: entry.data.clone(), outcomes });
+        let block = Arc::new(ExecutedBlock { header, body: bytes.clone(), outcomes });
         self.emit(Effect::Executed(block.clone()));
         for (request, result) in requests.deliveries.iter().zip(deliveries) {
             self.reply(*request, Reply::Delivered(result));
         }
         self.reply_with_receipts(requests, &block);
         self.is_header_unrecorded = true;
-        self.checkpoints.executed(entry.data.len());
+        self.checkpoints.executed(bytes.len());
         self.examine_parked(body);
         self.follow_validators();
+        Ok(())
     }
 
     /// Sends each caller the receipts of its batch.
@@ -231,7 +212,7 @@ impl Replica {
         if !self.checkpoints.is_due() {
             return;
         }
-        let LogPosition { index, term } = self.engine.log().applied();
+        let LogPosition { index, term } = self.engine.last_applied();
         let complete = self.checkpoints.begin(index);
         let ledger = &mut self.ledger;
         let pages = if complete { ledger.take_all_pages() } else { ledger.take_dirty_pages() };

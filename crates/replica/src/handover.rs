@@ -1,19 +1,14 @@
 //! Moves leadership while the chain runs: away from a drained replica, and back to the chain's
 //! preferred validator. Chains prefer different validators, so their leaders spread.
 //!
-//! A follower tells its [`Offer`] in each answer to a heartbeat, in the field `index`. raft leaves
-//! that at 0 there and does not read it, so programs that know no offers are not disturbed.
+//! Each follower tells the leader whether it would lead: its [`Offer`].
 //!
 //! The leader proposes nothing until its blocks in flight are committed and the successor has them
 //! all. Only then it hands over, so no outcome becomes unknown. Requests that wait get `NotLeader`.
 //!
 //! Elections do not change: a drained replica votes, and leads if no other one can.
 
-use std::collections::BTreeMap;
-
-use raft::eraftpb::{Message, MessageType};
-
-use crate::raft::engine::raft_id;
+use crate::engine::Offer;
 use crate::replica::Replica;
 
 /// How long the preferred validator follows without a fault before it asks to lead. So a machine
@@ -36,26 +31,12 @@ pub struct LeadPolicy {
     pub spreads: bool,
 }
 
-/// Whether a follower would lead. The number is what it sends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum Offer {
-    /// Its program knows no offers.
-    Unknown = 0,
-    #[default]
-    Declines = 1,
-    Accepts = 2,
-    Asks = 3,
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct Handover {
     policy: LeadPolicy,
-    own: Offer,
     follows_since_ms: Option<u64>,
     /// The operator has ended a drain, and so vouches for this replica.
     skips_probation: bool,
-    /// Of the followers, with the time of arrival.
-    offers: BTreeMap<u16, (Offer, u64)>,
     attempt: Option<Attempt>,
     next_attempt_ms: u64,
 }
@@ -64,29 +45,14 @@ pub(crate) struct Handover {
 struct Attempt {
     successor: u16,
     began_ms: u64,
-    /// Whether raft has been told.
+    /// Whether the engine has been told.
     is_ordered: bool,
 }
 
 impl Handover {
     pub fn role_changed(&mut self, leads: bool) {
-        self.offers.clear();
         (self.attempt, self.next_attempt_ms) = (None, 0);
         self.skips_probation &= !leads;
-    }
-
-    pub fn add_offer(&self, message: &mut Message) {
-        if message.msg_type == MessageType::MsgHeartbeatResponse {
-            message.index = self.own as u64;
-        }
-    }
-
-    pub fn note_offer(&mut self, from: u16, message: &Message, now_ms: u64) {
-        if message.msg_type == MessageType::MsgHeartbeatResponse {
-            let known = [Offer::Unknown, Offer::Accepts, Offer::Asks];
-            let offer = known.into_iter().find(|offer| *offer as u64 == message.index);
-            self.offers.insert(from, (offer.unwrap_or(Offer::Declines), now_ms));
-        }
     }
 }
 
@@ -105,7 +71,8 @@ impl Replica {
 
     /// Call once for each tick.
     pub(crate) fn plan_handover(&mut self) {
-        self.handover.own = self.own_offer();
+        let offer = self.own_offer();
+        self.engine.set_offer(offer);
         if self.resigning {
             self.hand_over();
         }
@@ -121,9 +88,8 @@ impl Replica {
             return;
         };
         let is_late = now_ms > attempt.began_ms.saturating_add(HOLD_BACK_MS_MAX);
-        // raft gives up after an election timeout.
         let has_failed = match attempt.is_ordered {
-            true => self.engine.raw.raft.lead_transferee.is_none(),
+            true => !self.engine.is_transferring_leadership(),
             false => is_late && !is_drained,
         };
         if has_failed {
@@ -134,7 +100,7 @@ impl Replica {
         }
     }
 
-    /// `None` if the leader may propose. Otherwise whether raft got something to do.
+    /// `None` if the leader may propose. Otherwise whether the engine got something to do.
     pub(crate) fn continue_handover(&mut self) -> Option<bool> {
         let attempt = self.handover.attempt?;
         let is_due = !attempt.is_ordered
@@ -148,7 +114,7 @@ impl Replica {
 
     fn order(&mut self, attempt: Attempt) {
         self.handover.attempt = Some(Attempt { is_ordered: true, ..attempt });
-        self.engine.raw.transfer_leader(raft_id(attempt.successor));
+        self.engine.transfer_leadership_to(attempt.successor);
     }
 
     fn preferred(&self) -> Option<u16> {
@@ -201,15 +167,14 @@ impl Replica {
 
     /// A follower that is silent or lacks entries declines, whatever it has said.
     fn offer_of(&self, validator: u16) -> Offer {
-        let progress = self.engine.raw.raft.prs().get(raft_id(validator));
         let is_near = |matched: u64| matched + BACKLOG_ENTRIES_MAX >= self.engine.commit();
-        match self.handover.offers.get(&validator) {
+        match self.engine.offer_of(validator) {
             Some((offer, at_ms))
                 if self.now_ms() <= at_ms + OFFER_AGE_MS_MAX
                     && !self.gone.contains(&validator)
-                    && progress.is_some_and(|it| is_near(it.matched)) =>
+                    && self.engine.confirmed_by(validator).is_some_and(is_near) =>
             {
-                *offer
+                offer
             }
             _ => Offer::Declines,
         }

@@ -1,6 +1,5 @@
 //! What an operator needs to know of a replica. The host asks a few times a second.
 
-use crate::raft::engine::raft_id;
 use crate::replica::Replica;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -24,17 +23,16 @@ impl Replica {
         let (validators, commit) = (self.ledger.validators(), self.engine.commit());
         let heard = self.now.map(|now| self.clocks.reports(now)).unwrap_or_default();
         let can_confirm = |number: &&u16| {
-            let progress = self.engine.raw.raft.prs().get(raft_id(**number));
             let is_there =
                 !self.gone.contains(number) && heard.iter().any(|it| it.validator == **number);
             **number == self.config.validator
-                || is_there && progress.is_some_and(|it| it.matched >= commit)
+                || is_there
+                    && self.engine.confirmed_by(**number).is_some_and(|index| index >= commit)
         };
         let confirming = validators.numbers.iter().filter(can_confirm).count();
         let clocks = self.now.zip(self.present());
         Health {
-            has_uncommitted: self.engine.log().last_index() > commit
-                || !self.pending.is_queue_empty(),
+            has_uncommitted: self.engine.last_index() > commit || !self.pending.is_queue_empty(),
             lacks_quorum: self.is_leader() && confirming < validators.set.quorum(),
             votes: validators.numbers.contains(&self.config.validator),
             should_lead: self.should_lead(),

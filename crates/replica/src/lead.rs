@@ -22,9 +22,9 @@ use tributary_types::TimeMs;
 use tributary_types::codec::Encode;
 
 use crate::effect::{Reply, RequestId};
+use crate::engine::ENTRY_BYTES_MAX;
 use crate::membership::Duty;
 use crate::pending::{Gathered, InFlight, Item};
-use crate::raft::codec::ENTRY_BYTES_MAX;
 use crate::reads::Reads;
 use crate::replica::Replica;
 
@@ -108,7 +108,7 @@ impl Replica {
         push(&mut self.reads, request);
     }
 
-    /// Does what is due for a leader. Returns whether it gave raft something to do.
+    /// Does what is due for a leader. Returns whether it gave the engine something to do.
     pub(crate) fn lead(&mut self) -> bool {
         if !self.accepts_requests() {
             return false;

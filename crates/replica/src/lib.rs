@@ -1,5 +1,5 @@
-//! Layer 3: one replicated chain, without IO. It joins consensus (raft) and ledger in one state
-//! machine.
+//! Layer 3: one replicated chain, without IO. It joins consensus and ledger in one state
+//! machine. `engine.rs` is the border between the two, and Raft lies behind it in `raft/`.
 //!
 //! The replica opens no file or socket, reads no clock and draws no random numbers. The host calls
 //! it with inputs and carries out the effects that it returns:
@@ -64,6 +64,7 @@ pub use config::{Limits, ReplicaConfig, Restored, StartError};
 pub use effect::{
     Effect, ExecutedBlock, Fatality, Now, PeerError, ReplicaStatus, Reply, RequestId,
 };
+pub use engine::RaftMessage;
 pub use handover::{LeadPolicy, PROBATION_MS};
 pub use health::Health;
 pub use lead::{ITEM_BYTES_MAX, RETRY_AFTER_MS};
@@ -71,14 +72,13 @@ pub use peer::{
     CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, DiskRecoveryRequest, HeaderVote,
     KnownMembers, PeerMessage, RaftStatus, ShutdownNotice, SnapshotMessage,
 };
-pub use raft::codec::RaftMessage;
 pub use replica::Replica;
 pub use validators::CLOCK_INTERVAL_MS;
 
 /// The paths that released programs know.
 #[doc(hidden)]
 pub mod raft_codec {
-    pub use crate::raft::codec::{
+    pub use crate::engine::{
         CONTEXT_BYTES_MAX, ENTRIES_MAX, ENTRY_BYTES_MAX, RaftMessage, VOTERS_MAX,
     };
 }

@@ -43,7 +43,7 @@ pub(crate) enum Duty {
 /// See the module head.
 #[derive(Debug, Default)]
 pub(crate) struct Membership {
-    /// The revision of the ledger's validators that raft and the votes have.
+    /// The revision of the ledger's validators that the engine and the votes have.
     revision: u64,
     /// The last notice of each validator about that revision, with the time of its arrival.
     notices: BTreeMap<u16, (ChangeNotice, u64)>,
@@ -74,8 +74,8 @@ impl Replica {
         self.membership.lacks_blocks = lacks_blocks;
     }
 
-    /// Tells raft and the votes of a change in the ledger. Call it before the ledger's header is
-    /// recorded.
+    /// Tells the engine and the votes of a change in the ledger. Call it before the ledger's header
+    /// is recorded.
     pub(crate) fn follow_validators(&mut self) {
         let validators = self.ledger.validators();
         if validators.revision == self.membership.revision {
@@ -91,8 +91,8 @@ impl Replica {
         self.gone.retain(|number| validators.key_of(*number).is_some());
         self.lost_disks.retain(|number, _| validators.is_member(*number));
         self.votes.set_members(validators, self.ledger.header().height);
-        if let Err(error) = self.engine.set_members(validators) {
-            return self.stop(Fatality::Members(error.to_string()));
+        if let Err(fatality) = self.engine.set_members(validators) {
+            return self.stop(fatality);
         }
         self.send_clock_notice_soon();
     }
@@ -100,9 +100,11 @@ impl Replica {
     pub(crate) fn send_change_notice(&mut self) {
         let validators = self.ledger.validators();
         let Some((next, _)) = validators.next() else { return };
-        let applied = self.engine.log().applied().index;
+        let applied = self.engine.last_applied().index;
         let is_near = |commit: u64| commit <= applied.saturating_add(BACKLOG_ENTRIES_MAX);
-        if self.disk_recovery.is_some() || !self.engine.leader_commit().is_some_and(is_near) {
+        if self.engine.is_recovering_lost_disk()
+            || !self.engine.leader_commit().is_some_and(is_near)
+        {
             return;
         }
         let signs = validators.is_decided && validators.is_member(self.config.validator);

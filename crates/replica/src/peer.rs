@@ -1,7 +1,7 @@
 //! The messages between replicas of one chain, with their canonical encoding.
 //!
 //! Every length is checked against a constant limit before anything is allocated. Malformed bytes
-//! are an error. The module `guard` decides whether a well-formed message may reach raft.
+//! are an error. The engine decides whether a well-formed raft message is safe to act on.
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Certificate, Header};
@@ -9,10 +9,12 @@ use tributary_ledger::Page;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::{BlockHeight, Hash, Signature, TimeMs, canonical, canonical_enum};
 
-use crate::raft::codec::RaftMessage;
+use crate::engine::RaftMessage;
 
 /// Most pages of one snapshot.
 pub const SNAPSHOT_PAGES_MAX: usize = 1 << 20;
+/// Milliseconds after which a validator repeats its [`DiskRecoveryRequest`].
+pub(crate) const DISK_RECOVERY_INTERVAL_MS: u64 = 250;
 
 /// One message from a validator to another.
 #[derive(Debug, Clone, PartialEq)]
@@ -183,7 +185,6 @@ impl Decode for Box<SnapshotMessage> {
 
 #[cfg(test)]
 mod tests {
-    use raft::eraftpb::{Message, MessageType};
     use tributary_ledger::PageKey;
     use tributary_types::codec::decode_exact;
     use tributary_types::{ChainId, Domain, SigningKey};
@@ -209,21 +210,17 @@ mod tests {
         Vote::sign(1, &SigningKey::from_seed([1; 32]), &header().hash(&Hash::ZERO))
     }
 
-    fn heartbeat() -> RaftMessage {
-        let msg_type = MessageType::MsgHeartbeat;
-        RaftMessage(Message { msg_type, to: 1, from: 2, term: 3, commit: 4, ..Message::default() })
-    }
-
     fn samples() -> [PeerMessage; 10] {
         let height = BlockHeight::new(2);
         let header_hash = header().hash(&Hash::ZERO);
         let page = Page { key: PageKey { section: 1, number: 2 }, bytes: vec![3; 100].into() };
         let snapshot = |certificate| {
-            let (raft, header, pages) = (heartbeat(), header(), vec![page.clone()]);
+            let (raft, header, pages) =
+                (RaftMessage::sample_heartbeat(), header(), vec![page.clone()]);
             PeerMessage::Snapshot(Box::new(SnapshotMessage { raft, header, certificate, pages }))
         };
         [
-            PeerMessage::Raft(heartbeat()),
+            PeerMessage::Raft(RaftMessage::sample_heartbeat()),
             PeerMessage::Vote(HeaderVote { height, header_hash, vote: vote() }),
             PeerMessage::Clock(ClockNotice { wall: TimeMs::new(5), certified_through: height }),
             snapshot(None),

@@ -1,6 +1,6 @@
 //! Reads that must see everything acknowledged before them.
 //!
-//! Only one raft barrier is in progress at a time. Reads that arrive meanwhile share the next one.
+//! Only one barrier is in progress at a time. Reads that arrive meanwhile share the next one.
 //! raft 0.7.0 silently drops a barrier that begins before the leader's first commit of its term, so
 //! the replica starts none until then.
 //!
@@ -75,7 +75,7 @@ impl Reads {
         self.waiting.extend(released.map(|(_, request)| request));
     }
 
-    /// Starts a barrier if one is needed now, and returns its number for raft.
+    /// Starts a barrier if one is needed now, and returns its number for the engine.
     pub fn next_barrier(&mut self) -> Option<u64> {
         if self.waiting.is_empty() || !self.asked.is_empty() {
             return None;
@@ -85,7 +85,7 @@ impl Reads {
         Some(self.barrier)
     }
 
-    /// raft reports that a barrier holds once `index` is executed.
+    /// The engine reports that a barrier holds once `index` is executed.
     pub fn confirm(&mut self, barrier: u64, index: u64) {
         if barrier == self.barrier && !self.asked.is_empty() {
             self.confirmed.push((index, std::mem::take(&mut self.asked)));

@@ -45,14 +45,10 @@ use crate::clock::Clocks;
 use crate::config::{ReplicaConfig, Restored, StartError};
 use crate::drive::UnfinishedWork;
 use crate::effect::{Effect, Fatality, Now, ReplicaStatus, Reply, RequestId};
-use crate::engine::{LogPosition, Tail};
+use crate::engine::{Engine, LogPosition, Tail};
 use crate::handover::Handover;
 use crate::membership::Membership;
 use crate::pending::{InFlight, Pending};
-use crate::raft::disk_recovery::DiskRecovery;
-use crate::raft::engine::{Engine, EngineConfig};
-use crate::raft::recovery::recover_log;
-use crate::raft::voters;
 use crate::reads::Reads;
 use crate::recovery::{check_replay, recover_ledger};
 use crate::snapshot::{SnapshotQueue, VerifiedSnapshot};
@@ -80,7 +76,7 @@ pub struct Replica {
     pub(crate) in_flight: VecDeque<InFlight>,
     pub(crate) reads: Reads,
     pub(crate) checkpoints: Checkpoints,
-    /// A verified state. raft may install it when it handles the message that the state came with.
+    /// A verified state. The engine may install it when it receives its announcement.
     pub(crate) verified_snapshot: Option<VerifiedSnapshot>,
     /// States that this leader has to send to followers.
     pub(crate) snapshot_queue: SnapshotQueue,
@@ -88,8 +84,6 @@ pub struct Replica {
     pub(crate) lost_disks: BTreeMap<u16, u64>,
     /// The certified header at start; replay must reproduce it.
     pub(crate) certified_before: Option<(BlockHeight, Hash)>,
-    /// Set until this replica has recovered what it had promised before its disk was lost.
-    pub(crate) disk_recovery: Option<DiskRecovery>,
     pub(crate) now: Option<Now>,
     ticked_at_ms: u64,
     /// When the last clock notice was sent; `None` to send one with the next tick.
@@ -100,7 +94,7 @@ pub struct Replica {
     pub(crate) resigning: bool,
     /// Validators that are stopping or unreachable, and have sent no clock notice since.
     pub(crate) gone: BTreeSet<u16>,
-    /// The part of raft's last piece of work that is not done yet.
+    /// The part of the engine's last piece of work that is not done yet.
     pub(crate) unfinished_work: Option<UnfinishedWork>,
     /// Whether the last block is executed but its header is not yet passed to `votes`.
     pub(crate) is_header_unrecorded: bool,
@@ -132,17 +126,12 @@ impl Replica {
         let ledger = recover_ledger(genesis, config.chain, restored.checkpoint, index_key)?;
         let validators = ledger.validators();
         config.check_identity(validators, restored.recovering_lost_disk)?;
-        let voters = voters::configuration(validators, config.validator);
-        let mut recovered = recover_log(config.chain, voters, executed, restored.log)?;
-        if let Some((certified, _)) = &restored.certified {
-            recovered.raise_commit(ledger.header().height, certified);
-        }
-        let engine_config = EngineConfig::of(&config, executed.index);
-        let engine = Engine::new(engine_config, recovered.hard_state, recovered.log)
-            .map_err(|error| StartError::Setting(error.to_string()))?;
+        let certified = restored.certified.as_ref().map(|(header, _)| header);
+        let (log, lost_disk) = (restored.log, restored.recovering_lost_disk);
+        let (engine, repair) =
+            Engine::restore(&config, &ledger, executed, log, certified, lost_disk)?;
         let cluster = *ledger.cluster();
-        let certified_before =
-            restored.certified.as_ref().map(|(header, _)| (header.height, header.hash(&cluster)));
+        let certified_before = certified.map(|header| (header.height, header.hash(&cluster)));
         let (key, height) = (config.key.clone(), ledger.header().height);
         let votes =
             Votes::new(validators.clone(), config.validator, key, height, restored.certified);
@@ -166,7 +155,6 @@ impl Replica {
             snapshot_queue: SnapshotQueue::default(),
             lost_disks: BTreeMap::new(),
             certified_before,
-            disk_recovery: restored.recovering_lost_disk.then(DiskRecovery::default),
             now: None,
             ticked_at_ms: 0,
             clock_notice_sent_at_ms: None,
@@ -181,7 +169,7 @@ impl Replica {
             stopped: None,
             config,
         };
-        if let Some(repair) = recovered.repair {
+        if let Some(repair) = repair {
             replica.emit(Effect::Persist(0, repair));
         }
         replica.replay()?;
@@ -226,14 +214,14 @@ impl Replica {
         self.clocks.hear(self.config.validator, now.wall, now);
         let due = now.monotonic_ms.saturating_sub(self.ticked_at_ms) / self.config.tick_ms;
         let ticks = due.min(TICKS_PER_CALL_MAX);
-        (0..ticks).for_each(|_| self.engine.tick(self.disk_recovery.is_some()));
+        (0..ticks).for_each(|_| self.engine.tick());
         // Of the ticks that are left over, those beyond one election timeout are dropped.
         let skipped = (due - ticks).saturating_sub(u64::from(self.config.election_ticks));
         self.ticked_at_ms += (ticks + skipped) * self.config.tick_ms;
         if ticks > 0 {
             self.plan_handover();
         }
-        self.continue_disk_recovery(now);
+        self.effects.extend(self.engine.continue_disk_recovery(now, self.ledger.validators()));
         self.sign_if_idle(now);
         self.check_proof_timeout();
         self.send_clock_notice(now);
@@ -308,7 +296,7 @@ impl Replica {
     /// they would only wait in memory.
     #[must_use]
     pub fn is_behind(&self) -> bool {
-        self.engine.log().unapplied_bytes() > self.config.limits.unexecuted_bytes_max
+        self.engine.unapplied_bytes() > self.config.limits.unexecuted_bytes_max
     }
 
     /// Whether little work is due: at most `bytes` of the log wait to be executed, no checkpoint is
@@ -316,7 +304,7 @@ impl Replica {
     #[must_use]
     pub fn is_at_rest(&self, bytes: usize) -> bool {
         let soon = self.now.map_or(TimeMs::default(), |now| now.wall.plus_ms(SOON_MS));
-        self.engine.log().unapplied_bytes() <= bytes
+        self.engine.unapplied_bytes() <= bytes
             && !self.checkpoints.is_near()
             && !self.reads.want_provable()
             && !self.ledger.has_much_to_hash(soon)
@@ -352,23 +340,23 @@ impl Replica {
 
     #[must_use]
     pub fn status(&self) -> ReplicaStatus {
-        let (role, log) = (self.engine.role(), self.engine.log());
+        let role = self.engine.role();
         ReplicaStatus {
             term: role.term,
             leader: role.leader,
             commit: self.engine.commit(),
             leader_commit: self.engine.leader_commit(),
             is_catching_up: self.engine.is_catching_up(),
-            applied: log.applied().index,
+            applied: self.engine.last_applied().index,
             height: self.ledger.header().height,
             last_certified: self.votes.last_certified(),
-            log_first: log.first_index(),
-            log_last: log.last_index(),
+            log_first: self.engine.first_index(),
+            log_last: self.engine.last_index(),
             pending_requests: self.pending.len(),
             pending_bytes: self.pending.bytes(),
             in_flight_blocks: self.in_flight.len(),
             pending_reads: self.reads.len(),
-            recovering_lost_disk: self.disk_recovery.is_some(),
+            recovering_lost_disk: self.engine.is_recovering_lost_disk(),
         }
     }
 

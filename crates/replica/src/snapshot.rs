@@ -1,9 +1,10 @@
 //! Snapshots: whole states for followers that need entries which the leader's log no longer has.
 //!
-//! raft decides when to send a snapshot and whether to install it. It sees only index and term; the
-//! state is sent beside raft's message. The receiver restores the state and computes its root
-//! before raft sees the message. The snapshot is refused if the state does not match its header (or
-//! its own root, if the header has none), or if the header does not match its certificate.
+//! The engine decides when to send a snapshot and whether to install it. It sees only index and
+//! term; the state is sent beside the engine's announcement. The receiver restores the state and
+//! computes its root before its engine takes the announcement. The snapshot is refused if the state
+//! does not match its header (or its own root, if the header has none), or if the header does not
+//! match its certificate.
 //!
 //! A follower installs a state only if a quorum has signed a header with its state root. Otherwise
 //! one dishonest validator of three could make another one sign a state that no validator executed.
@@ -17,21 +18,17 @@
 
 use std::collections::BTreeMap;
 
-use raft::eraftpb::Message;
 use tributary_chain::{Certificate, Header, ValidatorSet};
 use tributary_ledger::{IndexKey, Ledger, Page};
 
 use crate::effect::{Effect, Fatality, PeerError};
-use crate::engine::LogPosition;
-use crate::peer::{PeerMessage, SnapshotMessage};
-use crate::raft::codec::RaftMessage;
-use crate::raft::disk_recovery::ASK_INTERVAL_MS;
-use crate::raft::voters;
+use crate::engine::{LogPosition, RaftMessage};
+use crate::peer::{DISK_RECOVERY_INTERVAL_MS, PeerMessage, SnapshotMessage};
 use crate::recovery::check_replay;
 use crate::replica::Replica;
 use crate::store::Checkpoint;
 
-/// A received and verified state that raft may install.
+/// A received and verified state that the engine may install.
 pub(crate) struct VerifiedSnapshot {
     position: LogPosition,
     header: Header,
@@ -44,7 +41,7 @@ pub(crate) struct VerifiedSnapshot {
 const PROOF_WAIT_MS: u64 = 20_000;
 /// Milliseconds after which a validator's report of a lost disk expires. Until it has recovered, it
 /// repeats the report.
-const LOST_DISK_REPORT_MS: u64 = 4 * ASK_INTERVAL_MS;
+const LOST_DISK_REPORT_MS: u64 = 4 * DISK_RECOVERY_INTERVAL_MS;
 
 /// The followers that wait for a snapshot, and the state to send.
 #[derive(Debug, Default)]
@@ -61,8 +58,8 @@ pub(crate) struct SnapshotQueue {
 /// A follower that waits for a snapshot.
 #[derive(Debug)]
 struct WaitingFollower {
-    /// raft's message for the snapshot.
-    message: Message,
+    /// The engine's message that goes with the state.
+    announcement: RaftMessage,
     since_ms: u64,
     /// Whether the follower was sent a state without a proof. It may have refused that.
     was_sent_unproved: bool,
@@ -107,14 +104,14 @@ impl SnapshotQueue {
 }
 
 impl Replica {
-    /// raft asks for a snapshot for a follower.
-    pub(crate) fn send_snapshot(&mut self, to: u16, message: Message) {
+    /// The engine asks for a snapshot for a follower.
+    pub(crate) fn send_snapshot(&mut self, to: u16, announcement: RaftMessage) {
         if self.is_leader() {
             let known = self.snapshot_queue.followers.get(&to);
             let since_ms = known.map_or(self.now_ms(), |follower| follower.since_ms);
             self.snapshot_queue
                 .followers
-                .insert(to, WaitingFollower { message, since_ms, was_sent_unproved: false });
+                .insert(to, WaitingFollower { announcement, since_ms, was_sent_unproved: false });
             self.snapshot_queue.set_due();
         }
     }
@@ -132,7 +129,7 @@ impl Replica {
         if let Some((state, certificate)) = self.proved_state() {
             let followers = std::mem::take(&mut self.snapshot_queue).followers;
             for (to, follower) in followers {
-                self.send_state(to, follower.message, &state, Some(&certificate));
+                self.send_state(to, follower.announcement, &state, Some(&certificate));
             }
             return;
         }
@@ -179,13 +176,13 @@ impl Replica {
             !follower.was_sent_unproved && !self.may_be_dishonest(**to)
                 || self.proof_timed_out(follower)
         });
-        let followers: Vec<_> = followers.map(|(to, it)| (*to, it.message.clone())).collect();
+        let followers: Vec<_> = followers.map(|(to, it)| (*to, it.announcement.clone())).collect();
         if followers.is_empty() {
             return;
         }
         let state = self.state();
-        for (to, message) in followers {
-            self.send_state(to, message, &state, None);
+        for (to, announcement) in followers {
+            self.send_state(to, announcement, &state, None);
             // The follower still waits for a state with a proof.
             self.snapshot_queue
                 .followers
@@ -196,25 +193,23 @@ impl Replica {
 
     fn state(&mut self) -> State {
         State {
-            position: self.engine.log().applied(),
+            position: self.engine.last_applied(),
             header: self.ledger.header().clone(),
             pages: self.ledger.all_pages(),
         }
     }
 
-    /// Sends a state with raft's message. If no answer comes, raft asks for a snapshot again.
+    /// Sends a state with its announcement. Without an answer the engine asks for a snapshot again.
     fn send_state(
         &mut self,
         to: u16,
-        mut message: Message,
+        mut announcement: RaftMessage,
         State { position, header, pages }: &State,
         certificate: Option<&Certificate>,
     ) {
-        let metadata = message.mut_snapshot().mut_metadata();
-        (metadata.index, metadata.term) = (position.index, position.term);
-        self.engine.snapshot_is_at(to, position.index);
+        self.engine.announce_snapshot(to, &mut announcement, *position);
         let message = PeerMessage::Snapshot(Box::new(SnapshotMessage {
-            raft: RaftMessage(message),
+            raft: announcement,
             header: header.clone(),
             certificate: certificate.cloned(),
             pages: pages.clone(),
@@ -241,16 +236,15 @@ impl Replica {
         rest.filter(|(_, reported_ms)| is_lost(**reported_ms)).count() < spare
     }
 
-    /// Verifies a state, then passes the raft message to raft.
+    /// Verifies a state, then passes its announcement to the engine.
     pub(crate) fn receive_snapshot(
         &mut self,
         from: u16,
         message: SnapshotMessage,
     ) -> Result<(), PeerError> {
-        let SnapshotMessage { raft: RaftMessage(mut raft), header, certificate, pages } = message;
+        let SnapshotMessage { raft: announcement, header, certificate, pages } = message;
         let certificate = certificate.map(|certificate| Certificate::new(certificate.votes));
-        self.check_addresses(from, &raft)?;
-        if !self.may_process(&raft) {
+        if !self.engine.admits_snapshot(from, &announcement)? {
             return Ok(());
         }
         // Execute first what was committed before this message.
@@ -258,11 +252,7 @@ impl Replica {
         if self.is_stopped() {
             return Ok(());
         }
-        let own = self.config.validator;
-        let mut configuration = voters::configuration(self.ledger.validators(), own);
-        if self.engine.wants_snapshot(&raft).map_err(PeerError::Raft)? {
-            let metadata = raft.get_snapshot().get_metadata();
-            let position = LogPosition { index: metadata.index, term: metadata.term };
+        if let Some(position) = self.engine.wanted_snapshot(&announcement)? {
             self.check_header(&header, certificate.as_ref())?;
             self.check_proof(from, &header, certificate.as_ref())?;
             let height = header.height;
@@ -271,20 +261,18 @@ impl Replica {
                 Ledger::restore_keyed(&self.genesis, chain, header.clone(), &pages, key)
                     .map_err(|error| PeerError::Snapshot { height, reason: error.to_string() })?;
             self.check_later_validators(&ledger, certificate.as_ref())?;
-            configuration = voters::configuration(ledger.validators(), own);
             self.verified_snapshot =
                 Some(VerifiedSnapshot { position, header, certificate, ledger, pages });
         }
-        // The voters in the message are only for replicas of the first release.
-        raft.mut_snapshot().mut_metadata().set_conf_state(configuration);
-        let result = self.engine.step(raft).map_err(PeerError::Raft);
+        let ledger = self.verified_snapshot.as_ref().map_or(&self.ledger, |it| &it.ledger);
+        let result = self.engine.receive_snapshot(announcement, ledger.validators());
         self.drive();
         self.verified_snapshot = None;
         result
     }
 
-    /// Replaces the ledger by the state that came with raft's last message. raft has reset its log
-    /// to it.
+    /// Replaces the ledger by the state that came with the last announcement. The engine has reset
+    /// its log to it.
     pub(crate) fn install(&mut self, position: LogPosition) {
         let Some(verified_snapshot) = self
             .verified_snapshot

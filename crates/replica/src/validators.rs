@@ -5,13 +5,12 @@
 //! sender needs no longer. Peers answer it with their later votes and their last certificate, so
 //! lost votes are sent again.
 
-use raft::eraftpb::Message;
 use tributary_chain::Header;
 
 use crate::effect::{Effect, Now, PeerError};
-use crate::peer::{CertifiedHeader, ClockNotice, HeaderVote, PeerMessage, ShutdownNotice};
-use crate::raft::codec::RaftMessage;
-use crate::raft::engine::raft_id;
+use crate::peer::{
+    CertifiedHeader, ClockNotice, DiskRecoveryRequest, HeaderVote, PeerMessage, ShutdownNotice,
+};
 use crate::replica::Replica;
 use crate::signing::IDLE_MS;
 use crate::votes::{Counted, Tallied};
@@ -36,16 +35,7 @@ impl Replica {
             return Ok(());
         }
         match message {
-            PeerMessage::Raft(RaftMessage(message)) => {
-                self.check_addresses(from, &message)?;
-                if message.has_snapshot() {
-                    return Err(PeerError::Raft("a snapshot without its state"));
-                }
-                if self.may_process(&message) {
-                    self.handover.note_offer(from, &message, self.now_ms());
-                    self.engine.step(message).map_err(PeerError::Raft)?;
-                }
-            }
+            PeerMessage::Raft(message) => self.engine.receive(from, message, self.now_ms())?,
             PeerMessage::Vote(vote) => self.receive_vote(from, &vote)?,
             PeerMessage::Clock(notice) => self.receive_notice(from, notice),
             PeerMessage::Snapshot(message) => self.receive_snapshot(from, *message)?,
@@ -54,11 +44,15 @@ impl Replica {
             }
             PeerMessage::Certified(message) => self.receive_certificate(message)?,
             PeerMessage::DiskRecovery(request) => self.answer_disk_recovery(from, request),
-            PeerMessage::DiskRecoveryReply(reply) => {
-                self.receive_disk_recovery_reply(from, reply, None)?
-            }
+            PeerMessage::DiskRecoveryReply(reply) => self.engine.receive_disk_recovery_reply(
+                from,
+                reply,
+                None,
+                self.ledger.validators(),
+            )?,
             PeerMessage::DiskRecoveryMembers((reply, members)) => {
-                self.receive_disk_recovery_reply(from, reply, Some(members))?
+                let validators = self.ledger.validators();
+                self.engine.receive_disk_recovery_reply(from, reply, Some(members), validators)?
             }
             PeerMessage::Change(notice) => self.receive_change_notice(from, notice)?,
         }
@@ -72,9 +66,7 @@ impl Replica {
         if from < validators.next_number {
             return !validators.has_left(from);
         }
-        if let Some(disk_recovery) = &mut self.disk_recovery {
-            disk_recovery.ask_too(from);
-        }
+        self.engine.ask_too(from);
         matches!(
             message,
             PeerMessage::Raft(_)
@@ -103,19 +95,20 @@ impl Replica {
 
     /// Records a header that was executed here, and signs it if that is due.
     pub(crate) fn record_executed(&mut self, header: &Header) {
-        self.executed_at_ms = self.now.map_or(0, |now| now.monotonic_ms);
+        self.executed_at_ms = self.now_ms();
         let counted = self.votes.executed(header, header.hash(&self.cluster));
         self.act_on(counted);
     }
 
-    pub(crate) fn check_addresses(&self, from: u16, message: &Message) -> Result<(), PeerError> {
-        for (expected, found) in [(from, message.from), (self.config.validator, message.to)] {
-            if found != raft_id(expected) {
-                let found = found.wrapping_sub(1);
-                return Err(PeerError::WrongValidator { expected, found });
-            }
+    /// Answers a replica that has lost its disk.
+    fn answer_disk_recovery(&mut self, from: u16, request: DiskRecoveryRequest) {
+        let validators = self.ledger.validators();
+        // Only a member's lost disk uses up a fault that the set tolerates.
+        if validators.is_member(from) {
+            self.lost_disks.insert(from, self.now_ms());
         }
-        Ok(())
+        let message = self.engine.answer_disk_recovery(from, request, validators);
+        self.emit(Effect::Send { to: from, message });
     }
 
     fn receive_vote(&mut self, from: u16, vote: &HeaderVote) -> Result<(), PeerError> {
@@ -168,7 +161,7 @@ impl Replica {
             Tallied::Certified(header, certificate) => {
                 self.snapshot_queue.note_certified(&header, &certificate);
                 self.emit(Effect::Certified { header, certificate });
-                self.certified_at_ms = self.now.map_or(0, |now| now.monotonic_ms);
+                self.certified_at_ms = self.now_ms();
                 self.snapshot_queue.set_due();
             }
             Tallied::Diverged(fatality) => self.stop(fatality),

@@ -25,13 +25,19 @@ pub const VOTERS_MAX: usize = 64;
 
 /// One raft message between peers.
 #[derive(Debug, Clone, PartialEq)]
-pub struct RaftMessage(pub(crate) Message);
+pub struct RaftMessage(pub(super) Message);
 
 impl RaftMessage {
     /// Total size of the data in the message's entries.
     #[must_use]
     pub fn entries_bytes(&self) -> usize {
         self.0.entries.iter().map(|entry| entry.data.len()).sum()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn sample_heartbeat() -> Self {
+        let msg_type = MessageType::MsgHeartbeat;
+        Self(Message { msg_type, to: 1, from: 2, term: 3, commit: 4, ..Message::default() })
     }
 }
 
@@ -189,7 +195,7 @@ fn length_of(length: usize) -> u32 {
 }
 
 /// The number of an entry type on disk and in messages. It never changes.
-pub(crate) fn kind_of(entry_type: EntryType) -> u8 {
+pub(super) fn kind_of(entry_type: EntryType) -> u8 {
     match entry_type {
         EntryType::EntryNormal => 0,
         EntryType::EntryConfChange => 1,
@@ -198,7 +204,7 @@ pub(crate) fn kind_of(entry_type: EntryType) -> u8 {
 }
 
 /// Whether an entry is of a type that this crate writes.
-pub(crate) fn holds_a_body(entry: &Entry) -> bool {
+pub(super) fn holds_a_body(entry: &Entry) -> bool {
     [EntryType::EntryNormal, SWITCH_ENTRY].contains(&entry.entry_type)
 }
 
@@ -212,7 +218,7 @@ fn entry_type_of(kind: u8) -> Option<EntryType> {
 }
 
 /// Converts raft's form of an entry to the stored form.
-pub(crate) fn to_log_entry(entry: &Entry) -> LogEntry {
+pub(super) fn to_log_entry(entry: &Entry) -> LogEntry {
     LogEntry {
         index: entry.index,
         term: entry.term,
@@ -222,7 +228,7 @@ pub(crate) fn to_log_entry(entry: &Entry) -> LogEntry {
 }
 
 /// Converts the stored form of an entry to raft's form. `None` for an unknown kind.
-pub(crate) fn from_log_entry(stored: LogEntry) -> Option<Entry> {
+pub(super) fn from_log_entry(stored: LogEntry) -> Option<Entry> {
     let mut entry = Entry::default();
     entry.set_entry_type(entry_type_of(stored.kind)?);
     entry.index = stored.index;

@@ -20,11 +20,11 @@ use crate::store::LogWrite;
 /// Ticks since each follower was last heard, by raft id. raft's own record is not enough: it is
 /// cleared with each election timeout.
 #[derive(Debug, Default)]
-pub(crate) struct SilentTicks(BTreeMap<u64, u32>);
+pub(super) struct SilentTicks(BTreeMap<u64, u32>);
 
 impl Engine {
     /// One tick has passed: a leader records which followers are connected.
-    pub(crate) fn count_silent_ticks(&mut self) {
+    pub(super) fn count_silent_ticks(&mut self) {
         if self.raw.raft.state != StateRole::Leader {
             self.silent_ticks.0.clear();
             return;

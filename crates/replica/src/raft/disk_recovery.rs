@@ -39,15 +39,14 @@ use tributary_types::TimeMs;
 use super::engine::{Engine, raft_id};
 use super::guard::NUMBER_LIMIT;
 use crate::effect::{Effect, Now, PeerError};
-use crate::peer::{DiskRecoveryReply, DiskRecoveryRequest, KnownMembers, PeerMessage, RaftStatus};
-use crate::replica::Replica;
-
-/// Milliseconds until this replica asks the others again.
-pub(crate) const ASK_INTERVAL_MS: u64 = 250;
+use crate::peer::{
+    DISK_RECOVERY_INTERVAL_MS, DiskRecoveryReply, DiskRecoveryRequest, KnownMembers, PeerMessage,
+    RaftStatus,
+};
 
 /// See the module head.
 #[derive(Debug, Default)]
-pub(crate) struct DiskRecovery {
+pub(super) struct DiskRecovery {
     /// When this process first asked. It identifies the requests of this process.
     since: Option<TimeMs>,
     asked_at_ms: Option<u64>,
@@ -66,13 +65,6 @@ impl DiskRecovery {
     fn record(&mut self, from: u16, status: Option<RaftStatus>) {
         let known = self.statuses.entry(from).or_default();
         *known = (*known).max(status);
-    }
-
-    /// All first validators may have left, so this one is asked too.
-    pub fn ask_too(&mut self, validator: u16) {
-        if self.added.len() < VALIDATORS_MAX {
-            self.added.insert(validator);
-        }
     }
 
     /// The newer of the reported validators and those of this replica's state.
@@ -103,65 +95,79 @@ impl KnownMembers {
     }
 }
 
-impl Replica {
+impl Engine {
+    pub fn is_recovering_lost_disk(&self) -> bool {
+        self.disk_recovery.is_some()
+    }
+
+    /// A validator that was added after this replica's state has sent something. All first
+    /// validators may have left, so a replica that recovers asks this one too.
+    pub fn ask_too(&mut self, validator: u16) {
+        if let Some(disk_recovery) = &mut self.disk_recovery
+            && disk_recovery.added.len() < VALIDATORS_MAX
+        {
+            disk_recovery.added.insert(validator);
+        }
+    }
+
     /// Whether raft may see this message while the replica recovers: see the module head.
-    pub(crate) fn may_process(&self, message: &Message) -> bool {
+    pub(super) fn may_process(&self, message: &Message) -> bool {
         let Some(disk_recovery) = &self.disk_recovery else { return true };
         let is_of_leader = match message.msg_type {
             MessageType::MsgAppend | MessageType::MsgSnapshot => true,
             // A heartbeat that the leader sent before it learned of the lost disk may commit
             // entries that were only on that disk. raft 0.7.0 would panic on it, so it is dropped.
-            MessageType::MsgHeartbeat => message.commit <= self.engine.log().last_index(),
+            MessageType::MsgHeartbeat => message.commit <= self.log().last_index(),
             _ => false,
         };
         disk_recovery.catch_up_to.is_some() && is_of_leader
     }
 
     /// Time passes: finishes the recovery if that is possible, or asks the others again.
-    pub(crate) fn continue_disk_recovery(&mut self, now: Now) {
-        let Some(disk_recovery) = &mut self.disk_recovery else { return };
-        if disk_recovery.catch_up_to.is_some_and(|index| self.engine.has_committed(index)) {
+    pub fn continue_disk_recovery(&mut self, now: Now, validators: &Validators) -> Vec<Effect> {
+        let (commit, last_index) = (self.commit(), self.durable());
+        let Some(disk_recovery) = &mut self.disk_recovery else { return Vec::new() };
+        if disk_recovery.catch_up_to.is_some_and(|index| commit.min(last_index) >= index) {
             self.disk_recovery = None;
-            self.emit(Effect::DiskRecovered);
-            return;
+            return vec![Effect::DiskRecovered];
         }
-        let due = |last: u64| now.monotonic_ms >= last.saturating_add(ASK_INTERVAL_MS);
+        let due = |last: u64| now.monotonic_ms >= last.saturating_add(DISK_RECOVERY_INTERVAL_MS);
         if !disk_recovery.asked_at_ms.is_none_or(due) {
-            return;
+            return Vec::new();
         }
         disk_recovery.asked_at_ms = Some(now.monotonic_ms);
         let since = *disk_recovery.since.get_or_insert(now.wall);
-        let request = DiskRecoveryRequest { since, last_index: self.engine.durable() };
+        let request = DiskRecoveryRequest { since, last_index };
         let mut asked = disk_recovery.added.clone();
-        asked.extend(disk_recovery.members(self.ledger.validators()).others(self.config.validator));
-        for to in asked {
-            self.emit(Effect::Send { to, message: PeerMessage::DiskRecovery(request) });
-        }
+        asked.extend(disk_recovery.members(validators).others(self.config.validator));
+        let ask = |to| Effect::Send { to, message: PeerMessage::DiskRecovery(request) };
+        asked.into_iter().map(ask).collect()
     }
 
-    /// Answers a replica that has lost its disk.
-    pub(crate) fn answer_disk_recovery(&mut self, from: u16, request: DiskRecoveryRequest) {
+    /// Returns the answer to a replica that has lost its disk.
+    pub fn answer_disk_recovery(
+        &mut self,
+        from: u16,
+        request: DiskRecoveryRequest,
+        validators: &Validators,
+    ) -> PeerMessage {
         let DiskRecoveryRequest { since, last_index } = request;
-        // Only a member's lost disk uses up a fault that the set tolerates.
-        if self.ledger.validators().is_member(from) {
-            self.lost_disks.insert(from, self.now_ms());
-        }
-        let status = self.disk_recovery.is_none().then(|| self.engine.raft_status());
-        self.engine.forget_lost_entries(from, last_index);
-        let (reply, validators) = (DiskRecoveryReply { since, status }, self.ledger.validators());
-        let message = match validators.revision {
+        let status = self.disk_recovery.is_none().then(|| self.raft_status());
+        self.forget_lost_entries(from, last_index);
+        let reply = DiskRecoveryReply { since, status };
+        match validators.revision {
             0 => PeerMessage::DiskRecoveryReply(reply),
             _ => PeerMessage::DiskRecoveryMembers((reply, KnownMembers::of(validators))),
-        };
-        self.emit(Effect::Send { to: from, message });
+        }
     }
 
     /// Takes another replica's answer.
-    pub(crate) fn receive_disk_recovery_reply(
+    pub fn receive_disk_recovery_reply(
         &mut self,
         from: u16,
         reply: DiskRecoveryReply,
         members: Option<KnownMembers>,
+        validators: &Validators,
     ) -> Result<(), PeerError> {
         let DiskRecoveryReply { since, status } = reply;
         if status.is_some_and(|status| status.term.max(status.last_index) >= NUMBER_LIMIT) {
@@ -180,20 +186,18 @@ impl Replica {
         disk_recovery.record(from, status);
         let reported = disk_recovery.reported.take().into_iter().chain(members);
         disk_recovery.reported = reported.max_by_key(|it| it.revision);
-        let known = disk_recovery.members(self.ledger.validators());
+        let known = disk_recovery.members(validators);
         if let Some((leader, status)) = disk_recovery.leader(&known, self.config.validator) {
             // If several answers name a leader, the lowest log end is enough: each was sufficient
             // when it was sent.
             let catch_up_to =
                 disk_recovery.catch_up_to.map_or(status.last_index, |it| it.min(status.last_index));
             disk_recovery.catch_up_to = Some(catch_up_to);
-            self.engine.follow(leader, status.term);
+            self.follow(leader, status.term);
         }
         Ok(())
     }
-}
 
-impl Engine {
     /// This node's term and log end.
     fn raft_status(&self) -> RaftStatus {
         let raft = &self.raw.raft;
@@ -204,11 +208,6 @@ impl Engine {
     /// Index of the last entry that is durable here.
     fn durable(&self) -> u64 {
         self.raw.raft.raft_log.persisted
-    }
-
-    /// Whether all entries up to this one are committed and durable here.
-    fn has_committed(&self, index: u64) -> bool {
-        self.commit().min(self.durable()) >= index
     }
 
     /// A follower reports that its log ends at `last_index`. If it confirmed later entries before

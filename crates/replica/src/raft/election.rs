@@ -24,13 +24,12 @@ impl Engine {
     /// has those before the snapshot. The node still counts the ticks without a leader, so it votes
     /// for others in time.
     ///
-    /// A node that `abstains` because its disk was lost ([`super::disk_recovery`]) does not stand
-    /// either.
+    /// A node whose disk was lost ([`super::disk_recovery`]) does not stand either.
     ///
     /// A candidate that is not elected stands again after half the timeout: the votes were split,
     /// or some voter had heard the last leader a little later.
-    pub fn tick(&mut self, abstains: bool) {
-        if self.unpersisted.is_installing() || abstains {
+    pub fn tick(&mut self) {
+        if self.unpersisted.is_installing() || self.is_recovering_lost_disk() {
             self.raw.raft.election_elapsed += 1;
         } else {
             if [StateRole::PreCandidate, StateRole::Candidate].contains(&self.raw.raft.state) {
@@ -63,7 +62,7 @@ impl Engine {
     }
 
     /// Replaces the timeout that raft drew at random.
-    pub(crate) fn pin_election_timeout(&mut self) {
+    pub(super) fn pin_election_timeout(&mut self) {
         let ticks = self.timeout_ticks(self.raw.raft.id, self.raw.raft.term);
         self.raw.raft.set_randomized_election_timeout(ticks);
     }

@@ -1,10 +1,4 @@
-//! Runs raft through its asynchronous interface. Only this crate knows that the consensus engine is
-//! raft.
-//!
-//! ```text
-//!  tick, step, propose, read_index ──▶ raft ──▶ poll ──▶ Work
-//!  persisted, checkpointed ───────────────┘
-//! ```
+//! Runs raft through its asynchronous interface.
 //!
 //! Guarantees to the caller:
 //! - A leader's messages come out at once, while its own write is still under way. A follower's or
@@ -22,24 +16,24 @@
 //! replaces each draw by a computed timeout ([`super::election`]) before the next tick reads it. So
 //! one seed reproduces the run of a whole cluster.
 
-use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use raft::eraftpb::{Message, MessageType};
 use raft::{Config, RawNode, ReadOnlyOption, Ready, StateRole, Storage};
 use slog::{Discard, Logger, o};
 use tributary_types::ChainId;
 
 use super::codec::to_log_entry;
 use super::compaction::SilentTicks;
-use super::guard::{self, Verdict};
+use super::disk_recovery::DiskRecovery;
+use super::handover::Offers;
 use super::leader_commit::{self, LeaderCommit, Progress};
-use super::log::MemoryLog;
+use super::log::{CommittedEntries, MemoryLog};
+use super::messages::add_outgoing;
 use super::sent_snapshots::SentSnapshots;
 use super::unpersisted::{Step, Unpersisted};
 use crate::config::ReplicaConfig;
-use crate::engine::{LogPosition, Role, Work};
+use crate::engine::{LogPosition, Outgoing, Role, Work};
 use crate::store::{HardState, LogEntry, LogWrite};
 
 /// Bytes of entries in one append message; a single entry may be larger.
@@ -48,20 +42,20 @@ const APPEND_BYTES_MAX: u64 = 1 << 20;
 const APPENDS_IN_FLIGHT_MAX: usize = 64;
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct EngineConfig {
-    pub chain: ChainId,
-    pub validator: u16,
-    pub election_ticks: u32,
-    pub heartbeat_ticks: u32,
-    pub snapshot_install_ticks_max: u32,
-    pub work_bytes_max: u64,
+pub(super) struct EngineConfig {
+    pub(super) chain: ChainId,
+    pub(super) validator: u16,
+    pub(super) election_ticks: u32,
+    pub(super) heartbeat_ticks: u32,
+    pub(super) snapshot_install_ticks_max: u32,
+    pub(super) work_bytes_max: u64,
     /// Raft index up to which the restored state has executed the log.
-    pub applied: u64,
+    pub(super) applied: u64,
 }
 
 impl EngineConfig {
     /// For a replica whose restored state has executed the log up to `applied`.
-    pub fn of(config: &ReplicaConfig, applied: u64) -> Self {
+    pub(super) fn of(config: &ReplicaConfig, applied: u64) -> Self {
         Self {
             chain: config.chain,
             validator: config.validator,
@@ -76,18 +70,21 @@ impl EngineConfig {
 
 /// See the module head.
 pub(crate) struct Engine {
-    pub(crate) raw: RawNode<MemoryLog>,
-    pub(crate) config: EngineConfig,
-    pub(crate) unpersisted: Unpersisted,
+    pub(super) raw: RawNode<MemoryLog>,
+    pub(super) config: EngineConfig,
+    pub(super) unpersisted: Unpersisted,
     /// The term whose leader's process has ended, as the network reported.
-    pub(crate) ended_leader_term: Option<u64>,
-    pub(crate) leader_commit: LeaderCommit,
-    pub(crate) progress: Progress,
+    pub(super) ended_leader_term: Option<u64>,
+    pub(super) leader_commit: LeaderCommit,
+    pub(super) progress: Progress,
     role: Role,
-    released: Vec<Message>,
+    released: Vec<Outgoing>,
     saved_hard_state: HardState,
-    pub(crate) sent_snapshots: SentSnapshots,
-    pub(crate) silent_ticks: SilentTicks,
+    pub(super) sent_snapshots: SentSnapshots,
+    pub(super) silent_ticks: SilentTicks,
+    pub(super) offers: Offers,
+    /// Set until this node has recovered what it had promised before its disk was lost.
+    pub(super) disk_recovery: Option<DiskRecovery>,
 }
 
 impl Engine {
@@ -95,15 +92,16 @@ impl Engine {
     ///
     /// # Errors
     /// raft rejects the configuration.
-    pub fn new(
+    pub(super) fn new(
         config: EngineConfig,
         hard_state: HardState,
         log: MemoryLog,
+        recovering_lost_disk: bool,
     ) -> Result<Self, raft::Error> {
         let alone = log.voters() == [raft_id(config.validator)];
         let election_ticks = config.election_ticks as usize;
         let raft_config = Config {
-            id: u64::from(config.validator) + 1,
+            id: raft_id(config.validator),
             election_tick: election_ticks,
             min_election_tick: election_ticks,
             max_election_tick: 2 * election_ticks,
@@ -133,45 +131,14 @@ impl Engine {
             saved_hard_state: hard_state,
             sent_snapshots: SentSnapshots::default(),
             silent_ticks: SilentTicks::default(),
+            offers: Offers::default(),
+            disk_recovery: recovering_lost_disk.then(DiskRecovery::default),
         };
         if alone {
             engine.raw.campaign()?;
         }
         engine.pin_election_timeout();
         Ok(engine)
-    }
-
-    /// Takes a message that a member of the validator set sent to this node.
-    ///
-    /// # Errors
-    /// The rule that the message breaks.
-    pub fn step(&mut self, mut message: Message) -> Result<(), &'static str> {
-        if guard::admit(&self.raw.raft, &mut message)? == Verdict::Ignore {
-            return Ok(());
-        }
-        // A timeout-now starts an election, on which raft 0.7.0 panics while a snapshot is being
-        // installed: see `Engine::tick` in `election`.
-        if message.msg_type == MessageType::MsgTimeoutNow && self.unpersisted.is_installing() {
-            return Ok(());
-        }
-        let (from, reported) = (message.from, LeaderCommit::in_message(&message));
-        let result = self.step_with_snapshot_for_learner(message);
-        self.pin_election_timeout();
-        self.note_leader_commit(from, reported);
-        match result {
-            // The sender has left, or was added after this replica's state.
-            Ok(()) | Err(raft::Error::StepPeerNotFound) => Ok(()),
-            Err(_) => Err("raft rejects it"),
-        }
-    }
-
-    /// Whether raft will install the snapshot that this message announces.
-    ///
-    /// # Errors
-    /// The rule that the message breaks.
-    pub fn wants_snapshot(&self, message: &Message) -> Result<bool, &'static str> {
-        guard::admit(&self.raw.raft, &mut message.clone())?;
-        guard::check_snapshot(&self.raw.raft, message)
     }
 
     /// Appends an entry and returns its position. `None` if this node does not lead, or is handing
@@ -203,7 +170,7 @@ impl Engine {
 
     /// Takes the messages that waited only for writes to become durable. All others come with the
     /// next [`Work`].
-    pub fn take_released(&mut self) -> Vec<Message> {
+    pub fn take_released(&mut self) -> Vec<Outgoing> {
         if !self.unpersisted.is_installing() {
             self.release_durable();
         }
@@ -221,21 +188,6 @@ impl Engine {
         self.raw.report_unreachable(raft_id(peer));
     }
 
-    /// Hands leadership to the follower with the longest log, but to none of those in `gone`.
-    pub fn transfer_leadership(&mut self, gone: &BTreeSet<u16>) {
-        let own = self.raw.raft.id;
-        let gone: BTreeSet<u64> = gone.iter().copied().map(raft_id).collect();
-        let may_lead =
-            |id: &u64| *id != own && self.log().voters().contains(id) && !gone.contains(id);
-        let candidates = self.raw.raft.prs().iter().filter(|(id, _)| may_lead(id));
-        let ranked = candidates.map(|(id, progress)| {
-            (progress.recent_active, progress.matched, std::cmp::Reverse(*id))
-        });
-        if let Some((_, _, std::cmp::Reverse(best))) = ranked.max() {
-            self.raw.transfer_leader(best);
-        }
-    }
-
     pub fn role(&self) -> Role {
         self.role
     }
@@ -244,7 +196,30 @@ impl Engine {
         self.raw.raft.raft_log.committed
     }
 
-    pub fn log(&self) -> &MemoryLog {
+    /// The last entry that was reported with [`Engine::applied`].
+    pub fn last_applied(&self) -> LogPosition {
+        self.log().applied()
+    }
+
+    /// Bytes of the entries that are not executed, committed or not.
+    pub fn unapplied_bytes(&self) -> usize {
+        self.log().unapplied_bytes()
+    }
+
+    pub fn first_index(&self) -> u64 {
+        self.log().first_index()
+    }
+
+    pub fn last_index(&self) -> u64 {
+        self.log().last_index()
+    }
+
+    /// The index up to which a validator has confirmed the log, as far as this leader knows.
+    pub fn confirmed_by(&self, validator: u16) -> Option<u64> {
+        self.raw.raft.prs().get(raft_id(validator)).map(|progress| progress.matched)
+    }
+
+    pub(super) fn log(&self) -> &MemoryLog {
         self.raw.store()
     }
 
@@ -270,11 +245,12 @@ impl Engine {
 
     fn changed_role(&mut self) -> Option<Role> {
         let raft = &self.raw.raft;
-        let leader = raft.leader_id.checked_sub(1).and_then(|index| u16::try_from(index).ok());
+        let leader = validator_of(raft.leader_id);
         let leads = raft.state == StateRole::Leader;
         let role = Role { term: raft.term, leader, leads };
         (role != self.role).then(|| {
             self.role = role;
+            self.offers.forget_followers();
             role
         })
     }
@@ -283,9 +259,9 @@ impl Engine {
         let mut ready = self.raw.ready();
         let mut messages = ready.take_messages();
         leader_commit::add_commit(&mut messages, self.commit());
-        work.messages.extend(messages);
+        add_outgoing(&mut work.messages, messages, &self.offers);
         let write = self.stage_write(&mut ready, work);
-        work.committed = ready.take_committed_entries();
+        work.committed = CommittedEntries::new(ready.take_committed_entries());
         work.reads = ready.take_read_states().into_iter().filter_map(read_state).collect();
         self.unpersisted.push(Step {
             number: ready.number(),
@@ -336,20 +312,25 @@ impl Engine {
             if let Some(index) = step.installed {
                 self.applied(index);
             }
-            self.released.extend(step.messages);
+            add_outgoing(&mut self.released, step.messages, &self.offers);
         }
     }
 }
 
 /// The raft id of a validator. Ids begin at 1 because raft reserves 0.
-pub(crate) fn raft_id(validator: u16) -> u64 {
+pub(super) fn raft_id(validator: u16) -> u64 {
     u64::from(validator) + 1
+}
+
+/// The validator with this raft id. `None` for 0, which stands for no node.
+pub(super) fn validator_of(id: u64) -> Option<u16> {
+    u16::try_from(id.checked_sub(1)?).ok()
 }
 
 /// If the log reaches the snapshot's entry, returns an entry to write in its place. Writing it
 /// deletes all entries after it, which may contradict the snapshot. The same write then drops it
 /// too.
-pub(crate) fn replace_tail(log: RangeInclusive<u64>, base: LogPosition) -> Option<LogEntry> {
+pub(super) fn replace_tail(log: RangeInclusive<u64>, base: LogPosition) -> Option<LogEntry> {
     let LogPosition { index, term } = base;
     log.contains(&index).then(|| LogEntry { index, term, kind: 0, data: Bytes::new() })
 }

@@ -40,11 +40,11 @@ use super::log::MemoryLog;
 
 /// Terms and indexes must be below this. Those of honest peers stay below it for longer than any
 /// cluster lives.
-pub(crate) const NUMBER_LIMIT: u64 = 1 << 56;
+pub(super) const NUMBER_LIMIT: u64 = 1 << 56;
 
 /// What to do with a message that breaks no rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
+pub(super) enum Verdict {
     /// Pass it to raft.
     Step,
     /// Drop it: it is outdated, and raft must not act on it.
@@ -56,7 +56,7 @@ pub(crate) enum Verdict {
 ///
 /// # Errors
 /// The rule that the message breaks.
-pub(crate) fn admit(
+pub(super) fn admit(
     raft: &Raft<MemoryLog>,
     message: &mut Message,
 ) -> Result<Verdict, &'static str> {
@@ -180,7 +180,7 @@ fn correct_rejection(raft: &Raft<MemoryLog>, message: &mut Message) -> Verdict {
 ///
 /// # Errors
 /// The rule that the metadata breaks.
-pub(crate) fn check_snapshot(
+pub(super) fn check_snapshot(
     raft: &Raft<MemoryLog>,
     message: &Message,
 ) -> Result<bool, &'static str> {

@@ -5,7 +5,7 @@
 //! snapshot, it gets heartbeats only, for as long as that takes. So this leader writes its own
 //! commit index into each heartbeat, in the field `index`, which raft leaves at 0 there.
 //!
-//! Leaders of release aee4b8e leave the field at 0. Their appends carry their commit index, and
+//! Leaders of release 0.1 leave the field at 0. Their appends carry their commit index, and
 //! they send an append after the first heartbeat to a follower that lacks entries. So a second
 //! heartbeat without an append means that the follower lacks nothing, or needs a snapshot.
 
@@ -20,7 +20,7 @@ const HEARTBEATS_MIN: u32 = 2;
 
 /// See the module head.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct LeaderCommit {
+pub(super) struct LeaderCommit {
     /// The term of the leader that sent it.
     term: u64,
     index: u64,
@@ -30,7 +30,7 @@ pub(crate) struct LeaderCommit {
 
 impl LeaderCommit {
     /// The commit index that a message reports, if its type is one that leaders send.
-    pub fn in_message(message: &Message) -> Option<Self> {
+    pub(super) fn in_message(message: &Message) -> Option<Self> {
         let Message { term, commit, index, .. } = *message;
         let heard = |index, heartbeats, is_known| Some(Self { term, index, heartbeats, is_known });
         match message.msg_type {
@@ -44,7 +44,7 @@ impl LeaderCommit {
 
     /// Takes a leader's report. The index that an earlier leader reported is dropped: it may have
     /// been wrong.
-    pub fn update(&mut self, reported: Self) {
+    pub(super) fn update(&mut self, reported: Self) {
         let index = if reported.term == self.term { self.index } else { 0 };
         self.term = reported.term;
         self.index = index.max(reported.index);
@@ -53,14 +53,14 @@ impl LeaderCommit {
     }
 
     /// `None` until it is known.
-    pub fn index(&self) -> Option<u64> {
+    pub(super) fn index(&self) -> Option<u64> {
         self.is_known.then_some(self.index)
     }
 }
 
 /// Notices that the log no longer grows towards what the leader has committed.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Progress {
+pub(super) struct Progress {
     /// What the leader had committed when the log last reached the goal before.
     goal: u64,
     /// Ticks since then.
@@ -79,7 +79,7 @@ impl Progress {
 }
 
 /// Writes the leader's commit index into its heartbeats.
-pub(crate) fn add_commit(messages: &mut [Message], commit: u64) {
+pub(super) fn add_commit(messages: &mut [Message], commit: u64) {
     for message in messages {
         if message.msg_type == MessageType::MsgHeartbeat {
             message.index = commit;
@@ -95,7 +95,7 @@ impl Engine {
     }
 
     /// Call once for each tick.
-    pub(crate) fn watch_progress(&mut self) {
+    pub(super) fn watch_progress(&mut self) {
         let commit = self.commit();
         self.progress.tick(commit, self.leader_commit().unwrap_or(commit));
     }
@@ -114,7 +114,7 @@ impl Engine {
     }
 
     /// Takes the commit index of a message, if raft now regards its sender as the leader.
-    pub(crate) fn note_leader_commit(&mut self, from: u64, reported: Option<LeaderCommit>) {
+    pub(super) fn note_leader_commit(&mut self, from: u64, reported: Option<LeaderCommit>) {
         let raft = &self.raw.raft;
         let follows = raft.state == StateRole::Follower && raft.leader_id == from;
         if let Some(reported) = reported.filter(|reported| follows && raft.term == reported.term) {

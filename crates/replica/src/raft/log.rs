@@ -9,14 +9,16 @@ use std::ops::RangeInclusive;
 use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
-use crate::engine::LogPosition;
+use super::codec::{holds_a_body, kind_of};
+use crate::effect::Fatality;
+use crate::engine::{Committed, LogPosition};
 
 /// Bytes that are counted for each entry in addition to its data.
 const ENTRY_OVERHEAD_BYTES: usize = 24;
 
 /// See the module head.
 #[derive(Debug, Clone)]
-pub(crate) struct MemoryLog {
+pub(super) struct MemoryLog {
     configuration: ConfState,
     hard_state: HardState,
     /// The position before the first entry. Entries up to here were deleted.
@@ -31,7 +33,7 @@ pub(crate) struct MemoryLog {
 
 impl MemoryLog {
     /// An empty log after `base`.
-    pub fn new(configuration: ConfState, base: LogPosition) -> Self {
+    pub(super) fn new(configuration: ConfState, base: LogPosition) -> Self {
         Self {
             configuration,
             hard_state: HardState::default(),
@@ -42,51 +44,51 @@ impl MemoryLog {
         }
     }
 
-    pub fn voters(&self) -> &[u64] {
+    pub(super) fn voters(&self) -> &[u64] {
         &self.configuration.voters
     }
 
-    pub fn set_configuration(&mut self, configuration: ConfState) {
+    pub(super) fn set_configuration(&mut self, configuration: ConfState) {
         self.configuration = configuration;
     }
 
-    pub fn first_index(&self) -> u64 {
+    pub(super) fn first_index(&self) -> u64 {
         self.base.index + 1
     }
 
-    pub fn last_index(&self) -> u64 {
+    pub(super) fn last_index(&self) -> u64 {
         self.base.index + self.entries.len() as u64
     }
 
-    pub fn applied(&self) -> LogPosition {
+    pub(super) fn applied(&self) -> LogPosition {
         self.applied
     }
 
     /// Bytes of the entries that are not executed, committed or not.
-    pub fn unapplied_bytes(&self) -> usize {
+    pub(super) fn unapplied_bytes(&self) -> usize {
         self.unapplied_bytes
     }
 
     /// The blocks that are not executed. The empty first entry of a term is no block.
-    pub fn unapplied_blocks(&self) -> impl Iterator<Item = &Entry> {
+    pub(super) fn unapplied_blocks(&self) -> impl Iterator<Item = &Entry> {
         let unapplied = self.entries.iter().filter(|entry| entry.index > self.applied.index);
         unapplied.filter(|entry| !entry.data.is_empty())
     }
 
     /// The term at an index, if that is the base or an entry in the log.
-    pub fn term_at(&self, index: u64) -> Option<u64> {
+    pub(super) fn term_at(&self, index: u64) -> Option<u64> {
         if index == self.base.index {
             return Some(self.base.term);
         }
         self.entry(index).map(|entry| entry.term)
     }
 
-    pub fn set_hard_state(&mut self, hard_state: HardState) {
+    pub(super) fn set_hard_state(&mut self, hard_state: HardState) {
         self.hard_state = hard_state;
     }
 
     /// Records that the entries up to `index` are executed.
-    pub fn set_applied(&mut self, index: u64) {
+    pub(super) fn set_applied(&mut self, index: u64) {
         if let Some(term) = self.term_at(index) {
             self.unapplied_bytes -= self.bytes_of(self.applied.index + 1..=index);
             self.applied = LogPosition { index, term };
@@ -94,7 +96,7 @@ impl MemoryLog {
     }
 
     /// Replaces all entries from the index of the first given one on.
-    pub fn append(&mut self, entries: &[Entry]) {
+    pub(super) fn append(&mut self, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
         debug_assert!(first.index > self.base.index && first.index <= self.last_index() + 1);
         self.unapplied_bytes -= self.bytes_of(first.index..=self.last_index());
@@ -105,14 +107,14 @@ impl MemoryLog {
     }
 
     /// Deletes all entries, because a snapshot replaces the log up to `base`.
-    pub fn reset(&mut self, base: LogPosition) {
+    pub(super) fn reset(&mut self, base: LogPosition) {
         self.entries.clear();
         self.base = base;
         self.unapplied_bytes = 0;
     }
 
     /// Drops entries up to and including `index`.
-    pub fn compact(&mut self, index: u64) {
+    pub(super) fn compact(&mut self, index: u64) {
         while self.base.index < index
             && let Some(entry) = self.entries.pop_front()
         {
@@ -122,7 +124,7 @@ impl MemoryLog {
 
     /// The index up to which to delete entries, so that at most `tail_bytes` of those up to `index`
     /// stay. `None` if there is nothing to delete.
-    pub fn compaction_before(&self, index: u64, tail_bytes: usize) -> Option<u64> {
+    pub(super) fn compaction_before(&self, index: u64, tail_bytes: usize) -> Option<u64> {
         let mut kept = 0;
         let mut position = index.min(self.last_index());
         while position > self.base.index {
@@ -211,6 +213,34 @@ impl Storage for MemoryLog {
     }
 }
 
+/// The entries that one step of raft has committed, in their order.
+#[derive(Debug, Default)]
+pub(crate) struct CommittedEntries(std::vec::IntoIter<Entry>);
+
+impl CommittedEntries {
+    pub(super) fn new(entries: Vec<Entry>) -> Self {
+        Self(entries.into_iter())
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.as_slice().is_empty()
+    }
+}
+
+impl Iterator for CommittedEntries {
+    type Item = Result<Committed, Fatality>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let entry = self.0.next()?;
+        let (index, term) = (entry.index, entry.term);
+        if !holds_a_body(&entry) {
+            return Some(Err(Fatality::UnknownEntry { index, kind: kind_of(entry.entry_type) }));
+        }
+        let body = Some(entry.data).filter(|data| !data.is_empty());
+        Some(Ok(Committed { position: LogPosition { index, term }, body }))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -284,6 +314,17 @@ mod tests {
         assert_eq!(read(1, 5, 0), Ok(1));
         assert_eq!(read(1, 5, 250), Ok(2));
         assert_eq!(read(1, 6, u64::MAX), Err(StorageError::Unavailable.into()));
+    }
+
+    #[test]
+    fn committed_entries_are_bodies_or_empty_and_another_kind_is_fatal() {
+        let other =
+            Entry { entry_type: raft::eraftpb::EntryType::EntryConfChange, ..entry(3, 2, 5) };
+        let committed = CommittedEntries::new(vec![entry(1, 2, 0), entry(2, 2, 5), other]);
+        let shown = |it: Committed| (it.position.index, it.body.map(|body| body.len()));
+        let unknown = Fatality::UnknownEntry { index: 3, kind: 1 };
+        let found: Vec<_> = committed.map(|entry| entry.map(shown)).collect();
+        assert_eq!(found, [Ok((1, None)), Ok((2, Some(5))), Err(unknown)]);
     }
 
     #[test]

@@ -15,29 +15,59 @@ use std::ops::RangeInclusive;
 
 use raft::eraftpb::{ConfState, Entry};
 use tributary_chain::{Body, Header};
+use tributary_ledger::Ledger;
 use tributary_types::{BlockHeight, ChainId};
 
 use super::codec::{from_log_entry, holds_a_body};
-use super::engine::replace_tail;
+use super::engine::{Engine, EngineConfig, replace_tail};
 use super::log::MemoryLog;
-use crate::config::StartError;
+use super::voters;
+use crate::config::{ReplicaConfig, StartError};
 use crate::engine::LogPosition;
 use crate::store::{HardState, LoadedLog, LogWrite};
 
 /// A log that continues from a restored state.
 #[derive(Debug)]
-pub(crate) struct RecoveredLog {
-    pub log: MemoryLog,
-    pub hard_state: HardState,
+struct RecoveredLog {
+    log: MemoryLog,
+    hard_state: HardState,
     /// If present, the host must write this before anything else.
-    pub repair: Option<LogWrite>,
+    repair: Option<LogWrite>,
+}
+
+impl Engine {
+    /// Starts the engine for a ledger that has executed the log up to `executed`. `certified` is
+    /// the highest certified header in the archive. If a write is returned, the host must make it
+    /// before any other.
+    ///
+    /// # Errors
+    /// The log does not fit the ledger, or raft rejects a setting.
+    pub fn restore(
+        config: &ReplicaConfig,
+        ledger: &Ledger,
+        executed: LogPosition,
+        loaded: LoadedLog,
+        certified: Option<&Header>,
+        recovering_lost_disk: bool,
+    ) -> Result<(Self, Option<LogWrite>), StartError> {
+        let voters = voters::configuration(ledger.validators(), config.validator);
+        let mut recovered = recover_log(config.chain, voters, executed, loaded)?;
+        if let Some(certified) = certified {
+            recovered.raise_commit(ledger.header().height, certified);
+        }
+        let RecoveredLog { log, hard_state, repair } = recovered;
+        let config = EngineConfig::of(config, executed.index);
+        let engine = Self::new(config, hard_state, log, recovering_lost_disk)
+            .map_err(|error| StartError::Setting(error.to_string()))?;
+        Ok((engine, repair))
+    }
 }
 
 /// The log after a state at `executed`.
 ///
 /// # Errors
 /// [`StartError::Log`] if there is a gap between log and state, or entries are missing.
-pub(crate) fn recover_log(
+fn recover_log(
     chain: ChainId,
     voters: ConfState,
     executed: LogPosition,
@@ -75,7 +105,7 @@ impl RecoveredLog {
     /// block and all before it. `height` is that of the restored state. The log may hold other
     /// blocks than the certified ones if a snapshot was about to replace them, so the body is
     /// compared.
-    pub fn raise_commit(&mut self, height: BlockHeight, certified: &Header) {
+    fn raise_commit(&mut self, height: BlockHeight, certified: &Header) {
         let blocks = certified.height.get().saturating_sub(height.get());
         let before = blocks.checked_sub(1).and_then(|before| usize::try_from(before).ok());
         let last = before.and_then(|before| self.log.unapplied_blocks().nth(before));

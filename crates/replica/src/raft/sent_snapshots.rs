@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 
 use raft::{ProgressState, SnapshotStatus};
 
+use super::codec::RaftMessage;
 use super::engine::{Engine, raft_id};
+use crate::engine::LogPosition;
 
 /// Ticks since each snapshot left this node, by raft id of the follower.
 #[derive(Debug, Default)]
-pub(crate) struct SentSnapshots(BTreeMap<u64, u32>);
+pub(super) struct SentSnapshots(BTreeMap<u64, u32>);
 
 impl Engine {
     /// Whether raft waits to learn what became of a snapshot to this follower.
@@ -18,13 +20,20 @@ impl Engine {
         progress.is_some_and(|progress| progress.state == ProgressState::Snapshot)
     }
 
-    /// The state is being sent now. It is the state at `index`, which may be later than the one
-    /// that raft asked for, so raft's record is corrected. The host will report whether the
+    /// The state at `position` is being sent now. It may be later than the one that raft asked for,
+    /// so the announcement and raft's record are corrected. The host will report whether the
     /// snapshot was sent.
-    pub fn snapshot_is_at(&mut self, to: u16, index: u64) {
+    pub fn announce_snapshot(
+        &mut self,
+        to: u16,
+        announcement: &mut RaftMessage,
+        position: LogPosition,
+    ) {
+        let metadata = announcement.0.mut_snapshot().mut_metadata();
+        (metadata.index, metadata.term) = (position.index, position.term);
         self.sent_snapshots.0.remove(&raft_id(to));
         if let Some(progress) = self.raw.raft.mut_prs().get_mut(raft_id(to)) {
-            progress.pending_snapshot = index;
+            progress.pending_snapshot = position.index;
         }
     }
 
@@ -40,7 +49,7 @@ impl Engine {
     }
 
     /// One tick has passed. A follower that has not answered in time gets another snapshot.
-    pub(crate) fn age_snapshots(&mut self) {
+    pub(super) fn age_snapshots(&mut self) {
         let prs = self.raw.raft.prs();
         self.sent_snapshots.0.retain(|id, _| {
             prs.get(*id).is_some_and(|progress| progress.state == ProgressState::Snapshot)

@@ -11,22 +11,22 @@ use raft::eraftpb::Message;
 use crate::store::LogWrite;
 
 #[derive(Debug)]
-pub(crate) struct Step {
-    pub number: u64,
+pub(super) struct Step {
+    pub(super) number: u64,
     /// The step is durable once the log holds this.
-    pub write: Option<LogWrite>,
+    pub(super) write: Option<LogWrite>,
     /// Index of the snapshot that the step installs.
-    pub installs: Option<u64>,
+    pub(super) installs: Option<u64>,
     /// Must not be sent before the step is durable.
-    pub messages: Vec<Message>,
+    pub(super) messages: Vec<Message>,
 }
 
 /// A step that became durable.
 #[derive(Debug)]
-pub(crate) struct Durable {
-    pub number: u64,
-    pub installed: Option<u64>,
-    pub messages: Vec<Message>,
+pub(super) struct Durable {
+    pub(super) number: u64,
+    pub(super) installed: Option<u64>,
+    pub(super) messages: Vec<Message>,
 }
 
 #[derive(Debug)]
@@ -49,13 +49,13 @@ struct Waiting {
 
 /// See the module head.
 #[derive(Debug, Default)]
-pub(crate) struct Unpersisted {
+pub(super) struct Unpersisted {
     steps: VecDeque<Waiting>,
     last_number: u64,
 }
 
 impl Unpersisted {
-    pub fn push(&mut self, step: Step) {
+    pub(super) fn push(&mut self, step: Step) {
         let Step { number, write, installs, messages } = step;
         self.last_number = number;
         self.steps.push_back(Waiting {
@@ -66,17 +66,17 @@ impl Unpersisted {
     }
 
     /// Number of the last step. A write that belongs to no step uses it.
-    pub fn last_number(&self) -> u64 {
+    pub(super) fn last_number(&self) -> u64 {
         self.last_number
     }
 
     /// Whether a snapshot is in the log in memory but not durable yet.
-    pub fn is_installing(&self) -> bool {
+    pub(super) fn is_installing(&self) -> bool {
         self.steps.iter().any(|step| step.durable.installed.is_some())
     }
 
     /// All writes up to `number` are durable.
-    pub fn persisted(&mut self, number: u64) {
+    pub(super) fn persisted(&mut self, number: u64) {
         for step in self.steps.iter_mut().take_while(|step| step.durable.number <= number) {
             if matches!(step.write, WriteState::Issued) {
                 step.write = WriteState::Done;
@@ -85,14 +85,14 @@ impl Unpersisted {
     }
 
     /// A checkpoint at `index` is durable.
-    pub fn checkpointed(&mut self, index: u64) {
+    pub(super) fn checkpointed(&mut self, index: u64) {
         for step in &mut self.steps {
             step.checkpoint = step.checkpoint.filter(|needed| *needed > index);
         }
     }
 
     /// Writes that the caller may start now, with their numbers.
-    pub fn issue(&mut self) -> Vec<(u64, LogWrite)> {
+    pub(super) fn issue(&mut self) -> Vec<(u64, LogWrite)> {
         let mut issued = Vec::new();
         for step in self.steps.iter_mut().take_while(|step| step.checkpoint.is_none()) {
             if let WriteState::Held(write) = &mut step.write {
@@ -104,7 +104,7 @@ impl Unpersisted {
     }
 
     /// Takes the oldest step if it is durable.
-    pub fn take_durable(&mut self) -> Option<Durable> {
+    pub(super) fn take_durable(&mut self) -> Option<Durable> {
         let is_durable = |step: &mut Waiting| {
             step.checkpoint.is_none() && matches!(step.write, WriteState::Done)
         };

@@ -13,14 +13,15 @@ use raft::{INVALID_ID, INVALID_INDEX, StateRole};
 use tributary_ledger::Validators;
 
 use super::engine::{Engine, raft_id};
+use crate::effect::Fatality;
 use crate::engine::LogPosition;
 
 /// The type of the entries that switch the validators.
-pub(crate) const SWITCH_ENTRY: EntryType = EntryType::EntryConfChangeV2;
+pub(super) const SWITCH_ENTRY: EntryType = EntryType::EntryConfChangeV2;
 
 /// The configuration at validator `own`. If that is no member, it is a learner even before the state
 /// knows of it: raft installs no snapshot whose configuration lacks its node.
-pub(crate) fn configuration(validators: &Validators, own: u16) -> ConfState {
+pub(super) fn configuration(validators: &Validators, own: u16) -> ConfState {
     let outsider = validators.key_of(own).is_none().then_some(own);
     let learners = validators.joining().into_iter().chain(outsider).map(raft_id);
     ConfState::from((validators.numbers.iter().copied().map(raft_id), learners))
@@ -31,7 +32,7 @@ impl Engine {
     ///
     /// # Errors
     /// raft refuses the change.
-    pub fn set_members(&mut self, validators: &Validators) -> Result<(), raft::Error> {
+    pub fn set_members(&mut self, validators: &Validators) -> Result<(), Fatality> {
         // A validator that leaves hears nothing afterwards.
         self.broadcast_commit();
         let wanted = configuration(validators, self.config.validator);
@@ -48,7 +49,9 @@ impl Engine {
         for (change_type, node_id) in changes {
             let single = ConfChangeSingle { change_type, node_id, ..Default::default() };
             let change = ConfChangeV2 { changes: vec![single].into(), ..Default::default() };
-            self.raw.apply_conf_change(&change)?;
+            self.raw
+                .apply_conf_change(&change)
+                .map_err(|error| Fatality::Members(error.to_string()))?;
         }
         let raft = &mut self.raw.raft;
         if !raft.promotable() && raft.state != StateRole::Follower {
@@ -62,8 +65,7 @@ impl Engine {
     /// Whether this leader has committed in its term, has executed every earlier switch, and does
     /// not hand over.
     pub fn may_switch(&self) -> bool {
-        let raft = &self.raw.raft;
-        self.may_read() && !raft.has_pending_conf() && raft.lead_transferee.is_none()
+        self.may_read() && !self.may_have_open_switch() && !self.is_transferring_leadership()
     }
 
     /// Whether this leader's log may have a switch that is not executed.
@@ -73,10 +75,7 @@ impl Engine {
 
     /// Whether this leader's whole log is durable at a validator.
     pub fn has_whole_log(&self, validator: u16) -> bool {
-        let raft = &self.raw.raft;
-        raft.prs()
-            .get(raft_id(validator))
-            .is_some_and(|it| it.matched == raft.raft_log.last_index())
+        self.confirmed_by(validator) == Some(self.raw.raft.raft_log.last_index())
     }
 
     /// As [`Engine::propose`], for a block that switches the validators.
@@ -96,7 +95,7 @@ impl Engine {
 
     /// Steps a message. A joining validator with an empty log gets a snapshot, also if the leader
     /// has the whole log: it then fetches the old blocks with their certificates, which a log lacks.
-    pub(crate) fn step_with_snapshot_for_learner(
+    pub(super) fn step_with_snapshot_for_learner(
         &mut self,
         mut message: Message,
     ) -> raft::Result<()> {
