@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use crate::repository::Repository;
 
 mod adr;
+mod fence;
 mod functions;
 mod hashes;
 mod heads;
@@ -45,6 +46,7 @@ const RULES: [fn(&Repository) -> Vec<Finding>; 13] = [
     unparsed,
     layers::check,
     heavy::check,
+    fence::check,
     manifests::check,
     heads::check,
     sizes::check,

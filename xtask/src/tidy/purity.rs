@@ -54,9 +54,7 @@ fn check_source(source: &Source) -> Vec<Finding> {
         let hits = source.tokens.windows(pattern.len()).filter(|window| equal(window, &pattern));
         found.extend(hits.map(|window| (window[0].line, banned)));
     }
-    let mut imports = Imports(Vec::new());
-    imports.visit_file(&source.file);
-    for (line, path) in imports.0 {
+    for (line, path) in imports(source) {
         let is_in = |banned: &&str| {
             path.strip_prefix(banned).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
         };
@@ -74,6 +72,12 @@ fn equal(tokens: &[Token], pattern: &[String]) -> bool {
 }
 
 /// The full path of every import, with its line.
+pub fn imports(source: &Source) -> Vec<(usize, String)> {
+    let mut imports = Imports(Vec::new());
+    imports.visit_file(&source.file);
+    imports.0
+}
+
 struct Imports(Vec<(usize, String)>);
 
 impl<'ast> Visit<'ast> for Imports {
