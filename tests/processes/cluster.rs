@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
+use std::sync::Once;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
@@ -17,12 +18,23 @@ const READY_WAIT: Duration = Duration::from_secs(60);
 /// How often a condition is looked at.
 pub const POLL: Duration = Duration::from_millis(50);
 
-/// The `tributary` program: beside the test binary's own directory.
+/// The `tributary` program, built from the sources as they are now.
 pub fn program() -> PathBuf {
+    static BUILT: Once = Once::new();
+    BUILT.call_once(build_programs);
     let own = std::env::current_exe().expect("the test binary has a path");
-    let path = own.ancestors().nth(2).expect("target directory").join("tributary");
-    assert!(path.is_file(), "{} is missing: run `cargo xtask test`", path.display());
-    path
+    own.ancestors().nth(3).expect("target directory").join("release/tributary")
+}
+
+/// Cargo does not know that these tests need the programs of other packages. `cargo xtask test` has
+/// built them, and says so.
+fn build_programs() {
+    if std::env::var_os("TRIBUTARY_PROGRAMS_BUILT").is_none() {
+        let mut cargo = Command::new(env!("CARGO"));
+        let built = cargo.args(["xtask", "test", "--only", "programs"]).output();
+        let built = built.expect("cargo runs");
+        assert!(built.status.success(), "{}{}", text(&built.stderr), text(&built.stdout));
+    }
 }
 
 /// Waits until `condition` holds.

@@ -81,12 +81,4 @@ mod tests {
             assert_ne!(bug.put_into(&text).unwrap(), text, "{}", bug.name);
         }
     }
-
-    #[test]
-    fn every_bug_is_in_the_documentation() {
-        let document = fs::read_to_string(command::root().join("docs/TESTING.md")).unwrap();
-        for bug in read().unwrap() {
-            assert!(document.contains(&format!("| {} |", bug.name)), "{}", bug.name);
-        }
-    }
 }

@@ -81,11 +81,17 @@ pub fn first(names: &[String], tally: &mut Tally) -> Result<()> {
 
 /// All tests that `first` leaves, or those that have one of the names in their own.
 pub fn rest(names: &[String], tally: &mut Tally) -> Result<()> {
+    let tests = |subcommand: &[&str]| {
+        let mut cargo = workspace_tests(subcommand);
+        // The gate `programs` has built them: see `tests/processes/cluster.rs`.
+        cargo.args(["--tests", "--no-fail-fast"]).env("TRIBUTARY_PROGRAMS_BUILT", "1");
+        cargo
+    };
     if !has_nextest() {
-        let mut cargo = workspace_tests(&["test", "--tests", "--no-fail-fast"]);
+        let mut cargo = tests(&["test"]);
         return run(Runner::Cargo, cargo.arg("--").args(names), tally);
     }
-    let mut nextest = workspace_tests(&["nextest", "run", "--tests", "--no-fail-fast"]);
+    let mut nextest = tests(&["nextest", "run"]);
     if names.is_empty() {
         nextest.args(["--filterset", &format!("not ({})", first_filter())]);
     }
