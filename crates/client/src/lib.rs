@@ -191,15 +191,16 @@ pub use errors::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, OperationError,
     ResolveError,
 };
-pub use pay::conclude::{Paid, PayError};
 pub use pay::draft::PaymentDraft;
 pub use pay::holds::HoldReport;
 pub use pay::id::{new_payment_id, new_payment_ids, wall_clock};
+pub use pay::keys::{EmptyKey, KEY_KEPT_MIN, Key};
 pub use pay::lookup::{LookupError, OtherPayer};
 pub use pay::order::{Order, reference_of};
 pub use pay::refunds::Refundable;
-pub use pay::request::{EmptyKey, Instruction, KEY_KEPT_MIN, Key};
-pub use pay::send::Done;
+pub use pay::request::Instruction;
+pub use pay::send::Paid;
+pub use pay::status::{Done, PayError};
 pub use read::account_statement::{AccountStatement, Movement, StatementError};
 pub use read::accounts::{HistoryPages, MerchantPages, MerchantReport};
 pub use read::csv_cell::csv_cell;

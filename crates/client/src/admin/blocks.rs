@@ -1,12 +1,12 @@
-//! Reads for an explorer: blocks, their payments and statements, and one chain's view of a payment.
+//! Reads for an explorer: blocks, with their payments and statements.
 //!
 //! Programs of the first release refuse these requests.
 
 use tokio::time::Instant;
 use tributary_ledger::proof::BlockProof;
-use tributary_types::{BlockHeight, ChainId, PaymentId, Position};
+use tributary_types::{BlockHeight, ChainId, Position};
 use tributary_wire::blocks::{BlockView, BlocksFrom, WantedRows};
-use tributary_wire::query::{AnswerValue, Events, EventsFrom, PaymentFound, Query};
+use tributary_wire::query::{AnswerValue, Events, EventsFrom, Query};
 use tributary_wire::router::{RouterReply, RouterRequest, SentBatch};
 
 use crate::connect::client::{AsOf, Client};
@@ -69,19 +69,6 @@ impl Client {
             _ => None,
         });
         Ok(answer.await?.value)
-    }
-
-    /// The latest outcome of an id on one chain. It is no verdict, because another chain may decide:
-    /// see [`Client::payment`].
-    ///
-    /// # Errors
-    /// [`AskError`] if the chain does not answer.
-    pub async fn outcome_on(
-        &self,
-        chain: ChainId,
-        id: PaymentId,
-    ) -> Result<Option<PaymentFound>, AskError> {
-        Ok(self.read_outcome(chain, Query::Outcome(id)).await?.answer.found)
     }
 
     /// When the router sent the batch that has an outcome at this position. `None` if another router

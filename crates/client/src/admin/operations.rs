@@ -9,7 +9,8 @@ use tributary_chain::operation::{
 };
 use tributary_chain::{AccountStatus, Action, Operation};
 use tributary_types::{AccountClass, AccountId, AccountName, AssetId, PublicKey};
-use tributary_wire::router::Outcome;
+use tributary_wire::router::{Outcome, REQUEST_OPERATIONS_MAX, RouterRequest};
+use tributary_wire::{Canonical, encode};
 
 use crate::connect::client::Client;
 use crate::errors::OperationError;
@@ -45,6 +46,27 @@ impl Client {
             self.wait_until_announced().await.map_err(OperationError::NotAnnounced)?;
         }
         Ok(())
+    }
+
+    /// Executes operations. Returns one result per operation, in order. `Ok` can be a refusal, and
+    /// new merchants can be paid only after [`Client::wait_until_announced`]. [`Client::apply`]
+    /// takes care of both, for one operation.
+    #[must_use = "each result can be a refusal"]
+    pub async fn operate(&self, operations: &[Operation]) -> Vec<ItemResult> {
+        let times = operations.iter().map(|operation| operation.id.time()).collect();
+        let results = self.submit(times, Some(REQUEST_OPERATIONS_MAX), |round| {
+            let chosen = round.iter().map(|index| operations[*index].clone());
+            encode(&RouterRequest::Operate(Canonical(chosen.collect()))).into()
+        });
+        let results = results.await;
+        for (operation, result) in operations.iter().zip(&results) {
+            if let Action::Register(RegistryChange::Asset(asset)) = &operation.action
+                && result.as_ref().is_ok_and(|outcome| outcome.receipt.code.is_committed())
+            {
+                self.known_assets().add(asset);
+            }
+        }
+        results
     }
 
     /// The operation that opens a user account by name. If it has an `owner`, every debit needs a
@@ -125,15 +147,6 @@ impl Client {
     /// [`ItemError`] if there is no receipt.
     pub async fn change_registry(&self, change: RegistryChange) -> ItemResult {
         self.operate_one(operation(Action::Register(change))).await
-    }
-
-    /// The old name of [`Client::change_registry`].
-    ///
-    /// # Errors
-    /// As [`Client::change_registry`].
-    #[deprecated(note = "renamed: use `change_registry`")]
-    pub async fn register(&self, change: RegistryChange) -> ItemResult {
-        self.change_registry(change).await
     }
 
     /// `Ok` means that its own chain has executed it.

@@ -1,8 +1,8 @@
-//! Reads and changes the validators of a chain, and proves later validators from the first ones.
+//! Reads and changes the validators of a chain.
 
-use tributary_chain::succession::{ChangeValidators, Succession, ValidatorOrder};
-use tributary_chain::{Action, Header};
-use tributary_ledger::{ShapeProof, ValidatorsView};
+use tributary_chain::Action;
+use tributary_chain::succession::{ChangeValidators, ValidatorOrder};
+use tributary_ledger::ValidatorsView;
 use tributary_types::ChainId;
 use tributary_wire::query::{AnswerValue, Query};
 
@@ -37,26 +37,5 @@ impl Client {
     ) -> Result<(), OperationError> {
         let action = Action::ChangeValidators(ChangeValidators { chain, order });
         self.commit_operation(operation(action)).await.map(drop)
-    }
-
-    /// What leads from a chain's first validators to those of the last header. `shape` is needed for
-    /// an added chain.
-    pub(crate) async fn successions(
-        &self,
-        header: &Header,
-        descendants: &[Header],
-        shape: Option<&ShapeProof>,
-    ) -> Result<Vec<Succession>, AskError> {
-        let signed = descendants.last().unwrap_or(header);
-        let added = shape.and_then(|it| it.added.iter().find(|added| added.id == signed.chain));
-        let first = self.genesis().validator_set(signed.chain);
-        let first = first.as_ref().or(added.map(|added| &added.validators));
-        if first.is_none_or(|first| first.hash() == signed.validator_set) {
-            return Ok(Vec::new());
-        }
-        let mut all = self.validators(signed.chain).await?.value.validators.successions;
-        let last = all.iter().position(|it| it.next.hash() == signed.validator_set);
-        all.truncate(last.map_or(0, |last| last + 1));
-        Ok(all)
     }
 }

@@ -1,3 +1,4 @@
 //! What only programs that were written against a released SDK use. The documentation hides it.
 
 pub(crate) mod paths;
+mod renamed;

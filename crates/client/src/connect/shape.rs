@@ -1,4 +1,4 @@
-//! Follows added chains and moved slots, and lets an operator order both.
+//! Follows added chains and moved slots.
 //!
 //! A read tells the chain how many chains the client knows. The chain refuses if that reader
 //! could leave out a chain, or asks for an account that has left. The client then fetches the proved
@@ -8,18 +8,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::time::Instant;
-use tributary_chain::Action;
-use tributary_chain::shape::ShapeChange;
-use tributary_ledger::shape::{ChainStatus, ShapeView};
+use tributary_ledger::shape::ChainStatus;
 use tributary_ledger::{Genesis, ShapeProof};
 use tributary_routing::RouteTable;
 use tributary_transport::Backoff;
 use tributary_types::{AccountId, BlockHeight, ChainId};
-use tributary_wire::query::{AnswerValue, Query};
 
-use crate::admin::operations::operation;
-use crate::connect::client::{AsOf, Client};
-use crate::errors::{AskError, OperationError};
+use crate::{AskError, Client};
 
 /// What the client knows of the shape.
 #[derive(Clone)]
@@ -52,63 +47,12 @@ impl KnownShape {
         Self { has_moves: proof.is_some() && routes != genesis.routes, routes, chains, proof }
     }
 
-    fn height(&self) -> Option<BlockHeight> {
+    pub(crate) fn height(&self) -> Option<BlockHeight> {
         self.proof.as_ref().map(|proof| proof.routes.header.height)
     }
 }
 
 impl Client {
-    /// Chains, slots and the changes under way; `None` before version 7 of the rules.
-    ///
-    /// # Errors
-    /// [`AskError`] if the HF chain does not answer. Older programs refuse the request.
-    pub async fn shape(&self) -> Result<Option<AsOf<ShapeView>>, AskError> {
-        let chain = self.genesis().hf_chain();
-        let answer = self.read_as(chain, Query::Shape, "the shape", |value| match value {
-            AnswerValue::Shape(shape) => Some(shape.map(|shape| *shape)),
-            _ => None,
-        });
-        Ok(answer.await?.transpose())
-    }
-
-    /// Gives the HF chain an order. Only an operator may do so. `Ok` means that it is recorded: the
-    /// chains carry it out by themselves, and [`Client::shape`] shows how far they are.
-    ///
-    /// Call [`Client::upgrade_rules`] first: the channel to a chain with older rules would stall.
-    /// Before slots move to an added chain, call [`Client::upgrade_added_chains`].
-    ///
-    /// # Errors
-    /// [`OperationError`].
-    pub async fn change_shape(&self, change: ShapeChange) -> Result<(), OperationError> {
-        self.commit_operation(operation(Action::ChangeShape(change))).await.map(drop)
-    }
-
-    /// The verified proof of the current chains and slots, which the client uses from then on. `None`
-    /// before version 7 of the rules.
-    ///
-    /// # Errors
-    /// [`AskError`] if the HF chain does not answer. Older programs refuse the request.
-    pub async fn prove_shape(&self) -> Result<Option<Box<ShapeProof>>, AskError> {
-        let (genesis, wrong) = (self.genesis(), AskError::OtherAnswer { asked: "a proved shape" });
-        let mut proof = match self.read_once(genesis.hf_chain(), Query::ProveShape).await?.value {
-            AnswerValue::ShapeProof(None) => return Ok(None),
-            AnswerValue::ShapeProof(Some(proof)) => proof,
-            _ => return Err(wrong),
-        };
-        let routes = &mut proof.routes;
-        routes.certificate.successions =
-            self.successions(&routes.header, &routes.descendants, None).await?;
-        proof.verify(genesis).map_err(|_| wrong)?;
-        let new = KnownShape::new(genesis, proof.routes.routes.clone(), Some(proof.clone()));
-        self.latest_shape().send_modify(|known| {
-            if known.height() < new.height() {
-                *known =
-                    Arc::new(KnownShape { has_moves: known.has_moves || new.has_moves, ..new });
-            }
-        });
-        Ok(Some(proof))
-    }
-
     /// Repeats `attempt` with a newer shape while a chain says that its shape is outdated.
     pub(crate) async fn following<T, E, F>(&self, attempt: impl Fn(Self) -> F) -> Result<T, E>
     where

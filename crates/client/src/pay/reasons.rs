@@ -6,8 +6,8 @@ use tributary_types::{AccountClass, AccountId, Amount, Detail, OutcomeCode, Paym
 
 use crate::admin::clock::ClockOffset;
 use crate::connect::client::Client;
-use crate::pay::conclude::PayError;
-use crate::pay::request::{Instruction, Key};
+use crate::pay::status::PayError;
+use crate::{Instruction, Key};
 
 const DAY_SECONDS: u64 = 24 * 3_600;
 

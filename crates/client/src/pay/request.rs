@@ -2,30 +2,13 @@
 
 use std::time::Duration;
 
-use thiserror::Error;
 use tributary_chain::terms::{CallerKey, Leg, Purpose, Terms, owner_message};
 use tributary_ledger::KeptKey;
 use tributary_types::payment::Payment;
 use tributary_types::{Amount, Hash, PaymentId, PaymentRecord, Reference, Signature, SigningKey};
 
-use crate::pay::draft::PaymentDraft;
-use crate::pay::id::new_payment_id;
-
-/// A chain keeps every [`Key`] at least this long.
-pub const KEY_KEPT_MIN: Duration = Duration::from_secs(24 * 3_600);
-
-/// An idempotency key: any text that identifies one payment of a payer, such as an order number.
-///
-/// While the chain keeps the key, a payment with the same key and content gets the first outcome,
-/// **a refusal too**, whatever its id. Other content is refused as `key_reused`. Where a merchant
-/// pays a user, a key holds for these two: with another user it is another key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Key(pub(crate) CallerKey);
-
-/// An empty text is most likely a missing value, and would make different payments look alike.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("a key must not be empty")]
-pub struct EmptyKey;
+use crate::pay::keys::millis;
+use crate::{Key, PaymentDraft, new_payment_id};
 
 /// What [`Client::execute`](crate::Client::execute) submits.
 ///
@@ -37,36 +20,6 @@ pub struct Instruction {
     payment: Payment,
     terms: Terms,
     owner_signature: Option<Signature>,
-}
-
-impl Key {
-    /// A key that is kept for [`KEY_KEPT_MIN`].
-    ///
-    /// # Errors
-    /// [`EmptyKey`].
-    pub fn new(text: &str) -> Result<Self, EmptyKey> {
-        if text.is_empty() {
-            return Err(EmptyKey);
-        }
-        Ok(Self(CallerKey::new(text, millis(KEY_KEPT_MIN))))
-    }
-
-    /// The same key, which the chain also finds if it was first used as this other text. The
-    /// gateway so makes one key of `k` and `"k"`.
-    ///
-    /// It needs version 8 of the rules and a router that knows it. Without them the alias is left
-    /// out, and the two texts are two keys.
-    #[must_use]
-    pub fn with_alias(self, text: &str) -> Self {
-        Self(self.0.with_alias(text))
-    }
-
-    /// The same key, kept this long if that is above [`KEY_KEPT_MIN`]. The operator sets the
-    /// maximum. A repetition does not extend the time.
-    #[must_use]
-    pub fn kept_for(self, time: Duration) -> Self {
-        Self(CallerKey { keep_ms: millis(time.max(KEY_KEPT_MIN)), ..self.0 })
-    }
 }
 
 impl Instruction {
@@ -172,8 +125,4 @@ impl Instruction {
         };
         tributary_chain::terms::legs(&self.payment, further)
     }
-}
-
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

@@ -9,7 +9,7 @@ use tributary_wire::query::{PaymentFound, Query};
 
 use crate::connect::client::Client;
 use crate::errors::AskError;
-use crate::pay::request::{Instruction, Key};
+use crate::{Instruction, Key};
 
 impl Client {
     /// As [`Client::payment_status`], which knows nothing of keys and holds.

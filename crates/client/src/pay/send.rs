@@ -1,36 +1,84 @@
-//! Submits [`Instruction`]s. The chain must have version 6 of the rules.
+//! One call for one payment, whose `Ok` means *paid*.
 
-use std::collections::BTreeMap;
+use std::time::Duration;
 
-use bytes::Bytes;
-use tokio::time::{Instant, timeout_at};
-use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
-use tributary_chain::terms::PaymentTerms;
-use tributary_ledger::{KeptKey, KeyScope};
-use tributary_routing::routing_account;
+use tokio::time::{Instant, sleep, timeout_at};
+use tributary_ledger::is_remembered;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, OutcomeCode, PaymentId, PaymentRecord};
-use tributary_wire::query::{AnswerValue, PAGE_ENTRIES_MAX, Query};
-use tributary_wire::router::{Outcome, REQUEST_PAYMENTS_MAX, RouterRequest};
-use tributary_wire::{Canonical, encode};
+use tributary_types::{Amount, OutcomeCode, PaymentId, Receipt};
+use tributary_wire::router::Outcome;
 
-use crate::connect::client::Client;
-use crate::errors::AskError;
-use crate::pay::conclude::{Paid, PayError, id_reused, replay};
-use crate::pay::request::{Instruction, Key};
-use crate::{ItemError, ItemResult};
+use crate::{
+    AskError, Client, Done, Instruction, ItemError, ItemResult, Key, LocatedOutcome, PayError,
+    PaymentDraft, Verdict,
+};
 
-/// The instruction was carried out, exactly once. This is final.
+/// How often the chains are asked while an id has expired on some of them only.
+const EXPIRY_POLL: Duration = Duration::from_millis(50);
+
+/// The money has moved, exactly once. This is final.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Done {
-    /// The id under which it was carried out. With a key, that is the first submission's.
+pub struct Paid {
+    /// The payment.
     pub id: PaymentId,
-    /// Its code is `held` for a hold, `voided` for a void, and otherwise `committed`.
+    /// Where it is recorded. The receipt is a *replay* if an earlier submission made the payment.
+    /// That can be one of this same call, whose reply was lost.
     pub outcome: Outcome,
 }
 
 impl Client {
+    /// Makes one payment. `Ok` means that it is paid. The call takes at most the client's deadline.
+    ///
+    /// Call it with the same payment as often as you like, also after a crash or years later: it
+    /// pays at most once, and reports what became of the payment.
+    ///
+    /// # Errors
+    /// [`PayError`], which says what to do next.
+    pub async fn pay_one(&self, draft: &PaymentDraft) -> Result<Paid, PayError> {
+        let deadline = Instant::now() + self.deadline();
+        let result = self.pay(&[*draft]).await.remove(0);
+        self.conclude_payment(draft, result, deadline).await
+    }
+
+    /// Makes of one result of [`Client::pay`] what [`Client::pay_one`] would return. Until
+    /// `deadline`, it asks for an earlier outcome and waits for a pending one.
+    ///
+    /// # Errors
+    /// [`PayError`], which says what to do next.
+    pub async fn conclude_payment(
+        &self,
+        draft: &PaymentDraft,
+        result: ItemResult,
+        deadline: Instant,
+    ) -> Result<Paid, PayError> {
+        let (id, payment) = (draft.id(), draft.payment());
+        let unknown = |reason: String| PayError::Unknown { id, reason };
+        let mut outcome = match result {
+            Ok(outcome) => outcome,
+            // Even if this call sent nothing, an earlier one may have.
+            Err(ItemError::Unanswered { last, .. }) => return Err(unknown(last)),
+            Err(ItemError::Refused(reason)) => {
+                let Ok(Ok(report)) = timeout_at(deadline, self.payment_status(payment)).await
+                else {
+                    return Err(unknown(format!("its status cannot be read, after: {reason}")));
+                };
+                let earlier = report.verdict.outcome().map(replay);
+                earlier.ok_or(PayError::not_submitted(id, reason))?
+            }
+            Err(error @ ItemError::Malformed { .. }) => {
+                return Err(PayError::not_submitted(id, error.to_string()));
+            }
+        };
+        if may_hide_earlier_outcome(outcome.receipt.code) {
+            let earlier = timeout_at(deadline, self.earlier_or(outcome, payment)).await;
+            outcome = earlier
+                .map_err(|_| unknown("not all chains told its status in time".to_owned()))?
+                .map_err(|error| unknown(error.to_string()))?;
+        }
+        self.conclude(payment, self.final_or_pending(id, outcome, deadline).await)
+    }
+
     /// Carries out one instruction, as [`Client::pay_one`] makes a payment. It is safe to repeat
     /// with the same key while that is kept. Without a key, it is always safe with the same id.
     ///
@@ -75,83 +123,6 @@ impl Client {
         }
     }
 
-    /// Submits many instructions, as [`Client::pay`] does with payments. **`Ok` can be a refusal.**
-    /// If an instruction with a key gets a replay, [`Client::kept_key`] tells the first id.
-    #[must_use = "each result can be a refusal"]
-    pub async fn execute_all(&self, instructions: &[Instruction]) -> Vec<ItemResult> {
-        let times = instructions.iter().map(|it| it.payment().id.time()).collect();
-        let fitting = instructions.iter().map(Instruction::terms).map(|terms| {
-            let by_legs = REQUEST_PAYMENTS_MAX / (1 + terms.further_legs());
-            by_legs.min(BATCH_TERMS_BYTES_MAX / terms.bytes_max()).max(1)
-        });
-        self.submit(times, fitting.min(), |round| encode_instructions(instructions, round)).await
-    }
-
-    /// The payment that used this key first, and its latest outcome. `None` if the chain keeps
-    /// neither the key nor its alias.
-    ///
-    /// # Errors
-    /// [`AskError`] if the chain does not answer.
-    pub async fn kept_key(
-        &self,
-        key: Key,
-        payer: AccountId,
-        payee: AccountId,
-    ) -> Result<Option<KeptKey>, AskError> {
-        self.following(|client| async move {
-            // An auditor reads the keys of the payer's institution.
-            let institution = client.access().institution().unwrap_or(payer.institution());
-            let chain = client.chain_of(routing_account(payer, payee));
-            for hash in key.0.hashes() {
-                let query = Query::Key(KeyScope { institution, debit: payer, credit: payee, hash });
-                let answer = client.read_as(chain, query, "a key", |value| match value {
-                    AnswerValue::Key(kept) => Some(kept),
-                    _ => None,
-                });
-                if let Some(kept) = answer.await?.value {
-                    return Ok(Some(kept));
-                }
-            }
-            Ok(None)
-        })
-        .await
-    }
-
-    /// As [`Client::kept_key`] for many keys, each with its payer and payee. One read has up to a
-    /// thousand of them. The result is in their order.
-    ///
-    /// # Errors
-    /// [`AskError`] if a chain does not answer. Older programs refuse the request.
-    pub async fn kept_keys(
-        &self,
-        keys: &[(Key, AccountId, AccountId)],
-    ) -> Result<Vec<Option<KeptKey>>, AskError> {
-        self.following(|client| async move {
-            let mut by_chain = BTreeMap::<_, Vec<_>>::new();
-            for (index, &(key, debit, credit)) in keys.iter().enumerate() {
-                let institution = client.access().institution().unwrap_or(debit.institution());
-                let chain = client.chain_of(routing_account(debit, credit));
-                let scope = |hash| (index, KeyScope { institution, debit, credit, hash });
-                by_chain.entry(chain).or_default().extend(key.0.hashes().map(scope));
-            }
-            let mut all: Vec<Option<KeptKey>> = vec![None; keys.len()];
-            for (chain, scopes) in by_chain {
-                for page in scopes.chunks(PAGE_ENTRIES_MAX as usize) {
-                    let query = Query::Keys(page.iter().map(|(_, scope)| *scope).collect());
-                    let answer = client.read_as(chain, query, "keys", |value| match value {
-                        AnswerValue::Keys(kept) if kept.len() == page.len() => Some(kept),
-                        _ => None,
-                    });
-                    for ((index, _), kept) in page.iter().zip(answer.await?.value) {
-                        all[*index] = all[*index].or(kept);
-                    }
-                }
-            }
-            Ok(all)
-        })
-        .await
-    }
-
     /// The id and the outcome of the submission that counts, given the outcome of the last one.
     async fn first_submission(
         &self,
@@ -193,19 +164,83 @@ impl Client {
         }
         Ok((id, last))
     }
-}
 
-/// `round` has the indexes of the instructions to send.
-fn encode_instructions(instructions: &[Instruction], round: &[usize]) -> Bytes {
-    let (mut records, mut signatures, mut terms) = (Vec::new(), Vec::new(), Vec::new());
-    for (payment, instruction) in (0..).zip(round.iter().map(|index| &instructions[*index])) {
-        records.push(PaymentRecord::from(instruction.payment()));
-        terms.push(PaymentTerms { payment, terms: instruction.terms().clone() });
-        if let Some(&signature) = instruction.owner_signature() {
-            signatures.push(OwnerSignature { payment, signature });
+    /// Waits for the end of a pending payment. Without an answer it stays pending, as far as the
+    /// caller knows.
+    pub(crate) async fn final_or_pending(
+        &self,
+        id: PaymentId,
+        outcome: Outcome,
+        deadline: Instant,
+    ) -> Outcome {
+        if !outcome.receipt.code.is_pending() {
+            return outcome;
+        }
+        match timeout_at(deadline, self.final_on(outcome.chain, id)).await {
+            Ok(Ok(at)) if outcome.receipt.replay => replay(&at),
+            Ok(Ok(at)) => Outcome { chain: at.chain, position: at.position, receipt: at.receipt },
+            Ok(Err(_)) | Err(_) => outcome,
         }
     }
-    let (payments, owner_signatures) = (Canonical(records), Canonical(signatures));
-    let terms = Canonical(terms);
-    encode(&RouterRequest::PayWithTerms { payments, owner_signatures, terms }).into()
+
+    /// The outcome of an earlier submission if there is one, else `refusal`. It returns `expired`
+    /// only once it is certain that the payment never executes.
+    async fn earlier_or(&self, refusal: Outcome, payment: &Payment) -> Result<Outcome, AskError> {
+        loop {
+            let report = self.payment_status(payment).await?;
+            if let Some(earlier) = report.verdict.outcome() {
+                // With a link, the same record was part of a split or had other terms.
+                return Ok(match earlier.receipt.link() {
+                    None => replay(earlier),
+                    Some(_) => Outcome { receipt: id_reused(), ..refusal },
+                });
+            }
+            // After the window a chain no longer compares contents. The same order with another
+            // amount must not read as unpaid.
+            if report.others.iter().any(|other| other.debit == payment.debit) {
+                return Ok(Outcome { receipt: id_reused(), ..refusal });
+            }
+            if refusal.receipt.code != OutcomeCode::Expired
+                || report.verdict == Verdict::NeverExecuted
+            {
+                return Ok(refusal);
+            }
+            sleep(EXPIRY_POLL).await;
+        }
+    }
+
+    pub(crate) fn conclude(&self, payment: &Payment, outcome: Outcome) -> Result<Paid, PayError> {
+        let (id, code) = (payment.id, outcome.receipt.code);
+        if code.is_committed() {
+            return Ok(Paid { id, outcome });
+        }
+        if code.is_pending() {
+            return Err(PayError::Pending { id, outcome });
+        }
+        let reason = self.refusal_reason(payment, &outcome.receipt);
+        Err(if is_remembered(code) || code == OutcomeCode::Expired {
+            PayError::Refused { id, code, reason, outcome }
+        } else {
+            PayError::NotAccepted { id, reason, outcome: Some(outcome), first: None }
+        })
+    }
+}
+
+/// Whether the same payment can have an earlier outcome. Block time never goes back, so an id from
+/// the future has none. A reused id has that of another payment.
+fn may_hide_earlier_outcome(code: OutcomeCode) -> bool {
+    !is_remembered(code) && !matches!(code, OutcomeCode::FromFuture | OutcomeCode::IdReused)
+}
+
+/// A refusal keeps its own receipt, whose detail tells the reason.
+pub(crate) fn replay(first: &LocatedOutcome) -> Outcome {
+    let receipt = match first.receipt.code {
+        code if code.is_refused() => first.receipt,
+        code => Receipt::repeating(code, first.position),
+    };
+    Outcome { chain: first.chain, position: first.position, receipt }
+}
+
+pub(crate) const fn id_reused() -> Receipt {
+    Receipt::refused(OutcomeCode::IdReused, tributary_types::Amount::ZERO)
 }

@@ -19,25 +19,16 @@
 
 use bytes::Bytes;
 use tokio::time::Instant;
-use tributary_chain::batch::{BATCH_PAYMENTS_MAX, OwnerSignature};
-use tributary_chain::operation::RegistryChange;
-use tributary_chain::{Action, Batch, Operation, SealedBatch};
+use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
+use tributary_chain::terms::PaymentTerms;
 use tributary_decisions::sdk::undecided::{ItemResult, RoundFailure, Undecided};
-use tributary_routing::{RouteError, route};
 use tributary_transport::Backoff;
-use tributary_types::{OutcomeCode, PaymentId, PaymentRecord, SigningKey, TimeMs};
-use tributary_wire::router::{
-    REQUEST_OPERATIONS_MAX, REQUEST_PAYMENTS_MAX, RouterReply, RouterRequest,
-};
+use tributary_types::{PaymentRecord, TimeMs};
+use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterReply, RouterRequest};
 use tributary_wire::{BatchOutcomes, Canonical, encode};
 
-use crate::connect::client::Client;
 use crate::connect::routers::Attempt;
-use crate::pay::draft::PaymentDraft;
-use crate::pay::id::wall_clock;
-
-/// How long a refused batch waits for the new route table.
-const SHAPE_WAIT: std::time::Duration = std::time::Duration::from_secs(1);
+use crate::{Client, Instruction, PaymentDraft, wall_clock};
 
 impl Client {
     /// Executes many payments. Returns one result per draft, in order. **`Ok` does not mean paid**;
@@ -73,99 +64,20 @@ impl Client {
         self.submit_once(times(drafts), Some(REQUEST_PAYMENTS_MAX), request).await
     }
 
-    /// Executes operations. Returns one result per operation, in order. `Ok` can be a refusal, and
-    /// new merchants can be paid only after [`Client::wait_until_announced`]. [`Client::apply`]
-    /// takes care of both, for one operation.
+    /// Submits many instructions, as [`Client::pay`] does with payments. **`Ok` can be a refusal.**
+    /// If an instruction with a key gets a replay, [`Client::kept_key`] tells the first id.
     #[must_use = "each result can be a refusal"]
-    pub async fn operate(&self, operations: &[Operation]) -> Vec<ItemResult> {
-        let times = operations.iter().map(|operation| operation.id.time()).collect();
-        let results = self.submit(times, Some(REQUEST_OPERATIONS_MAX), |round| {
-            let chosen = round.iter().map(|index| operations[*index].clone());
-            encode(&RouterRequest::Operate(Canonical(chosen.collect()))).into()
+    pub async fn execute_all(&self, instructions: &[Instruction]) -> Vec<ItemResult> {
+        let times = instructions.iter().map(|it| it.payment().id.time()).collect();
+        let fitting = instructions.iter().map(Instruction::terms).map(|terms| {
+            let by_legs = REQUEST_PAYMENTS_MAX / (1 + terms.further_legs());
+            by_legs.min(BATCH_TERMS_BYTES_MAX / terms.bytes_max()).max(1)
         });
-        let results = results.await;
-        for (operation, result) in operations.iter().zip(&results) {
-            if let Action::Register(RegistryChange::Asset(asset)) = &operation.action
-                && result.as_ref().is_ok_and(|outcome| outcome.receipt.code.is_committed())
-            {
-                self.known_assets().add(asset);
-            }
-        }
-        results
-    }
-
-    /// Submits a batch that the caller has signed. Returns one result per operation, then one per
-    /// payment. If any item has no definite answer, the whole batch is submitted again.
-    ///
-    /// The router forwards the batch as it is. This costs the router less than collecting and
-    /// signing single payments. But it cannot send payments after a slot that moves. They are
-    /// refused as `moved`: submit them again with [`Client::pay`], under the same ids.
-    #[must_use = "each result can be a refusal"]
-    pub async fn submit_batch(&self, batch: &Batch) -> Vec<ItemResult> {
-        let request = encode_batch(batch);
-        let results = self.submit(times_in(batch), None, |_| request.clone()).await;
-        if results.iter().flatten().any(|it| it.receipt.code == OutcomeCode::Moved) {
-            // For the next batches. If this fails, they are refused as `moved` and it is tried again.
-            _ = self.with_deadline(SHAPE_WAIT).prove_shape().await;
-        }
-        results
-    }
-
-    /// The old name of [`Client::submit_batch`].
-    #[deprecated(note = "renamed: use `submit_batch`")]
-    #[must_use = "each result can be a refusal"]
-    pub async fn forward(&self, batch: &Batch) -> Vec<ItemResult> {
-        self.submit_batch(batch).await
-    }
-
-    /// Like [`Client::submit_batch`], but sends a single request, as [`Client::pay_once`] does.
-    #[must_use = "each result can be a refusal"]
-    pub async fn submit_batch_once(&self, batch: &Batch) -> Vec<ItemResult> {
-        self.submit_once(times_in(batch), None, |_| encode_batch(batch)).await
-    }
-
-    /// The old name of [`Client::submit_batch_once`].
-    #[deprecated(note = "renamed: use `submit_batch_once`")]
-    #[must_use = "each result can be a refusal"]
-    pub async fn forward_once(&self, batch: &Batch) -> Vec<ItemResult> {
-        self.submit_batch_once(batch).await
-    }
-
-    /// Groups payments by the chain that executes them, and signs them in batches for
-    /// [`Client::submit_batch`]. The payments of one chain keep their order.
-    ///
-    /// # Errors
-    /// [`RouteError`] for a payment that no chain executes.
-    pub fn sign_batches(
-        &self,
-        key: &SigningKey,
-        drafts: &[PaymentDraft],
-    ) -> Result<Vec<Batch>, RouteError> {
-        let routes = &self.known_shape().routes;
-        let mut by_chain = std::collections::BTreeMap::<_, Vec<&PaymentDraft>>::new();
-        for draft in drafts {
-            by_chain.entry(route(draft.payment(), routes)?).or_default().push(draft);
-        }
-        let mut batches = Vec::new();
-        for (chain, drafts) in by_chain {
-            for part in drafts.chunks(BATCH_PAYMENTS_MAX) {
-                let (records, signatures) = split(part.iter().copied());
-                batches.push(Batch::sign(
-                    self.cluster(),
-                    chain,
-                    self.institution(),
-                    key,
-                    Vec::new(),
-                    records,
-                    signatures,
-                ));
-            }
-        }
-        Ok(batches)
+        self.submit(times, fitting.min(), |round| encode_instructions(instructions, round)).await
     }
 
     /// Submits a single round. The parameters are those of `submit`.
-    async fn submit_once(
+    pub(super) async fn submit_once(
         &self,
         times: Vec<TimeMs>,
         round_items_max: Option<usize>,
@@ -242,20 +154,6 @@ fn times(drafts: &[PaymentDraft]) -> Vec<TimeMs> {
     drafts.iter().map(|draft| draft.id().time()).collect()
 }
 
-/// The time in the id of each operation, then of each payment.
-fn times_in(batch: &Batch) -> Vec<TimeMs> {
-    let operations = batch.operations.iter().map(|operation| operation.id.time());
-    let payments = batch.payments.iter().map(|record| {
-        // The chain refuses an invalid id as malformed, whatever the time.
-        PaymentId::from_bytes(*record.id_bytes()).map_or(TimeMs::default(), |id| id.time())
-    });
-    operations.chain(payments).collect()
-}
-
-fn encode_batch(batch: &Batch) -> Bytes {
-    encode(&RouterRequest::Forward(Canonical(SealedBatch::from(batch)))).into()
-}
-
 /// Encodes the request for the drafts of a round. `round` has their indexes.
 fn encode_payments(drafts: &[PaymentDraft], round: &[usize]) -> Bytes {
     let (records, signatures) = split(round.iter().map(|index| &drafts[*index]));
@@ -263,8 +161,23 @@ fn encode_payments(drafts: &[PaymentDraft], round: &[usize]) -> Bytes {
     encode(&RouterRequest::Pay { payments, owner_signatures }).into()
 }
 
+/// `round` has the indexes of the instructions to send.
+fn encode_instructions(instructions: &[Instruction], round: &[usize]) -> Bytes {
+    let (mut records, mut signatures, mut terms) = (Vec::new(), Vec::new(), Vec::new());
+    for (payment, instruction) in (0..).zip(round.iter().map(|index| &instructions[*index])) {
+        records.push(PaymentRecord::from(instruction.payment()));
+        terms.push(PaymentTerms { payment, terms: instruction.terms().clone() });
+        if let Some(&signature) = instruction.owner_signature() {
+            signatures.push(OwnerSignature { payment, signature });
+        }
+    }
+    let (payments, owner_signatures) = (Canonical(records), Canonical(signatures));
+    let terms = Canonical(terms);
+    encode(&RouterRequest::PayWithTerms { payments, owner_signatures, terms }).into()
+}
+
 /// The payments and the owner signatures, in the form of requests and batches.
-fn split<'a>(
+pub(super) fn split<'a>(
     drafts: impl ExactSizeIterator<Item = &'a PaymentDraft>,
 ) -> (Vec<PaymentRecord>, Vec<OwnerSignature>) {
     let (mut records, mut signatures) = (Vec::with_capacity(drafts.len()), Vec::new());

@@ -67,4 +67,17 @@ impl Client {
         let (found, is_withheld) = read.value;
         Ok(ChainOutcome { answer: ChainAnswer { chain, time: read.time, found }, is_withheld })
     }
+
+    /// The latest outcome of an id on one chain. It is no verdict, because another chain may decide:
+    /// see [`Client::payment`].
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn outcome_on(
+        &self,
+        chain: ChainId,
+        id: PaymentId,
+    ) -> Result<Option<PaymentFound>, AskError> {
+        Ok(self.read_outcome(chain, Query::Outcome(id)).await?.answer.found)
+    }
 }

@@ -76,15 +76,6 @@ impl Client {
         self.judge(payment.id, Some(payment), HfChain::for_payments_of(routing)).await
     }
 
-    /// The old name of [`Client::payment_status`].
-    ///
-    /// # Errors
-    /// As [`Client::payment_status`].
-    #[deprecated(note = "renamed: use `payment_status`")]
-    pub async fn what_became_of(&self, payment: &Payment) -> Result<PaymentReport, AskError> {
-        self.payment_status(payment).await
-    }
-
     async fn judge(
         &self,
         id: PaymentId,
@@ -172,18 +163,6 @@ impl Client {
         }
         outcomes.sort_by_key(|(index, _)| *index);
         Ok(outcomes.into_iter().map(|(_, outcome)| outcome).collect())
-    }
-
-    /// The old name of [`Client::wait_until_final`].
-    ///
-    /// # Errors
-    /// As [`Client::wait_until_final`].
-    #[deprecated(note = "renamed: use `wait_until_final`")]
-    pub async fn finals(
-        &self,
-        pending: &[(PaymentId, ChainId)],
-    ) -> Result<Vec<LocatedOutcome>, FinalError> {
-        self.wait_until_final(pending).await
     }
 
     /// Polls a chain until it has a final outcome of the payment.

@@ -1,8 +1,10 @@
 //! Proofs of payments and balances. A chain makes them. They are verified against the genesis
 //! alone, without a cluster.
 
+use tributary_chain::Header;
+use tributary_chain::succession::Succession;
 use tributary_ledger::genesis::Genesis;
-use tributary_ledger::proof::{OutcomeProof, ProofError, StateProof};
+use tributary_ledger::proof::{OutcomeProof, ProofError, ShapeProof, StateProof};
 use tributary_types::{AccountId, ChainId, PaymentId};
 use tributary_wire::query::{AnswerValue, Query};
 
@@ -74,6 +76,27 @@ impl Client {
             Ok(Some(proof))
         })
         .await
+    }
+
+    /// What leads from a chain's first validators to those of the last header. `shape` is needed for
+    /// an added chain.
+    pub(crate) async fn successions(
+        &self,
+        header: &Header,
+        descendants: &[Header],
+        shape: Option<&ShapeProof>,
+    ) -> Result<Vec<Succession>, AskError> {
+        let signed = descendants.last().unwrap_or(header);
+        let added = shape.and_then(|it| it.added.iter().find(|added| added.id == signed.chain));
+        let first = self.genesis().validator_set(signed.chain);
+        let first = first.as_ref().or(added.map(|added| &added.validators));
+        if first.is_none_or(|first| first.hash() == signed.validator_set) {
+            return Ok(Vec::new());
+        }
+        let mut all = self.validators(signed.chain).await?.value.validators.successions;
+        let last = all.iter().position(|it| it.next.hash() == signed.validator_set);
+        all.truncate(last.map_or(0, |last| last + 1));
+        Ok(all)
     }
 }
 

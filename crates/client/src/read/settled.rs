@@ -1,4 +1,4 @@
-//! Waiting for messages between chains: from the user chains to the HF chain, and back.
+//! Waits until what the user chains have committed has reached the HF chain.
 //!
 //! A user chain settles by sending the HF chain a statement of its merchants' totals. To wait for
 //! settlement, the client does this for each user chain:
@@ -9,18 +9,15 @@
 //!    that message or earlier ones.
 //!
 //! Reads are linearizable, so nothing committed before the call is missed.
-//!
-//! In the other direction the client waits for every message that the HF chain has sent.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
-use tributary_ledger::{ChannelStatus, SettlementStatus};
+use tributary_ledger::SettlementStatus;
 use tributary_types::{BlockHeight, ChainId};
-use tributary_wire::query::{AnswerValue, Query};
 
 use crate::connect::client::{AsOf, Client};
-use crate::errors::{AskError, ChannelWaitError};
+use crate::errors::ChannelWaitError;
 
 const POLL_INTERVAL_MS: u64 = 20;
 
@@ -49,66 +46,6 @@ impl Client {
         .await
     }
 
-    /// The old name of [`Client::wait_until_settled`].
-    ///
-    /// # Errors
-    /// As [`Client::wait_until_settled`].
-    #[deprecated(note = "renamed: use `wait_until_settled`")]
-    pub async fn settled(&self) -> Result<(), ChannelWaitError> {
-        self.wait_until_settled().await
-    }
-
-    /// Waits until the user chains know everything that the HF chain has announced by the time
-    /// of the call: merchants that were opened, frozen or closed, floats, assets, institutions
-    /// and keys. A merchant can be paid only once the payer's chain knows it.
-    ///
-    /// # Errors
-    /// [`ChannelWaitError`] if a chain does not answer, or if it takes longer than the client's
-    /// deadline.
-    pub async fn wait_until_announced(&self) -> Result<(), ChannelWaitError> {
-        let begin = Instant::now();
-        let hf_chain = self.genesis().hf_chain();
-        // A frozen chain may never receive its messages.
-        let channels = self.channels(hf_chain).await?.value;
-        for channel in channels.iter().filter(|channel| channel.frozen.is_none()) {
-            self.wait_until_received((hf_chain, channel.peer), channel.sent, begin).await?;
-        }
-        Ok(())
-    }
-
-    /// The old name of [`Client::wait_until_announced`].
-    ///
-    /// # Errors
-    /// As [`Client::wait_until_announced`].
-    #[deprecated(note = "renamed: use `wait_until_announced`")]
-    pub async fn announced(&self) -> Result<(), ChannelWaitError> {
-        self.wait_until_announced().await
-    }
-
-    /// How far a user chain has settled.
-    ///
-    /// # Errors
-    /// [`AskError`] if the chain does not answer.
-    pub async fn settlement(&self, chain: ChainId) -> Result<AsOf<SettlementStatus>, AskError> {
-        self.read_as(chain, Query::Settlement, "settlement", |value| match value {
-            AnswerValue::Settlement(status) => Some(status),
-            _ => None,
-        })
-        .await
-    }
-
-    /// How many messages a chain has sent to and received from each other chain.
-    ///
-    /// # Errors
-    /// [`AskError`] if the chain does not answer.
-    pub async fn channels(&self, chain: ChainId) -> Result<AsOf<Vec<ChannelStatus>>, AskError> {
-        self.read_as(chain, Query::Channels, "channels", |value| match value {
-            AnswerValue::Channels(channels) => Some(channels),
-            _ => None,
-        })
-        .await
-    }
-
     /// Waits until `chain` has settled everything up to `height`. Returns the number of its last
     /// message to the HF chain. The statement about `height` is that message or an earlier one.
     async fn wait_until_sent(
@@ -131,7 +68,7 @@ impl Client {
     }
 
     /// Waits until chain `to` has received message number `sent` of chain `from`.
-    async fn wait_until_received(
+    pub(crate) async fn wait_until_received(
         &self,
         (from, to): (ChainId, ChainId),
         sent: u64,

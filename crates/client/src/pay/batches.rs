@@ -1,0 +1,87 @@
+//! Batches that the caller signs itself. The router forwards them as they are.
+
+use bytes::Bytes;
+use tributary_chain::batch::BATCH_PAYMENTS_MAX;
+use tributary_chain::{Batch, SealedBatch};
+use tributary_routing::{RouteError, route};
+use tributary_types::{OutcomeCode, PaymentId, SigningKey, TimeMs};
+use tributary_wire::router::RouterRequest;
+use tributary_wire::{Canonical, encode};
+
+use crate::pay::submit::split;
+use crate::{Client, ItemResult, PaymentDraft};
+
+/// How long a refused batch waits for the new route table.
+const SHAPE_WAIT: std::time::Duration = std::time::Duration::from_secs(1);
+
+impl Client {
+    /// Groups payments by the chain that executes them, and signs them in batches for
+    /// [`Client::submit_batch`]. The payments of one chain keep their order.
+    ///
+    /// # Errors
+    /// [`RouteError`] for a payment that no chain executes.
+    pub fn sign_batches(
+        &self,
+        key: &SigningKey,
+        drafts: &[PaymentDraft],
+    ) -> Result<Vec<Batch>, RouteError> {
+        let routes = &self.known_shape().routes;
+        let mut by_chain = std::collections::BTreeMap::<_, Vec<&PaymentDraft>>::new();
+        for draft in drafts {
+            by_chain.entry(route(draft.payment(), routes)?).or_default().push(draft);
+        }
+        let mut batches = Vec::new();
+        for (chain, drafts) in by_chain {
+            for part in drafts.chunks(BATCH_PAYMENTS_MAX) {
+                let (records, signatures) = split(part.iter().copied());
+                batches.push(Batch::sign(
+                    self.cluster(),
+                    chain,
+                    self.institution(),
+                    key,
+                    Vec::new(),
+                    records,
+                    signatures,
+                ));
+            }
+        }
+        Ok(batches)
+    }
+
+    /// Submits a batch that the caller has signed. Returns one result per operation, then one per
+    /// payment. If any item has no definite answer, the whole batch is submitted again.
+    ///
+    /// The router forwards the batch as it is. This costs the router less than collecting and
+    /// signing single payments. But it cannot send payments after a slot that moves. They are
+    /// refused as `moved`: submit them again with [`Client::pay`], under the same ids.
+    #[must_use = "each result can be a refusal"]
+    pub async fn submit_batch(&self, batch: &Batch) -> Vec<ItemResult> {
+        let request = encode_batch(batch);
+        let results = self.submit(times_in(batch), None, |_| request.clone()).await;
+        if results.iter().flatten().any(|it| it.receipt.code == OutcomeCode::Moved) {
+            // For the next batches. If this fails, they are refused as `moved` and it is tried again.
+            _ = self.with_deadline(SHAPE_WAIT).prove_shape().await;
+        }
+        results
+    }
+
+    /// Like [`Client::submit_batch`], but sends a single request, as [`Client::pay_once`] does.
+    #[must_use = "each result can be a refusal"]
+    pub async fn submit_batch_once(&self, batch: &Batch) -> Vec<ItemResult> {
+        self.submit_once(times_in(batch), None, |_| encode_batch(batch)).await
+    }
+}
+
+/// The time in the id of each operation, then of each payment.
+fn times_in(batch: &Batch) -> Vec<TimeMs> {
+    let operations = batch.operations.iter().map(|operation| operation.id.time());
+    let payments = batch.payments.iter().map(|record| {
+        // The chain refuses an invalid id as malformed, whatever the time.
+        PaymentId::from_bytes(*record.id_bytes()).map_or(TimeMs::default(), |id| id.time())
+    });
+    operations.chain(payments).collect()
+}
+
+fn encode_batch(batch: &Batch) -> Bytes {
+    encode(&RouterRequest::Forward(Canonical(SealedBatch::from(batch)))).into()
+}
