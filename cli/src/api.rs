@@ -21,10 +21,8 @@ pub enum ApiCommand {
     /// Serve the API and the pages until Ctrl-C. As a service, use `run gateway`.
     Serve(ServeArguments),
     /// List the API keys, create one, or revoke one.
-    Keys {
-        #[command(subcommand)]
-        command: Option<KeysCommand>,
-    },
+    #[command(subcommand)]
+    Keys(KeysCommand),
     /// Write the API's description in OpenAPI 3.1.
     Openapi,
 }
@@ -47,6 +45,8 @@ pub struct ServeArguments {
 
 #[derive(Debug, Subcommand)]
 pub enum KeysCommand {
+    /// List the keys with their rights.
+    List,
     /// Create a key, and print it. It cannot be shown again.
     Create {
         /// What it is for.
@@ -88,14 +88,14 @@ pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> Gat
     }
 }
 
-pub async fn keys(root: &Path, command: Option<KeysCommand>, format: Format) -> Result<()> {
+pub async fn keys(root: &Path, command: KeysCommand, format: Format) -> Result<()> {
     let layout = Layout::new(root);
     anyhow::ensure!(layout.client().exists(), "{} holds no cluster", root.display());
     let keys = ApiKeys::new(&layout.api_keys());
     match command {
-        None => list(&keys.list()?, format),
-        Some(KeysCommand::Revoke { key }) => print_line!("Key {} is revoked.", keys.revoke(&key)?),
-        Some(KeysCommand::Create { name, scopes, merchant }) => {
+        KeysCommand::List => list(&keys.list()?, format),
+        KeysCommand::Revoke { key } => print_line!("Key {} is revoked.", keys.revoke(&key)?),
+        KeysCommand::Create { name, scopes, merchant } => {
             let rights = match merchant {
                 Some(it) => {
                     Rights::Merchant(find_merchant(&connect(root).await?, root, &it).await?.id)

@@ -4,16 +4,14 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
 use tributary_loadtest::Load;
 
 use crate::api::ApiCommand;
 use crate::backup::BackupCommand;
 use crate::certificates::CertificatesArguments;
-use crate::commands::manage::{AccountsCommand, MerchantsCommand};
-use crate::commands::merchant::MerchantArguments;
-use crate::commands::merchants::ListArguments;
+use crate::commands::merchants::MerchantsCommand;
 use crate::commands::pay::PayArguments;
 use crate::commands::pay::hold::HoldCommand;
 use crate::commands::pay::refund::RefundArguments;
@@ -21,8 +19,8 @@ use crate::commands::payment::PaymentArguments;
 use crate::commands::registry::{AssetsCommand, InstitutionsCommand};
 use crate::commands::rules::RulesCommand;
 use crate::commands::shape::ShapeCommand;
-use crate::commands::statement::StatementArguments;
-use crate::commands::users::AccountArguments;
+use crate::commands::users::AccountsCommand;
+use crate::commands::verify::ProofsCommand;
 use crate::deploy::DeployCommand;
 use crate::import::ImportArguments;
 use crate::names::display::NamesCommand;
@@ -30,6 +28,7 @@ use crate::node::NodeCommand;
 use crate::output::Format;
 use crate::run::Role;
 use crate::status::StatusArguments;
+use crate::{help, old_forms};
 
 /// Tributary: payments over parallel chains, settled into one balance.
 ///
@@ -59,19 +58,16 @@ pub struct Arguments {
 }
 
 impl Arguments {
-    /// Also reads `account open ann` as `accounts open ann`, and the same for merchants. `account
-    /// open` alone shows the account named "open".
-    pub fn read(mut words: Vec<OsString>) -> Result<Self, clap::Error> {
-        const VERBS: [&str; 6] = ["open", "freeze", "unfreeze", "reopen", "close", "float"];
-        Self::try_parse_from(&words).or_else(|error| {
-            let is_change = |pair: &[OsString]| {
-                (pair[0] == "account" || pair[0] == "merchant")
-                    && VERBS.iter().any(|verb| pair[1] == *verb)
-            };
-            let singular = words.windows(2).position(is_change).ok_or(error)?;
-            words[singular].push("s");
-            Self::try_parse_from(words)
-        })
+    /// The listed commands, from which help, manual pages and completions are made.
+    pub fn program() -> clap::Command {
+        help::in_groups(Self::command())
+    }
+
+    /// Also reads the old forms of commands. The first word is the program's name.
+    pub fn read(words: Vec<OsString>) -> Result<Self, clap::Error> {
+        let mut program = Self::program();
+        let matches = program.try_get_matches_from_mut(old_forms::translate(words))?;
+        Self::from_arg_matches(&matches).map_err(|error| error.format(&mut program))
     }
 }
 
@@ -92,54 +88,6 @@ pub enum Command {
 /// Commands of users and operators. They share their logger and runtime.
 #[derive(Debug, Subcommand)]
 pub enum UserCommand {
-    /// Run a whole cluster on this machine, to try and to develop. Not for machines of `deploy`.
-    #[command(subcommand)]
-    Cluster(ClusterCommand),
-    /// Set up a cluster on several machines. --cluster is /etc/tributary by default.
-    #[command(subcommand)]
-    Deploy(DeployCommand),
-    /// Show every process and chain, and what is wrong. It takes two seconds at most.
-    ///
-    /// --cluster is /etc/tributary by default. Exit code 0: there are at most warnings. 1: a chain
-    /// does not commit, or a process is not ready or does not answer.
-    Status(StatusArguments),
-    /// Drain a node before work on its machine, or resume it. --cluster is /etc/tributary by default.
-    #[command(subcommand)]
-    Node(NodeCommand),
-    /// Back up a whole cluster, or restore it. --cluster is /etc/tributary by default.
-    #[command(subcommand)]
-    Backup(BackupCommand),
-    /// Issue a certificate for a merchant, auditor or front-end; or revoke one.
-    #[command(alias = "certificate")]
-    Certificates(CertificatesArguments),
-    /// Serve the HTTP API, and manage its keys.
-    #[command(subcommand)]
-    Api(ApiCommand),
-    /// Import a file of payments. A repeated import never pays twice.
-    ///
-    /// Exit code 0: every row is paid, or left out by --skip-bad or the map. 1: it is not so.
-    Import(ImportArguments),
-    /// List the display names of people and shops; or set or erase one.
-    Names {
-        #[command(subcommand)]
-        command: Option<NamesCommand>,
-    },
-    /// List your merchants with their balances; or open, freeze, reopen or close one.
-    Merchants {
-        #[command(flatten)]
-        list: ListArguments,
-        #[command(subcommand)]
-        command: Option<MerchantsCommand>,
-    },
-    /// Show one merchant: how its balance comes about, and what is on its way.
-    Merchant(MerchantArguments),
-    /// Write a merchant's statement: opening balance, movements, closing balance.
-    Statement(StatementArguments),
-    /// Open, freeze, reopen or close a customer's account.
-    #[command(subcommand)]
-    Accounts(AccountsCommand),
-    /// Show one customer's account and its newest payments.
-    Account(AccountArguments),
     /// Pay from one account to another.
     ///
     /// The accounts decide the kind of payment: user to merchant is a payment, merchant to user a
@@ -152,49 +100,80 @@ pub enum UserCommand {
     ///
     /// A retry shows what became of the first submission, however late it comes.
     Pay(PayArguments),
-    /// Give back a payment or a part of it. Its refunds never exceed it. Exit codes as for `pay`.
+    /// Give back a payment or a part of it.
+    ///
+    /// The refunds of a payment never exceed it. Exit codes are as for `pay`.
     Refund(RefundArguments),
-    #[command(flatten)]
-    Hold(HoldCommand),
-    /// Show the status of a payment: committed, refused, pending, never executed or not seen.
-    Payment(PaymentArguments),
-    /// List the currencies, or add one.
-    #[command(alias = "asset")]
-    Assets {
-        #[command(subcommand)]
-        command: Option<AssetsCommand>,
-    },
+    /// Reserve a customer's money for a merchant, then capture or release it.
+    #[command(subcommand)]
+    Holds(HoldCommand),
+    /// Find out what became of a payment.
+    #[command(subcommand)]
+    Payments(PaymentsCommand),
+    /// Import a file of payments. A repeated import never pays twice.
+    ///
+    /// Exit code 0: every row is paid, or left out by --skip-bad or the map. 1: it is not so.
+    Import(ImportArguments),
+    /// Show, open, freeze, reopen or close a customer's account.
+    #[command(subcommand)]
+    Accounts(AccountsCommand),
+    /// List, show, open or change merchants, and write their statements.
+    #[command(subcommand)]
+    Merchants(MerchantsCommand),
+    /// List, set or erase the display names of people and shops.
+    #[command(subcommand)]
+    Names(NamesCommand),
+    /// Check the books of all chains together. The exit code is 1 if money is missing.
+    Books,
+    /// Check the proof of a payment or a balance.
+    #[command(subcommand)]
+    Proofs(ProofsCommand),
     /// List the institutions, add one, or change their keys.
-    #[command(alias = "institution")]
-    Institutions {
-        #[command(subcommand)]
-        command: Option<InstitutionsCommand>,
-    },
-    /// Show the rules of every chain, upgrade them, or set their limits.
-    Rules {
-        #[command(subcommand)]
-        command: Option<RulesCommand>,
-    },
-    /// Show every chain: leader, height, channels.
-    Chains,
+    #[command(subcommand, alias = "institution")]
+    Institutions(InstitutionsCommand),
+    /// List the currencies, or add one.
+    #[command(subcommand, alias = "asset")]
+    Assets(AssetsCommand),
+    /// Issue a certificate for a merchant, auditor or front-end; or revoke one.
+    #[command(alias = "certificate")]
+    Certificates(CertificatesArguments),
+    /// Serve the HTTP API, and manage its keys.
+    #[command(subcommand)]
+    Api(ApiCommand),
+    /// Show every process and chain, and what is wrong. It takes two seconds at most.
+    ///
+    /// --cluster is /etc/tributary by default. Exit code 0: there are at most warnings. 1: a chain
+    /// does not commit, or a process is not ready or does not answer.
+    Status(StatusArguments),
     /// Watch the cluster: load, chains, channels, processes, and what is wrong.
     Top {
         /// Print one screen, and end.
         #[arg(long)]
         once: bool,
     },
+    /// Run a whole cluster on this machine, to try and to develop. Not for machines of `deploy`.
+    #[command(subcommand)]
+    Cluster(ClusterCommand),
+    /// Set up a cluster on several machines.
+    ///
+    /// --cluster is /etc/tributary by default.
+    #[command(subcommand)]
+    Deploy(DeployCommand),
+    /// Drain a node before work on its machine, or resume it.
+    ///
+    /// --cluster is /etc/tributary by default.
+    #[command(subcommand)]
+    Node(NodeCommand),
+    /// Back up a whole cluster, or restore it.
+    ///
+    /// --cluster is /etc/tributary by default.
+    #[command(subcommand)]
+    Backup(BackupCommand),
     #[command(flatten)]
     Shape(ShapeCommand),
-    /// Check the books of all chains together. The exit code is 1 if money is missing.
-    Books,
-    /// Check a proof offline, with the genesis file alone.
-    Verify {
-        /// A file written by `payment --proof` or `merchant --proof`.
-        proof: PathBuf,
-        /// The genesis file, by default that of --cluster.
-        #[arg(long)]
-        genesis: Option<PathBuf>,
-    },
+    /// Show the rules of every chain, upgrade them, or set their limits.
+    #[command(subcommand)]
+    Rules(RulesCommand),
     /// Write the bundled sample payments as CSV to stdout.
     Sample {
         /// Number of payments and refunds.
@@ -217,7 +196,19 @@ pub enum UserCommand {
     },
     /// Write the manual pages to a directory.
     #[command(hide = true)]
-    Manual { directory: PathBuf },
+    Manual {
+        #[arg(required_unless_present = "markdown")]
+        directory: Option<PathBuf>,
+        /// Print docs/reference/commands.md instead.
+        #[arg(long, conflicts_with = "directory")]
+        markdown: bool,
+    },
+}
+
+#[derive(Debug, Subcommand)]
+pub enum PaymentsCommand {
+    /// Show the status of a payment: committed, refused, pending, never executed or not seen.
+    Show(PaymentArguments),
 }
 
 #[derive(Debug, Subcommand)]
@@ -277,7 +268,7 @@ pub struct UpArguments {
     /// Use QUIC between all processes, as between machines, instead of UNIX sockets.
     #[arg(long)]
     pub no_shortcuts: bool,
-    /// Keep version 5 of the rules, which nodes of the first release can run.
+    /// Keep version 5 of the rules, which nodes of release 0.1 can run.
     #[arg(long)]
     pub old_rules: bool,
 }
@@ -311,20 +302,141 @@ fn parse_duration(text: &str) -> Result<Duration, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::CommandFactory;
 
     #[test]
     fn the_command_line_is_consistent() {
-        Arguments::command().debug_assert();
+        Arguments::program().debug_assert();
     }
 
     #[test]
-    fn a_verb_is_a_name_unless_a_name_follows() {
-        let read = |line: &str| Arguments::read(line.split(' ').map(Into::into).collect());
-        let command = |line| read(line).unwrap().command;
-        assert!(matches!(command("t account close"), Command::User(UserCommand::Account(_))));
-        assert!(matches!(command("t account close c1"), Command::User(UserCommand::Accounts(_))));
-        assert!(read("t account c1 close").is_err());
+    fn every_listed_command_is_in_one_group_of_the_help() {
+        let program = Arguments::program();
+        let listed = program.get_subcommands().filter(|it| !it.is_hide_set());
+        let mut listed: Vec<_> = listed.map(clap::Command::get_name).collect();
+        let mut grouped = help::GROUPS.map(|(_, names)| names).concat();
+        listed.sort_unstable();
+        grouped.sort_unstable();
+        assert_eq!(grouped, listed);
+    }
+
+    /// `ID` stands for a payment's id.
+    fn words(line: &str) -> Vec<OsString> {
+        let line = line.replace("ID", "019b76da-a800-7000-8000-000000000001");
+        ["tributary"].into_iter().chain(line.split(' ')).map(Into::into).collect()
+    }
+
+    const OLD_AND_NEW: &[(&str, &str)] = &[
+        ("payment ID --proof p --timeout 5", "payments show ID --proof p --timeout 5"),
+        ("hold c1 m1 5.00 --for 1h --key k", "holds create c1 m1 5.00 --for 1h --key k"),
+        ("capture ID", "holds capture ID"),
+        ("capture --require-final ID 2.00", "holds capture ID 2.00 --require-final"),
+        ("void ID --customer c1", "holds void ID --customer c1"),
+        ("holds c1", "holds list c1"),
+        ("account c1 --history", "accounts show c1 --history"),
+        ("account open c1 --currency GBP", "accounts open c1 --currency GBP"),
+        ("account open --asset GBP c1", "accounts open c1 --currency GBP"),
+        ("account open --currency=GBP c1", "accounts open c1 --currency GBP"),
+        ("account freeze c1", "accounts freeze c1"),
+        ("account unfreeze c1", "accounts reopen c1"),
+        ("account reopen c1", "accounts reopen c1"),
+        ("account close -- -c1", "accounts close -- -c1"),
+        ("merchant m1 --settled --proof p", "merchants show m1 --settled --proof p"),
+        ("merchant open m1 --currency GBP", "merchants open m1 --currency GBP"),
+        ("merchant float m1 5.00", "merchants float m1 5.00"),
+        ("merchants", "merchants list"),
+        ("merchants --no-loadtest --settled", "merchants list --settled --no-loadtest"),
+        ("merchants --settled --no-loadtest close m1", "merchants close m1"),
+        ("statement m1 --from 2026-03-01", "merchants statement m1 --from 2026-03-01"),
+        ("names", "names list"),
+        ("verify p --genesis g", "proofs verify p --genesis g"),
+        ("institutions", "institutions list"),
+        ("institution", "institutions list"),
+        ("institution keys", "institutions keys"),
+        ("assets", "assets list"),
+        ("asset", "assets list"),
+        ("asset add JPY --scale 0", "assets add JPY --decimals 0"),
+        ("certificate revoke c", "certificates revoke c"),
+        ("api keys", "api keys list"),
+        ("chains", "chain list"),
+        ("operations", "operations list"),
+        ("rules", "rules show"),
+        // Names that look like verbs.
+        ("merchant list", "merchants show list"),
+        ("merchant show", "merchants show show"),
+        ("merchant help", "merchants show help"),
+        ("merchant close", "merchants show close"),
+        ("merchant close close", "merchants close close"),
+        ("merchant close --history 5", "merchants show close --history 5"),
+        (
+            "merchant open --history --to 2026-03-01",
+            "merchants show open --history --to 2026-03-01",
+        ),
+        ("merchant --settled float", "merchants show float --settled"),
+        ("account close", "accounts show close"),
+        ("account close --", "accounts show close"),
+        ("statement list", "merchants statement list"),
+        ("hold create list 5", "holds create create list 5"),
+        ("holds list", "holds list list"),
+        ("holds capture", "holds list capture"),
+        ("holds help", "holds list help"),
+        ("holds -- -c1", "holds list -- -c1"),
+        ("holds -- --output", "holds list -- --output"),
+        ("verify verify", "proofs verify verify"),
+    ];
+
+    #[test]
+    fn each_old_form_means_its_new_form_wherever_the_global_options_stand() {
+        for (old, new) in OLD_AND_NEW {
+            for global in ["--cluster merchant", "--cluster=list", "--output json", "--format csv"]
+            {
+                // clap alone reads the new form.
+                let expected = Arguments::try_parse_from(words(&format!("{global} {new}")));
+                let expected = format!("{:?}", expected.unwrap());
+                for form in [old, new] {
+                    let (first, rest) = form.split_at(form.find(' ').unwrap_or(form.len()));
+                    let mut lines =
+                        vec![format!("{global} {form}"), format!("{first} {global}{rest}")];
+                    if !form.split(' ').any(|word| word == "--") {
+                        lines.push(format!("{form} {global}"));
+                    }
+                    for line in lines {
+                        let read = Arguments::read(words(&line));
+                        let read = read.unwrap_or_else(|error| panic!("{line}: {error}"));
+                        assert_eq!(format!("{read:?}"), expected, "{line}");
+                    }
+                }
+            }
+        }
+        for form in old_forms::OLD_FORMS {
+            let is_sample = |(old, new): &(&str, &str)| {
+                format!("{old} ").starts_with(&format!("{} ", form.old))
+                    && new.starts_with(form.new)
+            };
+            assert!(OLD_AND_NEW.iter().any(is_sample), "`{}` has no sample", form.old);
+        }
+    }
+
+    #[test]
+    fn help_and_mistakes_show_the_new_form() {
+        for (line, code, usage) in [
+            ("merchant --help", 0, "merchants show "),
+            ("help merchant", 0, "merchants show "),
+            ("merchant open --help", 0, "merchants open "),
+            ("merchants --help", 0, "merchants [OPTIONS] <COMMAND>"),
+            ("help merchants", 0, "merchants [OPTIONS] <COMMAND>"),
+            ("holds -h", 0, "holds [OPTIONS] <COMMAND>"),
+            ("holds capture --help", 0, "holds capture "),
+            ("help holds void", 0, "holds void "),
+            ("holds", 2, "holds [OPTIONS] <COMMAND>"),
+            ("merchant", 2, "merchants show "),
+            ("account c1 close", 2, "accounts show "),
+            ("merchants --settled list", 2, "merchants list "),
+        ] {
+            let error = Arguments::read(words(line)).unwrap_err();
+            assert_eq!(error.exit_code(), code, "{line}");
+            let text = error.to_string();
+            assert!(text.contains(&format!("Usage: tributary {usage}")), "{line}: {text}");
+        }
     }
 
     #[test]

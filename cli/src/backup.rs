@@ -24,7 +24,10 @@ use crate::times::iso;
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
     /// Write a new key for backups to a file that does not exist yet.
-    NewKey { file: PathBuf },
+    NewKey {
+        /// The file for the key.
+        file: PathBuf,
+    },
     /// Create a backup while the cluster runs, or add what is new. --cluster is an auditor's directory.
     Create(Place),
     /// Execute the whole backup again, and check its signatures and books. It needs only the genesis.

@@ -16,12 +16,15 @@ mod demo;
 mod deploy;
 mod directory;
 mod exit;
+mod help;
 mod import;
 mod names;
 mod node;
+mod old_forms;
 mod old_names;
 mod output;
 mod owner;
+mod reference;
 mod run;
 mod sample;
 mod signals;
@@ -34,15 +37,14 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
-use clap::CommandFactory;
 use clap::error::ErrorKind;
 use tracing_subscriber::EnvFilter;
 
 use api::ApiCommand;
-use arguments::{Arguments, Command, UserCommand};
-use commands::{
-    manage, merchant, merchants, pay, payment, registry, rules, shape, statement, users,
-};
+use arguments::{Arguments, Command, PaymentsCommand, UserCommand};
+use commands::merchants::MerchantsCommand;
+use commands::verify::ProofsCommand;
+use commands::{merchants, pay, payment, registry, rules, shape, users};
 use connect::connect;
 use output::{Format, print_line};
 
@@ -59,7 +61,9 @@ pub fn main() -> ExitCode {
     let Arguments { cluster, output, command } =
         Arguments::read(old_names::expand(std::env::args_os()))
             .unwrap_or_else(|error| error.exit());
-    if output.is_for_statements() && !matches!(command, Command::User(UserCommand::Statement(_))) {
+    let is_statement =
+        matches!(command, Command::User(UserCommand::Merchants(MerchantsCommand::Statement(_))));
+    if output.is_for_statements() && !is_statement {
         misused(output::ONLY_STATEMENTS);
     }
     match command {
@@ -123,52 +127,36 @@ async fn execute(
         UserCommand::Node(it) => node::run(&deploy::layout(cluster), &it, format).await?,
         UserCommand::Backup(it) => backup::run(deploy::layout(cluster), it, format).await?,
         UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,
-        UserCommand::Api(ApiCommand::Keys { command }) => {
-            api::keys(&root(), command, format).await?
-        }
+        UserCommand::Api(ApiCommand::Keys(it)) => api::keys(&root(), it, format).await?,
         UserCommand::Api(_) => output::write(&tributary_gateway::openapi())?,
         UserCommand::Import(it) => return import::command(root, &it, format).await,
-        UserCommand::Names { command } => names::display::run(&root(), command, format).await?,
-        UserCommand::Merchants { list, command: None } => {
-            merchants::list(&client().await?, &root(), &list, format).await?;
-        }
-        UserCommand::Merchants { command: Some(command), .. } => {
-            manage::merchants(&client().await?, &root(), command, format).await?;
-        }
-        UserCommand::Merchant(it) => merchant::run(&client().await?, &root(), &it, format).await?,
-        UserCommand::Statement(it) => {
-            statement::run(&client().await?, &root(), &it, format).await?
-        }
-        UserCommand::Accounts(it) => {
-            manage::accounts(&client().await?, &root(), it, format).await?
-        }
-        UserCommand::Account(it) => users::run(&client().await?, &root(), &it, format).await?,
+        UserCommand::Names(it) => names::display::run(&root(), it, format).await?,
+        UserCommand::Merchants(it) => merchants::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Accounts(it) => users::run(&client().await?, &root(), it, format).await?,
         UserCommand::Pay(it) => return pay::run(&root(), &it, format).await,
         UserCommand::Refund(it) => return pay::refund::run(&root(), &it, format).await,
-        UserCommand::Hold(it) => return pay::hold::run(&root(), &it, format).await,
-        UserCommand::Rules { command: it } => {
-            rules::run(&client().await?, &root(), it, format).await?
+        UserCommand::Holds(it) => return pay::hold::run(&root(), &it, format).await,
+        UserCommand::Payments(PaymentsCommand::Show(it)) => {
+            return payment::run(&root(), &it, format).await;
         }
-        UserCommand::Payment(it) => return payment::run(&root(), &it, format).await,
-        UserCommand::Assets { command } => {
-            registry::assets(&client().await?, command, format).await?
-        }
-        UserCommand::Institutions { command } => {
-            registry::institutions(root, command, format).await?
-        }
-        UserCommand::Chains => commands::chains::run(&client().await?, &root(), format).await?,
+        UserCommand::Rules(it) => rules::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Assets(it) => registry::assets(&client().await?, it, format).await?,
+        UserCommand::Institutions(it) => registry::institutions(root, it, format).await?,
         UserCommand::Shape(it) => shape::run(&client().await?, &root(), it, format).await?,
         UserCommand::Top { once } => top::run(&root(), once).await?,
         UserCommand::Books => commands::books::run(&client().await?, format).await?,
-        UserCommand::Verify { proof, genesis } => {
+        UserCommand::Proofs(ProofsCommand::Verify { proof, genesis }) => {
             print_line!("{}", verify(&proof, genesis, cluster)?)?;
         }
         UserCommand::Sample { payments, seed } => print_sample(payments, seed)?,
         UserCommand::Demo { once } => demo::run(once).await?,
         UserCommand::Completions { shell } => print_completions(shell)?,
-        UserCommand::Manual { directory } => {
-            let pages = clap_mangen::generate_to(Arguments::command(), &directory);
+        UserCommand::Manual { directory: Some(directory), .. } => {
+            let pages = clap_mangen::generate_to(Arguments::program(), &directory);
             pages.with_context(|| format!("cannot write to {}", directory.display()))?;
+        }
+        UserCommand::Manual { directory: None, .. } => {
+            output::write(&reference::markdown(Arguments::program()))?;
         }
     }
     Ok(ExitCode::SUCCESS)
@@ -181,7 +169,7 @@ fn required(cluster: Option<PathBuf>) -> PathBuf {
 
 /// Exits like clap does for wrong arguments.
 fn misused(question: &str) -> ! {
-    Arguments::command().error(ErrorKind::MissingRequiredArgument, question).exit()
+    Arguments::program().error(ErrorKind::MissingRequiredArgument, question).exit()
 }
 
 fn verify(proof: &Path, genesis: Option<PathBuf>, cluster: Option<PathBuf>) -> Result<String> {
@@ -196,7 +184,7 @@ fn verify(proof: &Path, genesis: Option<PathBuf>, cluster: Option<PathBuf>) -> R
 fn print_completions(shell: clap_complete::Shell) -> Result<()> {
     // Generated in memory, because the generator panics if it cannot write.
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut Arguments::command(), "tributary", &mut script);
+    clap_complete::generate(shell, &mut Arguments::program(), "tributary", &mut script);
     output::write(&String::from_utf8(script)?)
 }
 

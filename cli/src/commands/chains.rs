@@ -1,4 +1,4 @@
-//! `chains`: every chain with its leader, height and channels.
+//! `chain list`: every chain with its leader, height and channels.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! `accounts` and `merchants` with a verb: open, freeze, reopen, close, and a merchant's float.
+//! The verbs of `accounts` and `merchants` that change one: open, freeze, reopen, close, and a merchant's float.
 
 use std::path::Path;
 
@@ -17,7 +17,7 @@ use crate::names::{self, Found, ISSUER, Name, customers, find_customer, find_mer
 use crate::output::{Format, Rows, cells, print};
 
 #[derive(Debug, Subcommand)]
-pub enum AccountsCommand {
+pub enum AccountChange {
     /// Open a customer's account. Doing it again changes nothing.
     Open {
         #[command(flatten)]
@@ -34,7 +34,7 @@ pub enum AccountsCommand {
 }
 
 #[derive(Debug, Subcommand)]
-pub enum MerchantsCommand {
+pub enum MerchantChange {
     /// Open a merchant. It can be paid when the command ends.
     Open {
         #[command(flatten)]
@@ -63,12 +63,21 @@ pub enum MerchantsCommand {
 #[derive(Debug, Subcommand)]
 pub enum StatusCommand {
     /// Stop payments from and to it.
-    Freeze { name: Name },
+    Freeze {
+        /// Its name or id.
+        name: Name,
+    },
     /// End a freeze.
     #[command(alias = "unfreeze")]
-    Reopen { name: Name },
+    Reopen {
+        /// Its name or id.
+        name: Name,
+    },
     /// Close it for good. A customer's account must be empty; a merchant can still withdraw.
-    Close { name: Name },
+    Close {
+        /// Its name or id.
+        name: Name,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -93,11 +102,11 @@ impl StatusCommand {
 pub async fn accounts(
     client: &Client,
     root: &Path,
-    command: AccountsCommand,
+    command: AccountChange,
     format: Format,
 ) -> Result<()> {
     let Found { id, asset, label } = match command {
-        AccountsCommand::Open { account, owner, purpose } => {
+        AccountChange::Open { account, owner, purpose } => {
             let (name, asset) =
                 (account.name, check_new(client, &account, AccountClass::User).await?);
             if let Some(purpose) = purpose {
@@ -108,7 +117,7 @@ pub async fn accounts(
             customers::remember(root, [name]);
             Found { id, asset, label: name.to_string() }
         }
-        AccountsCommand::Status(command) => {
+        AccountChange::Status(command) => {
             let (name, status) = command.parts();
             let found = find_customer(client, root, &name).await?;
             apply(client, status_change(found.id, status)).await?;
@@ -130,22 +139,22 @@ pub async fn accounts(
 pub async fn merchants(
     client: &Client,
     root: &Path,
-    command: MerchantsCommand,
+    command: MerchantChange,
     format: Format,
 ) -> Result<()> {
     let (account, change) = match command {
-        MerchantsCommand::Open { account, float, low_mark } => {
+        MerchantChange::Open { account, float, low_mark } => {
             let (name, asset) =
                 (account.name, check_new(client, &account, AccountClass::Hf).await?);
             let float = float_policy(client, asset, &float, &low_mark).await?;
             (client.place_merchant(&name, asset), client.merchant_opening(&name, asset, float))
         }
-        MerchantsCommand::Float { name, amount, low_mark } => {
+        MerchantChange::Float { name, amount, low_mark } => {
             let Found { id: account, asset, .. } = find_merchant(client, root, &name).await?;
             let float = float_policy(client, asset, &amount, &low_mark).await?;
             (account, operation(Action::SetFloat(SetFloat { account, float })))
         }
-        MerchantsCommand::Status(command) => {
+        MerchantChange::Status(command) => {
             let (name, status) = command.parts();
             let account = find_merchant(client, root, &name).await?.id;
             (account, status_change(account, status))

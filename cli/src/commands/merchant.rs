@@ -1,4 +1,4 @@
-//! `merchant`: how one merchant's balance comes about, and its newest movements.
+//! `merchants show`: how one merchant's balance comes about, and its newest movements.
 
 use std::path::{Path, PathBuf};
 

@@ -1,14 +1,17 @@
-//! `merchants`: the merchants that the certificate may read, with their settled totals.
+//! `merchants`: its verbs, and the list of the merchants that the certificate may read.
 
 use std::path::Path;
 
 use anyhow::Result;
-use clap::Args;
+use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::totals::MerchantFunds;
 use tributary_client::{Client, MerchantTotals, MerchantView};
 use tributary_loadtest::is_loadtest_name;
 
+use super::manage::{self, MerchantChange};
+use super::merchant::{self, MerchantArguments};
+use super::statement::{self, StatementArguments};
 use super::{currency, word};
 use crate::names::{display, labels};
 use crate::output::{Extended, Format, Rows, cells, print};
@@ -42,6 +45,18 @@ const IN_TABLE: &[&str] = &[
     "display_name",
 ];
 
+#[derive(Debug, Subcommand)]
+pub enum MerchantsCommand {
+    /// List your merchants with their balances.
+    List(ListArguments),
+    /// Show one merchant: how its balance comes about, and what is on its way.
+    Show(MerchantArguments),
+    /// Write a merchant's statement: opening balance, movements, closing balance.
+    Statement(StatementArguments),
+    #[command(flatten)]
+    Change(MerchantChange),
+}
+
 #[derive(Debug, Args)]
 pub struct ListArguments {
     /// First wait until everything committed by now is settled.
@@ -50,6 +65,20 @@ pub struct ListArguments {
     /// Leave out the merchants of load tests.
     #[arg(long)]
     pub no_loadtest: bool,
+}
+
+pub async fn run(
+    client: &Client,
+    root: &Path,
+    command: MerchantsCommand,
+    format: Format,
+) -> Result<()> {
+    match command {
+        MerchantsCommand::List(it) => list(client, root, &it, format).await,
+        MerchantsCommand::Show(it) => merchant::run(client, root, &it, format).await,
+        MerchantsCommand::Statement(it) => statement::run(client, root, &it, format).await,
+        MerchantsCommand::Change(it) => manage::merchants(client, root, it, format).await,
+    }
 }
 
 pub async fn list(

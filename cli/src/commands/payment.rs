@@ -1,4 +1,4 @@
-//! `payment`: the status of a payment, and its proof.
+//! `payments show`: the status of a payment, and its proof.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

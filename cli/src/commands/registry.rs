@@ -40,6 +40,7 @@ pub enum InstitutionsCommand {
     List,
     /// Add an institution. It can never be removed, but its keys can be revoked.
     Add {
+        /// Its name: no number, and without a slash.
         name: AccountName,
         /// A public key that signs its batches. Repeat the option for several keys.
         #[arg(long = "key", value_name = "KEY", required = true)]
@@ -57,16 +58,29 @@ pub enum InstitutionsCommand {
         institution: Option<String>,
     },
     /// Write a new signing key to a file, and print its public key. Needs no cluster.
-    NewKey { file: PathBuf },
+    NewKey {
+        /// The file for the secret key.
+        file: PathBuf,
+    },
     /// Let another key sign for an institution.
-    AddKey { institution: String, key: PublicKey },
+    AddKey {
+        /// Its name or number.
+        institution: String,
+        /// A public key, as `institutions new-key` prints it.
+        key: PublicKey,
+    },
     /// Revoke a key. A router that still signs with it can submit nothing, not even `add-key`.
-    RevokeKey { institution: String, key: PublicKey },
+    RevokeKey {
+        /// Its name or number.
+        institution: String,
+        /// A public key, as `institutions keys` lists it.
+        key: PublicKey,
+    },
 }
 
-pub async fn assets(client: &Client, command: Option<AssetsCommand>, format: Format) -> Result<()> {
+pub async fn assets(client: &Client, command: AssetsCommand, format: Format) -> Result<()> {
     let mut assets = client.assets().await.map_err(unreadable)?;
-    if let Some(AssetsCommand::Add { code, decimals }) = command {
+    if let AssetsCommand::Add { code, decimals } = command {
         let (id, given) = match assets.iter().find(|known| known.code == code) {
             Some(known) if decimals.is_none_or(|it| it == known.scale) => {
                 (known.id, Some(known.scale))
@@ -90,11 +104,11 @@ pub async fn assets(client: &Client, command: Option<AssetsCommand>, format: For
 /// `root` is called only by commands that need a cluster.
 pub async fn institutions(
     root: impl Fn() -> PathBuf,
-    command: Option<InstitutionsCommand>,
+    command: InstitutionsCommand,
     format: Format,
 ) -> Result<()> {
     let read = async || Institutions::read(&root()).await;
-    match command.unwrap_or(InstitutionsCommand::List) {
+    match command {
         InstitutionsCommand::List => list(&read().await?.all, format),
         InstitutionsCommand::Add { name, keys, number, operator } => {
             let known = read().await?;

@@ -35,6 +35,8 @@ const TOO_OLD: &str = "a router or node is too old for this: upgrade the program
 
 #[derive(Debug, Subcommand)]
 pub enum RulesCommand {
+    /// Show the version of the rules on every chain, its limits, and how much of them is used.
+    Show,
     /// Switch every chain to the newest rules while payments go on. There is no way back.
     ///
     /// It refuses until every replica answers and knows the version. If it is interrupted, repeat it.
@@ -73,17 +75,17 @@ pub struct LimitArguments {
 pub async fn run(
     client: &Client,
     root: &Path,
-    command: Option<RulesCommand>,
+    command: RulesCommand,
     format: Format,
 ) -> Result<()> {
     let changed = match command {
-        None => return show(client, root, &[], format).await,
-        Some(RulesCommand::Upgrade { dry_run: true }) => {
+        RulesCommand::Show => return show(client, root, &[], format).await,
+        RulesCommand::Upgrade { dry_run: true } => {
             dry_run(client, root).await?;
             return show(client, root, &[], format).await;
         }
-        Some(RulesCommand::Upgrade { dry_run: false }) => client.upgrade_rules().await,
-        Some(RulesCommand::Set(given)) => client.change_limits(|limits| given.apply(limits)).await,
+        RulesCommand::Upgrade { dry_run: false } => client.upgrade_rules().await,
+        RulesCommand::Set(given) => client.change_limits(|limits| given.apply(limits)).await,
     };
     let changed = changed.map_err(|error| explain(error, root))?;
     for RulesChanged { id, outcome, .. } in &changed {

@@ -1,4 +1,4 @@
-//! `statement`: a merchant's opening balance, movements and closing balance for a period.
+//! `merchants statement`: a merchant's opening balance, movements and closing balance for a period.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;

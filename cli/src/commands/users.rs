@@ -1,13 +1,14 @@
-//! `account`: one customer's account and its newest payments.
+//! `accounts`: its verbs, and one customer's account with its newest payments.
 
 use std::path::Path;
 
 use anyhow::{Context, Result};
-use clap::Args;
+use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{AccountId, ChainId, Client, HistoryEntry};
 use tributary_reports::{PaymentWords, PresentPayment};
 
+use super::manage::{self, AccountChange};
 use super::{currency, if_known, word};
 use crate::names::{Found, HurriedLabels, Name, display, find_customer};
 use crate::output::{Extended, Format, Rows, cells, movement_cell, print, print_line};
@@ -34,6 +35,14 @@ const COLUMNS: &[&str] = &[
 const IN_TABLE: &[&str] =
     &["time", "movement", "payer", "payee", "amount", "outcome", "reference", "position", "id"];
 
+#[derive(Debug, Subcommand)]
+pub enum AccountsCommand {
+    /// Show one customer's account and its newest payments.
+    Show(AccountArguments),
+    #[command(flatten)]
+    Change(AccountChange),
+}
+
 #[derive(Debug, Args)]
 pub struct AccountArguments {
     /// Its name or id.
@@ -46,6 +55,18 @@ pub struct AccountArguments {
 }
 
 pub async fn run(
+    client: &Client,
+    root: &Path,
+    command: AccountsCommand,
+    format: Format,
+) -> Result<()> {
+    match command {
+        AccountsCommand::Show(it) => show(client, root, &it, format).await,
+        AccountsCommand::Change(it) => manage::accounts(client, root, it, format).await,
+    }
+}
+
+async fn show(
     client: &Client,
     root: &Path,
     arguments: &AccountArguments,

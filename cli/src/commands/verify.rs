@@ -1,14 +1,27 @@
-//! `verify`: checks a proof offline, with the genesis file alone.
+//! `proofs verify`: checks a proof offline, with the genesis file alone.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
+use clap::Subcommand;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tributary_client::{
     BlockProof, Genesis, OutcomeProof, StateProof, is_remembered, load_genesis, verify_balance,
     verify_outcome,
 };
+
+#[derive(Debug, Subcommand)]
+pub enum ProofsCommand {
+    /// Check a proof offline, with the genesis file alone.
+    Verify {
+        /// A file written by `payments show --proof` or `merchants show --proof`.
+        proof: PathBuf,
+        /// The genesis file, by default that of --cluster.
+        #[arg(long)]
+        genesis: Option<PathBuf>,
+    },
+}
 
 /// The content of a proof file.
 #[derive(Debug, Serialize, Deserialize)]

@@ -16,10 +16,14 @@ use crate::output::{Format, Rows, cells, print};
 
 #[derive(Debug, Subcommand)]
 pub enum NamesCommand {
+    /// List the display names that this directory has.
+    List,
     /// Give an account a display name of any text.
     Set {
+        /// The name of a customer or merchant.
         #[arg(value_parser = parse_account)]
         account: AccountName,
+        /// What tables and pages show for it.
         #[arg(value_parser = display_name)]
         text: String,
     },
@@ -31,12 +35,12 @@ pub enum NamesCommand {
     },
 }
 
-pub async fn run(root: &Path, command: Option<NamesCommand>, format: Format) -> Result<()> {
+pub async fn run(root: &Path, command: NamesCommand, format: Format) -> Result<()> {
     ensure!(root.is_dir(), "{} holds no cluster", root.display());
     let stored = || display_names::read(root).context("cannot read the display names");
     let shown = match command {
-        None => stored()?,
-        Some(NamesCommand::Set { account, text }) => {
+        NamesCommand::List => stored()?,
+        NamesCommand::Set { account, text } => {
             let client = connect(root).await?;
             if own(&client, AccountClass::User, &account).await?.is_none()
                 && own(&client, AccountClass::Hf, &account).await?.is_none()
@@ -46,7 +50,7 @@ pub async fn run(root: &Path, command: Option<NamesCommand>, format: Format) -> 
             display_names::set(root, account, &text).context("cannot store the display name")?;
             [(account, text)].into()
         }
-        Some(NamesCommand::Erase { account }) => {
+        NamesCommand::Erase { account } => {
             ensure!(stored()?.contains_key(&account), "{account} has no display name: see `names`");
             display_names::erase(root, account).context("cannot erase the display name")?;
             tell(&format!("The display name of {account} is erased."));

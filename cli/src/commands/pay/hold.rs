@@ -1,4 +1,4 @@
-//! `hold`, `capture`, `void` and `holds`.
+//! `holds`: create, capture, void and list.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -19,9 +19,12 @@ use crate::times::{iso, parse_period};
 #[derive(Debug, Subcommand)]
 pub enum HoldCommand {
     /// Reserve a customer's money for a merchant. Exit codes as for `pay`.
-    Hold {
+    Create {
+        /// The customer whose money is reserved.
         customer: Name,
+        /// The merchant that can capture it.
         merchant: Name,
+        /// With exactly the currency's decimals (2.50), or in minor units (250).
         #[arg(allow_hyphen_values = true)]
         amount: AmountText,
         /// After this time the rest is released, such as 15m or 30d.
@@ -49,13 +52,16 @@ pub enum HoldCommand {
         options: SubmitOptions,
     },
     /// List the open holds on a customer's money.
-    Holds { customer: Name },
+    List {
+        /// Its name or id.
+        customer: Name,
+    },
 }
 
 pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<ExitCode> {
     let submission = |options| Submission::new(root, options, format);
     match command {
-        HoldCommand::Hold { customer, merchant, amount, period, options } => {
+        HoldCommand::Create { customer, merchant, amount, period, options } => {
             let typed = (customer.to_string(), merchant.to_string());
             let held = Submission { typed, ..submission(options) }.run(async |client| {
                 let payer = find_customer(client, root, customer).await?;
@@ -89,7 +95,7 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
             });
             voided.await
         }
-        HoldCommand::Holds { customer } => {
+        HoldCommand::List { customer } => {
             list(&connect(root).await?, root, customer, format).await.map(|()| ExitCode::SUCCESS)
         }
     }

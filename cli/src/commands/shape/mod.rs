@@ -38,7 +38,7 @@ const OLD_RULES: &str =
 
 #[derive(Debug, Subcommand)]
 pub enum ShapeCommand {
-    /// Add a chain, or move slots between chains, while payments go on.
+    /// List the chains; or add one, or move slots between them, while payments go on.
     #[command(subcommand)]
     Chain(ChainCommand),
     /// Add, replace or remove a validator of a chain, while payments go on.
@@ -47,19 +47,20 @@ pub enum ShapeCommand {
     /// Choose the chains of new customers' accounts.
     #[command(subcommand)]
     Placement(placement::PlacementCommand),
-    /// Show the changes of chains, slots and validators; or pause, resume or abort a move.
-    Operations {
-        #[command(subcommand)]
-        command: Option<operations::OperationsCommand>,
-    },
+    /// List the changes of chains, slots and validators; or pause, resume or abort a move.
+    #[command(subcommand)]
+    Operations(operations::OperationsCommand),
 }
 
 #[derive(Debug, Subcommand)]
 pub enum ChainCommand {
+    /// Show every chain: leader, height, channels.
+    List,
     /// Add a user chain. On a local cluster, also start its nodes.
     Add(add::AddArguments),
     /// Move slots of a chain to another, until both have as many.
     Split {
+        /// The chain that gives slots.
         chain: ChainId,
         /// The chain that takes them.
         #[arg(long, value_name = "CHAIN")]
@@ -80,6 +81,7 @@ pub enum ChainCommand {
     },
     /// Move all slots and money of a chain to the others. It keeps its history.
     Drain {
+        /// The chain to empty.
         chain: ChainId,
         /// The chains that take them. By default all that have slots, except those whose own drain was
         /// aborted.
@@ -89,11 +91,17 @@ pub enum ChainCommand {
         options: Options,
     },
     /// Give up a chain that is still joining.
-    Cancel { chain: ChainId },
+    Cancel {
+        /// Its id.
+        chain: ChainId,
+    },
     /// Show the slots of every chain.
     Slots,
     /// Write the file from which the nodes of added chains start.
-    Birth { file: PathBuf },
+    Birth {
+        /// The file to write. A node's setting `birth` names it.
+        file: PathBuf,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -119,14 +127,13 @@ pub async fn run(
         ShapeCommand::Chain(command) => chain(client, root, command, format).await,
         ShapeCommand::Validator(command) => validators::run(client, root, command, format).await,
         ShapeCommand::Placement(command) => placement::run(client, root, command, format).await,
-        ShapeCommand::Operations { command } => {
-            operations::run(client, root, command, format).await
-        }
+        ShapeCommand::Operations(command) => operations::run(client, root, command, format).await,
     }
 }
 
 async fn chain(client: &Client, root: &Path, command: ChainCommand, format: Format) -> Result<()> {
     let (wanted, options) = match command {
+        ChainCommand::List => return super::chains::run(client, root, format).await,
         ChainCommand::Add(it) => return add::run(client, root, &it, format).await,
         ChainCommand::Cancel { chain } => return add::cancel(client, root, chain).await,
         ChainCommand::Slots => return moves::show_slots(client, format).await,

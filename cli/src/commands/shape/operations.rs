@@ -16,28 +16,35 @@ use crate::output::{Format, Rows, cells, print};
 
 #[derive(Debug, Subcommand)]
 pub enum OperationsCommand {
+    /// List the changes that are under way, and what each waits for.
+    List,
     /// Start no further group of slots of this move.
-    Pause { number: u64 },
+    Pause {
+        /// The number of the move in `operations list`.
+        number: u64,
+    },
     /// Go on with a paused move, or change the rate of a move.
     Resume {
+        /// The number of the move in `operations list`.
         number: u64,
         /// Most accounts that move per second.
         #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
         rate: Option<u32>,
     },
     /// End a move. Slots that have moved stay, and a group that is being handed over arrives.
-    Abort { number: u64 },
+    Abort {
+        /// The number of the move in `operations list`.
+        number: u64,
+    },
 }
 
 pub async fn run(
     client: &Client,
     root: &Path,
-    command: Option<OperationsCommand>,
+    command: OperationsCommand,
     format: Format,
 ) -> Result<()> {
-    if let Some(command) = command {
-        change(client, root, command).await?;
-    }
+    change(client, root, command).await?;
     let shape = read(client).await?.value;
     let mut all = of_shape(&shape);
     for chain in active_chains(client, &shape) {
@@ -67,6 +74,7 @@ pub async fn run(
 
 async fn change(client: &Client, root: &Path, command: OperationsCommand) -> Result<()> {
     let (number, rate, change) = match command {
+        OperationsCommand::List => return Ok(()),
         OperationsCommand::Pause { number } => (number, None, ShapeChange::PauseMove(number)),
         OperationsCommand::Resume { number, rate } => {
             (number, rate, ShapeChange::ResumeMove(number))

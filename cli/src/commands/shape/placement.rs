@@ -43,6 +43,7 @@ pub enum PlacementCommand {
     List,
     /// End a rule. Its accounts stay where they are.
     End {
+        /// Its number in `placement list`.
         rule: u64,
         /// Show the rules as they would be, and change nothing.
         #[arg(long)]

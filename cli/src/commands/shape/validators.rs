@@ -23,6 +23,7 @@ use crate::output::{Format, Rows, cells, print};
 pub enum ValidatorCommand {
     /// Show the validators of a chain.
     List {
+        /// The chain's id.
         #[arg(long)]
         chain: ChainId,
     },
@@ -51,6 +52,7 @@ pub enum ValidatorCommand {
     },
     /// End the change under way. A validator that has joined stays.
     Abort {
+        /// The chain's id.
         #[arg(long)]
         chain: ChainId,
     },
@@ -71,6 +73,7 @@ pub struct NewArguments {
 
 #[derive(Debug, Args)]
 pub struct Options {
+    /// The chain's id.
     #[arg(long)]
     chain: ChainId,
     /// Show the plan, and change nothing.
