@@ -119,12 +119,12 @@ fn print_examples(root: &Path, url: &str, key: &str) -> Result<()> {
          export PATH={programs}:\"$PATH\" TRIBUTARY_CLUSTER={root}\n  \
          export API={url} API_KEY={key}\n  \
          tributary top\n  \
-         tributary merchant m1\n  \
+         tributary merchants show m1\n  \
          tributary pay issuer c1 10.00\n  \
          tributary pay c1 m1 2.50\n  \
          tributary pay m1 c1 0.50\n  \
-         tributary statement m1 | tail\n  \
-         tributary merchants --settled\n  \
+         tributary merchants statement m1 | tail\n  \
+         tributary merchants list --settled\n  \
          tributary books\n  \
          curl -H \"Authorization: Bearer $API_KEY\" $API/v1/merchants/m1\n\n\
          To try the HTTP API in a browser: {url}/v1/docs\n\

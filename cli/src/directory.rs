@@ -167,7 +167,7 @@ mod tests {
             // By hand.
             ("topology.toml shard-node.toml keys/chain-1.seed", Kind::Deployed),
             ("topology.toml router.toml", Kind::Deployed),
-            // What `cluster renew` of commit 411897f leaves.
+            // What `cluster renew` of release 0.2 leaves.
             ("machine.json relay.toml ca/ca.pem front-end/key.pem a-hf/key.pem", Kind::Deployed),
             ("topology.toml client.toml router.toml certificate.pem", Kind::Client),
             ("client.toml certificate.pem", Kind::Client),

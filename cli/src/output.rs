@@ -53,10 +53,10 @@ pub enum Format {
     Json,
     /// A header line and one line per row. Amounts are in minor units.
     Csv,
-    /// ISO 20022 XML, for `statement` only.
+    /// ISO 20022 XML, for `merchants statement` only.
     #[value(name = "camt.053", alias = "camt053", alias = "camt")]
     Camt053,
-    /// Apache Parquet, for `statement` only.
+    /// Apache Parquet, for `merchants statement` only.
     Parquet,
 }
 
@@ -66,7 +66,7 @@ impl Format {
     }
 }
 
-pub const ONLY_STATEMENTS: &str = "only `statement` is written as camt.053 or Parquet";
+pub const ONLY_STATEMENTS: &str = "only `merchants statement` is written as camt.053 or Parquet";
 
 /// A result as rows of named columns.
 pub struct Rows {

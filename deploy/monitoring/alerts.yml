@@ -104,7 +104,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Chain {{ $labels.chain }} has refused something as {{ $labels.code }}."
-          description: "Run `tributary status` and `tributary rules`."
+          description: "Run `tributary status` and `tributary rules show`."
       - alert: TributaryIdsOutsideWindow
         expr: >-
           min by (chain, code) (increase(tributary_outcomes_total{code=~"expired|from_future"}[2m])) > 0

@@ -133,7 +133,7 @@ pub fn proof(href: &str, of: &str) -> Markup {
             a href="/app/proofs/genesis" download="genesis.json" { "genesis file" }
             ", preferably another member’s copy:"
         }
-        p { (cell::command("tributary verify proof.json --genesis genesis.json")) }
+        p { (cell::command("tributary proofs verify proof.json --genesis genesis.json")) }
         p { a.button href=(href) download="proof.json" { "Download the proof" } }
     } }
 }

@@ -49,14 +49,14 @@ fn accounts_are_opened_frozen_and_closed() {
 #[test]
 fn mistakes_get_the_next_step() {
     let cluster = with_accounts(SMALL);
-    cluster.says("merchant c1", 1, &["c1 is a customer: see `account c1`"]);
+    cluster.says("merchant c1", 1, &["c1 is a customer: see `accounts show c1`"]);
     cluster.says("pay c1 M1 5", 1, &["did you mean m1?"]);
     cluster.says("pay C1 m1 5", 1, &["did you mean c1?"]);
     cluster.says("pay c1 m1 2.5", 2, &["GBP has exactly 2 decimals"]);
     cluster.says("pay c1 m1 11.00", 1, &["the payer has 10.00 GBP and needs 11.00 GBP"]);
     cluster.says("accounts open m1 --currency GBP", 1, &["m1 is a merchant already"]);
     cluster.says("accounts open issuer --currency GBP", 1, &["choose another name"]);
-    cluster.says("pay c1 m1 5 --output camt.053", 2, &["only `statement`"]);
+    cluster.says("pay c1 m1 5 --output camt.053", 2, &["only `merchants statement`"]);
     for (amount, code) in [("5", 0), ("5000", 1)] {
         let output = cluster.run_into_closed_pipe(&["pay", "c1", "m1", amount]);
         assert_eq!(output.status.code(), Some(code), "a closed stdout does not change the outcome");
@@ -151,7 +151,8 @@ fn without_a_quorum_script_and_person_learn_that_the_outcome_is_unknown() {
     assert_eq!(output.status.code(), Some(3), "{said}");
     assert_eq!(json!([result["outcome"], result["submitted"]]), json!(["unknown", true]));
     let id = result["id"].as_str().unwrap();
-    assert!(said.contains("It may be paid") && said.contains(&format!("tributary payment {id}")));
+    let advice = format!("tributary payments show {id}");
+    assert!(said.contains("It may be paid") && said.contains(&advice), "{said}");
     cluster.says(&format!("payment {id} --timeout 1s"), 3, &["is unknown"]);
     cluster.says(&format!("pay c1 m1 2.50 --id {id} --timeout 1s"), 3, &["unknown", id]);
 

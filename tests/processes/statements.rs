@@ -28,7 +28,8 @@ fn statements_add_up_in_every_format_and_period() {
     let (received, balance) = ("+ received 5,000.00 GBP", "balance 4,995.60 GBP");
     cluster.says("merchant m1 --settled", 0, &[received, balance]);
     cluster.says("statement m1", 0, &[received, "- payouts 0.40 GBP", balance]);
-    let newest = ["withdrawal issuer -7.00 GBP", "payout c1 -0.40 GBP", "`statement m1` has all"];
+    let newest =
+        ["withdrawal issuer -7.00 GBP", "payout c1 -0.40 GBP", "`merchants statement m1` has all"];
     cluster.says("merchant m1 --history", 0, &newest);
 
     let whole = movements(&cluster, &[], ["0", "499560"]);

@@ -128,7 +128,9 @@ async fn history(
     let movements = client.movements(merchant.id, arguments.period.range()?, count + 1).await?;
     if movements.len() > count {
         let name = quoted(&merchant.label);
-        tell(&format!("Only the newest {count} movements are shown; `statement {name}` has all."));
+        tell(&format!(
+            "Only the newest {count} movements are shown; `merchants statement {name}` has all."
+        ));
     }
     let (mut labels, mut lines) = (labels(client, root), Vec::new());
     for movement in movements.into_iter().take(count) {

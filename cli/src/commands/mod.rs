@@ -21,7 +21,7 @@ pub use tributary_reports::word;
 
 use crate::exit::WrongUsage;
 
-/// `None` if the read is refused, as programs of the first release do with what they do not know.
+/// `None` if the read is refused, as programs of release 0.1 do with what they do not know.
 fn if_known<T>(read: Result<T, AskError>) -> Result<Option<T>, AskError> {
     match read {
         Err(AskError::Refused(reason)) => {

@@ -157,7 +157,7 @@ impl Institutions {
         let named: Vec<_> = self.all.iter().filter(|entry| entry.name.as_str() == wanted).collect();
         match (numbered, named.as_slice()) {
             (Some(entry), _) | (None, &[entry]) => Ok(entry.clone()),
-            (None, []) => bail!("there is no institution {wanted}: see `institutions`"),
+            (None, []) => bail!("there is no institution {wanted}: see `institutions list`"),
             (None, _) => bail!("several institutions are named {wanted}: give a number"),
         }
     }

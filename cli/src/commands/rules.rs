@@ -124,7 +124,7 @@ pub fn explain(error: RulesError, root: &Path) -> anyhow::Error {
         }
         RulesError::Ask(error @ AskError::Refused(_)) => anyhow!(error).context(TOO_OLD),
         RulesError::Ask(error) => error.into(),
-        error => anyhow!(error).context("`rules` shows which chains have changed"),
+        error => anyhow!(error).context("`rules show` tells which chains have changed"),
     }
 }
 

@@ -15,8 +15,8 @@ use tributary_import::source::{Form, parse_encoding};
 use crate::cluster::LOCAL_CLUSTER_NAME;
 use crate::commands::pay::parse_key_period;
 
-/// 2026-12-26T05:00:00Z. The genesis has no field for an import's default, because front-ends of the
-/// first release would refuse it. Its time is the same on every machine.
+/// 2026-12-26T05:00:00Z. The genesis has no field for an import's default, because front-ends of
+/// release 0.1 would refuse it. Its time is the same on every machine.
 const NEW_CLUSTERS_SINCE: TimeMs = TimeMs::new(1_798_261_200_000);
 
 #[derive(Debug, Clone, Default, Args)]

@@ -116,7 +116,7 @@ impl<'a> Input<'a> {
 
     async fn prepare(&mut self, client: &Client, root: &Path) -> Result<Import> {
         let assets = match client.assets().await {
-            // Programs of the first release refuse this read.
+            // Programs of release 0.1 refuse this read.
             Err(AskError::Refused(_)) => client.genesis().assets.clone(),
             assets => assets.context("cannot look up the currencies")?,
         };
@@ -156,7 +156,7 @@ async fn execute(import: &mut Import, root: &Path, times: &mut Times) -> Result<
 /// With a wrong clock, the chains would refuse every payment.
 async fn check_clock(client: &Client) -> Result<()> {
     let offset = match client.clock_offset().await {
-        // Routers of the first release refuse this request.
+        // Routers of release 0.1 refuse this request.
         Err(AskError::Refused(_)) => return Ok(()),
         offset => offset?,
     };

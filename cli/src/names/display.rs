@@ -51,7 +51,10 @@ pub async fn run(root: &Path, command: NamesCommand, format: Format) -> Result<(
             [(account, text)].into()
         }
         NamesCommand::Erase { account } => {
-            ensure!(stored()?.contains_key(&account), "{account} has no display name: see `names`");
+            ensure!(
+                stored()?.contains_key(&account),
+                "{account} has no display name: see `names list`"
+            );
             display_names::erase(root, account).context("cannot erase the display name")?;
             tell(&format!("The display name of {account} is erased."));
             return Ok(());

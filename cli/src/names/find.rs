@@ -95,7 +95,7 @@ pub(super) async fn merchant_first(client: &Client, root: &Path, name: &Name) ->
 pub async fn find_customer(client: &Client, root: &Path, name: &Name) -> Result<Found> {
     let found = find(client, root, name).await?;
     if found.id.class() == AccountClass::Hf {
-        bail!("{name} is a merchant: see `merchant {}`", quoted(&name.0));
+        bail!("{name} is a merchant: see `merchants show {}`", quoted(&name.0));
     }
     Ok(found)
 }
@@ -107,7 +107,7 @@ pub async fn find_merchant(client: &Client, root: &Path, name: &Name) -> Result<
         AccountClass::User => "a customer",
         _ => "no merchant",
     };
-    bail!("{name} is {what}: see `account {}`", quoted(&name.0))
+    bail!("{name} is {what}: see `accounts show {}`", quoted(&name.0))
 }
 
 /// The account of this class and name at the client's institution.
@@ -133,9 +133,9 @@ pub async fn institutions(client: &Client, text: &str) -> Result<Vec<Institution
 
 pub async fn asset(client: &Client, code: AssetCode) -> Result<&AssetEntry> {
     let found = client.find_asset(code).await;
-    found
-        .with_context(|| format!("cannot look up the asset {code}"))?
-        .ok_or_else(|| anyhow!("there is no asset {code}: see `assets`, and `assets add {code}`"))
+    found.with_context(|| format!("cannot look up the asset {code}"))?.ok_or_else(|| {
+        anyhow!("there is no asset {code}: see `assets list`, and `assets add {code}`")
+    })
 }
 
 async fn find_in_order(

@@ -51,7 +51,10 @@ impl Keys {
             return Ok(Self { rules, kept_for: None });
         };
         let kept_for = wanted.unwrap_or(longest);
-        ensure!(kept_for <= longest, "--keep-references is above the key_period_max of `rules`");
+        ensure!(
+            kept_for <= longest,
+            "--keep-references is above the key_period_max of `rules show`"
+        );
         Ok(Self { rules, kept_for: Some(kept_for).filter(|it| !it.is_zero()) })
     }
 

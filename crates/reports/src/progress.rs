@@ -104,7 +104,7 @@ pub fn of_move(shape: &ShapeView, open: &Move) -> Progress {
         _ if now <= open.not_before.plus_ms(1_000) => {
             format!("its limit of {} accounts per second", open.accounts_per_second)
         }
-        _ => "a full or frozen channel of the HF chain: see `chains`".to_owned(),
+        _ => "a full or frozen channel of the HF chain: see `chain list`".to_owned(),
     };
     Progress {
         kind: "move",
@@ -130,7 +130,7 @@ fn of_step(step: &Step) -> String {
 const fn of_obstacle(obstacle: Obstacle) -> &'static str {
     match obstacle {
         Obstacle::PendingPayments => "open transfers or refunds of some slots",
-        Obstacle::Channel => "a full or frozen channel between the two chains: see `chains`",
+        Obstacle::Channel => "a full or frozen channel between the two chains: see `chain list`",
         Obstacle::SlotTooLarge => "an abort once the rest has moved: a slot is too large to move",
         Obstacle::Full => "room on the receiving chain",
         Obstacle::NewAsset => "a new asset to reach both chains",

@@ -1,4 +1,4 @@
-//! `GET /v1/merchants/M/statement`: the files of `tributary statement`.
+//! `GET /v1/merchants/M/statement`: the files of `tributary merchants statement`.
 
 use std::collections::BTreeSet;
 

@@ -136,7 +136,7 @@ async fn narrowed(
 
 /// Prove a payment's outcome
 ///
-/// `tributary verify` checks the proof with the genesis file alone. Scope `read`, or the merchant's key.
+/// `tributary proofs verify` checks the proof with the genesis file alone. Scope `read`, or the merchant's key.
 #[utoipa::path(get, path = "/v1/payments/{id}/proof", tag = "payments", params(("id" = String, Path, format = "uuid")), responses(
     (status = 200, body = ProofFile, description = "The proof."),
 ))]

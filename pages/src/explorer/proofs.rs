@@ -1,4 +1,4 @@
-//! The files that `tributary verify` reads. The API has the proof of a payment.
+//! The files that `tributary proofs verify` reads. The API has the proof of a payment.
 
 use serde_json::{Value, json};
 use tributary_client::{AccountId, BlockHeight};

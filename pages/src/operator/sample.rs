@@ -151,6 +151,9 @@ impl Sample {
         let text = format!(
             "messages from chain {from} to {to} wait: {why}. Start the relays, or read their logs."
         );
-        Some(Finding::error(format!("channel {from} {to}"), text).with_command("tributary chains"))
+        Some(
+            Finding::error(format!("channel {from} {to}"), text)
+                .with_command("tributary chain list"),
+        )
     }
 }

@@ -1,5 +1,5 @@
 //! What belongs to a payment besides its outcome: the legs of a split, and what a hold has left or a
-//! void released. The commands that submit and `payment` show it alike.
+//! void released. The commands that submit and `payments show` tell it alike.
 
 use serde_json::{Value, json};
 use tributary_client::{Client, HoldReport, Money, PaymentId, TimeMs};

@@ -156,7 +156,7 @@ impl Report {
         let (id, status, outcome, reason) = match result {
             Ok((id, outcome)) => {
                 // `read_hold` says more.
-                let unread = || format!("`tributary payment {id}` tells its state");
+                let unread = || format!("`tributary payments show {id}` tells its state");
                 let (status, reason) = match outcome.receipt.code {
                     OutcomeCode::Held => (Status::Held, unread()),
                     OutcomeCode::Voided => (Status::Voided, unread()),
@@ -218,7 +218,7 @@ impl Report {
     pub fn finish(&self, submission: &Submission<'_>) -> ExitCode {
         let Submission { root, options, format, .. } = *submission;
         let is_open = matches!(self.status, Status::Pending | Status::Unknown);
-        let ask = |id| format!("tributary payment {id} --cluster {}", quoted(root));
+        let ask = |id| format!("tributary payments show {id} --cluster {}", quoted(root));
         // An earlier command with the same key had another id. This id would not tell of that.
         let has_own_id = options.key.is_none() || self.status == Status::Pending;
         let ask = self.id.filter(|_| is_open && has_own_id).map(ask);

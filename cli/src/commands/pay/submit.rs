@@ -1,5 +1,5 @@
-//! What `pay`, `refund`, `hold`, `capture` and `void` share: one submission within a time limit,
-//! with a report in every case.
+//! What `pay`, `refund` and `holds` share: one submission within a time limit, with a report in
+//! every case.
 
 use std::path::Path;
 use std::process::ExitCode;

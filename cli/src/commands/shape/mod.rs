@@ -112,7 +112,7 @@ pub struct Options {
     /// Show the plan, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Do not wait until the slots have moved. `operations` shows the progress.
+    /// Do not wait until the slots have moved. `operations list` shows the progress.
     #[arg(long)]
     no_wait: bool,
 }
@@ -236,7 +236,7 @@ fn user_chains(client: &Client, shape: &ShapeView) -> Vec<(ChainId, ChainStatus)
 /// Polls while `unfinished` returns a line, and shows that from time to time.
 async fn watch(mut unfinished: impl AsyncFnMut() -> Result<Option<String>>) -> Result<()> {
     let mut reported = Instant::now();
-    while let Some(line) = unfinished().await.context("the order stands: see `operations`")? {
+    while let Some(line) = unfinished().await.context("the order stands: see `operations list`")? {
         if reported.elapsed() >= REPORT_INTERVAL {
             tell(&line);
             reported = Instant::now();

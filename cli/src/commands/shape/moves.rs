@@ -48,7 +48,7 @@ impl Wanted {
     ) -> Result<Vec<SlotRange>> {
         ensure!(
             shape.step.is_none_or(|step| shape.moves.iter().any(|it| it.number == step.order)),
-            "the last group of an aborted move is on its way: see `operations`, then repeat"
+            "the last group of an aborted move is on its way: see `operations list`, then repeat"
         );
         let future = future_table(shape)?;
         let owners = future.user_chains();

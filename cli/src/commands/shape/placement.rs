@@ -187,8 +187,8 @@ impl AddArguments {
 async fn institution(client: &Client, text: &str) -> Result<InstitutionId> {
     match names::institutions(client, text).await?[..] {
         [only] => Ok(only),
-        [] => bail!("there is no institution {text}: see `institutions`"),
-        _ => bail!("{text} stands for several institutions: see `institutions`"),
+        [] => bail!("there is no institution {text}: see `institutions list`"),
+        _ => bail!("{text} stands for several institutions: see `institutions list`"),
     }
 }
 

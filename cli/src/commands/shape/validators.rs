@@ -79,7 +79,7 @@ pub struct Options {
     /// Show the plan, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Do not wait. `operations` shows the progress; repeat the command to finish.
+    /// Do not wait. `operations list` shows the progress; repeat the command to finish.
     #[arg(long)]
     no_wait: bool,
 }

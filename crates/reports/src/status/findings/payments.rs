@@ -67,7 +67,7 @@ pub fn frozen_channel(from: ChainId, to: ChainId) -> Finding {
         "chain {to} takes no messages of chain {from}, which has broken a rule. Keep the data of \
          both, and compare their books."
     );
-    Finding::error(format!("channel {from} {to}"), text).with_command("tributary chains")
+    Finding::error(format!("channel {from} {to}"), text).with_command("tributary chain list")
 }
 
 fn of_chain_limit(view: &ChainView, it: &LimitUse) -> Finding {
