@@ -44,9 +44,3 @@ pub async fn connect_within(root: &Path, limit: Duration) -> Result<Client> {
     }
     Ok(client.with_deadline(deadline))
 }
-
-/// A path or name as one word of a shell command.
-pub fn quoted(word: impl AsRef<std::ffi::OsStr>) -> String {
-    let word = word.as_ref().to_string_lossy();
-    shlex::try_quote(&word).map_or_else(|_| format!("{word:?}"), Into::into)
-}

@@ -13,11 +13,11 @@ use tributary_gateway::Gateway;
 use tributary_gateway::api_keys::{ApiKeys, Rights, Scope};
 
 use self::shops::Shops;
-use crate::arguments::UpArguments;
+use crate::cluster::arguments::UpArguments;
 use crate::commands::{books, chains, merchants};
-use crate::connect::{connect, quoted};
+use crate::connect::connect;
 use crate::import::ImportArguments;
-use crate::output::{Format, print_line};
+use crate::output::{Format, print_line, quoted};
 use crate::sample::{SampleParameters, write_csv};
 use crate::signals::stop_signal;
 use crate::{api, cluster};

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, bail};
 
 use crate::cluster::layout::Layout;
-use crate::connect::quoted;
 use crate::deploy::files::{Holder, MACHINE};
+use crate::output::quoted;
 
 /// The directory of the package, which the systemd unit reads.
 pub const INSTALLED: &str = "/etc/tributary";

@@ -121,7 +121,7 @@ async fn execute(
     let root = || required(cluster.clone());
     let client = async || connect(&root()).await;
     match command {
-        UserCommand::Cluster(command) => cluster::run(command, cluster, format).await?,
+        UserCommand::Cluster(it) => cluster::run(it, cluster, format, required_dir).await?,
         UserCommand::Deploy(it) => deploy::run(cluster, it, format).await?,
         UserCommand::Status(it) => return status::run(&deploy::layout(cluster), &it, format).await,
         UserCommand::Node(it) => node::run(&deploy::layout(cluster), &it, format).await?,
@@ -165,6 +165,10 @@ async fn execute(
 fn required(cluster: Option<PathBuf>) -> PathBuf {
     let root = cluster.or_else(directory::installed);
     root.unwrap_or_else(|| misused("which cluster? Give --cluster DIR"))
+}
+
+fn required_dir(dir: Option<PathBuf>) -> PathBuf {
+    dir.unwrap_or_else(|| misused("which cluster? Give --dir or --cluster"))
 }
 
 /// Exits like clap does for wrong arguments.

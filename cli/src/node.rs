@@ -14,12 +14,11 @@ use tributary_service::settings::load_from;
 use tributary_service::topology::NodeEntry;
 use tributary_service::{Address, Topology, data_dir};
 
-use crate::arguments::parse_timeout;
 use crate::cluster::layout::Layout;
-use crate::connect::quoted;
 use crate::exit::{WrongUsage, tell};
-use crate::output::{Format, Rows, print};
+use crate::output::{Format, Rows, print, quoted};
 use crate::status::{RETRY_PAUSE, look, topology};
+use crate::times::parse_timeout;
 
 /// How long to wait for a healthy cluster to show it: it may be electing a leader.
 const SETTLE_WAIT: Duration = Duration::from_secs(3);

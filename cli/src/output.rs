@@ -147,3 +147,9 @@ fn table(rows: &Rows) -> Table {
     }
     table
 }
+
+/// A path or name as one word of a shell command.
+pub fn quoted(word: impl AsRef<std::ffi::OsStr>) -> String {
+    let word = word.as_ref().to_string_lossy();
+    shlex::try_quote(&word).map_or_else(|_| format!("{word:?}"), Into::into)
+}

@@ -1,11 +1,11 @@
-//! Periods in arguments.
+//! Periods and durations in arguments.
 
 use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use tributary_client::TimeMs;
+use tributary_client::{KEY_KEPT_MIN, TimeMs};
 use tributary_reports::times::{DAY_MS, parse_end, parse_start};
 pub use tributary_reports::times::{iso, parse_time};
 
@@ -54,4 +54,45 @@ pub fn period_text(period_ms: u64) -> String {
     let unit = UNITS_MS.into_iter().find(|(_, ms)| period_ms.is_multiple_of(*ms));
     let (unit, ms) = unit.expect("every period is whole milliseconds");
     format!("{}{unit}", period_ms / ms)
+}
+
+pub fn parse_key_period(text: &str) -> Result<Duration, String> {
+    match parse_period(text)? {
+        period if period < KEY_KEPT_MIN => Err("a key is kept for at least 24h".to_owned()),
+        period => Ok(period),
+    }
+}
+
+/// A duration, or a number of seconds.
+pub fn parse_timeout(text: &str) -> Result<Duration, String> {
+    match text.parse::<f64>() {
+        Ok(_) => parse_duration(&format!("{text}s")),
+        Err(_) => parse_duration(text),
+    }
+}
+
+/// Parses `200ms` or `1s`.
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
+    let duration = tributary_loadtest::parse_duration(text)
+        .map_err(|_| format!("{text:?} is not a duration such as 200ms or 1s"))?;
+    let (shortest, longest) = (Duration::from_millis(1), Duration::from_secs(3_600));
+    if (shortest..=longest).contains(&duration) {
+        Ok(duration)
+    } else {
+        Err(format!("{text} is not between 1ms and 3600s"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn durations_have_units_and_bounds() {
+        assert_eq!(parse_duration("200ms"), Ok(Duration::from_millis(200)));
+        assert_eq!(parse_duration("1s"), Ok(Duration::from_secs(1)));
+        for wrong in ["200", "0ms", "-1s", "2h", "3601s", "", "18446744073709551615s 1000ms"] {
+            assert!(parse_duration(wrong).is_err(), "{wrong}");
+        }
+    }
 }

@@ -17,10 +17,10 @@ use crate::cluster::certificates::{VALIDITY_DAYS, keep_copy};
 use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
 use crate::cluster::layout::Layout;
 use crate::cluster::ports::FreePorts;
-use crate::connect::{connect, quoted};
+use crate::connect::connect;
 use crate::exit::tell;
 use crate::names::{Name, find_merchant};
-use crate::output::{Format, Rows, print};
+use crate::output::{Format, Rows, print, quoted};
 
 const DIRECTORY_MODE: u32 = 0o700;
 /// The end of `client.toml` and `router.toml`.

@@ -17,12 +17,12 @@ use tributary_transport::{
     Credentials, Endpoint, Expected, Identity, NotConfirmed, Revocation, Role, RoleKind,
 };
 
-use crate::arguments::parse_timeout;
 use crate::cluster::files::read;
 use crate::cluster::layout::{Layout, Process, processes};
 use crate::cluster::status::http_get;
 use crate::exit::{OutcomeUnknown, tell};
 use crate::output::{Format, Rows, print};
+use crate::times::parse_timeout;
 
 /// Pause before a process is asked again.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);

@@ -12,10 +12,8 @@ use tributary_service::Topology;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{Identity, Role};
 
-use super::create::INSTITUTION;
 use super::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
-use super::layout::{Layout, Process, ProcessRole, processes};
-use crate::directory::{LocalAction, check_local};
+use super::layout::{INSTITUTION, Layout, Process, ProcessRole, processes};
 
 pub const VALIDITY_DAYS: u32 = 365;
 /// The command line uses the certificate of this front-end.
@@ -34,7 +32,6 @@ pub fn create(layout: &Layout, cluster: &str, topology: &Topology) -> anyhow::Re
 /// Replaces certificates and keys of the named processes. Without names, replaces those of all
 /// processes and the front-end, and the CA's certificate. The CA's key stays.
 pub fn renew(root: &Path, names: &[String], days: u32) -> anyhow::Result<()> {
-    check_local(root, LocalAction::Renew)?;
     let layout = Layout::new(root);
     let topology = Topology::load(&layout.topology())?;
     let mut identities = identities(&topology);

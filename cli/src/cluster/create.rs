@@ -9,8 +9,7 @@ use anyhow::{Context, bail};
 use rand::RngExt as _;
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
 use tributary_client::{
-    AssetId, ChainId, ChainKind, ChainSpec, Genesis, InstitutionId, Parameters, PublicKey,
-    SigningKey, TimeMs,
+    AssetId, ChainId, ChainKind, ChainSpec, Genesis, Parameters, PublicKey, SigningKey, TimeMs,
 };
 use tributary_routing::RouteTable;
 use tributary_service::data_dir::{self, Origin};
@@ -19,13 +18,11 @@ use tributary_service::topology::{
     NodeEntry, NodeRole, RelayEntry, ReplicaPlace, RouterEntry, Topology,
 };
 
+use super::arguments::UpArguments;
 use super::certificates::{self, FRONT_END};
-use super::layout::{Layout, Process, ProcessRole, processes};
+use super::layout::{INSTITUTION, LOCAL_CLUSTER_NAME, Layout, Process, ProcessRole, processes};
 use super::ports::FreePorts;
-use crate::arguments::UpArguments;
 
-/// A local cluster has one institution.
-pub const INSTITUTION: InstitutionId = InstitutionId::new(1);
 /// All have two decimal places.
 const ASSETS: [&str; 3] = ["GBP", "EUR", "USD"];
 /// Directory of a node's data, beside its configuration.
@@ -110,7 +107,7 @@ fn genesis(
     let interval = u64::try_from(arguments.settlement_interval.as_millis())?;
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH)?;
     let genesis = Genesis {
-        cluster: super::LOCAL_CLUSTER_NAME.to_owned(),
+        cluster: LOCAL_CLUSTER_NAME.to_owned(),
         created: TimeMs::new(u64::try_from(now.as_millis())?),
         chains,
         assets: assets.collect::<anyhow::Result<_>>()?,

@@ -12,11 +12,12 @@ use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_service::keys::read_signing_key;
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology};
 
+use super::certificates;
 use super::create::{DATA, config, new_key, replica_config, validator_key_name};
 use super::files::{PUBLIC_MODE, read, replace};
 use super::layout::{Layout, processes};
 use super::ports::FreePorts;
-use super::{certificates, is_supervised};
+use super::processes::is_supervised;
 
 const UNFINISHED: &str = "adding-chain";
 const BIRTH_FILE: &str = "birth.json";

@@ -16,6 +16,7 @@
 
 use std::path::{Path, PathBuf};
 
+use tributary_client::InstitutionId;
 pub use tributary_reports::status::{Process, ProcessRole, processes};
 
 #[derive(Debug, Clone)]
@@ -76,3 +77,8 @@ impl Layout {
 
 /// The supervisor's name in pid files and logs.
 pub const SUPERVISOR: &str = "supervisor";
+
+/// In the genesis of every cluster of `cluster up`.
+pub const LOCAL_CLUSTER_NAME: &str = "local";
+/// A local cluster has one institution.
+pub const INSTITUTION: InstitutionId = InstitutionId::new(1);

@@ -1,5 +1,6 @@
 //! `cluster`: creates, starts, watches and stops clusters on this machine.
 
+pub mod arguments;
 pub mod certificates;
 mod create;
 pub mod files;
@@ -19,36 +20,33 @@ use nix::sys::signal::Signal;
 use tributary_client::RulesError;
 use tributary_service::Topology;
 
-use crate::arguments::{ClusterCommand, UpArguments};
 use crate::connect::connect;
 use crate::directory::{LocalAction, check_local, installed};
 use crate::output::Format;
+use arguments::{ClusterCommand, UpArguments};
 use layout::{Layout, SUPERVISOR};
-
-/// In the genesis of every cluster of `cluster up`.
-pub const LOCAL_CLUSTER_NAME: &str = "local";
+use processes::{POLL, is_supervised};
 
 /// Time limit until every process of a starting cluster is ready.
 const READY_WAIT: Duration = Duration::from_secs(60);
 const STOP_WAIT: Duration = Duration::from_secs(60);
-/// How often a condition is checked while waiting.
-const POLL: Duration = Duration::from_millis(25);
 
+/// `required` ends the program if no directory is given.
 pub async fn run(
     command: ClusterCommand,
     cluster: Option<PathBuf>,
     format: Format,
+    required: impl Fn(Option<PathBuf>) -> PathBuf,
 ) -> anyhow::Result<()> {
-    let required = |given: Option<PathBuf>| {
-        given.unwrap_or_else(|| crate::misused("which cluster? Give --dir or --cluster"))
-    };
     let directory = |dir: Option<PathBuf>| required(dir.or(cluster.clone()).or_else(installed));
     match command {
         ClusterCommand::Up(it) => up(&required(it.dir.clone().or(cluster.clone())), &it).await,
         ClusterCommand::Status { dir } => status::print(&directory(dir), format).await,
         ClusterCommand::Down { dir } => down(&directory(dir)).await,
         ClusterCommand::Renew { processes, dir, days } => {
-            certificates::renew(&directory(dir), &processes, days)
+            let root = directory(dir);
+            check_local(&root, LocalAction::Renew)?;
+            certificates::renew(&root, &processes, days)
         }
         ClusterCommand::Supervise { dir } => supervisor::run(&dir).await,
     }
@@ -119,10 +117,6 @@ async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
         }
         tokio::time::sleep(POLL).await;
     }
-}
-
-fn is_supervised(layout: &Layout) -> bool {
-    processes::running(&layout.pid_file(SUPERVISOR), layout.root()).is_some()
 }
 
 /// The pid of the supervisor. Without one, the pids of the processes that it has left.

@@ -10,9 +10,9 @@ use anyhow::{Context, bail};
 use toml::{Table, Value};
 use tributary_service::Topology;
 
-use super::POLL;
 use super::files::{PUBLIC_MODE, read, replace};
 use super::layout::Layout;
+use super::processes::POLL;
 
 /// Below the ports that systems give to outgoing connections. Otherwise a connection of the first
 /// process could take the port of the next one.

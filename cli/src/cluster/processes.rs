@@ -7,13 +7,16 @@ use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 use anyhow::Context;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::layout::{Layout, Process};
+use super::layout::{Layout, Process, SUPERVISOR};
 
+/// How often a condition is checked while waiting.
+pub const POLL: Duration = Duration::from_millis(25);
 /// Nodes give way to routers on the same machine, so that the router answers at once when it
 /// refuses a payment.
 const NODE_NICENESS: &str = "5";
@@ -84,6 +87,10 @@ pub fn send(pid: u32, signal: Signal) {
     {
         tracing::warn!(pid, %signal, %error, "cannot send signal");
     }
+}
+
+pub fn is_supervised(layout: &Layout) -> bool {
+    running(&layout.pid_file(SUPERVISOR), layout.root()).is_some()
 }
 
 #[cfg(test)]

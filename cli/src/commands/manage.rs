@@ -7,12 +7,11 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{
     AccountClass, AccountName, AccountStatus, Action, AmountText, AssetCode, AssetId, Client,
-    FloatPolicy, ItemError, NewUser, Operation, OperationError, PublicKey, SetFloat, operation,
-    status_change,
+    FloatPolicy, NewUser, PublicKey, SetFloat, operation, status_change,
 };
 
-use super::{amount, currency, word};
-use crate::exit::{OutcomeUnknown, WrongUsage};
+use super::{amount, apply, currency, definite, word};
+use crate::exit::WrongUsage;
 use crate::names::{self, Found, ISSUER, Name, customers, find_customer, find_merchant};
 use crate::output::{Format, Rows, cells, print};
 
@@ -188,23 +187,6 @@ pub async fn merchants(
 }
 
 const DONE: &str = "the change was made, but the account cannot be read";
-
-pub async fn apply(client: &Client, operation: Operation) -> Result<()> {
-    definite(client.apply(operation).await)
-}
-
-/// Without a definite answer the exit code is that of an unknown outcome.
-fn definite<T>(result: Result<T, OperationError>) -> Result<T> {
-    match result {
-        Err(OperationError::NoOutcome(ItemError::Unanswered { last, .. })) => {
-            bail!(OutcomeUnknown(format!("the outcome is unknown ({last}); repeat the command")))
-        }
-        Err(error @ OperationError::NotAnnounced(_)) => {
-            bail!(OutcomeUnknown(format!("{error}; repeat the command to wait for that")))
-        }
-        result => Ok(result?),
-    }
-}
 
 /// Checks that the name would stand for this account alone. Returns its asset.
 async fn check_new(client: &Client, account: &NewAccount, class: AccountClass) -> Result<AssetId> {

@@ -9,10 +9,9 @@ use tributary_client::{AccountStatus, Balance, Client, MerchantReport, MerchantT
 
 use super::verify::{Proof, write};
 use super::{currency, word};
-use crate::connect::quoted;
 use crate::exit::tell;
 use crate::names::{Found, Name, display, find_merchant, labels};
-use crate::output::{Extended, Format, Rows, cells, movement_cell, print, print_line};
+use crate::output::{Extended, Format, Rows, cells, movement_cell, print, print_line, quoted};
 use crate::times::{Period, iso};
 use tributary_reports::{Line, Term, sum_lines};
 

@@ -14,12 +14,14 @@ pub mod statement;
 pub mod users;
 pub mod verify;
 
-use anyhow::{Context, Result};
-use tributary_client::{Amount, AmountText, AskError, AssetEntry, AssetId, Client};
+use anyhow::{Context, Result, bail};
+use tributary_client::{
+    Amount, AmountText, AskError, AssetEntry, AssetId, Client, ItemError, Operation, OperationError,
+};
 use tributary_reports::currency;
 pub use tributary_reports::word;
 
-use crate::exit::WrongUsage;
+use crate::exit::{OutcomeUnknown, WrongUsage};
 
 /// `None` if the read is refused, as programs of release 0.1 do with what they do not know.
 fn if_known<T>(read: Result<T, AskError>) -> Result<Option<T>, AskError> {
@@ -48,5 +50,22 @@ async fn amount(client: &Client, text: &AmountText, asset: AssetId) -> Result<Am
             let amount = text.in_asset(asset_entry(client, asset).await?);
             Ok(amount.map_err(|error| WrongUsage(error.to_string()))?)
         }
+    }
+}
+
+async fn apply(client: &Client, operation: Operation) -> Result<()> {
+    definite(client.apply(operation).await)
+}
+
+/// Without a definite answer the exit code is that of an unknown outcome.
+fn definite<T>(result: Result<T, OperationError>) -> Result<T> {
+    match result {
+        Err(OperationError::NoOutcome(ItemError::Unanswered { last, .. })) => {
+            bail!(OutcomeUnknown(format!("the outcome is unknown ({last}); repeat the command")))
+        }
+        Err(error @ OperationError::NotAnnounced(_)) => {
+            bail!(OutcomeUnknown(format!("{error}; repeat the command to wait for that")))
+        }
+        result => Ok(result?),
     }
 }

@@ -17,12 +17,11 @@ use tributary_reports::{PaymentWords, party_word};
 use super::pay::related::HoldFacts;
 use super::verify::{Proof, write};
 use super::{currency, if_known, word};
-use crate::arguments::parse_timeout;
 use crate::connect::connect_within;
 use crate::exit::{OutcomeUnknown, is_denied, is_unanswered, tell};
 use crate::names::HurriedLabels;
 use crate::output::{Extended, Format, Rows, cells, print};
-use crate::times::iso;
+use crate::times::{iso, parse_timeout};
 
 const COLUMNS: &[&str] = &[
     "id",

@@ -12,7 +12,7 @@ use tributary_client::{
 use tributary_ledger::Registry;
 use tributary_service::keys::write_seed;
 
-use super::manage::apply;
+use super::apply;
 use crate::connect::connect;
 use crate::currencies::{self, DECIMALS_MAX};
 use crate::names::parse_currency;

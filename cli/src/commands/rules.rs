@@ -11,11 +11,10 @@ use tributary_client::{
 };
 use tributary_service::Topology;
 
-use super::pay::parse_key_period;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Extended, Format, Rows, cells, print};
-use crate::times::{parse_period, period_text};
+use crate::times::{parse_key_period, parse_period, period_text};
 
 const COLUMNS: &[&str] = &[
     "chain",

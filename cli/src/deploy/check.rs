@@ -22,7 +22,6 @@ use tributary_service::with_causes;
 use tributary_service::{Topology, data_dir, keys};
 
 use super::files::Holder;
-use crate::arguments::parse_timeout;
 use crate::cluster::layout::Layout;
 use crate::cluster::status::{http_get, probe};
 use crate::commands::word;
@@ -30,6 +29,7 @@ use crate::connect::CLOCK_OFFSET_MAX;
 use crate::exit::OutcomeUnknown;
 use crate::output::{Format, Rows, print};
 use crate::status::front_end;
+use crate::times::parse_timeout;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 

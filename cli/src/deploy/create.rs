@@ -16,10 +16,9 @@ use tributary_transport::Role;
 use tributary_transport::authority::CertificateAuthority;
 
 use super::files::{Bundle, CA, CA_KEY, Holder, Issuer, Request, write_json};
-use crate::arguments::parse_replicas;
-use crate::cluster::LOCAL_CLUSTER_NAME;
+use crate::cluster::arguments::parse_replicas;
 use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, replace};
-use crate::cluster::layout::Layout;
+use crate::cluster::layout::{LOCAL_CLUSTER_NAME, Layout};
 use crate::currencies::{self, DECIMALS_MAX};
 use crate::exit::tell;
 use crate::names::parse_currency;

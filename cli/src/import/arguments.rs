@@ -12,8 +12,8 @@ use tributary_import::Opening;
 use tributary_import::map::{BUILT_IN, CAMT_NAMES, First, Map, Mark};
 use tributary_import::source::{Form, parse_encoding};
 
-use crate::cluster::LOCAL_CLUSTER_NAME;
-use crate::commands::pay::parse_key_period;
+use crate::cluster::layout::LOCAL_CLUSTER_NAME;
+use crate::times::parse_key_period;
 
 /// 2026-12-26T05:00:00Z. The genesis has no field for an import's default, because front-ends of
 /// release 0.1 would refuse it. Its time is the same on every machine.

@@ -9,7 +9,8 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use tributary_client::AccountName;
+use tributary_client::{AccountName, Client};
+use tributary_reports::Labels;
 
 use crate::cluster::files::PRIVATE_MODE;
 use crate::cluster::layout::Layout;
@@ -32,4 +33,10 @@ pub fn remember(root: &Path, names: impl IntoIterator<Item = AccountName>) {
     if let Err(error) = file.and_then(|mut file| file.write_all(lines.as_bytes())) {
         tell(&format!("warning: cannot write {}, so tables show ids: {error}", path.display()));
     }
+}
+
+/// With the names of the customers that were opened from this directory.
+pub fn labels(client: &Client, root: &Path) -> Labels {
+    let root = root.to_owned();
+    Labels::new(client.clone(), Box::new(move || read(&root)))
 }

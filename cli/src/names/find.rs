@@ -14,9 +14,11 @@ use tributary_client::{
     InstitutionId,
 };
 use tributary_import::names::account_of;
+use tributary_reports::ISSUER;
 
-use super::{HurriedLabels, ISSUER, customers, labels};
-use crate::connect::quoted;
+use super::customers::{self, labels};
+use super::hurried::HurriedLabels;
+use crate::output::quoted;
 
 const SUGGESTIONS_MAX: usize = 3;
 /// Characters that may differ in a suggestion, apart from letter case.

@@ -7,6 +7,7 @@ use tributary_client::{AccountClass, AccountId, Client};
 use tributary_reports::Labels;
 use tributary_service::with_causes;
 
+use super::customers::labels;
 use crate::exit::tell;
 
 const NAME_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -19,7 +20,7 @@ pub struct HurriedLabels {
 
 impl HurriedLabels {
     pub fn new(client: &Client, root: &Path) -> Self {
-        Self { labels: super::labels(&hurried(client, NAME_WAIT_MAX), root), is_unanswered: false }
+        Self { labels: labels(&hurried(client, NAME_WAIT_MAX), root), is_unanswered: false }
     }
 
     pub async fn of(&mut self, account: AccountId) -> String {

@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::ValueEnum;
 use tributary_client::{AccountClass, AccountId, AssetId, Client};
-use tributary_reports::party_word;
+use tributary_reports::{ISSUER, party_word};
 
-use super::hurried::hurried;
-use super::{Found, HurriedLabels, Name, find, find_merchant, own};
+use super::find::{Found, Name, find, find_merchant, merchant_first, own};
+use super::hurried::{HurriedLabels, hurried};
 use crate::exit::{WrongUsage, tell};
 
 /// A payment needs no HF chain, so it goes on if no chain tells in this time of a merchant.
@@ -33,12 +33,10 @@ impl Party<'_> {
     /// `None` for the issuer, whose account follows from the other party.
     pub async fn find(&self, client: &Client, root: &Path) -> Result<Option<Found>> {
         if self.name.is_issuer() {
-            return self.check(AccountClass::Issuer, super::ISSUER).map(|()| None);
+            return self.check(AccountClass::Issuer, ISSUER).map(|()| None);
         }
         let found = match self.wanted {
-            Some(PartyType::Merchant) => {
-                super::find::merchant_first(client, root, self.name).await?
-            }
+            Some(PartyType::Merchant) => merchant_first(client, root, self.name).await?,
             _ => find(client, root, self.name).await?,
         };
         self.check_id(found.id)?;

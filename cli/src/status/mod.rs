@@ -16,10 +16,10 @@ use tributary_reports::status::findings::{self, Finding, Level};
 use tributary_reports::status::view::ClusterView;
 use tributary_service::{Topology, TopologyError};
 
-use crate::arguments::parse_timeout;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Format, print, print_line};
+use crate::times::parse_timeout;
 
 pub const RETRY_PAUSE: Duration = Duration::from_millis(250);
 

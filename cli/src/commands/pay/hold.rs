@@ -9,7 +9,7 @@ use clap::Subcommand;
 use serde_json::json;
 use tributary_client::{AmountText, Client, HoldReport, Instruction, PaymentDraft};
 
-use super::submit::{Earlier, Prepared, Request, Submission, SubmitOptions};
+use super::submission::{Earlier, Prepared, Request, Submission, SubmitOptions};
 use crate::commands::{self, currency};
 use crate::connect::connect;
 use crate::names::{HurriedLabels, Name, find_customer, labels, merchant_to_pay};

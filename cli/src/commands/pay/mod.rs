@@ -5,6 +5,7 @@ pub mod hold;
 pub mod refund;
 pub mod related;
 mod report;
+mod submission;
 mod submit;
 
 use std::path::Path;
@@ -17,9 +18,7 @@ use tributary_client::{
     SPLIT_LEGS_MAX, TimeMs,
 };
 
-pub use self::submit::parse_key_period;
-
-use self::submit::{Prepared, Request, Submission, SubmitOptions};
+use self::submission::{Prepared, Request, Submission, SubmitOptions};
 use crate::exit::WrongUsage;
 use crate::names::{self, Found, HurriedLabels, ISSUER, Name, Party, PartyType};
 use crate::output::Format;

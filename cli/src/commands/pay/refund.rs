@@ -8,7 +8,7 @@ use clap::Args;
 use tributary_client::{Amount, AmountText};
 
 use super::related::Leg;
-use super::submit::{Earlier, Prepared, Submission, SubmitOptions};
+use super::submission::{Earlier, Prepared, Submission, SubmitOptions};
 use crate::commands::amount;
 use crate::names::HurriedLabels;
 use crate::output::Format;

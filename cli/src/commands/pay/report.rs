@@ -12,11 +12,10 @@ use tributary_reports::party_word;
 use tributary_service::with_causes;
 
 use super::related::{HoldFacts, Leg};
-use super::submit::{Prepared, Submission};
+use super::submission::{Prepared, Submission};
 use crate::commands::currency;
-use crate::connect::quoted;
 use crate::exit::{UNKNOWN, tell};
-use crate::output::{Extended, Format, Rows, cells, print, print_line};
+use crate::output::{Extended, Format, Rows, cells, print, print_line, quoted};
 use crate::times::iso;
 
 const COLUMNS: &[&str] = &[

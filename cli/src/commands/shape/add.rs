@@ -12,8 +12,10 @@ use tributary_reports::progress;
 
 use super::drains::Drains;
 use super::moves::{self, Wanted};
-use super::{Options, check_rules, not_started_here, order, read, upgrade_added_chains, watch};
-use crate::arguments::parse_replicas;
+use super::orders::{
+    Options, check_rules, not_started_here, order, read, upgrade_added_chains, watch,
+};
+use crate::cluster::arguments::parse_replicas;
 use crate::cluster::grow::LocalCluster;
 use crate::directory::Kind;
 use crate::exit::tell;

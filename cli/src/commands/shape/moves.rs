@@ -16,7 +16,7 @@ use tributary_reports::progress;
 use tributary_routing::{RouteTable, plan};
 
 use super::drains::{Drains, Wish, emptied};
-use super::{Options, check_rules, order, read, upgrade_added_chains, user_chains, watch};
+use super::orders::{Options, check_rules, order, read, upgrade_added_chains, user_chains, watch};
 use crate::commands::word;
 use crate::connect::CLOCK_OFFSET_MAX;
 use crate::exit::tell;

@@ -10,7 +10,7 @@ use tributary_reports::progress::{active_chains, of_shape, of_validators};
 
 use super::drains::{Drains, emptied};
 use super::moves::future_table;
-use super::{CHAIN_WAIT, order, read};
+use super::orders::{CHAIN_WAIT, order, read};
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
 

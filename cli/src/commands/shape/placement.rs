@@ -14,9 +14,9 @@ use tributary_client::{
 use tributary_routing::placement::PLACEMENT_RULES_MAX;
 use tributary_routing::plan::slots_of;
 
-use super::{OLD_RULES, check_rules, moves, read, user_chains};
-use crate::commands::manage::apply;
-use crate::commands::{currency, if_known};
+use super::moves;
+use super::orders::{OLD_RULES, check_rules, read, user_chains};
+use crate::commands::{apply, currency, if_known};
 use crate::exit::tell;
 use crate::names::{self, customers, labels};
 use crate::output::{Format, Rows, cells, print};

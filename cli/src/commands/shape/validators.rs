@@ -13,7 +13,8 @@ use tributary_client::{
 use tributary_reports::progress::{active_chains, heights, of_validators};
 use tributary_service::topology::ReplicaPlace;
 
-use super::{CHAIN_WAIT, add, check_rules, not_started_here, read, recorded, watch};
+use super::add;
+use super::orders::{CHAIN_WAIT, check_rules, not_started_here, read, recorded, watch};
 use crate::cluster::grow::LocalCluster;
 use crate::directory::Kind;
 use crate::exit::tell;

@@ -1,0 +1,197 @@
+//! What `pay`, `refund` and `holds` submit: their options, and the request that they prepare.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use clap::Args;
+use tributary_client::{
+    AccountId, Amount, Client, Instruction, KEY_KEPT_MIN, Key, LookupError, Outcome, PayError,
+    Payment, PaymentDraft, PaymentId, Purpose, Reference,
+};
+
+use super::related::Leg;
+use crate::names::{HurriedLabels, Name, find_customer};
+use crate::output::Format;
+use crate::times::{parse_key_period, parse_timeout};
+
+#[derive(Debug, Args)]
+pub struct SubmitOptions {
+    /// Your own reference, at most 16 bytes.
+    #[arg(long)]
+    reference: Option<String>,
+    /// Payment id (UUIDv7) to use; the same id never pays twice.
+    #[arg(long)]
+    pub id: Option<PaymentId>,
+    /// Any text, such as an order number. The same payer and key get the first answer again.
+    ///
+    /// Where a merchant pays a customer, a key holds for these two.
+    #[arg(long, value_name = "TEXT", value_parser = Key::new)]
+    pub key: Option<Key>,
+    /// How long the chain keeps the key, such as 30d. At least 24h, which is the default.
+    #[arg(long, value_name = "PERIOD", requires = "key", value_parser = parse_key_period)]
+    keep_key: Option<Duration>,
+    /// How long the whole command may take, such as 5s.
+    #[arg(long, default_value = "60s", value_parser = parse_timeout)]
+    pub timeout: Duration,
+    /// Exit with 3 instead of 0 if a refund or transfer is still pending.
+    #[arg(long)]
+    pub require_final: bool,
+}
+
+/// A payment or hold that a command acts on.
+#[derive(Debug, Args)]
+pub struct Earlier {
+    /// The id of the payment, capture, leg or hold.
+    #[arg(value_name = "ID")]
+    earlier_id: PaymentId,
+    /// Its customer. Needed only if customers of several chains have used the id.
+    #[arg(long)]
+    customer: Option<Name>,
+}
+
+impl Earlier {
+    /// Runs a lookup by id and customer. If the customer is wrong, the error names the right one.
+    pub async fn look_up<T>(
+        &self,
+        client: &Client,
+        root: &Path,
+        read: impl AsyncFnOnce(PaymentId, Option<AccountId>) -> Result<T, LookupError>,
+    ) -> Result<T> {
+        let customer = self.customer(client, root).await?;
+        match read(self.earlier_id, customer).await {
+            Ok(found) => Ok(found),
+            Err(error) => {
+                Err(client.other_payer(&error, customer).await.map_or(error.into(), Into::into))
+            }
+        }
+    }
+
+    async fn customer(&self, client: &Client, root: &Path) -> Result<Option<AccountId>> {
+        let Some(name) = &self.customer else { return Ok(None) };
+        // The account of another institution's customer cannot be read.
+        match name.to_string().parse() {
+            Ok(id) => Ok(Some(id)),
+            Err(_) => Ok(Some(find_customer(client, root, name).await?.id)),
+        }
+    }
+}
+
+/// One run of a command.
+pub struct Submission<'a> {
+    pub root: &'a Path,
+    pub options: &'a SubmitOptions,
+    pub format: Format,
+    /// Whether the id follows from an order, and so from the accounts.
+    pub is_order: bool,
+    /// Payer and payee as typed, if the command names them.
+    pub typed: (String, String),
+}
+
+pub enum Request {
+    /// Works with every version of the rules.
+    Plain(PaymentDraft),
+    WithTerms(Instruction),
+}
+
+/// A request whose accounts are looked up.
+pub struct Prepared {
+    pub request: Request,
+    pub payer: String,
+    /// One for each leg.
+    pub payees: Vec<String>,
+    /// For a refund of one leg of a split: those that it does not give back.
+    pub other_legs: Vec<Leg>,
+}
+
+impl<'a> Submission<'a> {
+    pub fn new(root: &'a Path, options: &'a SubmitOptions, format: Format) -> Self {
+        Self { root, options, format, is_order: false, typed: Default::default() }
+    }
+
+    /// Whether the same command is always the same payment.
+    pub const fn is_repeatable(&self) -> bool {
+        self.is_order || self.options.id.is_some() || self.options.key.is_some()
+    }
+}
+
+impl SubmitOptions {
+    /// The amount for a command that takes "the rest" of `whole`. A retry must have the amount of
+    /// its first submission, which has changed the rest.
+    pub async fn rest_or_first_amount(
+        &self,
+        client: &Client,
+        (payer, payee): (AccountId, AccountId),
+        rest: Amount,
+        whole: Amount,
+    ) -> Result<Amount> {
+        let kept = match self.key {
+            Some(key) => client.kept_key(key, payer, payee).await?,
+            None => None,
+        };
+        if let Some(id) = kept.map(|kept| kept.id).or(self.id)
+            && let Some(first) = client.payment(id).await?.payment
+            && (first.debit, first.credit) == (payer, payee)
+        {
+            return Ok(first.amount);
+        }
+        // With the whole amount the chain says that nothing is left, not that the amount is zero.
+        Ok(if rest.is_zero() { whole } else { rest })
+    }
+
+    pub fn apply(&self, request: Request, id: Option<PaymentId>) -> Result<Request> {
+        let first = request.legs()[0];
+        let id = id.unwrap_or(first.id);
+        let reference = match &self.reference {
+            Some(text) => Reference::from_text(text).context("the reference is over 16 bytes")?,
+            None => first.reference,
+        };
+        let key = self.key.map(|key| key.kept_for(self.keep_key.unwrap_or(KEY_KEPT_MIN)));
+        let instruction = match (request, key) {
+            (Request::Plain(draft), None) => {
+                return Ok(Request::Plain(draft.with_id(id).with_reference(reference)));
+            }
+            (Request::Plain(draft), Some(key)) => Instruction::keyed(&draft, key),
+            (Request::WithTerms(instruction), Some(key)) => instruction.with_key(key),
+            (Request::WithTerms(instruction), None) => instruction,
+        };
+        Ok(Request::WithTerms(instruction.with_id(id).with_reference(reference)))
+    }
+}
+
+impl Request {
+    /// At least one.
+    pub fn legs(&self) -> Vec<Payment> {
+        match self {
+            Self::Plain(draft) => vec![*draft.payment()],
+            Self::WithTerms(instruction) => instruction.legs().collect(),
+        }
+    }
+
+    pub const fn purpose(&self) -> &Purpose {
+        match self {
+            Self::Plain(_) => &Purpose::Plain,
+            Self::WithTerms(instruction) => &instruction.terms().purpose,
+        }
+    }
+
+    pub async fn send(&self, client: &Client) -> Result<(PaymentId, Outcome), PayError> {
+        match self {
+            Self::Plain(draft) => client.pay_one(draft).await.map(|it| (it.id, it.outcome)),
+            Self::WithTerms(it) => client.execute(it).await.map(|it| (it.id, it.outcome)),
+        }
+    }
+}
+
+impl Prepared {
+    pub const fn new(request: Request, payer: String, payees: Vec<String>) -> Self {
+        Self { request, payer, payees, other_legs: Vec::new() }
+    }
+
+    /// For an instruction whose accounts come from an earlier payment or hold.
+    pub async fn labelled(labels: &mut HurriedLabels, instruction: Instruction) -> Self {
+        let payment = instruction.payment();
+        let (payer, payee) = (labels.of(payment.debit).await, labels.of(payment.credit).await);
+        Self::new(Request::WithTerms(instruction), payer, vec![payee])
+    }
+}

@@ -1,0 +1,142 @@
+//! What the commands that change the cluster share: read its shape, give a chain an order, and watch.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+use tributary_client::{
+    AsOf, ChainId, ChainKind, ChainStatus, Client, ItemError, OperationError, OutcomeCode,
+    RulesError, ShapeChange, ShapeView,
+};
+
+use crate::commands::if_known;
+use crate::commands::rules::explain;
+use crate::directory::Kind;
+use crate::exit::{OutcomeUnknown, tell};
+
+const POLL: Duration = Duration::from_millis(100);
+/// Time between two lines about the progress.
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
+/// A chain that is down must not keep the others from being shown or mended.
+pub const CHAIN_WAIT: Duration = Duration::from_secs(3);
+/// A router reaches the leader of a new chain before its followers.
+const REPLICAS_WAIT: Duration = Duration::from_secs(10);
+const RULES_NEEDED: u64 = 7;
+pub const OLD_RULES: &str =
+    "chains and slots are fixed: upgrade all programs, then run `tributary rules upgrade`";
+
+#[derive(Debug, Args)]
+pub struct Options {
+    /// Most accounts that move per second.
+    #[arg(long, default_value_t = 5_000, value_parser = clap::value_parser!(u32).range(1..))]
+    pub rate: u32,
+    /// Show the plan, and change nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Do not wait until the slots have moved. `operations list` shows the progress.
+    #[arg(long)]
+    pub no_wait: bool,
+}
+
+/// Why a command cannot start nodes. `instead` names its option for keys.
+pub fn not_started_here(root: &Path, instead: &str) -> String {
+    match Kind::of(root) {
+        Kind::Local => {
+            format!("`cluster up` does not run this cluster now: start it, or {instead}")
+        }
+        _ => format!(
+            "this command starts no nodes on other machines: run `deploy init NAME --address ADDRESS \
+             --for-chain CHAIN` on each new one, and {instead}"
+        ),
+    }
+}
+
+pub async fn read(client: &Client) -> Result<AsOf<ShapeView>> {
+    if_known(client.shape().await)?.flatten().context(OLD_RULES)
+}
+
+/// Messages about the shape would block the channel to a chain with older rules.
+pub async fn check_rules(client: &Client) -> Result<()> {
+    for rules in client.rules().await? {
+        let (chain, version) = (rules.chain, rules.value.version);
+        ensure!(
+            version >= RULES_NEEDED,
+            "chain {chain} has rules version {version}: run `tributary rules upgrade` first"
+        );
+    }
+    Ok(())
+}
+
+/// An added chain begins with older rules than the cluster may have. Fails only if one of `receivers`
+/// keeps them, so that a chain with a lost replica can still be drained.
+pub async fn upgrade_added_chains(
+    client: &Client,
+    root: &Path,
+    receivers: &[ChainId],
+) -> Result<()> {
+    let deadline = Instant::now() + REPLICAS_WAIT;
+    let error = loop {
+        match client.upgrade_added_chains().await {
+            Ok(changed) => {
+                for chain in changed.iter().map(|it| it.outcome.chain) {
+                    tell(&format!("Chain {chain} now has the rules of the other chains."));
+                }
+                return Ok(());
+            }
+            Err(RulesError::Unready(_)) if Instant::now() < deadline => {
+                tokio::time::sleep(POLL).await;
+            }
+            // The order that follows is refused for the same reason.
+            Err(RulesError::Operation(
+                _,
+                OperationError::Refused { code: OutcomeCode::Unauthorized, .. },
+            )) => return Ok(()),
+            Err(error) => break explain(error, root),
+        }
+    };
+    let rules = client.rules().await?;
+    let first = rules.iter().filter(|it| client.genesis().chain(it.chain).is_some());
+    let version = first.map(|it| it.value.version).min().unwrap_or_default();
+    let mut behind = rules.iter().filter(|it| it.value.version < version).map(|it| it.chain);
+    if let Some(chain) = behind.find(|chain| receivers.contains(chain)) {
+        return Err(error.context(format!("chain {chain} needs rules version {version} for slots")));
+    }
+    tell(&format!("warning: an added chain keeps older rules until `rules upgrade`: {error:#}"));
+    Ok(())
+}
+
+pub async fn order(client: &Client, change: ShapeChange) -> Result<()> {
+    recorded(client.change_shape(change).await)
+}
+
+pub fn recorded(result: Result<(), OperationError>) -> Result<()> {
+    result.map_err(|error| match error {
+        OperationError::NoOutcome(ItemError::Unanswered {
+            may_have_executed: true, last, ..
+        }) => {
+            OutcomeUnknown(format!("the order may be recorded ({last}): repeat the command")).into()
+        }
+        error => error.into(),
+    })
+}
+
+/// Every user chain, ascending.
+pub fn user_chains(client: &Client, shape: &ShapeView) -> Vec<(ChainId, ChainStatus)> {
+    let first = client.genesis().chains.iter().filter(|chain| chain.kind == ChainKind::User);
+    let added = shape.added.iter().map(|chain| (chain.id, chain.status));
+    first.map(|chain| (chain.id, ChainStatus::Active)).chain(added).collect()
+}
+
+/// Polls while `unfinished` returns a line, and shows that from time to time.
+pub async fn watch(mut unfinished: impl AsyncFnMut() -> Result<Option<String>>) -> Result<()> {
+    let mut reported = Instant::now();
+    while let Some(line) = unfinished().await.context("the order stands: see `operations list`")? {
+        if reported.elapsed() >= REPORT_INTERVAL {
+            tell(&line);
+            reported = Instant::now();
+        }
+        tokio::time::sleep(POLL).await;
+    }
+    Ok(())
+}
