@@ -42,7 +42,7 @@ impl Finding {
     }
 }
 
-const RULES: [fn(&Repository) -> Vec<Finding>; 13] = [
+const RULES: &[fn(&Repository) -> Vec<Finding>] = &[
     unparsed,
     layers::check,
     heavy::check,
