@@ -8,7 +8,7 @@ use std::fmt;
 use tributary_ledger::proof::OutcomeSubject;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, AccountId, Amount, Detail, InstitutionId, Receipt};
-use tributary_wire::query::{AnswerValue, HistoryEntry, PaymentFound, Query};
+use tributary_wire::query::{AnswerValue, HistoryEntry, PaymentFound, Query, Readers};
 use tributary_wire::router::RouterRequest;
 
 /// For whom a query is answered.
@@ -61,51 +61,19 @@ impl Reader {
     /// # Errors
     /// What the query names and this reader may not read.
     pub fn check(self, query: &Query) -> Result<(), String> {
-        match query {
-            Query::Account(account)
-            | Query::Proxy(account)
-            | Query::Merchant(account)
-            | Query::History { account, .. }
-            | Query::Events { account: Some(account), .. }
-            | Query::Holds { account, .. }
-            | Query::ProveAccount(account) => {
-                if self.covers(*account) {
-                    Ok(())
-                } else {
-                    Err(format!("account {account}"))
+        match query.info().readers {
+            Readers::OfAccount(account) if self.covers(account) => Ok(()),
+            Readers::OfAccount(account) => Err(format!("account {account}")),
+            Readers::OfKeys(scopes) => {
+                let mut owners = scopes.iter().map(|scope| scope.institution);
+                match owners.find(|owner| !self.covers_institution(Some(*owner))) {
+                    Some(other) => Err(format!("the keys of institution {other}")),
+                    None => Ok(()),
                 }
             }
-            Query::Key(scope) if self.covers_institution(Some(scope.institution)) => Ok(()),
-            Query::Key(scope) => Err(format!("the keys of institution {}", scope.institution)),
-            Query::Keys(scopes) => scopes.iter().try_for_each(|it| self.check(&Query::Key(*it))),
-            // The list is filtered before it is cut into pages.
-            Query::Merchants { .. }
-            | Query::Events { account: None, .. }
-            | Query::VoidedHolds(_)
-            | Query::Blocks { .. } => Ok(()),
-            // `narrow` decides.
-            Query::Payment(_)
-            | Query::Outcome(_)
-            | Query::ProvePayment(_)
-            | Query::ProveOutcome(_)
-            | Query::Hold(..)
-            | Query::Refunded(..) => Ok(()),
-            Query::Status
-            | Query::Books
-            | Query::Channels
-            | Query::AllChannels
-            | Query::Shape
-            | Query::Validators
-            | Query::Settlement
-            | Query::ProveRoutes
-            | Query::ProveShape
-            | Query::ProveBlock(_)
-            | Query::Assets
-            | Query::Institutions { .. }
-            | Query::KnownRules
-            | Query::Rules
-            | Query::MerchantProfile(_)
-            | Query::MerchantProfiles { .. } => Ok(()),
+            // `narrow` decides, or the node filters a list before it cuts it into pages.
+            Readers::Concerned => Ok(()),
+            Readers::All => Ok(()),
         }
     }
 

@@ -1,6 +1,8 @@
 //! Reads. A router forwards them to the chain. The leader first confirms that it still leads (raft
 //! read index), so a read never returns an older state than an earlier read.
 
+use std::slice;
+
 use serde::{Deserialize, Serialize};
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
 use tributary_ledger::proof::{BlockProof, OutcomeProof, RoutesProof, ShapeProof, StateProof};
@@ -130,21 +132,90 @@ pub enum EventsFrom {
     Now,
 }
 
+/// The properties of a read that nodes go by: see [`Query::info`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct QueryInfo<'a> {
+    pub readers: Readers<'a>,
+    pub chains: Chains<'a>,
+}
+
+/// Who may ask a query.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Readers<'a> {
+    /// Every caller gets the whole answer.
+    All,
+    /// Callers that may read this account.
+    OfAccount(AccountId),
+    /// The institution that these keys belong to, and auditors.
+    OfKeys(&'a [KeyScope]),
+    /// Every caller may ask, and gets only the part of the answer that concerns it.
+    Concerned,
+}
+
+/// Which chains have the right answer to a query after slots have moved.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Chains<'a> {
+    /// The chain that is asked: the answer is about that chain alone.
+    Asked,
+    /// Clients put the answers of all chains together. A client that knows too few is refused.
+    All,
+    /// The chain that has this account now. A chain that the account has left refuses.
+    HomeOf(AccountId),
+    /// The same for the account that this key moves with.
+    HomeOfKey(&'a KeyScope),
+    /// The same for each of these keys.
+    HomeOfKeys(&'a [KeyScope]),
+}
+
 impl Query {
+    /// The table of all reads. It has no wildcard, so a new read does not compile without its row.
+    #[must_use]
+    pub const fn info(&self) -> QueryInfo<'_> {
+        use Chains::{Asked, HomeOf, HomeOfKey, HomeOfKeys};
+        use Readers::{Concerned, OfAccount, OfKeys};
+        let (readers, chains) = match self {
+            Self::Account(account) | Self::ProveAccount(account) | Self::Holds { account, .. } => {
+                (OfAccount(*account), HomeOf(*account))
+            }
+            Self::Proxy(account)
+            | Self::History { account, .. }
+            | Self::Events { account: Some(account), .. } => (OfAccount(*account), Chains::All),
+            Self::Merchant(account) => (OfAccount(*account), Asked),
+            Self::Key(scope) => (OfKeys(slice::from_ref(scope)), HomeOfKey(scope)),
+            Self::Keys(scopes) => (OfKeys(scopes.as_slice()), HomeOfKeys(scopes.as_slice())),
+            Self::Hold(payer, _) | Self::Refunded(payer, _) => (Concerned, HomeOf(*payer)),
+            Self::Payment(_) | Self::Outcome(_) | Self::Events { account: None, .. } => {
+                (Concerned, Chains::All)
+            }
+            Self::ProvePayment(_)
+            | Self::ProveOutcome(_)
+            | Self::Merchants { .. }
+            | Self::Blocks { .. }
+            | Self::VoidedHolds(_) => (Concerned, Asked),
+            Self::Books | Self::Settlement => (Readers::All, Chains::All),
+            Self::Status
+            | Self::KnownRules
+            | Self::Rules
+            | Self::Assets
+            | Self::Institutions { .. }
+            | Self::MerchantProfile(_)
+            | Self::MerchantProfiles { .. }
+            | Self::Channels
+            | Self::AllChannels
+            | Self::Shape
+            | Self::Validators
+            | Self::ProveRoutes
+            | Self::ProveShape
+            | Self::ProveBlock(_) => (Readers::All, Asked),
+        };
+        QueryInfo { readers, chains }
+    }
+
     /// Whether clients put the answers of several chains together. The result is wrong if one of
     /// the chains is left out.
     #[must_use]
     pub const fn needs_all_chains(&self) -> bool {
-        matches!(
-            self,
-            Self::Payment(_)
-                | Self::Outcome(_)
-                | Self::History { .. }
-                | Self::Events { .. }
-                | Self::Proxy(_)
-                | Self::Settlement
-                | Self::Books
-        )
+        matches!(self.info().chains, Chains::All)
     }
 }
 

@@ -2,9 +2,8 @@
 
 use tributary_decisions::rights::Reader;
 use tributary_ledger::{Ledger, MerchantView};
-use tributary_types::AccountId;
 use tributary_wire::node::NodeError;
-use tributary_wire::query::{AnswerValue, MerchantProfile, PAGE_ENTRIES_MAX, Query};
+use tributary_wire::query::{AnswerValue, Chains, MerchantProfile, PAGE_ENTRIES_MAX, Query};
 use tributary_wire::{outdated, placed};
 
 use super::input::{AsOf, Found, StateRead};
@@ -25,20 +24,7 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
     if matches!(read, StateRead::Proof(_)) && !header.has_state_root() {
         return Err(NodeError::Unavailable("the state has moved on: ask again".to_owned()));
     }
-    let scopes = if let StateRead::State(Query::Keys(scopes)) = read { &scopes[..] } else { &[] };
-    if scopes.len() > PAGE_ENTRIES_MAX as usize {
-        return Err(NodeError::Refused(format!("a read has at most {PAGE_ENTRIES_MAX} keys")));
-    }
-    let mut accounts = scopes.iter().map(|scope| scope.routing_account()).chain(account_of(read));
-    if let Some(account) = accounts.find(|account| ledger.is_elsewhere(*account)) {
-        let (chain, next) = (ledger.chain(), "connect again, or upgrade the client");
-        let reason = format!("account {account} is not on chain {chain}; {next}");
-        return Err(NodeError::Refused(outdated::text(&reason)));
-    }
-    let named = if let StateRead::LastEntry(id) = read { Some(*id) } else { account_of(read) };
-    if let Some(account) = named.and_then(|usual| ledger.placed_id(usual)) {
-        return Err(NodeError::Refused(placed::text(account)));
-    }
+    check_home(ledger, read)?;
     let found = match read {
         StateRead::ShapeProof => Found::ShapeProof(
             ledger
@@ -46,6 +32,7 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
                 .map(|parts| Box::new(ProofCapture { header: header.clone(), parts })),
         ),
         StateRead::State(query) => Found::State(Box::new(state(ledger, query)?)),
+        StateRead::Newest(_) => Found::Newest,
         StateRead::Merchants { reader, from, limit } => {
             let page = merchants(ledger, reader.under_rules(as_of.restricts_reads), *from, *limit);
             Found::State(Box::new(AnswerValue::Merchants(page)))
@@ -58,19 +45,43 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
     Ok((as_of, found))
 }
 
-/// The account whose present chain must answer.
-fn account_of(read: &StateRead) -> Option<AccountId> {
-    match read {
-        StateRead::Proof(account)
-        | StateRead::State(
-            Query::Account(account)
-            | Query::Holds { account, .. }
-            | Query::Hold(account, _)
-            | Query::Refunded(account, _),
-        ) => Some(*account),
-        StateRead::State(Query::Key(scope)) => Some(scope.routing_account()),
-        _ => None,
-    }
+/// Refuses a read of an account that has left this chain, or that a placement rule gave another id.
+fn check_home(ledger: &Ledger, read: &StateRead) -> Result<(), NodeError> {
+    let is_here = |account| {
+        if !ledger.is_elsewhere(account) {
+            return Ok(());
+        }
+        let (chain, next) = (ledger.chain(), "connect again, or upgrade the client");
+        let reason = format!("account {account} is not on chain {chain}; {next}");
+        Err(NodeError::Refused(outdated::text(&reason)))
+    };
+    let has_this_id = |account| match ledger.placed_id(account) {
+        Some(placed) => Err(NodeError::Refused(placed::text(placed))),
+        None => Ok(()),
+    };
+    let chains = match read {
+        StateRead::State(query) | StateRead::Newest(query) => query.info().chains,
+        StateRead::Proof(account) => Chains::HomeOf(*account),
+        // Each chain that had the account keeps its part of the history.
+        StateRead::LastEntry(account) => return has_this_id(*account),
+        StateRead::Payment(_) => Chains::All,
+        StateRead::Merchants { .. } | StateRead::RoutesProof | StateRead::ShapeProof => {
+            Chains::Asked
+        }
+    };
+    let account = match chains {
+        Chains::Asked | Chains::All => return Ok(()),
+        Chains::HomeOfKeys(scopes) if scopes.len() > PAGE_ENTRIES_MAX as usize => {
+            return Err(NodeError::Refused(format!("a read has at most {PAGE_ENTRIES_MAX} keys")));
+        }
+        Chains::HomeOfKeys(scopes) => {
+            return scopes.iter().try_for_each(|scope| is_here(scope.routing_account()));
+        }
+        Chains::HomeOfKey(scope) => scope.routing_account(),
+        Chains::HomeOf(account) => account,
+    };
+    is_here(account)?;
+    has_this_id(account)
 }
 
 fn merchants(ledger: &Ledger, reader: Reader, from: u32, limit: u32) -> Vec<MerchantView> {
@@ -119,6 +130,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         Query::Keys(scopes) => {
             AnswerValue::Keys(scopes.iter().map(|scope| ledger.kept_key(scope)).collect())
         }
+        // The server answers these itself, most of them from the archive.
         Query::Status
         | Query::Merchants { .. }
         | Query::KnownRules

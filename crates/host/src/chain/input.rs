@@ -107,6 +107,9 @@ pub struct MessageRange {
 pub enum StateRead {
     /// A query that the state alone answers.
     State(Query),
+    /// The block up to which the archive answers this query. The state only checks that the chain
+    /// may answer it.
+    Newest(Query),
     /// A page of the merchants that `reader` may read.
     Merchants { reader: Reader, from: u32, limit: u32 },
     /// The latest outcome of an id that the ledger remembers.
@@ -137,6 +140,7 @@ pub struct AsOf {
 #[derive(Debug)]
 pub enum Found {
     State(Box<AnswerValue>),
+    Newest,
     /// Where the id's latest outcome stands, if it is remembered.
     Payment(Option<Position>),
     /// [`Position::NONE`] if the account has no history.

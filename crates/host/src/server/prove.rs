@@ -11,7 +11,7 @@ use tributary_wire::node::NodeError;
 use tributary_wire::query::{AnswerValue, Query};
 
 use super::payment::locate;
-use super::query::{Queries, state, wrong_reply_kind};
+use super::query::{Queries, newest, wrong_reply_kind};
 use crate::archive::blocks::BlockReader;
 use crate::archive::descent::{self, Certified};
 use crate::archive::history::{self, ReadError};
@@ -78,7 +78,7 @@ pub async fn block(
     chain: &ChainHandle,
     height: BlockHeight,
 ) -> Result<(AsOf, AnswerValue), NodeError> {
-    let (as_of, _) = state(chain, StateRead::State(Query::Rules)).await?;
+    let as_of = newest(chain, Query::ProveBlock(height)).await?;
     if height.get() == 0 || height > as_of.height {
         return Ok((as_of, AnswerValue::BlockProof(None)));
     }

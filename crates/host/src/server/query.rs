@@ -79,25 +79,6 @@ impl Queries {
         Ok(match query {
             Query::Status => status(chain)?,
             Query::KnownRules => (status(chain)?.0, AnswerValue::KnownRules(RULES_MAX)),
-            Query::Account(_)
-            | Query::Rules
-            | Query::Hold(..)
-            | Query::Holds { .. }
-            | Query::Refunded(..)
-            | Query::Key(_)
-            | Query::Keys(_)
-            | Query::Proxy(_)
-            | Query::Merchant(_)
-            | Query::MerchantProfile(_)
-            | Query::MerchantProfiles { .. }
-            | Query::Assets
-            | Query::Institutions { .. }
-            | Query::Books
-            | Query::Channels
-            | Query::AllChannels
-            | Query::Shape
-            | Query::Validators
-            | Query::Settlement => state(chain, StateRead::State(query)).await?,
             Query::Merchants { from, limit } => {
                 state(chain, StateRead::Merchants { reader, from, limit }).await?
             }
@@ -109,7 +90,7 @@ impl Queries {
                 self.history(chain, account, before, limit).await?
             }
             Query::Events { account, from, limit } => {
-                let (as_of, _) = state(chain, StateRead::State(Query::Rules)).await?;
+                let as_of = newest(chain, query).await?;
                 let (of, blocks) = (account.map_or(reader, events::only), chain.reader.clone());
                 let limit = limit.min(PAGE_ENTRIES_MAX) as usize;
                 let read = move |_: &_| events::page(&blocks, of, from, as_of.height, limit);
@@ -120,7 +101,7 @@ impl Queries {
                 prove::payment(self, chain, id).await?
             }
             Query::Blocks { from, rows, limit } => {
-                let (as_of, _) = state(chain, StateRead::State(Query::Rules)).await?;
+                let as_of = newest(chain, query).await?;
                 let blocks = chain.reader.clone();
                 let read =
                     move |_: &_| views::page(&blocks, (reader, rows), from, as_of.height, limit);
@@ -130,6 +111,8 @@ impl Queries {
             Query::ProveBlock(height) => prove::block(self, chain, height).await?,
             Query::ProveShape => prove::shape(self, chain).await?,
             Query::ProveRoutes => prove::routes(self, chain).await?,
+            // `chain::evaluate` answers the rest from the state. Its match has no wildcard.
+            query => state(chain, StateRead::State(query)).await?,
         })
     }
 
@@ -142,7 +125,7 @@ impl Queries {
         if positions.len() > PAGE_ENTRIES_MAX as usize {
             return Err(NodeError::Refused(format!("a read has at most {PAGE_ENTRIES_MAX} voids")));
         }
-        let (as_of, _) = state(chain, StateRead::State(Query::Rules)).await?;
+        let as_of = newest(chain, Query::VoidedHolds(positions.clone())).await?;
         let (blocks, last) = (chain.reader.clone(), as_of.height);
         let holds = self.archive.run(chain, move |wanted| {
             voids::holds(&blocks, reader, &positions, last, &|| wanted.is_wanted())
@@ -178,10 +161,12 @@ impl Queries {
     }
 }
 
-pub(super) async fn state(
-    chain: &ChainHandle,
-    read: StateRead,
-) -> Result<(AsOf, AnswerValue), NodeError> {
+/// The newest block, after a read barrier, for a query that the archive answers.
+pub(super) async fn newest(chain: &ChainHandle, query: Query) -> Result<AsOf, NodeError> {
+    Ok(chain.read_state(StateRead::Newest(query)).await?.0)
+}
+
+async fn state(chain: &ChainHandle, read: StateRead) -> Result<(AsOf, AnswerValue), NodeError> {
     match chain.read_state(read).await? {
         (as_of, Found::State(value)) => Ok((as_of, *value)),
         _ => Err(wrong_reply_kind()),
