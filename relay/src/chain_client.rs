@@ -102,7 +102,9 @@ impl ChainClient {
             let last = match reply {
                 Ok(NodeReply::Error(error)) => {
                     match &error {
-                        NodeError::Refused(_) | NodeError::Forbidden(_) => {
+                        NodeError::Refused(_)
+                        | NodeError::RefusedFor(_)
+                        | NodeError::Forbidden(_) => {
                             return Err(AskError::Refused { chain: self.chain, error });
                         }
                         NodeError::Overloaded { retry_after_ms } => {

@@ -20,7 +20,7 @@ use tributary_types::{AccountId, ChainId};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf, Submitted};
 use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::router::RouterError;
-use tributary_wire::{BatchOutcomes, Canonical, decode, encode};
+use tributary_wire::{BatchOutcomes, Canonical, decode, encode, released};
 
 use crate::metric;
 use crate::sent_batches::SentBatches;
@@ -146,7 +146,8 @@ impl ChainClient {
                 self.check_outcomes(submitted, count)
             }
             Ok(_) => Err(self.unexpected_reply("it is of another type")),
-            Err(error) => Err(error),
+            // It becomes the error of single items, which no later step rewords for released programs.
+            Err(error) => Err(released::as_text(error)),
         }
     }
 
@@ -166,7 +167,7 @@ impl ChainClient {
         match self.read(Query::Rules).await.map(|answer| answer.value) {
             Ok(AnswerValue::Rules(rules)) => Ok(rules.version),
             Ok(_) => Err(self.unexpected_reply("it is of another type")),
-            Err(RouterError::Refused(_)) => Ok(RULES_OF_FIRST_RELEASE),
+            Err(RouterError::Refused(_) | RouterError::RefusedFor(_)) => Ok(RULES_OF_FIRST_RELEASE),
             Err(error) => Err(error),
         }
     }
@@ -241,7 +242,9 @@ impl ChainClient {
         let mut backoff = Backoff::new();
         while let Some(validator) = self.wait_for_leader(deadline).await {
             let step = match self.attempt(validator, request, deadline).await {
-                Ok(NodeReply::Error(error)) => retry_state.handle_node_error(&error),
+                Ok(NodeReply::Error(error)) => {
+                    retry_state.handle_node_error(&released::node_error(error))
+                }
                 Ok(reply) => return Ok(reply),
                 Err(AttemptError::NotSent(reason)) => retry_state.handle_not_sent(reason),
                 Err(AttemptError::NoReply(reason)) => retry_state.handle_no_reply(reason),

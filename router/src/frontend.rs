@@ -24,7 +24,7 @@ use tributary_transport::{Handler, Identity, Role};
 use tributary_types::{ChainId, Hash, PaymentRecord, Position};
 use tributary_wire::query::Query;
 use tributary_wire::router::{Outcome, RouterError, RouterReply, RouterRequest};
-use tributary_wire::{decode, encode};
+use tributary_wire::{decode, encode, released};
 
 use crate::admission::{AdmissionControl, AdmissionPermit};
 use crate::chain_client::ChainClient;
@@ -302,6 +302,10 @@ impl Handler for FrontEndHandler {
         self.metrics.replied(kind, begin.elapsed());
         drop(permit);
         Ok(encode(&reply))
+    }
+
+    fn reword_for_released(reply: Vec<u8>) -> Vec<u8> {
+        released::router_reply(reply)
     }
 
     fn message(&self, _: &Identity, _: Bytes) -> Result<(), String> {

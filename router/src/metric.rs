@@ -113,7 +113,7 @@ pub fn errors<'a>(errors: impl IntoIterator<Item = &'a RouterError>) {
             RouterError::Overloaded { .. } => "overloaded",
             RouterError::Malformed { .. } => "malformed",
             RouterError::OutcomeUnknown(_) => "outcome_unknown",
-            RouterError::Refused(_) => "refused",
+            RouterError::Refused(_) | RouterError::RefusedFor(_) => "refused",
         };
         *counts.entry(reason).or_default() += 1;
     }

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 use tributary_decisions::rights::Reader;
 use tributary_transport::{Identity, Role};
 use tributary_types::{AccountId, PaymentId};
-use tributary_wire::denial;
+use tributary_wire::RefusalCause;
 use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::router::{RouterError, RouterRequest};
 
@@ -20,7 +20,7 @@ use crate::metric;
 /// Denies the writes of merchants and auditors.
 ///
 /// # Errors
-/// [`RouterError::Refused`].
+/// [`RefusalCause::Denied`].
 pub fn check(peer: &Identity, request: &RouterRequest) -> Result<(), RouterError> {
     let front_end = match peer.role {
         Role::Institution(institution) => Reader::Institution(institution),
@@ -32,7 +32,7 @@ pub fn check(peer: &Identity, request: &RouterRequest) -> Result<(), RouterError
         return Ok(());
     }
     metric::denied("write");
-    Err(RouterError::Refused(denial::text(&format!("{peer} may only read"))))
+    Err(RouterError::RefusedFor(RefusalCause::Denied(format!("{peer} may only read"))))
 }
 
 /// Reads from `chain` with the rights of `peer`.
@@ -70,8 +70,7 @@ pub async fn read(
 fn is_denied(result: &Result<Box<Answer>, RouterError>) -> bool {
     match result {
         Ok(answer) => matches!(answer.value, AnswerValue::Withheld),
-        Err(RouterError::Refused(text)) => denial::reason(text).is_some(),
-        Err(_) => false,
+        Err(error) => matches!(error, RouterError::RefusedFor(RefusalCause::Denied(_))),
     }
 }
 

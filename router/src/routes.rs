@@ -22,7 +22,7 @@ use tributary_ledger::proof::{RoutesError, RoutesProof};
 use tributary_routing::RouteTable;
 use tributary_transport::RefusalLog;
 use tributary_types::ChainId;
-use tributary_wire::outdated;
+use tributary_wire::RefusalCause;
 use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::router::RouterError;
 
@@ -119,7 +119,7 @@ impl Routes {
             Ok(AnswerValue::Shape(Some(shape))) => {
                 drop(self.wait_for(shape.routes.version()).await)
             }
-            Err(RouterError::Refused(text)) if outdated::is_one(text) => {
+            Err(RouterError::RefusedFor(RefusalCause::Outdated(_))) => {
                 self.report_version(self.in_use().table().version().saturating_add(1));
             }
             _ => {}

@@ -43,7 +43,7 @@ impl KeyWatch {
                 Ok(_) => tracing::warn!("the HF chain gave another answer than its institutions"),
                 Err(error) => {
                     tracing::debug!(%error, "the HF chain has not told the registered keys");
-                    if matches!(error, RouterError::Refused(_)) {
+                    if matches!(error, RouterError::Refused(_) | RouterError::RefusedFor(_)) {
                         pause = REFUSED_INTERVAL;
                     }
                 }

@@ -18,15 +18,11 @@ use time::OffsetDateTime;
 use crate::authority::SERVER_NAME;
 use crate::identity::{Identity, IdentityError};
 use crate::pem::{Fingerprint, PemFiles, PemPaths};
+use crate::protocol::Protocol;
 use crate::reset::ResetSecret;
 use crate::revocation::{AuthorityKey, Revocations};
 use crate::validity::{CertificateFields, NotValidNow, UtcDate, Validity};
 use crate::verifier::{ClientVerifier, ServerVerifier};
-
-/// The application protocol. Peers of another version cannot connect.
-const PROTOCOL: &[u8] = b"tributary/2";
-/// The same with a stream of revocations in each direction. It is used if both peers know it.
-pub(crate) const PROTOCOL_WITH_REVOCATIONS: &[u8] = b"tributary/2+revocations";
 
 /// Why credentials cannot be used.
 #[derive(Debug, Error)]
@@ -80,6 +76,8 @@ pub struct Credentials {
     identity: Identity,
     server: Arc<QuicServerConfig>,
     client: Arc<QuicClientConfig>,
+    /// The same, and it also offers [`Protocol::TypedErrors`].
+    typed_client: Arc<QuicClientConfig>,
     reset: ResetSecret,
     periods: Arc<[Period]>,
     files: Option<Arc<PemPaths>>,
@@ -192,6 +190,10 @@ impl Credentials {
         Arc::clone(&self.client)
     }
 
+    pub(crate) fn typed_client(&self) -> Arc<QuicClientConfig> {
+        Arc::clone(&self.typed_client)
+    }
+
     pub(crate) const fn reset(&self) -> ResetSecret {
         self.reset
     }
@@ -229,7 +231,7 @@ impl Credentials {
         // use.
         server.send_tls13_tickets = 0;
         server.session_storage = Arc::new(NoServerSessionStorage {});
-        server.alpn_protocols = vec![PROTOCOL_WITH_REVOCATIONS.to_vec(), PROTOCOL.to_vec()];
+        server.alpn_protocols = Protocol::TypedErrors.and_older();
         let mut client = rustls::ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(|error| key_error(&error))?
@@ -238,11 +240,16 @@ impl Credentials {
             .with_client_auth_cert(chain, key)
             .map_err(|error| key_error(&error))?;
         client.resumption = Resumption::disabled();
-        client.alpn_protocols = vec![PROTOCOL_WITH_REVOCATIONS.to_vec(), PROTOCOL.to_vec()];
+        let offering = |newest: Protocol| {
+            let mut client = client.clone();
+            client.alpn_protocols = newest.and_older();
+            QuicClientConfig::try_from(client).map(Arc::new).map_err(|error| key_error(&error))
+        };
         let credentials = Self {
             identity,
             server: Arc::new(server.try_into().map_err(|error| key_error(&error))?),
-            client: Arc::new(client.try_into().map_err(|error| key_error(&error))?),
+            client: offering(Protocol::Revocations)?,
+            typed_client: offering(Protocol::TypedErrors)?,
             reset,
             periods,
             files: pem.paths.clone(),

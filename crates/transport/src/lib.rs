@@ -45,6 +45,7 @@ mod node_links;
 mod outage;
 mod outgoing;
 mod pem;
+mod protocol;
 mod queue;
 mod refusals;
 mod renewal;

@@ -74,6 +74,7 @@ pub struct Endpoint {
     pub(crate) stats: Arc<TransportStats>,
     pub(crate) refusals: Arc<RefusalLog>,
     pub(crate) revocations: Revocations,
+    takes_typed_errors: bool,
 }
 
 impl Endpoint {
@@ -100,7 +101,16 @@ impl Endpoint {
             stats: Arc::default(),
             refusals: Arc::default(),
             revocations,
+            takes_typed_errors: false,
         })
+    }
+
+    /// Links that are made from now on tell their peers that this program decodes typed errors.
+    /// Other links get replies as released programs do: see
+    /// [`Handler::reword_for_released`](crate::Handler::reword_for_released).
+    #[must_use]
+    pub fn with_typed_errors(self) -> Self {
+        Self { takes_typed_errors: true, ..self }
     }
 
     /// A link to `address`. It connects in the background, and again whenever the connection
@@ -135,7 +145,10 @@ impl Endpoint {
         &self,
         address: SocketAddr,
     ) -> Result<quinn::Connecting, quinn::ConnectError> {
-        let mut config = quinn::ClientConfig::new(self.credentials().client());
+        let mut config = quinn::ClientConfig::new(match self.takes_typed_errors {
+            true => self.credentials().typed_client(),
+            false => self.credentials().client(),
+        });
         config.transport_config(transport_config());
         self.endpoint.connect_with(config, address, SERVER_NAME)
     }

@@ -53,6 +53,12 @@ pub trait Handler: Send + Sync + 'static {
         payload: Bytes,
     ) -> impl Future<Output = Result<Vec<u8>, String>> + Send;
 
+    /// Turns a reply of [`Handler::request`] into one that released programs can decode. It is
+    /// called unless the peer connected [with typed errors](crate::Endpoint::with_typed_errors).
+    fn reword_for_released(reply: Vec<u8>) -> Vec<u8> {
+        reply
+    }
+
     /// Receives a one-way message. They arrive in the order sent. Must not block.
     ///
     /// # Errors

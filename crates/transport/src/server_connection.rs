@@ -18,6 +18,7 @@ use crate::limits::{
 };
 use crate::listener::{Handler, Service};
 use crate::outgoing::Outgoing;
+use crate::protocol::Protocol;
 use crate::queue::frame_queue;
 use crate::revocation::{KeyId, exchange};
 use crate::stats::{count, count_bytes};
@@ -133,6 +134,7 @@ impl<H: Handler> ServerConnection<H> {
         let mut closing = closing.clone();
         let mut receive = BufReader::with_capacity(WRITE_BYTES_MAX, receive);
         let mut is_checked = false;
+        let is_released = Protocol::of(&self.connection) < Protocol::TypedErrors;
         while !*closing.borrow_and_update() {
             replies.wait_for_space().await;
             let read = tokio::select! {
@@ -168,7 +170,9 @@ impl<H: Handler> ServerConnection<H> {
             let (handler, peer) = (Arc::clone(&self.service.handler), Arc::clone(&self.peer));
             let replies = replies.clone();
             tokio::spawn(async move {
-                let (kind, payload) = match handler.request(peer, frame.payload).await {
+                let reply = handler.request(peer, frame.payload).await;
+                let reply = if is_released { reply.map(H::reword_for_released) } else { reply };
+                let (kind, payload) = match reply {
                     Ok(payload) if payload.len() <= FRAME_BYTES_MAX => (FrameKind::Reply, payload),
                     Ok(payload) => (FrameKind::Refusal, too_long("reply", payload.len()).into()),
                     Err(reason) => (FrameKind::Refusal, reason.into_bytes()),

@@ -13,18 +13,20 @@
 mod batch_outcomes;
 pub mod blocks;
 pub mod canonical;
-pub mod denial;
 mod growing_buffer;
 pub mod node;
 mod outcomes;
-pub mod outdated;
 pub mod peer;
-pub mod placed;
 pub mod query;
+pub mod refusal;
+pub mod released;
 pub mod router;
 
 pub use batch_outcomes::BatchOutcomes;
 pub use canonical::Canonical;
+pub use refusal::RefusalCause;
+#[doc(hidden)]
+pub use released::{denial, outdated, placed};
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;

@@ -8,6 +8,7 @@ use tributary_types::{AccountId, BlockHeight, ChainId, Hash, Receipt, Signature,
 
 use crate::canonical::{self, Canonical};
 use crate::query::{Answer, Query};
+use crate::refusal::RefusalCause;
 
 /// Most deliveries in one request.
 pub const DELIVERIES_PER_REQUEST_MAX: usize = 64;
@@ -148,6 +149,9 @@ pub enum NodeError {
     /// payments with the earlier ones of the same id. Query each payment id for its outcome.
     #[error("executed, but the duplicate check failed: query each payment id")]
     NotCompared,
+    /// As `Refused`, with a cause that the caller acts on.
+    #[error("refused: {0}")]
+    RefusedFor(RefusalCause),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

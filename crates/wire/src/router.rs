@@ -12,6 +12,7 @@ use crate::canonical::Canonical;
 use crate::node::Submitted;
 use crate::outcomes;
 use crate::query::{Answer, Query};
+use crate::refusal::RefusalCause;
 
 /// Most payments of one request. They may belong to different chains.
 pub const REQUEST_PAYMENTS_MAX: usize = 8_192;
@@ -130,4 +131,7 @@ pub enum RouterError {
     /// A retry does not help.
     #[error("refused: {0}")]
     Refused(String),
+    /// As `Refused`, with a cause that the caller acts on. Only a whole request has this error.
+    #[error("refused: {0}")]
+    RefusedFor(RefusalCause),
 }

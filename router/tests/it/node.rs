@@ -12,7 +12,7 @@ use tributary_transport::{Handler, Identity};
 use tributary_types::{Amount, BlockHeight, ChainId, OutcomeCode, PaymentId, Receipt, TimeMs};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, Submitted};
 use tributary_wire::query::{Answer, AnswerValue, Query, ReplicaStatus};
-use tributary_wire::{decode, encode};
+use tributary_wire::{RefusalCause, decode, encode};
 
 /// Index of each batch's first outcome in its block.
 pub const FIRST_INDEX: u32 = 5;
@@ -204,6 +204,14 @@ impl Node {
             }
             Query::Payment(_) => AnswerValue::Payment(None),
             Query::ProveRoutes => AnswerValue::RoutesProof(self.world.routes().map(Box::new)),
+            // The same denial, as today's nodes and as released ones send it.
+            Query::Proxy(_) => {
+                let denied = RefusalCause::Denied("no right".to_owned());
+                return NodeReply::Error(NodeError::RefusedFor(denied));
+            }
+            Query::Merchant(_) => {
+                return NodeReply::Error(NodeError::Refused("denied: no right".to_owned()));
+            }
             other => return NodeReply::Error(NodeError::Refused(format!("{other:?}"))),
         };
         NodeReply::Answer(Box::new(Answer { chain, height, time: TimeMs::new(1), value }))

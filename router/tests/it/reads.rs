@@ -3,9 +3,9 @@
 use tributary_chain::operation::{Action, InstitutionKey, OpenAccount, Operation, RegistryChange};
 use tributary_router::RouterLimits;
 use tributary_types::{AccountClass, AssetId, ChainId};
-use tributary_wire::Canonical;
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
+use tributary_wire::{Canonical, RefusalCause};
 
 use crate::setup::{CHAIN, Cluster, HF_CHAIN, INSTITUTION, OTHER_CHAIN, account, id};
 
@@ -27,6 +27,20 @@ async fn reads_are_answered_by_the_leader_of_their_chain() {
             assert_eq!((answer.chain, answer.value), (OTHER_CHAIN, AnswerValue::Payment(None)));
         }
         other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn a_denial_of_any_node_reaches_each_front_end_in_the_form_that_it_knows() {
+    let cluster = Cluster::start(RouterLimits::default()).await;
+    let (typed, released) = (cluster.typed_front_end(), cluster.front_end("a"));
+    let shop = account(AccountClass::Hf, "shop", 0);
+    for query in [Query::Proxy(shop), Query::Merchant(shop)] {
+        let request = RouterRequest::Query { chain: CHAIN, query };
+        let denied = RouterError::RefusedFor(RefusalCause::Denied("no right".to_owned()));
+        assert_eq!(typed.ask(&request).await, RouterReply::Error(denied));
+        let text = RouterError::Refused("denied: no right".to_owned());
+        assert_eq!(released.ask(&request).await, RouterReply::Error(text));
     }
 }
 

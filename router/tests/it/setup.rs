@@ -87,6 +87,13 @@ impl Cluster {
         self.peer(Role::Institution(INSTITUTION), name)
     }
 
+    /// A front-end that decodes typed errors, as today's SDK does. The others are as released ones.
+    pub fn typed_front_end(&self) -> FrontEnd {
+        let credentials = issue(&self.authority, Role::Institution(INSTITUTION), "typed");
+        let endpoint = Endpoint::client(&credentials).unwrap().with_typed_errors();
+        FrontEnd { link: endpoint.connect(self.router.address(), Expected::any(RoleKind::Router)) }
+    }
+
     /// A client with any role and name.
     pub fn peer(&self, role: Role, name: &str) -> FrontEnd {
         let endpoint = Endpoint::client(&issue(&self.authority, role, name)).unwrap();

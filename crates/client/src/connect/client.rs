@@ -9,9 +9,10 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tributary_ledger::genesis::Genesis;
 use tributary_routing::{PlacementRule, RouteTable};
-use tributary_types::{BlockHeight, ChainId, Hash, InstitutionId, TimeMs};
+use tributary_types::{AccountId, BlockHeight, ChainId, Hash, InstitutionId, TimeMs};
+use tributary_wire::RefusalCause;
 use tributary_wire::query::{Answer, AnswerValue, Query};
-use tributary_wire::router::{RouterReply, RouterRequest};
+use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 
 use crate::connect::access::Access;
 use crate::connect::routers::Routers;
@@ -213,6 +214,15 @@ impl Client {
 
     /// Like [`Client::read`], without following slots.
     pub(crate) async fn read_once(&self, chain: ChainId, query: Query) -> Result<Answer, AskError> {
+        self.read_unless_placed(chain, query).await?.map_err(AskError::from)
+    }
+
+    /// Like [`Client::read_once`], for a caller that follows an account to its other id.
+    pub(crate) async fn read_unless_placed(
+        &self,
+        chain: ChainId,
+        query: Query,
+    ) -> Result<Result<Answer, PlacedAt>, AskError> {
         let (deadline, shape) = (Instant::now() + self.deadline, self.known_shape());
         // Older routers know only the first form, and may run until slots move.
         let request = match shape.has_moves {
@@ -226,7 +236,10 @@ impl Client {
             pinned.is_outdated.store(true, Ordering::Relaxed);
         }
         match reply? {
-            RouterReply::Answer(answer) if answer.chain == chain => Ok(*answer),
+            RouterReply::Answer(answer) if answer.chain == chain => Ok(Ok(*answer)),
+            RouterReply::Error(RouterError::RefusedFor(RefusalCause::Placed(id))) => {
+                Ok(Err(PlacedAt(id)))
+            }
             _ => Err(AskError::OtherAnswer { asked: "a chain" }),
         }
     }
@@ -242,6 +255,15 @@ impl Client {
         let Answer { chain, height, time, value } = self.read(chain, query).await?;
         let value = pick(value).ok_or(AskError::OtherAnswer { asked })?;
         Ok(AsOf { chain, height, time, value })
+    }
+}
+
+/// A read named the usual id of a name, and a placement rule gave its account this id.
+pub(crate) struct PlacedAt(pub(crate) AccountId);
+
+impl From<PlacedAt> for AskError {
+    fn from(PlacedAt(id): PlacedAt) -> Self {
+        Self::Refused(RouterError::RefusedFor(RefusalCause::Placed(id)).to_string())
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use tributary_transport::{Backoff, Endpoint, Expected, PeerLink, RequestError, Role, RoleKind};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
-use tributary_wire::{decode, denial, encode, outdated};
+use tributary_wire::{RefusalCause, decode, encode, released};
 
 use crate::connect::old_router::{self, RouterAge};
 use crate::connect::settings::ClientConfig;
@@ -62,7 +62,8 @@ impl Routers {
             return Err(ConnectError::NoRouter);
         }
         let endpoint = Endpoint::client(credentials)
-            .map_err(|error| ConnectError::Endpoint(error.to_string()))?;
+            .map_err(|error| ConnectError::Endpoint(error.to_string()))?
+            .with_typed_errors();
         // The router of another institution would refuse these payments, and could lie about them.
         let router = match credentials.identity().role.router() {
             Some(Role::Router(institution)) => Expected::router_of(institution),
@@ -125,7 +126,8 @@ impl Routers {
         router.age.is_old()
     }
 
-    /// Repeats a request until a router answers it. Only for requests that change nothing.
+    /// Repeats a request until a router answers it. Only for requests that change nothing. The one
+    /// error that counts as an answer is [`RefusalCause::Placed`].
     pub(crate) async fn ask_until_answered(
         &self,
         request: &RouterRequest,
@@ -135,18 +137,21 @@ impl Routers {
         let mut backoff = Backoff::new();
         loop {
             let (last, hint_ms) = match self.ask(request.clone(), deadline).await {
-                Attempt::Reply(RouterReply::Error(error)) => match error {
-                    RouterError::Overloaded { retry_after_ms } => {
+                Attempt::Reply(RouterReply::Error(error)) => match released::router_error(error) {
+                    error @ RouterError::Overloaded { retry_after_ms } => {
                         (error.to_string(), retry_after_ms)
                     }
                     RouterError::OutcomeUnknown(reason) => (reason, 0),
-                    RouterError::Refused(ref text) if let Some(reason) = denial::reason(text) => {
-                        return Err(AskError::Denied(reason.to_owned()));
+                    RouterError::RefusedFor(RefusalCause::Denied(reason)) => {
+                        return Err(AskError::Denied(reason));
                     }
-                    RouterError::Refused(text) if outdated::is_one(&text) => {
-                        return Err(AskError::Moved(text));
+                    RouterError::RefusedFor(cause @ RefusalCause::Outdated(_)) => {
+                        return Err(AskError::Moved(cause.to_string()));
                     }
-                    RouterError::Malformed { .. } | RouterError::Refused(_) => {
+                    error @ RouterError::RefusedFor(RefusalCause::Placed(_)) => {
+                        return Ok(RouterReply::Error(error));
+                    }
+                    error @ (RouterError::Malformed { .. } | RouterError::Refused(_)) => {
                         return Err(AskError::Refused(error.to_string()));
                     }
                 },

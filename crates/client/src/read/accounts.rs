@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use tributary_ledger::{AccountView, MerchantView, ProxyView};
 use tributary_types::{AccountId, ChainId, Position, TimeMs};
-use tributary_wire::query::{AnswerValue, HistoryEntry, PAGE_ENTRIES_MAX, Query};
+use tributary_wire::query::{Answer, AnswerValue, HistoryEntry, PAGE_ENTRIES_MAX, Query};
 
-use crate::connect::client::{AsOf, Client};
+use crate::connect::client::{AsOf, Client, PlacedAt};
 use crate::errors::AskError;
 
 /// A merchant on all chains.
@@ -29,21 +29,23 @@ impl Client {
     /// # Errors
     /// [`AskError`] if its chain does not answer.
     pub async fn account(&self, account: AccountId) -> Result<Option<AsOf<AccountView>>, AskError> {
-        self.following(|client| async move {
-            let query = Query::Account(account);
-            let answer =
-                client.read_as(
-                    client.chain_of(account),
-                    query,
-                    "an account",
-                    |value| match value {
-                        AnswerValue::Account(found) => Some(found),
-                        _ => None,
-                    },
-                );
-            Ok(answer.await?.transpose())
-        })
-        .await
+        self.account_unless_placed(account).await?.map_err(AskError::from)
+    }
+
+    pub(crate) async fn account_unless_placed(
+        &self,
+        account: AccountId,
+    ) -> Result<Result<Option<AsOf<AccountView>>, PlacedAt>, AskError> {
+        let read = self.following(|client| async move {
+            client.read_unless_placed(client.chain_of(account), Query::Account(account)).await
+        });
+        match read.await? {
+            Ok(Answer { chain, height, time, value: AnswerValue::Account(value) }) => {
+                Ok(Ok(AsOf { chain, height, time, value }.transpose()))
+            }
+            Ok(_) => Err(AskError::OtherAnswer { asked: "an account" }),
+            Err(placed) => Ok(Err(placed)),
+        }
     }
 
     /// A merchant as the HF chain knows it; `None` if it does not exist.

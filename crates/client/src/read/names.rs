@@ -11,10 +11,9 @@ use tributary_ledger::AccountView;
 use tributary_routing::placement::{candidates, place};
 use tributary_routing::route_account;
 use tributary_types::{AccountClass, AccountId, AccountName, AssetId, ChainId, InstitutionId};
-use tributary_wire::placed;
 
 use crate::connect::access::Access;
-use crate::connect::client::{AsOf, Client};
+use crate::connect::client::{AsOf, Client, PlacedAt};
 use crate::errors::{AskError, ResolveError};
 use crate::pay::id::wall_clock;
 
@@ -97,11 +96,9 @@ impl Client {
         &self,
         usual: AccountId,
     ) -> Result<Option<AsOf<AccountView>>, AskError> {
-        match self.account(usual).await {
-            Err(AskError::Refused(ref text)) if let Some(id) = placed::account(text) => {
-                self.account(id).await
-            }
-            found => found,
+        match self.account_unless_placed(usual).await? {
+            Ok(found) => Ok(found),
+            Err(PlacedAt(id)) => self.account(id).await,
         }
     }
 

@@ -58,10 +58,13 @@ impl RetryState {
             // The batch was executed, but the node could not compare its repeated payments with
             // the first ones. A retry would take as long and fail again.
             NodeError::NotCompared => NextStep::Fail(self.outcome_unknown()),
-            NodeError::Refused(_) | NodeError::Forbidden(_) if self.may_have_executed => {
+            NodeError::Refused(_) | NodeError::RefusedFor(_) | NodeError::Forbidden(_)
+                if self.may_have_executed =>
+            {
                 NextStep::Fail(self.outcome_unknown())
             }
             NodeError::Refused(reason) => NextStep::Fail(RouterError::Refused(reason.clone())),
+            NodeError::RefusedFor(cause) => NextStep::Fail(RouterError::RefusedFor(cause.clone())),
             NodeError::Forbidden(_) => NextStep::Fail(RouterError::Refused(error.to_string())),
         }
     }
@@ -102,6 +105,8 @@ impl RetryState {
 
 #[cfg(test)]
 mod tests {
+    use tributary_wire::RefusalCause;
+
     use super::*;
 
     const OVERLOADED: NodeError = NodeError::Overloaded { retry_after_ms: 9 };
@@ -148,9 +153,12 @@ mod tests {
 
     #[test]
     fn a_refusal_after_a_lost_attempt_leaves_the_outcome_unknown() {
-        let mut state = retry_state();
-        state.handle_no_reply("disconnected".into());
-        let step = state.handle_node_error(&NodeError::Refused("key".into()));
-        assert!(matches!(step, NextStep::Fail(error) if is_unknown(&error)));
+        let denied = NodeError::RefusedFor(RefusalCause::Denied("key".into()));
+        for refusal in [NodeError::Refused("key".into()), denied] {
+            let mut state = retry_state();
+            state.handle_no_reply("disconnected".into());
+            let step = state.handle_node_error(&refusal);
+            assert!(matches!(step, NextStep::Fail(error) if is_unknown(&error)));
+        }
     }
 }

@@ -229,8 +229,11 @@ impl Undecided {
                 self.items[index] = Item::Decided(Err(ItemError::Malformed { field, rule }));
             }
             RouterError::Refused(reason) => {
-                let error = self.refusal_error(index, reason);
-                self.items[index] = Item::Decided(Err(error));
+                self.items[index] = Item::Decided(Err(self.refusal_error(index, reason)));
+            }
+            RouterError::RefusedFor(cause) => {
+                let reason = cause.to_string();
+                self.items[index] = Item::Decided(Err(self.refusal_error(index, reason)));
             }
         }
         None
@@ -277,6 +280,8 @@ impl Undecided {
 
 #[cfg(test)]
 mod tests {
+    use tributary_wire::RefusalCause;
+
     use super::*;
     use tributary_types::{Amount, BlockHeight, ChainId, Position, Receipt};
 
@@ -386,6 +391,24 @@ mod tests {
             items.handle_failure(&[0], &RoundFailure::Unknown("disconnected".into()));
             assert_eq!(items.handle_answers(&[0], vec![Ok(outcome_of(code))], NOW), None);
             assert_eq!(items.finish()[0].is_ok(), is_final, "{code}");
+        }
+    }
+
+    #[test]
+    fn a_refusal_means_the_same_with_a_cause_and_as_text() {
+        let typed = RouterError::RefusedFor(RefusalCause::Denied("no right".into()));
+        let text = RouterError::Refused("denied: no right".into());
+        for was_lost in [false, true] {
+            let [typed, text] = [&typed, &text].map(|error| {
+                let mut items = undecided(1);
+                if was_lost {
+                    items.handle_failure(&[0], &RoundFailure::Unknown("disconnected".into()));
+                }
+                items.handle_answers(&[0], vec![Err(error.clone())], NOW);
+                items.finish().remove(0)
+            });
+            assert_eq!(typed, text);
+            assert_eq!(matches!(typed, Err(ItemError::Refused(_))), !was_lost);
         }
     }
 

@@ -2,9 +2,9 @@
 
 use tributary_decisions::rights::Reader;
 use tributary_ledger::{Ledger, MerchantView};
+use tributary_wire::RefusalCause;
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{AnswerValue, Chains, MerchantProfile, PAGE_ENTRIES_MAX, Query};
-use tributary_wire::{outdated, placed};
 
 use super::input::{AsOf, Found, StateRead};
 use super::proof::ProofCapture;
@@ -12,7 +12,8 @@ use super::proof::ProofCapture;
 /// Answers one read from the current state.
 ///
 /// # Errors
-/// [`NodeError::Refused`] for a query that the state alone does not answer.
+/// [`NodeError::Refused`] for a query that the state alone does not answer, and
+/// [`NodeError::RefusedFor`] for one that belongs to another chain or account id.
 pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), NodeError> {
     let header = ledger.header();
     let as_of = AsOf {
@@ -53,10 +54,10 @@ fn check_home(ledger: &Ledger, read: &StateRead) -> Result<(), NodeError> {
         }
         let (chain, next) = (ledger.chain(), "connect again, or upgrade the client");
         let reason = format!("account {account} is not on chain {chain}; {next}");
-        Err(NodeError::Refused(outdated::text(&reason)))
+        Err(NodeError::RefusedFor(RefusalCause::Outdated(reason)))
     };
     let has_this_id = |account| match ledger.placed_id(account) {
-        Some(placed) => Err(NodeError::Refused(placed::text(placed))),
+        Some(placed) => Err(NodeError::RefusedFor(RefusalCause::Placed(placed))),
         None => Ok(()),
     };
     let chains = match read {

@@ -31,7 +31,7 @@ use tributary_types::codec::decode_shared;
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::Query;
-use tributary_wire::{Canonical, outdated, placed};
+use tributary_wire::{Canonical, RefusalCause, released};
 
 use crate::archive::search::IdWindow;
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, PeerInput};
@@ -275,15 +275,20 @@ impl Handler for Server {
         };
         drop(payload);
         let reply = self.answer(&peer, request).await.unwrap_or_else(|error| {
-            // Every client learns of moved slots and placed accounts by a refusal.
-            let is_usual = matches!(&error, NodeError::Refused(text)
-                if outdated::is_one(text) || placed::account(text).is_some());
-            if matches!(error, NodeError::Refused(_) | NodeError::Forbidden(_)) && !is_usual {
+            // Other causes are usual: every client learns of moved slots and placed accounts so.
+            if let NodeError::Refused(_)
+            | NodeError::RefusedFor(RefusalCause::Denied(_))
+            | NodeError::Forbidden(_) = error
+            {
                 self.refusals.note(&peer.to_string(), &error.to_string());
             }
             NodeReply::Error(error)
         });
         Ok(tributary_wire::encode(&reply))
+    }
+
+    fn reword_for_released(reply: Vec<u8>) -> Vec<u8> {
+        released::node_reply(reply)
     }
 
     fn message(&self, peer: &Identity, payload: Bytes) -> Result<(), String> {

@@ -5,9 +5,9 @@ use tributary_decisions::rights::Reader;
 use tributary_ledger::rules_version::RULES_MAX;
 use tributary_types::AccountId;
 use tributary_types::Position;
+use tributary_wire::RefusalCause;
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query, ReplicaStatus};
-use tributary_wire::{denial, outdated};
 
 use super::archive_reads::ArchiveReads;
 use super::{first_release, payment, prove};
@@ -44,10 +44,9 @@ impl Queries {
         let reader = check(as_of)?;
         if query.needs_all_chains() && chains < as_of.chains_needed {
             // The first release shows this as the error of a transfer or refund that it waits for.
-            return Err(NodeError::Refused(outdated::text(
-                "this read needs a client and a router that follow them (rules version 7). A payment \
-                 that was submitted may be paid: repeat it only with its id",
-            )));
+            let reason = "this read needs a client and a router that follow them (rules version 7). \
+                A payment that was submitted may be paid: repeat it only with its id";
+            return Err(NodeError::RefusedFor(RefusalCause::Outdated(reason.to_owned())));
         }
         let submitter = match reader {
             Reader::Institution(_) => payment::submitter(self, chain, &value).await?,
@@ -176,7 +175,7 @@ async fn state(chain: &ChainHandle, read: StateRead) -> Result<(AsOf, AnswerValu
 /// Counts a denial.
 pub(super) fn denied(reader: impl std::fmt::Display, what: &str) -> NodeError {
     measure::denied("read");
-    NodeError::Refused(denial::text(&format!("{reader} may not read {what}")))
+    NodeError::RefusedFor(RefusalCause::Denied(format!("{reader} may not read {what}")))
 }
 
 /// The chain's reply has the wrong kind. That is a bug, which the caller is told.

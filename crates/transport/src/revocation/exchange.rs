@@ -4,16 +4,15 @@
 //! frames have the new ones. The handshake tells whether the peer knows this stream.
 
 use bytes::BytesMut;
-use quinn::crypto::rustls::HandshakeData;
 use quinn::{Connection, RecvStream, SendStream};
 use tokio::io::AsyncReadExt as _;
 use tributary_types::codec::{Encode as _, decode_exact};
 
 use super::set::Revocations;
 use super::signed::{KeyId, RevocationList};
-use crate::credentials::PROTOCOL_WITH_REVOCATIONS;
 use crate::frame::{Frame, FrameKind};
 use crate::identity::Identity;
+use crate::protocol::Protocol;
 use crate::stream::{CloseCode, STREAM_OF_REVOCATIONS};
 
 /// Tells the peer every revocation, until the connection is closed.
@@ -99,8 +98,7 @@ async fn tell(revocations: &Revocations, connection: &Connection) -> Option<()> 
 }
 
 pub(crate) fn is_supported(connection: &Connection) -> bool {
-    let data = connection.handshake_data().and_then(|any| any.downcast::<HandshakeData>().ok());
-    data.is_some_and(|data| data.protocol.as_deref() == Some(PROTOCOL_WITH_REVOCATIONS))
+    Protocol::of(connection) >= Protocol::Revocations
 }
 
 /// `None` if the connection is gone.

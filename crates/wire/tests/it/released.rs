@@ -6,6 +6,7 @@
 //!
 //! - **A new reply, error or outcome** answers only a request that the release cannot send: a
 //!   program that sends the new request knows the new reply. Earlier requests get earlier replies.
+//!   Or the receiver says in its handshake that it knows the variant.
 //! - **A new request** may go to any program. One of the release refuses it with a sentence
 //!   (`RequestError::Refused`) and does nothing. The sender then falls back to an earlier request.
 //! - **A new outcome or action in blocks** needs a new version of the ledger's rules as well: all
@@ -81,6 +82,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("AnswerValue", "VoidedHolds", NEW_REPLY),
     ("AnswerValue", "ShapeProof", NEW_REPLY),
     ("AnswerValue", "Withheld", "answers the new request `Outcome` only"),
+    ("NodeError", "RefusedFor", BY_HANDSHAKE),
+    ("RouterError", "RefusedFor", BY_HANDSHAKE),
     ("OutcomeCode", "held", OF_TERMS),
     ("OutcomeCode", "voided", OF_TERMS),
     ("OutcomeCode", "hold_not_open", OF_TERMS),
@@ -98,6 +101,7 @@ const LATER: &[(&str, &str, &str)] = &[
 
 const NEW_REQUEST: &str = "a new request: its refusal is reported";
 const NEW_REPLY: &str = "answers the new request only";
+const BY_HANDSHAKE: &str = "a client that does not ask for it in its handshake gets it as text";
 const OF_TERMS: &str = "only payments with terms get it; nodes reword it for the old queries";
 
 /// Name of an enum of messages, its variants today, and those that the release knows.

@@ -1,0 +1,31 @@
+//! The refusals that a program acts on, rather than only shows.
+//!
+//! Programs of releases 0.1 and 0.2 send and expect them as text: see [`crate::released`].
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use tributary_types::AccountId;
+
+use crate::released::{denial, outdated, placed};
+
+/// Why a request is refused. The request did nothing. The texts are for people only.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RefusalCause {
+    /// The caller's certificate lacks the right.
+    Denied(String),
+    /// Slots have moved, so the read asks the wrong chain or may leave chains out.
+    Outdated(String),
+    /// The read names the usual id of a name, and a placement rule gave its account this id.
+    Placed(AccountId),
+}
+
+impl fmt::Display for RefusalCause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&match self {
+            Self::Denied(reason) => denial::text(reason),
+            Self::Outdated(reason) => outdated::text(reason),
+            Self::Placed(account) => placed::text(*account),
+        })
+    }
+}

@@ -1,0 +1,193 @@
+//! The text form of a [`RefusalCause`], for programs of releases 0.1 and 0.2.
+//!
+//! Those programs cannot decode `RefusedFor`. They send and expect `Refused`, with a text that has
+//! a fixed start. Today's programs translate at their edges, and parse such texts nowhere else:
+//!
+//! - A client that decodes `RefusedFor` says so in its handshake. Replies to all other clients pass
+//!   through [`node_reply`] or [`router_reply`].
+//! - A client passes the error of a read through [`node_error`] or [`router_error`].
+//!
+//! Both forms mean the same for a payment: this attempt was not executed.
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::node::{NodeError, NodeReply};
+use crate::refusal::RefusalCause;
+use crate::router::{RouterError, RouterReply};
+use crate::{decode, encode};
+
+/// The first byte of `NodeReply::Error` and of `RouterReply::Error`. No other reply is decoded.
+const ERROR_TAG: u8 = 5;
+
+/// An encoded [`NodeReply`] in the form that released programs know.
+#[must_use]
+pub fn node_reply(reply: Vec<u8>) -> Vec<u8> {
+    reword(reply, |decoded| match decoded {
+        NodeReply::Error(NodeError::RefusedFor(cause)) => {
+            NodeReply::Error(NodeError::Refused(cause.to_string()))
+        }
+        other => other,
+    })
+}
+
+/// An encoded [`RouterReply`] in the form that released programs know.
+#[must_use]
+pub fn router_reply(reply: Vec<u8>) -> Vec<u8> {
+    reword(reply, |decoded| match decoded {
+        RouterReply::Error(error) => RouterReply::Error(as_text(error)),
+        other => other,
+    })
+}
+
+/// The error in the form that released programs know.
+#[must_use]
+pub fn as_text(error: RouterError) -> RouterError {
+    match error {
+        RouterError::RefusedFor(cause) => RouterError::Refused(cause.to_string()),
+        other => other,
+    }
+}
+
+/// The error of a node of any release, in today's form.
+#[must_use]
+pub fn node_error(error: NodeError) -> NodeError {
+    match &error {
+        NodeError::Refused(text) => cause(text).map_or(error, NodeError::RefusedFor),
+        _ => error,
+    }
+}
+
+/// The error of a router of any release, in today's form.
+#[must_use]
+pub fn router_error(error: RouterError) -> RouterError {
+    match &error {
+        RouterError::Refused(text) => cause(text).map_or(error, RouterError::RefusedFor),
+        _ => error,
+    }
+}
+
+fn reword<T: Serialize + DeserializeOwned>(reply: Vec<u8>, change: fn(T) -> T) -> Vec<u8> {
+    if reply.first() != Some(&ERROR_TAG) {
+        return reply;
+    }
+    decode(&reply).map_or(reply, |decoded| encode(&change(decoded)))
+}
+
+fn cause(text: &str) -> Option<RefusalCause> {
+    if let Some(reason) = denial::reason(text) {
+        Some(RefusalCause::Denied(reason.to_owned()))
+    } else if let Some(reason) = text.strip_prefix(outdated::PREFIX) {
+        Some(RefusalCause::Outdated(reason.to_owned()))
+    } else {
+        placed::account(text).map(RefusalCause::Placed)
+    }
+}
+
+/// The text of [`RefusalCause::Denied`].
+pub mod denial {
+    const PREFIX: &str = "denied: ";
+
+    #[must_use]
+    pub fn text(reason: &str) -> String {
+        format!("{PREFIX}{reason}")
+    }
+
+    /// The reason, if the refusal is a denial.
+    #[must_use]
+    pub fn reason(refusal: &str) -> Option<&str> {
+        refusal.strip_prefix(PREFIX)
+    }
+}
+
+/// The text of [`RefusalCause::Outdated`].
+pub mod outdated {
+    pub(super) const PREFIX: &str = "slots have moved: ";
+
+    #[must_use]
+    pub fn text(reason: &str) -> String {
+        format!("{PREFIX}{reason}")
+    }
+
+    #[must_use]
+    pub fn is_one(refusal: &str) -> bool {
+        refusal.starts_with(PREFIX)
+    }
+}
+
+/// The text of [`RefusalCause::Placed`].
+pub mod placed {
+    use tributary_types::AccountId;
+
+    const BEFORE_ID: &str = "a placement rule gave this name another account id: use ";
+
+    #[must_use]
+    pub fn text(account: AccountId) -> String {
+        format!("{BEFORE_ID}{account}")
+    }
+
+    /// The id that such a refusal names.
+    #[must_use]
+    pub fn account(refusal: &str) -> Option<AccountId> {
+        refusal.split_once(BEFORE_ID)?.1.parse().ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_types::{AccountClass, AccountId, InstitutionId, Slot, TimeMs};
+
+    use super::*;
+
+    /// Each cause, with the text that released programs send and parse.
+    fn causes() -> [(RefusalCause, String); 3] {
+        let (name, slot) = ("ada".parse().unwrap(), Slot::new(1).unwrap());
+        let id = AccountId::named(AccountClass::User, InstitutionId::new(1), &name, slot);
+        let placed = format!("a placement rule gave this name another account id: use {id}");
+        [
+            (RefusalCause::Denied("no right".into()), "denied: no right".into()),
+            (RefusalCause::Outdated("ask again".into()), "slots have moved: ask again".into()),
+            (RefusalCause::Placed(id), placed),
+        ]
+    }
+
+    #[test]
+    fn a_cause_and_its_text_translate_into_each_other_and_read_the_same() {
+        for (cause, text) in causes() {
+            let (new, old) =
+                (NodeError::RefusedFor(cause.clone()), NodeError::Refused(text.clone()));
+            let sent = |error: &NodeError| encode(&NodeReply::Error(error.clone()));
+            assert_eq!(node_reply(sent(&new)), sent(&old));
+            assert_eq!(new.to_string(), old.to_string());
+            assert_eq!(node_error(old), new);
+
+            let (new, old) = (RouterError::RefusedFor(cause), RouterError::Refused(text));
+            let sent = |error: &RouterError| encode(&RouterReply::Error(error.clone()));
+            assert_eq!(router_reply(sent(&new)), sent(&old));
+            assert_eq!(new.to_string(), old.to_string());
+            assert_eq!(router_error(old), new);
+        }
+    }
+
+    #[test]
+    fn an_unknown_outcome_stays_unknown_whatever_its_text() {
+        for (_, text) in causes() {
+            let unknown = RouterError::OutcomeUnknown(text.clone());
+            assert_eq!(router_error(unknown.clone()), unknown);
+            let unavailable = NodeError::Unavailable(text);
+            assert_eq!(node_error(unavailable.clone()), unavailable);
+        }
+    }
+
+    #[test]
+    fn other_replies_keep_their_bytes() {
+        let refused = RouterError::Refused("unknown key".into());
+        assert_eq!(router_error(refused.clone()), refused);
+        for reply in [RouterReply::Error(refused), RouterReply::Clock(TimeMs::new(5))] {
+            assert_eq!(router_reply(encode(&reply)), encode(&reply));
+        }
+        for reply in [NodeReply::Error(NodeError::NotCompared), NodeReply::Outgoing(None)] {
+            assert_eq!(node_reply(encode(&reply)), encode(&reply));
+        }
+    }
+}
