@@ -241,12 +241,11 @@ impl Ledger {
     /// only the operator's upgrade itself may bring a new form into a block.
     fn admit_new_forms(&self, batch: &Batch) -> Result<(), AdmissionError> {
         for operation in &batch.operations {
-            if operation.action.needs_shape() && !self.core.rules.version.has_shape {
-                return Err(AdmissionError::FixedShape);
-            }
-            if let Action::SetRules(set) = &operation.action {
-                let checked = self.core.check_rules_change(batch.institution, set);
+            if let Action::SetRules(_) = operation.action {
+                let checked = self.core.check_operation(batch.institution, &operation.action);
                 checked.map_err(|refusal| AdmissionError::RulesChange(refusal.code))?;
+            } else if !self.core.has_action(&operation.action) {
+                return Err(AdmissionError::FixedShape);
             }
         }
         let (chain, version) = (self.chain(), self.core.rules.state.get().version);

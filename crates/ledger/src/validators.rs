@@ -18,9 +18,7 @@ use tributary_chain::succession::{
     ValidatorStep,
 };
 use tributary_chain::{Outbox, ValidatorSet};
-use tributary_types::{
-    ChainId, Encode as _, Hash, InstitutionId, OutcomeCode, PublicKey, canonical,
-};
+use tributary_types::{ChainId, Encode as _, Hash, OutcomeCode, PublicKey, canonical};
 
 use crate::ledger::Ledger;
 use crate::limits::FORMER_SETS_BYTES_MAX;
@@ -191,20 +189,7 @@ impl Validators {
 impl Core {
     /// # Errors
     /// [`Refusal`]. Then nothing is changed.
-    pub(crate) fn change_validators(
-        &mut self,
-        institution: InstitutionId,
-        order: &ChangeValidators,
-    ) -> Result<(), Refusal> {
-        if !self.rules.version.has_shape {
-            return Err(OutcomeCode::Malformed.into());
-        }
-        if order.chain != self.rules.chain {
-            return Err(OutcomeCode::WrongChain.into());
-        }
-        if !self.registry.get().is_operator(institution) {
-            return Err(OutcomeCode::Unauthorized.into());
-        }
+    pub(crate) fn change_validators(&mut self, order: &ChangeValidators) -> Result<(), Refusal> {
         let now = self.shape.validators.get();
         let change = match order.order {
             ValidatorOrder::Change(change) => {

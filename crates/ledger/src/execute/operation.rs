@@ -1,20 +1,69 @@
 //! Checks that operations on both kinds of chain have in common.
 
-use tributary_chain::operation::AccountStatus;
+use tributary_chain::operation::{AccountStatus, Action, Target};
+use tributary_chain::set_rules::SETTABLE_VERSIONS;
 use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode};
 
 use crate::collections::row::Row;
 use crate::collections::table::Table;
 use crate::execute::movement::{check_hf_slot, check_user_slot};
+use crate::genesis::ChainKind;
 use crate::refusal::Refusal;
+use crate::state::Core;
 use crate::state::rules::Rules;
+
+impl Core {
+    /// Checks what the action's row in [`Action::info`] declares: that it runs on this chain, that
+    /// the rules have it, and that `institution` may order it. The code of each action relies on this.
+    ///
+    /// # Errors
+    /// `wrong_chain`, `malformed`, `unauthorized`, and those of [`check_account`].
+    pub(crate) fn check_operation(
+        &self,
+        institution: InstitutionId,
+        action: &Action,
+    ) -> Result<(), Refusal> {
+        let (rules, target) = (&self.rules, action.info().target);
+        let is_right_kind = match target {
+            Target::User(_) => rules.kind == ChainKind::User,
+            Target::Merchant(_) | Target::Cluster => rules.kind == ChainKind::Hf,
+            Target::Chain(_) => true,
+        };
+        if !is_right_kind {
+            return Err(OutcomeCode::WrongChain.into());
+        }
+        if !self.has_action(action) {
+            return Err(OutcomeCode::Malformed.into());
+        }
+        match target {
+            Target::User(account) => check_account(rules, institution, account, AccountClass::User),
+            Target::Merchant(account) => {
+                check_account(rules, institution, account, AccountClass::Hf)
+            }
+            Target::Chain(chain) if chain != rules.chain => Err(OutcomeCode::WrongChain.into()),
+            Target::Chain(_) | Target::Cluster => {
+                let has_right = self.registry.get().is_operator(institution);
+                if has_right { Ok(()) } else { Err(OutcomeCode::Unauthorized.into()) }
+            }
+        }
+    }
+
+    /// Whether the chain's rules have this action. A change of the rules runs under every version:
+    /// it is the way to a newer one.
+    pub(crate) fn has_action(&self, action: &Action) -> bool {
+        if let Action::SetRules(set) = action {
+            return SETTABLE_VERSIONS.contains(&set.version);
+        }
+        action.info().first_rules <= self.rules.state.get().version
+    }
+}
 
 /// Checks that an account has the class `class`, belongs on this chain and is sponsored by
 /// `institution`.
 ///
 /// # Errors
 /// `kind_mismatch`, `moved`, `unauthorized`.
-pub(crate) fn check_account(
+fn check_account(
     rules: &Rules,
     institution: InstitutionId,
     account: AccountId,

@@ -4,12 +4,11 @@
 //! its channel until the receiver has switched, so chains of different versions work together.
 
 use serde::{Deserialize, Serialize};
-use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules, TermLimits};
-use tributary_types::{BlockHeight, InstitutionId, OutcomeCode};
+use tributary_chain::set_rules::TermLimits;
+use tributary_types::BlockHeight;
 
 use crate::execute::block::Block;
 use crate::ledger::Ledger;
-use crate::refusal::Refusal;
 use crate::state::Core;
 
 /// The rules of a chain, and how much of its room all institutions together use.
@@ -50,22 +49,6 @@ impl Ledger {
 }
 
 impl Core {
-    pub(crate) fn check_rules_change(
-        &self,
-        institution: InstitutionId,
-        set: &SetRules,
-    ) -> Result<(), Refusal> {
-        if !SETTABLE_VERSIONS.contains(&set.version) {
-            Err(OutcomeCode::Malformed.into())
-        } else if set.chain != self.rules.chain {
-            Err(OutcomeCode::WrongChain.into())
-        } else if !self.registry.get().is_operator(institution) {
-            Err(OutcomeCode::Unauthorized.into())
-        } else {
-            Ok(())
-        }
-    }
-
     /// Applies the changes that a block has committed. Runs after everything else in it.
     pub(crate) fn change_rules(&mut self, block: &Block) {
         for set in &block.rules_changes {

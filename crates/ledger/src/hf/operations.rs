@@ -6,9 +6,9 @@ use tributary_chain::message::MerchantNotice;
 use tributary_chain::operation::{
     Action, FloatPolicy, OpenMerchant, RegistryChange, SetFloat, SetStatus,
 };
-use tributary_types::{AccountClass, InstitutionId, OutcomeCode, TimeMs};
+use tributary_types::{InstitutionId, OutcomeCode, TimeMs};
 
-use crate::execute::operation::{check_account, check_opening, check_status_change};
+use crate::execute::operation::{check_opening, check_status_change};
 use crate::hf::HfChain;
 use crate::refusal::Refusal;
 use crate::state::Core;
@@ -27,30 +27,26 @@ impl HfChain {
         action: &Action,
         time: TimeMs,
     ) -> Result<(), Refusal> {
+        core.check_operation(institution, action)?;
         match action {
-            Action::OpenMerchant(open) => self.open_merchant(core, institution, open),
-            Action::SetMerchantStatus(set) => self.set_status(core, institution, set),
-            Action::SetFloat(set) => self.set_float(core, institution, set),
-            Action::Register(change) => register(core, institution, change),
-            Action::SetRules(set) => core.check_rules_change(institution, set),
-            Action::ChangeValidators(order) => core.change_validators(institution, order),
-            Action::ChangeShape(change) => self.change_shape(core, institution, change, time),
+            Action::OpenMerchant(open) => self.open_merchant(core, open),
+            Action::SetMerchantStatus(set) => self.set_status(core, set),
+            Action::SetFloat(set) => self.set_float(core, set),
+            Action::Register(change) => register(core, change),
+            // It takes effect at the end of the block.
+            Action::SetRules(_) => Ok(()),
+            Action::ChangeValidators(order) => core.change_validators(order),
+            Action::ChangeShape(change) => self.change_shape(core, change, time),
             Action::OpenAccount(_) | Action::PlaceAccount(_) | Action::SetAccountStatus(_) => {
                 Err(OutcomeCode::WrongChain.into())
             }
         }
     }
 
-    fn open_merchant(
-        &mut self,
-        core: &mut Core,
-        institution: InstitutionId,
-        open: &OpenMerchant,
-    ) -> Result<(), Refusal> {
-        check_account(&core.rules, institution, open.account, AccountClass::Hf)?;
+    fn open_merchant(&mut self, core: &mut Core, open: &OpenMerchant) -> Result<(), Refusal> {
         core.check_asset(open.asset)?;
         check_float(&open.float)?;
-        if !open.account.is_named(institution, &open.name) {
+        if !open.account.is_named(open.account.institution(), &open.name) {
             return Err(OutcomeCode::Malformed.into());
         }
         let merchant = Merchant::open(open.account, open.name, open.asset, open.float);
@@ -66,13 +62,7 @@ impl HfChain {
         Ok(())
     }
 
-    fn set_status(
-        &mut self,
-        core: &mut Core,
-        institution: InstitutionId,
-        set: &SetStatus,
-    ) -> Result<(), Refusal> {
-        check_account(&core.rules, institution, set.account, AccountClass::Hf)?;
+    fn set_status(&mut self, core: &mut Core, set: &SetStatus) -> Result<(), Refusal> {
         let number = self.find(set.account, None, OutcomeCode::UnknownDebitAccount)?;
         let merchant = self.merchants.row(number);
         if !check_status_change(merchant.status, set.status)? {
@@ -81,13 +71,7 @@ impl HfChain {
         self.change(core, number, |merchant| merchant.status = set.status)
     }
 
-    fn set_float(
-        &mut self,
-        core: &mut Core,
-        institution: InstitutionId,
-        set: &SetFloat,
-    ) -> Result<(), Refusal> {
-        check_account(&core.rules, institution, set.account, AccountClass::Hf)?;
+    fn set_float(&mut self, core: &mut Core, set: &SetFloat) -> Result<(), Refusal> {
         check_float(&set.float)?;
         let number = self.find(set.account, None, OutcomeCode::UnknownDebitAccount)?;
         let merchant = self.merchants.row(number);
@@ -124,16 +108,8 @@ impl Merchant {
     }
 }
 
-/// Changes the registry. Only operators may do so.
-fn register(
-    core: &mut Core,
-    institution: InstitutionId,
-    change: &RegistryChange,
-) -> Result<(), Refusal> {
+fn register(core: &mut Core, change: &RegistryChange) -> Result<(), Refusal> {
     let registry = core.registry.get();
-    if !registry.is_operator(institution) {
-        return Err(OutcomeCode::Unauthorized.into());
-    }
     let changes = registry.check(change).map_err(|error| match error {
         RegistryError::Limit { .. } => OutcomeCode::LimitReached,
         RegistryError::WeakKey(_) => OutcomeCode::WeakKey,

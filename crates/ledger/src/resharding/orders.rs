@@ -1,7 +1,7 @@
 //! The HF chain checks and records the operator's orders.
 
 use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
-use tributary_types::{ChainId, InstitutionId, OutcomeCode, SlotRange, TimeMs};
+use tributary_types::{ChainId, OutcomeCode, SlotRange, TimeMs};
 
 use super::ShapeMessage;
 use crate::hf::{HfChain, LastStatement};
@@ -16,16 +16,9 @@ impl HfChain {
     pub(crate) fn change_shape(
         &mut self,
         core: &mut Core,
-        institution: InstitutionId,
         change: &ShapeChange,
         time: TimeMs,
     ) -> Result<(), Refusal> {
-        if !core.rules.version.has_shape {
-            return Err(OutcomeCode::Malformed.into());
-        }
-        if !core.registry.get().is_operator(institution) {
-            return Err(OutcomeCode::Unauthorized.into());
-        }
         match change {
             ShapeChange::AddChain(new) => self.add_chain(core, new, time),
             ShapeChange::CancelChain(chain) => core.cancel_chain(*chain),

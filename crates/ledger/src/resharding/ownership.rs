@@ -53,13 +53,8 @@ impl Item {
         content: Fingerprint,
         institution: InstitutionId,
     ) -> Option<Self> {
-        match action {
-            _ if let Some(open) = action.opening() => {
-                Some(Self::new(id, open.account, content, institution))
-            }
-            Action::SetAccountStatus(set) => Some(Self::new(id, set.account, content, institution)),
-            _ => None,
-        }
+        let Some(account) = action.user() else { return None };
+        Some(Self::new(id, account, content, institution))
     }
 
     const fn new(

@@ -2,9 +2,9 @@
 
 use tributary_chain::operation::{AccountStatus, Action, OpenAccount, SetStatus};
 use tributary_chain::placement::{PlaceAccount, in_slot};
-use tributary_types::{AccountClass, InstitutionId, OutcomeCode, TimeMs};
+use tributary_types::{InstitutionId, OutcomeCode, TimeMs};
 
-use crate::execute::operation::{check_account, check_opening, check_status_change};
+use crate::execute::operation::{check_opening, check_status_change};
 use crate::refusal::Refusal;
 use crate::state::Core;
 use crate::state::account::Account;
@@ -22,12 +22,14 @@ impl UserChain {
         action: &Action,
         time: TimeMs,
     ) -> Result<(), Refusal> {
+        core.check_operation(institution, action)?;
         match action {
-            Action::OpenAccount(open) => open_account(core, institution, open, time),
-            Action::PlaceAccount(place) => place_account(core, institution, place, time),
-            Action::SetAccountStatus(set) => self.set_status(core, institution, set),
-            Action::SetRules(set) => core.check_rules_change(institution, set),
-            Action::ChangeValidators(order) => core.change_validators(institution, order),
+            Action::OpenAccount(open) => open_account(core, open, time),
+            Action::PlaceAccount(place) => place_account(core, place, time),
+            Action::SetAccountStatus(set) => self.set_status(core, set),
+            // It takes effect at the end of the block.
+            Action::SetRules(_) => Ok(()),
+            Action::ChangeValidators(order) => core.change_validators(order),
             Action::OpenMerchant(_)
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)
@@ -36,13 +38,7 @@ impl UserChain {
         }
     }
 
-    fn set_status(
-        &self,
-        core: &mut Core,
-        institution: InstitutionId,
-        set: &SetStatus,
-    ) -> Result<(), Refusal> {
-        check_account(&core.rules, institution, set.account, AccountClass::User)?;
+    fn set_status(&self, core: &mut Core, set: &SetStatus) -> Result<(), Refusal> {
         let number = core.debit_account(set.account, None)?;
         let account = core.accounts.row(number);
         if !check_status_change(account.status, set.status)? {
@@ -59,13 +55,8 @@ impl UserChain {
     }
 }
 
-fn open_account(
-    core: &mut Core,
-    institution: InstitutionId,
-    open: &OpenAccount,
-    time: TimeMs,
-) -> Result<(), Refusal> {
-    if !is_new(core, institution, open)? {
+fn open_account(core: &mut Core, open: &OpenAccount, time: TimeMs) -> Result<(), Refusal> {
+    if !is_new(core, open)? {
         return Ok(());
     }
     if let Some(slot) = core.other_slot(open, None, time) {
@@ -75,17 +66,9 @@ fn open_account(
     Ok(())
 }
 
-fn place_account(
-    core: &mut Core,
-    institution: InstitutionId,
-    place: &PlaceAccount,
-    time: TimeMs,
-) -> Result<(), Refusal> {
+fn place_account(core: &mut Core, place: &PlaceAccount, time: TimeMs) -> Result<(), Refusal> {
     let open = &place.open;
-    if !core.rules.version.has_shape {
-        return Err(OutcomeCode::Malformed.into());
-    }
-    if !is_new(core, institution, open)? {
+    if !is_new(core, open)? {
         return Ok(());
     }
     if place.is_reserved {
@@ -101,8 +84,7 @@ fn place_account(
 }
 
 /// Checks an opening, apart from the placement rules. `false` if the same account exists.
-fn is_new(core: &Core, institution: InstitutionId, open: &OpenAccount) -> Result<bool, Refusal> {
-    check_account(&core.rules, institution, open.account, AccountClass::User)?;
+fn is_new(core: &Core, open: &OpenAccount) -> Result<bool, Refusal> {
     core.check_asset(open.asset)?;
     let known = core.accounts.get(open.account).filter(|known| known.asset == open.asset);
     if let Some(placed) = known.and_then(Account::placed_id) {
