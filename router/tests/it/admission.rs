@@ -6,6 +6,7 @@ use tributary_router::RouterLimits;
 use tributary_transport::{RequestError, Role};
 use tributary_types::codec::decode_exact;
 use tributary_types::{Encode, InstitutionId, PaymentRecord, SigningKey};
+use tributary_wire::RefusalCause;
 use tributary_wire::node::NodeError;
 use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError, RouterReply, RouterRequest};
 use tributary_wire::{Canonical, encode};
@@ -160,6 +161,15 @@ async fn a_chains_refusal_reaches_the_front_end() {
     cluster.world.plan(CHAIN, Fault::Error(NodeError::Refused("unknown key".to_owned())));
     let outcome = cluster.front_end("a").pay_one(payment(1)).await;
     assert_eq!(outcome, Err(RouterError::Refused("unknown key".to_owned())));
+}
+
+#[tokio::test]
+async fn the_error_of_a_single_payment_is_one_that_released_front_ends_decode() {
+    let cluster = Cluster::start(RouterLimits::default()).await;
+    let denied = RefusalCause::Denied("no right".to_owned());
+    cluster.world.plan(CHAIN, Fault::Error(NodeError::RefusedFor(denied)));
+    let outcome = cluster.front_end("a").pay_one(payment(1)).await;
+    assert_eq!(outcome, Err(RouterError::Refused("denied: no right".to_owned())));
 }
 
 #[tokio::test]

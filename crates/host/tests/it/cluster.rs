@@ -188,6 +188,15 @@ impl Cluster {
         self.peer(Role::Router(BANK), node)
     }
 
+    /// The same router, which decodes typed errors. All other peers are as released programs.
+    pub fn typed_router(&self, node: usize) -> Peer<'_> {
+        let credentials = self.credentials(Role::Router(BANK), "typed");
+        let _entered = self.runtime.enter();
+        let endpoint = Endpoint::client(&credentials).unwrap().with_typed_errors();
+        let address = self.topology.nodes[node].address;
+        Peer { cluster: self, link: endpoint.connect(address, Expected::any(RoleKind::Node)) }
+    }
+
     pub fn peer(&self, role: Role, node: usize) -> Peer<'_> {
         Peer { cluster: self, link: self.link(role, node) }
     }

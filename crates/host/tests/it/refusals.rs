@@ -5,14 +5,14 @@ use std::net::UdpSocket;
 use bytes::Bytes;
 use tributary_chain::batch::BATCH_PAYMENTS_MAX;
 use tributary_transport::Role;
-use tributary_types::InstitutionId;
-use tributary_wire::Canonical;
+use tributary_types::{AccountClass, AccountId, InstitutionId, Slot};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::Query;
+use tributary_wire::{Canonical, RefusalCause};
 
-use crate::cluster::{CHAIN, Cluster, HF_CHAIN};
-use crate::payments::open_and_issue;
+use crate::cluster::{BANK, CHAIN, Cluster, HF_CHAIN};
+use crate::payments::{customer, open_and_issue};
 
 fn serves(cluster: &Cluster) -> bool {
     let next = open_and_issue(&cluster.genesis, 90..91);
@@ -143,4 +143,18 @@ fn a_full_queue_is_told_at_once() {
     assert!(matches!(first, NodeReply::Error(NodeError::Overloaded { .. })), "{first:?}");
     assert_eq!(reply(second.unwrap()), NodeReply::Outgoing(None));
     assert!(serves(&cluster));
+}
+
+#[test]
+fn a_denial_reaches_each_router_in_the_form_that_it_knows() {
+    let cluster = Cluster::running(1);
+    let (name, slot) = ("shop".parse().unwrap(), Slot::new(1).unwrap());
+    let (merchant, account) = (AccountId::named(AccountClass::Hf, BANK, &name, slot), customer(0));
+    let request =
+        NodeRequest::MerchantQuery { chain: CHAIN, merchant, query: Query::Account(account) };
+    let reason = format!("merchant {merchant} may not read account {account}");
+    let text = NodeError::Refused(format!("denied: {reason}"));
+    assert_eq!(cluster.router(0).ask(&request), Ok(NodeReply::Error(text)));
+    let typed = NodeError::RefusedFor(RefusalCause::Denied(reason));
+    assert_eq!(cluster.typed_router(0).ask(&request), Ok(NodeReply::Error(typed)));
 }
