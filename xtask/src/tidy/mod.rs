@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use crate::repository::Repository;
 
 mod adr;
+mod circles;
 mod fence;
 mod functions;
 mod hashes;
@@ -47,6 +48,7 @@ const RULES: &[fn(&Repository) -> Vec<Finding>] = &[
     layers::check,
     heavy::check,
     fence::check,
+    circles::check,
     manifests::check,
     heads::check,
     sizes::check,
