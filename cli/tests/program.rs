@@ -1,4 +1,4 @@
-//! The program as scripts call it: under old names, and with an output that is closed early.
+//! The program without a cluster: under old names, with an output that is closed early, and its help.
 
 use std::io::pipe;
 use std::os::unix::fs::symlink;
@@ -38,5 +38,32 @@ fn an_old_name_runs_its_role() {
         let text = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(1), "{text}");
         assert!(text.starts_with(&format!("{name}: configuration /nowhere/a.toml: ")), "{text}");
+    }
+}
+
+#[test]
+fn help_manual_pages_and_completions_have_the_new_forms_only() {
+    let printed = |arguments: &[&str]| {
+        let output = Command::new(PROGRAM).args(arguments).output().unwrap();
+        assert!(output.status.success(), "{arguments:?}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let pages = tempfile::tempdir().unwrap();
+    printed(&["manual", pages.path().to_str().unwrap()]);
+    let has_page = |name: &str| pages.path().join(format!("tributary-{name}.1")).is_file();
+    let (help, completions) = (printed(&["--help"]), printed(&["completions", "bash"]));
+    assert!(help.contains("\nAccounts:\n  accounts "), "{help}");
+    assert!(has_page("merchants-show") && completions.contains(",statement)"));
+    for (name, is_new) in [
+        ("merchants", true),
+        ("proofs", true),
+        ("merchant", false),
+        ("statement", false),
+        ("capture", false),
+        ("chains", false),
+    ] {
+        assert_eq!(help.contains(&format!("\n  {name} ")), is_new, "{name}");
+        assert_eq!(completions.contains(&format!(" tributary,{name})")), is_new, "{name}");
+        assert_eq!(has_page(name), is_new, "{name}");
     }
 }

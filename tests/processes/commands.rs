@@ -14,7 +14,7 @@ pub fn with_accounts(options: &[&str]) -> Cluster {
     let cluster = Cluster::up(options);
     cluster.says("accounts open c1 --currency gbp", 0, &["c1 open 0.00 GBP"]);
     cluster.says("pay issuer c1 10.00", 0, &["committed 10.00 GBP issuer c1"]);
-    cluster.says("merchant open m1 --currency GBP", 0, &["m1 open"]);
+    cluster.says("merchants open m1 --currency GBP", 0, &["m1 open"]);
     cluster
 }
 
@@ -26,7 +26,7 @@ fn accounts_are_opened_frozen_and_closed() {
     cluster.says("pay c1 m1 250", 1, &["the payee's account is frozen"]);
     cluster.says("merchants reopen m1", 0, &["m1 open"]);
     cluster.says("pay c1 m1 250", 0, &["2.50 GBP"]);
-    cluster.says("account freeze c1", 0, &["c1 frozen 5.00 GBP"]);
+    cluster.says("accounts freeze c1", 0, &["c1 frozen 5.00 GBP"]);
     cluster.says("pay c1 m1 250", 1, &["the payer's account is frozen"]);
     cluster.says("accounts reopen c1", 0, &["c1 open"]);
     cluster.says("accounts close c1", 1, &["the account has money"]);
@@ -35,7 +35,7 @@ fn accounts_are_opened_frozen_and_closed() {
     cluster.says("accounts reopen c1", 1, &["stays closed"]);
     cluster.says("accounts open c1 --currency GBP", 1, &["c1 exists and is closed"]);
     cluster.says("merchants close m1", 0, &["m1 closed"]);
-    cluster.says("account c1", 0, &["payment c1 m1 2.50 GBP committed"]);
+    cluster.says("accounts show c1", 0, &["payment c1 m1 2.50 GBP committed"]);
 
     cluster.says("accounts open yuki --currency JPY", 1, &["assets add JPY"]);
     cluster.says("assets add jpy --decimals 0", 0, &["JPY 0 4"]);
@@ -47,9 +47,36 @@ fn accounts_are_opened_frozen_and_closed() {
 }
 
 #[test]
+fn old_forms_print_what_the_new_ones_print_also_for_names_that_look_like_verbs() {
+    let cluster = Cluster::up(SMALL);
+    cluster.says("merchant open list --currency GBP", 0, &["list open"]);
+    cluster.says("account open capture --currency GBP", 0, &["capture open"]);
+    cluster.says("pay issuer capture 10.00", 0, &["committed"]);
+    let hold = cluster.id_of("hold capture list 5.00");
+    let id = cluster.id_of(&format!("capture {hold} 2.00"));
+    cluster.run(&["merchants", "--settled"]);
+    let printed =
+        |line: &str| cluster.run(&line.split(' ').chain(["--output", "csv"]).collect::<Vec<_>>());
+    for (old, new, expected) in [
+        ("merchants", "merchants list", "list,200,"),
+        ("merchant list --history", "merchants show list --history", &id),
+        ("account capture", "accounts show capture", &id),
+        ("holds capture", "holds list capture", "list,500,300,GBP"),
+        (&format!("payment {id}"), &format!("payments show {id}"), "committed"),
+    ] {
+        let shown = printed(old);
+        assert!(shown.contains(expected), "{old}: {shown}");
+        assert_eq!(shown, printed(new), "{old}");
+    }
+    cluster.says(&format!("void {hold}"), 0, &["3.00 GBP"]);
+    cluster.says("merchant close", 1, &["there is no account named close"]);
+    cluster.says("merchant close list", 0, &["list closed"]);
+}
+
+#[test]
 fn mistakes_get_the_next_step() {
     let cluster = with_accounts(SMALL);
-    cluster.says("merchant c1", 1, &["c1 is a customer: see `accounts show c1`"]);
+    cluster.says("merchants show c1", 1, &["c1 is a customer: see `accounts show c1`"]);
     cluster.says("pay c1 M1 5", 1, &["did you mean m1?"]);
     cluster.says("pay C1 m1 5", 1, &["did you mean c1?"]);
     cluster.says("pay c1 m1 2.5", 2, &["GBP has exactly 2 decimals"]);
@@ -61,12 +88,12 @@ fn mistakes_get_the_next_step() {
         let output = cluster.run_into_closed_pipe(&["pay", "c1", "m1", amount]);
         assert_eq!(output.status.code(), Some(code), "a closed stdout does not change the outcome");
     }
-    let id = cluster.json(&["account", "c1"])["account"].as_str().unwrap().to_owned();
+    let id = cluster.json(&["accounts", "show", "c1"])["account"].as_str().unwrap().to_owned();
     cluster.says(&format!("pay {id} m1 5"), 0, &["0.05 GBP c1 m1"]);
     for name in ["m10", "m2"] {
         cluster.run(&["merchants", "open", name, "--currency", "EUR"]);
     }
-    let table = cluster.run(&["merchants"]);
+    let table = cluster.run(&["merchants", "list"]);
     assert!(table.find("m2 ").unwrap() < table.find("m10 ").unwrap(), "{table}");
 
     let mut ahead = Command::new("faketime");
@@ -80,7 +107,7 @@ fn mistakes_get_the_next_step() {
     assert_eq!(cluster.run_into_closed_pipe(&load).status.code(), Some(0));
     cluster.stop();
     cluster.says("loadtest --asset gbp", 1, &["cluster up"]);
-    cluster.says("merchants", 1, &["the cluster is down", "cluster up"]);
+    cluster.says("merchants list", 1, &["the cluster is down", "cluster up"]);
     cluster.says("pay c1 m1 5 --timeout 1s", 3, &["submitted nothing"]);
 }
 
@@ -107,17 +134,17 @@ async fn a_name_that_a_customer_and_a_merchant_share_is_never_chosen_silently() 
     );
     assert_eq!(types(withdrawal), json!(["paid", "merchant", "issuer"]));
     assert_eq!(types("pay c1 m1 1 --payee-type customer"), json!(["paid", "customer", "customer"]));
-    cluster.says("account m1", 0, &["balance 1.51 GBP"]);
-    cluster.says("merchant m1", 0, &["= balance 1.00 GBP"]);
+    cluster.says("accounts show m1", 0, &["balance 1.51 GBP"]);
+    cluster.says("merchants show m1", 0, &["= balance 1.00 GBP"]);
     cluster.says("pay m2 issuer 1 --payer-type customer", 1, &["write --payer-type merchant"]);
     cluster.says("pay issuer c1 1 --payer-type merchant", 2, &["leave out --payer-type"]);
 
     // Only a merchant can be meant in a split or a hold. No payment to one needs the HF chain.
     assert_eq!(types("pay c1 m1=1,m2=1"), json!(["paid", "customer", "merchant"]));
-    let hold = cluster.id_of("hold c1 m1 5");
+    let hold = cluster.id_of("holds create c1 m1 5");
     let _paused = cluster.pause(&["hf-1"]);
     assert_eq!(types("pay c1 m2 1"), json!(["paid", "customer", "merchant"]));
-    cluster.says(&format!("capture {hold}"), 0, &["committed 0.05 GBP"]);
+    cluster.says(&format!("holds capture {hold}"), 0, &["committed 0.05 GBP"]);
 }
 
 #[test]
@@ -128,16 +155,16 @@ fn the_same_order_pays_once_and_a_pending_refund_is_told() {
     cluster.says(&format!("pay c1 m1 2.50 {order}"), 0, &["committed"]);
     cluster.says(&format!("pay c1 m1 250 {order}"), 0, &["was not paid again"]);
     cluster.says(&format!("pay c1 m1 2.60 {order}"), 1, &["Not accepted", "id_reused"]);
-    cluster.run(&["merchants", "--settled"]);
+    cluster.run(&["merchants", "list", "--settled"]);
 
     let paused = cluster.pause(&["relay-1"]);
     let refund = format!("pay m1 c1 1.00 {order} --require-final");
     cluster.says(&format!("{refund} --timeout 3"), 3, &["awaiting_funds", "Not final yet"]);
     cluster.says("pay c1 m1 0.30", 0, &["committed"]);
-    cluster.says("merchant m1", 0, &["= balance 2.50 GBP", "on its way 0.30 GBP"]);
+    cluster.says("merchants show m1", 0, &["= balance 2.50 GBP", "on its way 0.30 GBP"]);
     drop(paused);
     cluster.says(&refund, 0, &["committed"]);
-    cluster.says("account c1", 0, &["balance 8.20 GBP"]);
+    cluster.says("accounts show c1", 0, &["balance 8.20 GBP"]);
 }
 
 #[test]
@@ -153,11 +180,11 @@ fn without_a_quorum_script_and_person_learn_that_the_outcome_is_unknown() {
     let id = result["id"].as_str().unwrap();
     let advice = format!("tributary payments show {id}");
     assert!(said.contains("It may be paid") && said.contains(&advice), "{said}");
-    cluster.says(&format!("payment {id} --timeout 1s"), 3, &["is unknown"]);
+    cluster.says(&format!("payments show {id} --timeout 1s"), 3, &["is unknown"]);
     cluster.says(&format!("pay c1 m1 2.50 --id {id} --timeout 1s"), 3, &["unknown", id]);
 
     drop(paused);
     cluster.says(&format!("pay c1 m1 2.50 --id {id}"), 0, &["committed"]);
-    cluster.says(&format!("payment {id}"), 0, &["committed 2.50 GBP c1 m1"]);
-    cluster.says("account c1", 0, &["balance 7.50 GBP"]);
+    cluster.says(&format!("payments show {id}"), 0, &["committed 2.50 GBP c1 m1"]);
+    cluster.says("accounts show c1", 0, &["balance 7.50 GBP"]);
 }
