@@ -5,9 +5,14 @@
 //! ```
 //!
 //! Execution cannot fail. The receipt of an item and the result of a delivery report their errors.
+//!
+//! Every payment and operation of a batch passes the guard for ids, [`once`]. Inside it, a payment
+//! is classified and its chain is checked ([`movement`]), then its authority and amount
+//! ([`payment`]), then both accounts ([`party`]). Only then does a kind of chain move the money.
 
 pub(crate) mod block;
 pub(crate) mod movement;
+mod once;
 pub(crate) mod operation;
 pub mod owners;
 pub(crate) mod party;
@@ -26,9 +31,9 @@ use crate::execute::owners::{
 use crate::execute::payment::{PaymentContext, PaymentSignature, moved};
 use crate::ledger::{BlockResult, ChainState, Ledger};
 use crate::outcome::{Subject, receipts_root};
-use crate::refusal::{Refusal, RuleBroken, is_remembered};
+use crate::refusal::{Refusal, RuleBroken};
 use crate::resharding::Item;
-use crate::state::id_window::{Fingerprint, Fingerprints, IdLookup};
+use crate::state::id_window::{Fingerprint, Fingerprints};
 
 /// Number of payments that are hashed together.
 const CHUNK_PAYMENTS: usize = 64;
@@ -264,34 +269,18 @@ impl Ledger {
         operation: &Operation,
         content: Fingerprint,
     ) -> Receipt {
-        if self.core.shape.has_moves()
-            && let Some(item) =
-                Item::operation(operation.id, &operation.action, content, batch.institution)
-            && let Err(refusal) = self.core.check_ownership(block, &item)
-        {
-            return refusal.into();
-        }
-        let vacancy = match self.core.window.look_up(operation.id, content, block.time) {
-            Ok(IdLookup::New(vacancy)) => vacancy,
-            Ok(IdLookup::Replay(first)) => return Receipt::repeating(first.code, first.position),
-            Err(refusal) => return refusal.into(),
-        };
-        let (core, institution) = (&mut self.core, batch.institution);
-        let done = match &mut self.chain_state {
-            ChainState::User(user) => {
-                user.operate(core, institution, &operation.action, block.time)
+        let (id, action, institution) = (operation.id, &operation.action, batch.institution);
+        let item = || Item::operation(id, action, content, institution);
+        self.once(block, id, content, item, |Self { core, chain_state, .. }, block| {
+            match chain_state {
+                ChainState::User(user) => user.operate(core, institution, action, block.time)?,
+                ChainState::Hf(hf) => hf.operate(core, institution, action, block.time)?,
             }
-            ChainState::Hf(hf) => hf.operate(core, institution, &operation.action, block.time),
-        };
-        if let (Ok(()), Action::SetRules(set)) = (done, &operation.action) {
-            block.rules_changes.push(*set);
-        }
-        let committed = moved(OutcomeCode::Committed, Position::NONE, Position::NONE);
-        let receipt = done.map_or_else(Receipt::from, |()| committed);
-        if is_remembered(receipt.code) {
-            core.window.insert(operation.id, content, receipt.code, block.position(), vacancy);
-        }
-        receipt
+            if let Action::SetRules(set) = action {
+                block.rules_changes.push(*set);
+            }
+            Ok(moved(OutcomeCode::Committed, Position::NONE, Position::NONE))
+        })
     }
 
     fn run_payment(
@@ -300,23 +289,8 @@ impl Ledger {
         context: &PaymentContext<'_>,
         content: Fingerprint,
     ) -> Receipt {
-        if self.core.shape.has_moves() {
-            let item = Item::payment(context.payment, content, context.institution);
-            if let Err(refusal) = self.core.check_ownership(block, &item) {
-                return refusal.into();
-            }
-        }
-        let id = context.payment.id;
-        let vacancy = match self.core.window.look_up(id, content, block.time) {
-            Ok(IdLookup::New(vacancy)) => vacancy,
-            Ok(IdLookup::Replay(first)) => return Receipt::repeating(first.code, first.position),
-            Err(refusal) => return refusal.into(),
-        };
-        let receipt = self.pay(block, context).unwrap_or_else(Receipt::from);
-        if is_remembered(receipt.code) {
-            self.core.window.insert(id, content, receipt.code, context.position, vacancy);
-        }
-        receipt
+        let item = || Some(Item::payment(context.payment, content, context.institution));
+        self.once(block, context.payment.id, content, item, |this, block| this.pay(block, context))
     }
 
     #[inline(always)]

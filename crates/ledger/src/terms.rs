@@ -13,21 +13,20 @@ mod splits;
 mod state;
 
 use tributary_chain::terms::{Purpose, Terms};
-use tributary_types::{Link, OutcomeCode, PaymentKind, Receipt};
+use tributary_types::{OutcomeCode, PaymentKind, Receipt};
 
 pub use self::holds::{AccountHolds, Hold};
 pub use self::keys::{KeptKey, KeyScope};
 pub use self::refunds::RefundedPayment;
 pub(crate) use self::state::TermsState;
 
-use self::state::PendingTerms;
 use crate::execute::block::Block;
 use crate::execute::movement::Movement;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::{ChainState, Ledger};
-use crate::refusal::{Refusal, is_remembered};
+use crate::refusal::Refusal;
 use crate::resharding::Item;
-use crate::state::id_window::{Fingerprint, IdLookup};
+use crate::state::id_window::Fingerprint;
 
 impl Ledger {
     /// `is_proved` tells whether the proof in a refund's terms holds.
@@ -43,51 +42,36 @@ impl Ledger {
         if !version.has_terms || terms.has_key_alias() && !version.has_key_aliases {
             return Err(OutcomeCode::Malformed.into());
         }
-        let (id, content) = (context.payment.id, terms.content(context.record));
+        let (payment, content) = (context.payment, terms.content(context.record));
         let key = terms.key.map(|key| self.core.key_to_keep(key, content, context, block));
-        let (fingerprint, has_moves) =
-            (Fingerprint::of_blake3(content), self.core.shape.has_moves());
+        let fingerprint = Fingerprint::of_blake3(content);
         let item = Item {
             has_new_key: key.is_some(),
             further_legs: terms.further_legs(),
-            ..Item::payment(context.payment, fingerprint, context.institution)
+            ..Item::payment(payment, fingerprint, context.institution)
         };
-        // Keys move with their slot. Ids stay.
-        if has_moves && key.is_some() {
-            self.core.check_slot(item.account)?;
-        }
-        if let Some(key) = &key
-            && let Some(answer) = self.core.answer_by_key(key, terms, context)
-        {
-            return answer;
-        }
-        if has_moves {
-            self.core.check_ownership(block, &item)?;
-        }
-        match self.core.window.look_up(id, fingerprint, block.time)? {
-            IdLookup::New(_) => {}
-            // A key outlives its id. So this one was not part of the id's first submission.
-            IdLookup::Replay(_) if key.is_some() => return Err(OutcomeCode::IdReused.into()),
-            IdLookup::Replay(first) => return Ok(Receipt::repeating(first.code, first.position)),
-        }
-        if let Some(key) = terms.key {
-            self.core.check_new_key(key, context.institution)?;
-        }
-        let result = self.run_purpose(block, context, &terms.purpose, fingerprint, is_proved);
-        let receipt = result.unwrap_or_else(Receipt::from);
-        if is_remembered(receipt.code) {
-            self.core.window.insert(id, fingerprint, receipt.code, context.position, None);
-            if let Some(key) = key {
-                self.core.terms.keys.insert(KeptKey { code: receipt.code, ..key });
+        if let Some(key) = &key {
+            // Keys move with their slot. Ids stay.
+            if self.core.shape.has_moves() {
+                self.core.check_slot(item.account)?;
+            }
+            if let Some(answer) = self.core.answer_by_key(key, terms, context) {
+                return answer;
             }
         }
-        if receipt.code.is_pending() {
-            let refund_of = match receipt.link() {
-                Some(Link::RefundOf(original)) => Some(original),
-                _ => None,
-            };
-            let key = key.map(|key| key.tag);
-            self.core.terms.pending.insert(PendingTerms { id, key, refund_of });
+        let execute = |this: &mut Self, block: &mut Block| {
+            if let Some(key) = terms.key {
+                this.core.check_new_key(key, context.institution)?;
+            }
+            let result = this.run_purpose(block, context, &terms.purpose, fingerprint, is_proved);
+            let receipt = result.unwrap_or_else(Receipt::from);
+            this.core.terms.remember(payment.id, key, &receipt);
+            Ok(receipt)
+        };
+        let receipt = self.once(block, payment.id, fingerprint, || Some(item), execute);
+        // A key outlives its id. So this one was not part of the id's first submission.
+        if receipt.replay && key.is_some() {
+            return Err(OutcomeCode::IdReused.into());
         }
         Ok(receipt)
     }

@@ -8,6 +8,7 @@ use super::{KeptKey, RefundedPayment};
 use crate::collections::expiring::{Entry, ExpiringTable, Paged};
 use crate::execute::block::Block;
 use crate::limits::{EXPIRED_PER_BLOCK_MAX, ROWS_MAX};
+use crate::refusal::is_remembered;
 use crate::state::Core;
 use crate::state::page::section;
 
@@ -66,6 +67,20 @@ impl TermsState {
             (section::REFUNDED, &mut self.refunded),
             (section::PENDING_TERMS, &mut self.pending),
         ]
+    }
+
+    /// Keeps the key of a payment that was executed, and what its final outcome must update.
+    pub(super) fn remember(&mut self, id: PaymentId, key: Option<KeptKey>, receipt: &Receipt) {
+        if let Some(key) = key.filter(|_| is_remembered(receipt.code)) {
+            self.keys.insert(KeptKey { code: receipt.code, ..key });
+        }
+        if receipt.code.is_pending() {
+            let refund_of = match receipt.link() {
+                Some(Link::RefundOf(original)) => Some(original),
+                _ => None,
+            };
+            self.pending.insert(PendingTerms { id, key: key.map(|key| key.tag), refund_of });
+        }
     }
 
     /// Number of leaves that the next state root must hash.
