@@ -15,7 +15,7 @@ pub(crate) mod movement;
 mod once;
 pub(crate) mod operation;
 pub mod owners;
-pub(crate) mod party;
+pub mod party;
 pub(crate) mod payment;
 mod read_ahead;
 pub(crate) mod rules_change;

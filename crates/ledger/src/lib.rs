@@ -43,7 +43,7 @@ pub mod shape;
 pub mod view;
 
 pub use collections::row;
-pub use execute::owners;
+pub use execute::{owners, party};
 pub use state::{account, merchant, page, proxy, registry, restore, roots, validate};
 
 pub use balance::Balance;

@@ -1,43 +1,131 @@
-//! The checks of both sides of a payment that accounts, proxies and merchants have in common.
+//! The one check of both parties of a payment, be they users, issuers, proxies or merchants.
+//!
+//! Every way to move or reserve money passes `Core::check_parties`: payments, holds, captures, each
+//! leg of a split, a refund when it arrives and again when it has waited, and a transfer on both
+//! its chains. A rule about who may pay whom therefore belongs here and nowhere else.
 
 use tributary_chain::AccountStatus;
-use tributary_types::{AssetId, OutcomeCode};
+use tributary_types::payment::Payment;
+use tributary_types::{AccountClass, AccountId, AssetId, OutcomeCode};
 
+use crate::collections::row::Row;
+use crate::collections::table::Table;
+use crate::execute::payment::RowHints;
 use crate::refusal::Refusal;
+use crate::state::Core;
+use crate::state::account::Account;
+use crate::state::merchant::Merchant;
+use crate::state::proxy::Proxy;
 
-/// The properties of one side of a payment that the checks need.
+/// What the check reads of one account. The payment has its id.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Party {
-    pub(crate) asset: AssetId,
-    pub(crate) status: AccountStatus,
-    /// A closed HF account may still pay out what it holds.
-    pub(crate) pays_when_closed: bool,
+pub struct Party {
+    pub asset: AssetId,
+    pub status: AccountStatus,
 }
 
-/// Checks that both sides hold the asset, and that neither is frozen or closed.
-pub(crate) fn check_parties(asset: AssetId, debit: Party, credit: Party) -> Result<(), Refusal> {
-    if debit.asset != asset || credit.asset != asset {
-        return Err(OutcomeCode::AssetMismatch.into());
+/// The rules that need only the payment and its accounts, so that a dry run can apply them too.
+/// A side is `None` if the caller cannot see it, such as a user of another chain.
+///
+/// # Errors
+/// In this order: `asset_mismatch`, a frozen or closed debit account, a frozen or closed credit
+/// account.
+#[inline(always)]
+pub fn check_accounts(
+    payment: &Payment,
+    debit: Option<Party>,
+    credit: Option<Party>,
+) -> Result<(), OutcomeCode> {
+    let has_other_asset = |party: Party| party.asset != payment.asset;
+    if debit.is_some_and(has_other_asset) || credit.is_some_and(has_other_asset) {
+        return Err(OutcomeCode::AssetMismatch);
     }
-    check_debit(debit)?;
-    check_credit(credit)
-}
-
-/// Checks that the debit side may pay. Its asset was checked before.
-pub(crate) fn check_debit(party: Party) -> Result<(), Refusal> {
-    match party.status {
-        AccountStatus::Open => Ok(()),
-        AccountStatus::Closed if party.pays_when_closed => Ok(()),
-        AccountStatus::Frozen => Err(OutcomeCode::DebitAccountFrozen.into()),
-        AccountStatus::Closed => Err(OutcomeCode::DebitAccountClosed.into()),
+    match debit.map(|party| party.status) {
+        None | Some(AccountStatus::Open) => {}
+        Some(AccountStatus::Frozen) => return Err(OutcomeCode::DebitAccountFrozen),
+        // A closed merchant can still give back or withdraw what it has.
+        Some(AccountStatus::Closed) if payment.debit.class() == AccountClass::Hf => {}
+        Some(AccountStatus::Closed) => return Err(OutcomeCode::DebitAccountClosed),
+    }
+    match credit.map(|party| party.status) {
+        None | Some(AccountStatus::Open) => Ok(()),
+        Some(AccountStatus::Frozen) => Err(OutcomeCode::CreditAccountFrozen),
+        Some(AccountStatus::Closed) => Err(OutcomeCode::CreditAccountClosed),
     }
 }
 
-/// Checks that the credit side may be paid. Its asset was checked before.
-pub(crate) fn check_credit(party: Party) -> Result<(), Refusal> {
-    match party.status {
-        AccountStatus::Open => Ok(()),
-        AccountStatus::Frozen => Err(OutcomeCode::CreditAccountFrozen.into()),
-        AccountStatus::Closed => Err(OutcomeCode::CreditAccountClosed.into()),
+impl Core {
+    /// Checks that the debit account may pay the credit account. A side is `None` if it is on
+    /// another chain. A rule that depends on this chain's state or version stands here.
+    #[inline(always)]
+    pub(crate) fn check_parties(
+        &self,
+        payment: &Payment,
+        debit: Option<Party>,
+        credit: Option<Party>,
+    ) -> Result<(), Refusal> {
+        Ok(check_accounts(payment, debit, credit)?)
+    }
+
+    /// Finds both parties in their tables and checks them. Returns their row numbers.
+    #[inline(always)]
+    pub(crate) fn find_parties<D: PartyRow, C: PartyRow>(
+        &self,
+        payment: &Payment,
+        row_hints: RowHints,
+        payers: &Table<D>,
+        payees: &Table<C>,
+    ) -> Result<(u32, u32), Refusal> {
+        let debit = payers.debit_row(payment.debit, row_hints.debit)?;
+        let credit = payees.credit_row(payment.credit, row_hints.credit)?;
+        let (payer, payee) = (payers.row(debit).party(), payees.row(credit).party());
+        self.check_parties(payment, Some(payer), Some(payee))?;
+        Ok((debit, credit))
+    }
+}
+
+impl<R: PartyRow> Table<R> {
+    /// The row number of a debit account. `row_hint` is the probable one.
+    pub(crate) fn debit_row(&self, id: AccountId, row_hint: Option<u32>) -> Result<u32, Refusal> {
+        let found = self.find_with_hint(id, row_hint).filter(|it| self.row(*it).is_party());
+        found.ok_or_else(|| OutcomeCode::UnknownDebitAccount.into())
+    }
+
+    /// The row number of a credit account. `row_hint` is the probable one.
+    pub(crate) fn credit_row(&self, id: AccountId, row_hint: Option<u32>) -> Result<u32, Refusal> {
+        let found = self.find_with_hint(id, row_hint).filter(|it| self.row(*it).is_party());
+        found.ok_or_else(|| OutcomeCode::UnknownCreditAccount.into())
+    }
+}
+
+/// A row that can pay and be paid.
+pub(crate) trait PartyRow: Row {
+    fn party(&self) -> Party;
+
+    /// `false` if the row only reserves an id.
+    fn is_party(&self) -> bool {
+        true
+    }
+}
+
+impl PartyRow for Account {
+    fn party(&self) -> Party {
+        Party { asset: self.asset, status: self.status }
+    }
+
+    fn is_party(&self) -> bool {
+        !self.is_pointer()
+    }
+}
+
+impl PartyRow for Proxy {
+    fn party(&self) -> Party {
+        Party { asset: self.asset, status: self.status }
+    }
+}
+
+impl PartyRow for Merchant {
+    fn party(&self) -> Party {
+        Party { asset: self.asset, status: self.status }
     }
 }

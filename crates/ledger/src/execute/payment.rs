@@ -6,12 +6,10 @@
 use tributary_chain::terms::{Terms, owner_message};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Amount, AssetId, InstitutionId, OutcomeCode, PaymentRecord, Position, Receipt,
-    Signature,
+    Amount, AssetId, InstitutionId, OutcomeCode, PaymentRecord, Position, Receipt, Signature,
 };
 
 use crate::execute::owners::SignatureResult;
-use crate::execute::party::Party;
 use crate::refusal::Refusal;
 use crate::state::Core;
 use crate::state::account::Account;
@@ -96,28 +94,6 @@ impl Core {
         }
     }
 
-    /// The row number of the debit account. `row_hint` is the probable one.
-    pub(crate) fn debit_account(
-        &self,
-        id: AccountId,
-        row_hint: Option<u32>,
-    ) -> Result<u32, Refusal> {
-        let found = self.accounts.find_with_hint(id, row_hint);
-        let found = found.filter(|number| !self.accounts.row(*number).is_pointer());
-        found.ok_or_else(|| OutcomeCode::UnknownDebitAccount.into())
-    }
-
-    /// The row number of the credit account. `row_hint` is the probable one.
-    pub(crate) fn credit_account(
-        &self,
-        id: AccountId,
-        row_hint: Option<u32>,
-    ) -> Result<u32, Refusal> {
-        let found = self.accounts.find_with_hint(id, row_hint);
-        let found = found.filter(|number| !self.accounts.row(*number).is_pointer());
-        found.ok_or_else(|| OutcomeCode::UnknownCreditAccount.into())
-    }
-
     /// Moves money between two accounts of this chain. All other checks must have passed.
     pub(crate) fn move_between_accounts(
         &mut self,
@@ -131,11 +107,5 @@ impl Core {
         let previous_debit = self.accounts.row_mut(debit).debit(debits, position);
         let previous_credit = self.accounts.row_mut(credit).credit(credits, position);
         Ok(moved(OutcomeCode::Committed, previous_debit, previous_credit))
-    }
-}
-
-impl Account {
-    pub(crate) const fn party(&self) -> Party {
-        Party { asset: self.asset, status: self.status, pays_when_closed: false }
     }
 }

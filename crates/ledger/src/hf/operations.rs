@@ -63,7 +63,7 @@ impl HfChain {
     }
 
     fn set_status(&mut self, core: &mut Core, set: &SetStatus) -> Result<(), Refusal> {
-        let number = self.find(set.account, None, OutcomeCode::UnknownDebitAccount)?;
+        let number = self.merchants.debit_row(set.account, None)?;
         let merchant = self.merchants.row(number);
         if !check_status_change(merchant.status, set.status)? {
             return Ok(());
@@ -73,7 +73,7 @@ impl HfChain {
 
     fn set_float(&mut self, core: &mut Core, set: &SetFloat) -> Result<(), Refusal> {
         check_float(&set.float)?;
-        let number = self.find(set.account, None, OutcomeCode::UnknownDebitAccount)?;
+        let number = self.merchants.debit_row(set.account, None)?;
         let merchant = self.merchants.row(number);
         if merchant.float == set.float {
             return Ok(());

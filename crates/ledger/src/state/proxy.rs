@@ -12,7 +12,6 @@ use tributary_types::{AccountId, Amount, AssetId, Domain, OutcomeCode, Position,
 
 use crate::collections::queue::QueueCommitment;
 use crate::collections::row::Row;
-use crate::execute::party::Party;
 use crate::limits::PROXY_TOTAL_MAX;
 use crate::refusal::Refusal;
 use crate::view::ProxyView;
@@ -155,10 +154,6 @@ impl Proxy {
         let mut counters = self.counters;
         change(&mut counters)?;
         counters.balance().map(|_| counters)
-    }
-
-    pub(crate) const fn party(&self) -> Party {
-        Party { asset: self.asset, status: self.status, pays_when_closed: true }
     }
 
     /// `waiting_amount` is the sum of the proxy's queue.

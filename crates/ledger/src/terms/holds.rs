@@ -130,7 +130,8 @@ impl UserChain {
         if duration_ms > limits.hold_ms_max {
             return Err(Refusal::too_long(limits.hold_ms_max));
         }
-        let (payer, _) = self.payer_and_proxy(core, payment, context.row_hints)?;
+        let (payer, _) =
+            core.find_parties(payment, context.row_hints, &core.accounts, &self.proxies)?;
         context.check_owner(core.accounts.row(payer), core)?;
         core.debits_after(payer, payment.amount)?;
         if !core.terms.holds.table.has_room(context.institution, limits.holds_max) {
@@ -162,7 +163,8 @@ impl UserChain {
         if amount > hold.remaining {
             return Err(Refusal { code: OutcomeCode::CaptureExceedsHold, detail: hold.remaining });
         }
-        let (payer, proxy) = self.payer_and_proxy(core, context.payment, context.row_hints)?;
+        let (payer, proxy) =
+            core.find_parties(context.payment, context.row_hints, &core.accounts, &self.proxies)?;
         let debits = core.accounts.row(payer).debits_after(amount)?;
         let counters = self.proxies.row(proxy).after_payment(amount)?;
         core.release(hold, amount);

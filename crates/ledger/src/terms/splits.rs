@@ -24,11 +24,11 @@ impl UserChain {
         fingerprint: Fingerprint,
     ) -> Result<Receipt, Refusal> {
         let legs = legs_of(core, context.payment, further)?;
-        let payer = core.debit_account(context.payment.debit, context.row_hints.debit)?;
+        let payer = core.accounts.debit_row(context.payment.debit, context.row_hints.debit)?;
         let hints = RowHints { debit: Some(payer), credit: None };
         let mut credits = Vec::with_capacity(legs.len());
         for leg in &legs {
-            let (_, proxy) = self.payer_and_proxy(core, leg, hints)?;
+            let (_, proxy) = core.find_parties(leg, hints, &core.accounts, &self.proxies)?;
             credits.push((proxy, self.proxies.row(proxy).after_payment(leg.amount)?));
         }
         context.check_owner(core.accounts.row(payer), core)?;

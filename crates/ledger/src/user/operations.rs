@@ -39,7 +39,7 @@ impl UserChain {
     }
 
     fn set_status(&self, core: &mut Core, set: &SetStatus) -> Result<(), Refusal> {
-        let number = core.debit_account(set.account, None)?;
+        let number = core.accounts.debit_row(set.account, None)?;
         let account = core.accounts.row(number);
         if !check_status_change(account.status, set.status)? {
             return Ok(());

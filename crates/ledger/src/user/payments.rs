@@ -1,13 +1,11 @@
 //! Payments on a user chain.
 
 use tributary_chain::Counters;
-use tributary_types::payment::Payment;
 use tributary_types::{Amount, OutcomeCode, Position, Receipt};
 
 use crate::execute::block::Block;
 use crate::execute::movement::{UserMovement, user_chain_of};
-use crate::execute::party::check_parties;
-use crate::execute::payment::{PaymentContext, RowHints, moved};
+use crate::execute::payment::{PaymentContext, moved};
 use crate::refusal::Refusal;
 use crate::state::Core;
 use crate::user::UserChain;
@@ -58,27 +56,12 @@ impl UserChain {
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
         let payment = context.payment;
-        let (payer, proxy) = self.payer_and_proxy(core, payment, context.row_hints)?;
+        let (payer, proxy) =
+            core.find_parties(payment, context.row_hints, &core.accounts, &self.proxies)?;
         context.check_owner(core.accounts.row(payer), core)?;
         let debits = core.debits_after(payer, payment.amount)?;
         let counters = self.proxies.row(proxy).after_payment(payment.amount)?;
         Ok(self.book(core, block, (payer, debits), (proxy, counters), context.position))
-    }
-
-    /// The row numbers of a user and a proxy, if their assets and statuses allow the payment.
-    #[inline(always)]
-    pub(crate) fn payer_and_proxy(
-        &self,
-        core: &Core,
-        payment: &Payment,
-        row_hints: RowHints,
-    ) -> Result<(u32, u32), Refusal> {
-        let debit = core.debit_account(payment.debit, row_hints.debit)?;
-        let credit = self.proxies.find_with_hint(payment.credit, row_hints.credit);
-        let credit = credit.ok_or(OutcomeCode::UnknownCreditAccount)?;
-        let (payer, proxy) = (core.accounts.row(debit), self.proxies.row(credit));
-        check_parties(payment.asset, payer.party(), proxy.party())?;
-        Ok((debit, credit))
     }
 
     /// Writes the checked totals of a payment from a user to a proxy.
@@ -107,11 +90,9 @@ impl UserChain {
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
         let payment = context.payment;
-        let debit = self.proxies.find_with_hint(payment.debit, context.row_hints.debit);
-        let debit = debit.ok_or(OutcomeCode::UnknownDebitAccount)?;
-        let credit = core.credit_account(payment.credit, context.row_hints.credit)?;
+        let (debit, credit) =
+            core.find_parties(payment, context.row_hints, &self.proxies, &core.accounts)?;
         let (proxy, payee) = (self.proxies.row(debit), core.accounts.row(credit));
-        check_parties(payment.asset, proxy.party(), payee.party())?;
         let credits = payee.credits_after(payment.amount)?;
         if proxy.waiting.is_none() {
             match proxy.after_refund(payment.amount) {
@@ -137,10 +118,8 @@ impl UserChain {
 /// Moves money between users of this chain, or between a user and an issuer of this chain.
 fn pay_between_accounts(core: &mut Core, context: &PaymentContext<'_>) -> Result<Receipt, Refusal> {
     let payment = context.payment;
-    let debit = core.debit_account(payment.debit, context.row_hints.debit)?;
-    let credit = core.credit_account(payment.credit, context.row_hints.credit)?;
-    let payer = core.accounts.row(debit);
-    check_parties(payment.asset, payer.party(), core.accounts.row(credit).party())?;
-    context.check_owner(payer, core)?;
+    let (debit, credit) =
+        core.find_parties(payment, context.row_hints, &core.accounts, &core.accounts)?;
+    context.check_owner(core.accounts.row(debit), core)?;
     core.move_between_accounts(debit, credit, payment.amount, context.position)
 }

@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tributary_chain::Message;
 use tributary_chain::message::{Transfer, TransferOutcome};
-use tributary_chain::{AccountStatus, Message};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -19,7 +19,7 @@ use tributary_types::{
 use crate::collections::queue::Queue;
 use crate::execute::block::Block;
 use crate::execute::movement::{Movement, UserMovement, check_user_slot};
-use crate::execute::party::{Party, check_debit, check_parties};
+use crate::execute::party::PartyRow as _;
 use crate::execute::payment::{PaymentContext, moved};
 use crate::limits::UNANSWERED_MAX;
 use crate::refusal::{Refusal, RuleBroken};
@@ -194,13 +194,10 @@ impl UserChain {
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
         let payment = context.payment;
-        let debit = core.debit_account(payment.debit, context.row_hints.debit)?;
+        let debit = core.accounts.debit_row(payment.debit, context.row_hints.debit)?;
         let control = core.control(peer, payment.asset).ok_or(OutcomeCode::UnknownAsset)?;
         let payer = core.accounts.row(debit);
-        if payer.asset != payment.asset {
-            return Err(OutcomeCode::AssetMismatch.into());
-        }
-        check_debit(payer.party())?;
+        core.check_parties(payment, Some(payer.party()), None)?;
         context.check_owner(payer, core)?;
         let debits = core.debits_after(debit, payment.amount)?;
         // If the transfer is refused, this account must be able to take the money back.
@@ -292,11 +289,9 @@ pub(super) fn credit_transfer(
     check_user_slot(payment.credit, &core.rules)?;
     core.check_asset(payment.asset)?;
     let control = core.control(source, payment.asset).ok_or(OutcomeCode::UnknownAsset)?;
-    let credit = core.credit_account(payment.credit, None)?;
+    let credit = core.accounts.credit_row(payment.credit, None)?;
     let payee = core.accounts.row(credit);
-    let paying =
-        Party { asset: payment.asset, status: AccountStatus::Open, pays_when_closed: false };
-    check_parties(payment.asset, paying, payee.party())?;
+    core.check_parties(payment, None, Some(payee.party()))?;
     let credits = payee.credits_after(payment.amount)?;
     let overflow = OutcomeCode::AmountOverflow;
     let totals = core.accounts.row(control).after_being_owed(payment.amount).ok_or(overflow)?;

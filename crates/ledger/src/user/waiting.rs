@@ -17,8 +17,7 @@ use tributary_types::{AccountId, Amount, OutcomeCode, PaymentRecord, Receipt};
 
 use crate::collections::queue::Queue;
 use crate::execute::block::Block;
-use crate::execute::party::check_parties;
-use crate::execute::payment::moved;
+use crate::execute::payment::{RowHints, moved};
 use crate::limits::WAITING_REFUNDS_OF_CHAIN_MAX;
 use crate::refusal::Refusal;
 use crate::state::Core;
@@ -162,18 +161,15 @@ impl UserChain {
         refuse_short: bool,
     ) -> Head {
         let payment = &refund.payment;
-        let proxy = self.proxies.row(proxy_number);
-        let Some(credit) = core.accounts.find(payment.credit) else {
-            return Head::Refuse(OutcomeCode::UnknownCreditAccount.into());
-        };
-        let payee = core.accounts.row(credit);
-        let checked = check_parties(payment.asset, proxy.party(), payee.party())
-            .and_then(|()| payee.credits_after(payment.amount));
-        let credits = match checked {
-            Ok(credits) => credits,
+        let hints = RowHints { debit: Some(proxy_number), credit: None };
+        let checked = core.find_parties(payment, hints, &self.proxies, &core.accounts).and_then(
+            |(_, credit)| Ok((credit, core.accounts.row(credit).credits_after(payment.amount)?)),
+        );
+        let (credit, credits) = match checked {
+            Ok(checked) => checked,
             Err(refusal) => return Head::Refuse(refusal),
         };
-        let counters = match proxy.after_refund(payment.amount) {
+        let counters = match self.proxies.row(proxy_number).after_refund(payment.amount) {
             Ok(counters) => counters,
             Err(refusal) if refusal.code == OutcomeCode::InsufficientFunds && !refuse_short => {
                 return Head::Wait;
