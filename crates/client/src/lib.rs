@@ -228,6 +228,8 @@ pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};
 pub use tributary_chain::{Batch, ValidatorSet};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
 pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
+#[doc(hidden)]
+pub use tributary_ledger::party;
 pub use tributary_ledger::proof::{
     BlockProof, OutcomeProof, ProofError, RoutesError, RoutesProof, ShapeProof, StateProof,
 };

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use axum::Json;
 use serde::Serialize;
+use tributary_client::party::{Party, check_accounts};
 use tributary_client::{
-    AccountClass, AccountId, AccountStatus, AskError, AssetId, Balance, Client, Hash, OutcomeCode,
-    Payment, PaymentId, Purpose, new_payment_id,
+    AccountClass, AccountId, AskError, Balance, Client, Hash, OutcomeCode, Payment, PaymentId,
+    Purpose, new_payment_id,
 };
 use utoipa::ToSchema;
 
@@ -118,55 +119,42 @@ async fn check(caller: &Caller, submission: &Submission) -> Result<Json<DryRun>,
     Ok(Json(DryRun { id, payer, payer_type, payee, payee_type, signing_hash, is_covered, refusal }))
 }
 
+/// Checks the payer and then each payee by the ledger's own rules.
 async fn refusal_of_accounts(
     client: &Client,
     legs: &[Payment],
 ) -> Result<Option<OutcomeCode>, AskError> {
-    use OutcomeCode as Code;
-    const OF_PAYER: [Code; 3] =
-        [Code::UnknownDebitAccount, Code::DebitAccountFrozen, Code::DebitAccountClosed];
-    const OF_PAYEE: [Code; 3] =
-        [Code::UnknownCreditAccount, Code::CreditAccountFrozen, Code::CreditAccountClosed];
     if legs.iter().any(|leg| leg.amount.is_zero()) {
-        return Ok(Some(Code::AmountZero));
+        return Ok(Some(OutcomeCode::AmountZero));
     }
     if legs.iter().any(|leg| leg.debit == leg.credit) {
-        return Ok(Some(Code::SameAccount));
+        return Ok(Some(OutcomeCode::SameAccount));
     }
-    let payees = legs.iter().map(|leg| (leg.credit, OF_PAYEE));
-    let accounts: Vec<_> = [(legs[0].debit, OF_PAYER)].into_iter().chain(payees).collect();
-    for (account, codes) in accounts {
-        if let Some(code) = refusal_of(client, account, legs[0].asset, codes).await? {
+    let payer = read_party(client, legs[0].debit, OutcomeCode::UnknownDebitAccount).await?;
+    if let Err(code) = payer.and_then(|payer| check_accounts(&legs[0], payer, None)) {
+        return Ok(Some(code));
+    }
+    for leg in legs {
+        let payee = read_party(client, leg.credit, OutcomeCode::UnknownCreditAccount).await?;
+        if let Err(code) = payee.and_then(|payee| check_accounts(leg, None, payee)) {
             return Ok(Some(code));
         }
     }
     Ok(None)
 }
 
-async fn refusal_of(
+/// Gives `unknown` if the account does not exist, and no party if the caller may not read it.
+async fn read_party(
     client: &Client,
     account: AccountId,
-    asset: AssetId,
-    [unknown, frozen, closed]: [OutcomeCode; 3],
-) -> Result<Option<OutcomeCode>, AskError> {
+    unknown: OutcomeCode,
+) -> Result<Result<Option<Party>, OutcomeCode>, AskError> {
     let found = match account.class() {
         AccountClass::Hf => client.payable_merchant(account).await?.map(|it| (it.asset, it.status)),
         AccountClass::User if client.access().covers(account) => {
             client.account(account).await?.map(|it| (it.value.asset, it.value.status))
         }
-        _ => return Ok(None),
+        _ => return Ok(Ok(None)),
     };
-    Ok(match found {
-        None => Some(unknown),
-        Some((own, _)) if own != asset => Some(OutcomeCode::AssetMismatch),
-        Some((_, AccountStatus::Frozen)) => Some(frozen),
-        // A closed merchant can still give back or withdraw what it has.
-        Some(_)
-            if account.class() == AccountClass::Hf && closed == OutcomeCode::DebitAccountClosed =>
-        {
-            None
-        }
-        Some((_, AccountStatus::Closed)) => Some(closed),
-        Some(_) => None,
-    })
+    Ok(found.map(|(asset, status)| Some(Party { asset, status })).ok_or(unknown))
 }
