@@ -32,7 +32,7 @@ use crate::execute::payment::{PaymentContext, PaymentSignature, moved};
 use crate::ledger::{BlockResult, ChainState, Ledger};
 use crate::outcome::{Subject, receipts_root};
 use crate::refusal::{Refusal, RuleBroken};
-use crate::resharding::Item;
+use crate::resharding::{Item, ShapeMessage};
 use crate::state::id_window::{Fingerprint, Fingerprints};
 
 /// Number of payments that are hashed together.
@@ -159,12 +159,18 @@ impl Ledger {
         source: ChainId,
         message: &Message,
     ) -> Result<(), RuleBroken> {
-        if let Message::ValidatorSet(next) = message {
-            return self.core.channels.rotate(source, next.clone());
-        }
-        match &mut self.chain_state {
-            ChainState::User(user) => user.receive(&mut self.core, block, source, message),
-            ChainState::Hf(hf) => hf.receive(&mut self.core, source, message, block.time),
+        let core = &mut self.core;
+        match (message, &mut self.chain_state) {
+            (Message::ValidatorSet(next), _) => core.channels.rotate(source, next.clone()),
+            (Message::Shape(bytes), chain_state) => match (ShapeMessage::of(bytes)?, chain_state) {
+                (ShapeMessage::NewValidators(_), _) => Ok(()),
+                (message, ChainState::User(user)) => {
+                    user.receive_shape(core, block, source, message)
+                }
+                (report, ChainState::Hf(_)) => core.receive_report(source, &report, block.time),
+            },
+            (_, ChainState::User(user)) => user.receive(core, block, source, message),
+            (_, ChainState::Hf(hf)) => hf.receive(core, source, message),
         }
     }
 

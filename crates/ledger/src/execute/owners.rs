@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use tributary_chain::{Batch, Body, terms};
+use tributary_chain::{Batch, Body};
 use tributary_types::{AccountId, PublicKey, SignatureCheck, verify_all};
 
 use crate::ledger::Ledger;
@@ -108,8 +108,8 @@ impl Ledger {
                 let known = self.core.accounts.get(payment.debit).map(|account| account.owner);
                 let owner = known.unwrap_or_else(|| opened.get(&payment.debit).copied());
                 let Some(key) = owner else { continue };
-                let terms = terms::find(&batch.terms, entry.payment);
-                let message = terms::owner_message(&self.core.rules.cluster, record, terms);
+                let message = batch.owner_message(&self.core.rules.cluster, entry.payment);
+                let Some(message) = message else { continue };
                 checks.push(SignatureCheck { key, message, signature: entry.signature });
                 places.push((number, place));
             }

@@ -8,13 +8,12 @@ use std::collections::BTreeMap;
 
 use tributary_chain::message::{Fund, FundRequest, Statement, StatementRow};
 use tributary_chain::{AccountStatus, Counters, Message};
-use tributary_types::{Amount, AssetId, ChainId, TimeMs};
+use tributary_types::{Amount, AssetId, ChainId};
 
 use crate::collections::table::ROWS_AHEAD;
 use crate::hf::{HfChain, LastStatement};
 use crate::limits::PROXY_TOTAL_MAX;
 use crate::refusal::RuleBroken;
-use crate::resharding::ShapeMessage;
 use crate::state::Core;
 use crate::state::account::ControlTotals;
 use crate::state::merchant::Merchant;
@@ -29,7 +28,7 @@ struct Credited {
 }
 
 impl HfChain {
-    /// Applies one message of a user chain.
+    /// Applies one message of a user chain. The caller handles those about validators and the shape.
     ///
     /// # Errors
     /// [`RuleBroken`]. Then nothing is changed.
@@ -38,15 +37,10 @@ impl HfChain {
         core: &mut Core,
         source: ChainId,
         message: &Message,
-        time: TimeMs,
     ) -> Result<(), RuleBroken> {
         match message {
             Message::Statement(statement) => self.credit(core, source, statement),
             Message::FundRequest(request) => self.answer(core, source, request),
-            Message::Shape(bytes) => match ShapeMessage::of(bytes)? {
-                ShapeMessage::NewValidators(_) => Ok(()),
-                report => core.receive_report(source, &report, time),
-            },
             _ => Err(RuleBroken("message that user chains never send to the HF chain")),
         }
     }

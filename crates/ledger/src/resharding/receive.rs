@@ -21,9 +21,6 @@ impl UserChain {
         source: ChainId,
         message: ShapeMessage,
     ) -> Result<(), RuleBroken> {
-        if matches!(message, ShapeMessage::NewValidators(_)) {
-            return Ok(());
-        }
         if source == core.rules.hf_chain {
             return self.receive_order(core, block, message);
         }

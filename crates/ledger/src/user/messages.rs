@@ -6,13 +6,12 @@ use tributary_types::{AccountClass, ChainId};
 
 use crate::execute::block::Block;
 use crate::refusal::RuleBroken;
-use crate::resharding::ShapeMessage;
 use crate::state::Core;
 use crate::state::proxy::Proxy;
 use crate::user::UserChain;
 
 impl UserChain {
-    /// Applies one message. The caller handles changes of the validator set.
+    /// Applies one message. The caller handles those about validators and the shape.
     ///
     /// # Errors
     /// [`RuleBroken`]. Then nothing is changed.
@@ -36,9 +35,6 @@ impl UserChain {
             }
             Message::TransferOutcome(outcome) if !of_hf_chain => {
                 self.apply_transfer_reply(core, block, source, outcome)
-            }
-            Message::Shape(bytes) => {
-                self.receive_shape(core, block, source, ShapeMessage::of(bytes)?)
             }
             _ => Err(RuleBroken("message that its source never sends to a user chain")),
         }
