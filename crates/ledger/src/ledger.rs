@@ -52,6 +52,15 @@ pub(crate) enum ChainState {
     Hf(Box<HfChain>),
 }
 
+impl ChainState {
+    pub(crate) fn genesis(core: &Core, created: TimeMs) -> Self {
+        match core.rules.kind {
+            ChainKind::User => Self::User(Box::new(UserChain::genesis(core, created))),
+            ChainKind::Hf => Self::Hf(Box::new(HfChain::genesis(core))),
+        }
+    }
+}
+
 /// The result of executing one block.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockResult {
@@ -126,10 +135,7 @@ impl Ledger {
     ) -> Result<Self, GenesisError> {
         let core = Core::genesis(genesis, chain, index_key)?;
         let created = genesis.added_chain(chain).map_or(genesis.created, |added| added.created);
-        let chain_state = match core.rules.kind {
-            ChainKind::User => ChainState::User(Box::new(UserChain::genesis(&core, created))),
-            ChainKind::Hf => ChainState::Hf(Box::new(HfChain::genesis(&core))),
-        };
+        let chain_state = ChainState::genesis(&core, created);
         let header = Header {
             chain,
             height: BlockHeight::new(0),

@@ -10,11 +10,13 @@
 //! ```
 //!
 //! At every moment an account is live on the giver ([`give`]), in the channel, or live on the
-//! receiver ([`take`]). Nothing undoes a hand-over. Ids stay where they were used: the receiver asks
-//! about each id that is old enough to have been used before ([`former_owners`], [`ownership`]).
+//! receiver ([`take`]). Nothing undoes a hand-over. Each table whose rows go with the accounts says
+//! how ([`slot_rows`]). Ids stay where they were used: the receiver asks about each id that is old
+//! enough to have been used before ([`former_owners`], [`ownership`]).
 //!
 //! [`placement`] rules choose the slots of new accounts.
 
+mod accounts;
 mod former_owners;
 mod give;
 mod joining;
@@ -23,6 +25,7 @@ mod orders;
 mod ownership;
 mod placement;
 mod receive;
+mod slot_rows;
 mod state;
 mod steps;
 mod take;
@@ -32,7 +35,8 @@ use tributary_types::{AccountClass, AccountId, ChainId};
 pub(crate) use self::former_owners::{ANSWERS_OF_INSTITUTION_MAX, NewQuestions};
 pub(crate) use self::message::{ShapeMessage, TransferMoved};
 pub(crate) use self::ownership::Item;
-pub(crate) use self::state::ShapeState;
+pub(crate) use self::slot_rows::{OnMove, SlotRow, of_payers};
+pub(crate) use self::state::{ShapeHashes, ShapeState};
 
 use crate::ledger::{ChainState, Ledger};
 use crate::shape::{ChainStatus, Move, ShapeView};

@@ -1,4 +1,7 @@
 //! The state that both kinds of chain have: rules, registry, accounts, id window, channels, terms.
+//!
+//! [`parts`] lists all parts of a state, those of each kind of chain too. Read it first: [`roots`],
+//! [`page`], [`restore`] and [`validate`] follow that list.
 
 pub mod account;
 pub(crate) mod channels;
@@ -7,6 +10,8 @@ pub mod merchant;
 pub mod proxy;
 pub mod registry;
 pub(crate) mod rules;
+
+pub(crate) mod parts;
 
 pub mod page;
 pub mod restore;

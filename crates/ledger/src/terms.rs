@@ -15,6 +15,7 @@ mod state;
 use tributary_chain::terms::{Purpose, Terms};
 use tributary_types::{OutcomeCode, PaymentKind, Receipt};
 
+pub(crate) use self::holds::Holds;
 pub use self::holds::{AccountHolds, Hold};
 pub use self::keys::{KeptKey, KeyScope};
 pub use self::refunds::RefundedPayment;

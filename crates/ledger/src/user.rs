@@ -52,7 +52,7 @@ pub(crate) struct UserChain {
     /// Queues that changed since pages were last taken.
     pub(crate) dirty_queues: BTreeSet<u32>,
     /// Proxies with waiting refunds that the current block changed. May contain duplicates.
-    touched_waiting: Vec<u32>,
+    pub(crate) touched_waiting: Vec<u32>,
 }
 
 impl UserChain {

@@ -33,19 +33,6 @@ pub(crate) trait Entry: Encode + Decode + Copy {
     fn institution(&self) -> InstitutionId;
 }
 
-/// What roots and checkpoints need of a table, whatever its entries are.
-pub(crate) trait Paged {
-    fn commit(&mut self) -> TreeCommitment;
-    fn page_count(&self) -> u32;
-    /// Pages changed by the commits since the last call, ascending.
-    fn take_dirty_pages(&mut self) -> Vec<u32>;
-    fn encode_page(&self, number: u32, out: &mut Vec<u8>);
-    /// Pages must come in ascending order.
-    fn restore_page(&mut self, number: u32, bytes: &[u8]) -> Result<(), String>;
-    /// Whether indexes and tree match the rows. The table must be committed.
-    fn is_consistent(&self) -> bool;
-}
-
 #[derive(Debug, Clone)]
 pub(crate) struct ExpiringTable<E: Entry> {
     rows: Vec<Option<E>>,
@@ -206,8 +193,9 @@ impl<E: Entry> ExpiringTable<E> {
     }
 }
 
-impl<E: Entry> Paged for ExpiringTable<E> {
-    fn commit(&mut self) -> TreeCommitment {
+/// Roots and pages.
+impl<E: Entry> ExpiringTable<E> {
+    pub(crate) fn commit(&mut self) -> TreeCommitment {
         let touched = self.touched_leaves.take_sorted();
         let mut leaves = Leaves::new(Domain::Entries, touched.len());
         for leaf in &touched {
@@ -218,19 +206,21 @@ impl<E: Entry> Paged for ExpiringTable<E> {
         self.tree.commit()
     }
 
-    fn page_count(&self) -> u32 {
+    pub(crate) fn page_count(&self) -> u32 {
         u32::try_from(self.rows.len()).unwrap_or(u32::MAX).div_ceil(ROWS_PER_PAGE)
     }
 
-    fn take_dirty_pages(&mut self) -> Vec<u32> {
+    /// Pages changed by the commits since the last call, ascending.
+    pub(crate) fn take_dirty_pages(&mut self) -> Vec<u32> {
         self.dirty_pages.take_sorted()
     }
 
-    fn encode_page(&self, number: u32, out: &mut Vec<u8>) {
+    pub(crate) fn encode_page(&self, number: u32, out: &mut Vec<u8>) {
         self.encode_group(number, ROWS_PER_PAGE, out);
     }
 
-    fn restore_page(&mut self, number: u32, bytes: &[u8]) -> Result<(), String> {
+    /// Pages must come in ascending order.
+    pub(crate) fn restore_page(&mut self, number: u32, bytes: &[u8]) -> Result<(), String> {
         let before = self.rows.len();
         if before != number as usize * ROWS_PER_PAGE as usize
             || before >= E::COUNT_MAX + GROUP_ROWS_MAX
@@ -243,7 +233,8 @@ impl<E: Entry> Paged for ExpiringTable<E> {
         self.append(&rows.map_err(|error| error.to_string())?)
     }
 
-    fn is_consistent(&self) -> bool {
+    /// Whether indexes and tree match the rows. The table must be committed.
+    pub(crate) fn is_consistent(&self) -> bool {
         let mut rebuilt = Self::default();
         rebuilt.append(&self.rows).is_ok()
             && rebuilt.indexes == self.indexes

@@ -39,6 +39,11 @@ impl<T: Encode> Hashed<T> {
         self.hash
     }
 
+    /// Whether the hash is that of the value, unless the value waits for a commit.
+    pub(crate) fn is_consistent(&self) -> bool {
+        self.stale || self.hash == Domain::StatePart.hash_value(&self.value)
+    }
+
     /// Whether the value changed since the last call.
     pub(crate) const fn take_dirty(&mut self) -> bool {
         std::mem::replace(&mut self.dirty, false)

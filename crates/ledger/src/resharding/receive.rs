@@ -25,10 +25,10 @@ impl UserChain {
             return self.receive_order(core, block, message);
         }
         match message {
-            ShapeMessage::Accounts(rows) => core.take_accounts(source, rows),
-            ShapeMessage::Holds(rows) => core.take_holds(source, &rows),
-            ShapeMessage::Refunded(rows) => core.take_refunded(source, rows),
-            ShapeMessage::Keys(rows) => core.take_keys(source, rows),
+            ShapeMessage::Accounts(rows) => core.take_rows(source, rows),
+            ShapeMessage::Holds(rows) => core.take_rows(source, rows),
+            ShapeMessage::Refunded(rows) => core.take_rows(source, rows),
+            ShapeMessage::Keys(rows) => core.take_rows(source, rows),
             ShapeMessage::HandOver(hand_over) => {
                 core.take_slots(source, hand_over, block.time)?;
                 self.follow_slots(core, block);
@@ -37,7 +37,19 @@ impl UserChain {
             ShapeMessage::IdQuestions(asked) => core.answer_questions(source, &asked, block.time),
             ShapeMessage::IdAnswers(answers) => core.record_answers(source, &answers),
             ShapeMessage::TransferMoved(moved) => self.follow_payee(core, block, source, moved),
-            _ => Err(RuleBroken("message that user chains never send to each other")),
+            ShapeMessage::Chain(_)
+            | ShapeMessage::Limits(_)
+            | ShapeMessage::Routes(_)
+            | ShapeMessage::Placement(_)
+            | ShapeMessage::Expect(_)
+            | ShapeMessage::Give(_)
+            | ShapeMessage::Ready(_)
+            | ShapeMessage::Declined(_)
+            | ShapeMessage::Given(_)
+            | ShapeMessage::Taken(_)
+            | ShapeMessage::NewValidators(_) => {
+                Err(RuleBroken("message that user chains never send to each other"))
+            }
         }
     }
 

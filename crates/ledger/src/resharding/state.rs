@@ -1,14 +1,15 @@
 //! What a chain stores about the shape, and how it learns of chains and route tables.
 
+use tributary_chain::merkle::TreeCommitment;
 use tributary_chain::placement::PlacementEntry;
 use tributary_chain::{Inbox, ValidatorSet};
 use tributary_routing::{RouteTable, route_account};
 use tributary_types::{AccountId, ChainId, Domain, Hash, SlotRange, TimeMs, canonical};
 
 use super::ShapeMessage;
+use super::accounts::RowsBySlot;
 use super::former_owners::{FormerOwner, IdAnswer};
-use super::give::RowsBySlot;
-use crate::collections::expiring::{ExpiringTable, Paged as _};
+use crate::collections::expiring::ExpiringTable;
 use crate::collections::hashed::Hashed;
 use crate::limits::CHAINS_MAX;
 use crate::shape::{AddedChain, ChainStatus, Group, Joining, Move, Step};
@@ -83,6 +84,15 @@ canonical!(Slots {
     refund_floors: Vec<(SlotRange, TimeMs)>,
 });
 
+/// The hashes of what the shape's page holds, apart from the route table.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ShapeHashes {
+    moves: (Hash, Hash),
+    validators: (Hash, Hash),
+    added: Hash,
+    placement: Hash,
+}
+
 pub(crate) struct ShapePage {
     added: Vec<AddedChain>,
     placement: Vec<PlacementEntry>,
@@ -132,12 +142,37 @@ impl ShapeState {
         self.added.get().iter().find(|added| added.id == chain).map(|added| added.status)
     }
 
+    #[deny(unused_variables)]
+    pub(crate) fn commit(&mut self) -> ShapeHashes {
+        // The answers are a part of their own. The last two fields are derived.
+        let Self {
+            added,
+            placement,
+            validators,
+            peer_validators,
+            plan,
+            slots,
+            answers: _,
+            rows_by_slot: _,
+            rest: _,
+        } = self;
+        ShapeHashes {
+            moves: (plan.commit(), slots.commit()),
+            validators: (validators.commit(), peer_validators.commit()),
+            added: added.commit(),
+            placement: placement.commit(),
+        }
+    }
+
     /// Extends the hash of registry, rules and terms by the shape.
-    pub(crate) fn commit(&mut self, before: Hash) -> Hash {
-        let own = ((self.plan.commit(), self.slots.commit()), self.answers.commit());
-        let validators = (self.validators.commit(), self.peer_validators.commit());
-        self.rest = Domain::StatePart.hash_value(&(before, (own, validators)));
-        Self::root(self.rest, self.added.commit(), self.placement.commit())
+    pub(crate) fn extend(
+        &mut self,
+        before: Hash,
+        own: ShapeHashes,
+        answers: TreeCommitment,
+    ) -> Hash {
+        self.rest = Domain::StatePart.hash_value(&(before, ((own.moves, answers), own.validators)));
+        Self::root(self.rest, own.added, own.placement)
     }
 
     pub(crate) fn root(rest: Hash, added: Hash, placement: Hash) -> Hash {
@@ -152,6 +187,15 @@ impl ShapeState {
             | self.peer_validators.take_dirty()
             | self.plan.take_dirty()
             | self.slots.take_dirty()
+    }
+
+    pub(crate) fn is_consistent(&self) -> bool {
+        self.added.is_consistent()
+            && self.placement.is_consistent()
+            && self.validators.is_consistent()
+            && self.peer_validators.is_consistent()
+            && self.plan.is_consistent()
+            && self.slots.is_consistent()
     }
 }
 

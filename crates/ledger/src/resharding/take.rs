@@ -1,27 +1,19 @@
 //! A chain takes a group of slots. It accepts only the rows that the HF chain told it to expect.
 //! They stay unused until the last message gives it the slots.
 
-use tributary_chain::AccountStatus;
-use tributary_types::{ChainId, Position, Slot, SlotRange, TimeMs};
+use tributary_types::{ChainId, SlotRange, TimeMs};
 
-use super::ShapeMessage;
 use super::message::HandOver;
-use crate::collections::expiring::Entry as _;
-use crate::limits::{FORMER_OWNERS_MAX, GROUP_ROWS_MAX, ROWS_MAX};
+use super::{ShapeMessage, SlotRow};
+use crate::limits::FORMER_OWNERS_MAX;
 use crate::refusal::RuleBroken;
 use crate::shape::{Group, Obstacle};
 use crate::state::Core;
-use crate::state::account::Account;
-use crate::terms::{Hold, KeptKey, RefundedPayment};
 
 impl Core {
     pub(super) fn expect_group(&mut self, group: Group) {
-        let terms = &self.terms;
-        let has_room = self.accounts.rows().len() + GROUP_ROWS_MAX < ROWS_MAX
-            && self.shape.slots.get().former_owners.len() < FORMER_OWNERS_MAX
-            && terms.holds.table.can_take(GROUP_ROWS_MAX)
-            && terms.refunded.can_take(GROUP_ROWS_MAX)
-            && terms.keys.can_take(GROUP_ROWS_MAX);
+        let has_room = self.shape.slots.get().former_owners.len() < FORMER_OWNERS_MAX
+            && self.moving_tables().iter().all(|table| (table.has_room)(self));
         let obstacle = match self.is_given_up(group.giver) {
             true => Some(Obstacle::Channel),
             false => (!has_room).then_some(Obstacle::Full),
@@ -38,85 +30,13 @@ impl Core {
         expected.ok_or(RuleBroken("hand-over that the HF chain did not announce"))
     }
 
-    pub(super) fn take_accounts(
+    pub(super) fn take_rows<R: SlotRow>(
         &mut self,
         source: ChainId,
-        rows: Vec<Account>,
+        rows: Vec<R>,
     ) -> Result<(), RuleBroken> {
-        let slots = self.expected_from(source)?.slots;
-        let is_possible = |row: &Account| {
-            slots.has_user(row.id)
-                && self.accounts.get(row.id).is_none_or(Account::has_left)
-                && (row.status != AccountStatus::Closed || row.balance().is_zero())
-        };
-        if !rows.is_sorted_by(|a, b| a.id < b.id)
-            || !rows.iter().all(is_possible)
-            || self.accounts.rows().len() + rows.len() > ROWS_MAX + GROUP_ROWS_MAX
-        {
-            return Err(RuleBroken("account that cannot be in the group"));
-        }
-        let booked = self.book_balances(source, &rows, Account::after_being_owed);
-        booked.ok_or(RuleBroken("account with an impossible balance or asset"))?;
-        for row in rows {
-            // Each chain has its own part of the history.
-            if let Some(number) = self.accounts.find(row.id) {
-                let known = self.accounts.row_mut(number);
-                *known = Account { last: known.last, ..row };
-            } else {
-                self.accounts.insert(Account { last: Position::NONE, ..row });
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn take_holds(&mut self, source: ChainId, rows: &[Hold]) -> Result<(), RuleBroken> {
-        let slots = self.expected_from(source)?.slots;
-        if self.terms.holds.table.can_take(rows.len())
-            && rows.iter().all(|hold| slots.has_user(hold.payer) && self.adopt_hold(*hold))
-        {
-            return Ok(());
-        }
-        Err(RuleBroken("hold that cannot be in the group"))
-    }
-
-    pub(super) fn take_refunded(
-        &mut self,
-        source: ChainId,
-        rows: Vec<RefundedPayment>,
-    ) -> Result<(), RuleBroken> {
-        let (slots, table) = (self.expected_from(source)?.slots, &mut self.terms.refunded);
-        if !table.can_take(rows.len()) || !rows.iter().all(|row| slots.has_user(row.payer)) {
-            return Err(RuleBroken("refunded payment that cannot be in the group"));
-        }
-        for row in rows {
-            table.remove(row.key());
-            table.insert(row);
-        }
-        Ok(())
-    }
-
-    pub(super) fn take_keys(
-        &mut self,
-        source: ChainId,
-        rows: Vec<KeptKey>,
-    ) -> Result<(), RuleBroken> {
-        let (slots, table) = (self.expected_from(source)?.slots, &mut self.terms.keys);
-        let is_in =
-            |key: &KeptKey| Slot::new(key.slot_field()).is_some_and(|it| slots.contains(it));
-        let issuers = self.rules.issuer_fields(slots);
-        let is_possible = |key: &KeptKey| is_in(key) || issuers.contains(&key.slot_field());
-        if !table.can_take(rows.len()) || !rows.iter().all(is_possible) {
-            return Err(RuleBroken("key that cannot be in the group"));
-        }
-        for mut key in rows {
-            // A copy must not replace the key that it was made of.
-            if is_in(&key) || table.get(key.key()).is_none() {
-                key.position = Position::NONE;
-                table.remove(key.key());
-                table.insert(key);
-            }
-        }
-        Ok(())
+        let group = self.expected_from(source)?;
+        R::take(self, &group, rows)
     }
 
     pub(super) fn take_slots(

@@ -14,6 +14,8 @@ use tributary_types::{ChainId, Domain, Hash};
 use crate::collections::number_set::NumberSet;
 use crate::limits::OUTBOX_REQUESTS_MAX;
 use crate::refusal::RuleBroken;
+use crate::state::parts::{InvalidPage, Pages, Part};
+use crate::state::roots::Root;
 use crate::view::ChannelStatus;
 
 #[derive(Debug, Clone)]
@@ -170,11 +172,6 @@ impl Channels {
         channels_root(&self.tree.commit())
     }
 
-    /// The hash over all inboxes and outboxes, as of the last commit.
-    pub(crate) const fn hash(&self) -> Hash {
-        self.hash
-    }
-
     /// The leaf for `peer` with its Merkle path, as of the last commit.
     pub(crate) fn prove(&self, peer: ChainId) -> Option<(ChannelLeaf, MerklePath, TreeCommitment)> {
         let number = *self.numbers.get(&peer)?;
@@ -193,14 +190,6 @@ impl Channels {
         self.channels.iter().map(status).collect()
     }
 
-    /// Whether the messages of every outbox match its digests.
-    pub(crate) fn is_consistent(&self) -> bool {
-        self.channels.iter().all(|channel| {
-            channel.outbox.is_consistent(self.own, channel.peer)
-                && channel.outbox.len() <= OUTBOX_MESSAGES_MAX
-        })
-    }
-
     fn get(&self, peer: ChainId) -> Option<&Channel> {
         self.numbers.get(&peer).map(|number| &self.channels[*number as usize])
     }
@@ -212,27 +201,54 @@ impl Channels {
     }
 }
 
-/// Pages: one for each channel.
-impl Channels {
-    pub(crate) fn page_count(&self) -> u32 {
-        u32::try_from(self.channels.len()).unwrap_or(u32::MAX)
+/// One page for each channel.
+impl Part for Channels {
+    /// Every block has committed the channels already, for its header.
+    fn commit(&mut self, root: &mut Root) {
+        root.parts.channels = self.hash;
     }
 
-    /// Pages changed since the last call.
-    pub(crate) fn take_dirty_pages(&mut self) -> Vec<u32> {
+    fn pages(&self) -> Vec<u32> {
+        (0..self.page_count()).collect()
+    }
+
+    fn take_dirty_pages(&mut self) -> Vec<u32> {
         self.dirty_pages.take_sorted()
     }
 
-    /// Appends the canonical bytes of a page. Appends nothing if the page does not exist.
-    pub(crate) fn encode_page(&self, number: u32, out: &mut Vec<u8>) {
+    fn encode_page(&self, number: u32, out: &mut Vec<u8>) {
         if let Some(channel) = self.channels.get(number as usize) {
             channel.inbox.encode(out);
             channel.outbox.encode(out);
         }
     }
 
+    fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
+        let (found, expected) = (pages.len(), self.channels.len());
+        if found != expected {
+            return Err((0, format!("found pages of {found} channels, expected {expected}")));
+        }
+        pages.into_iter().try_for_each(|(number, bytes)| {
+            self.restore_page(number, &bytes).map_err(|reason| (number, reason))
+        })
+    }
+
+    /// Whether the messages of every outbox match its digests.
+    fn is_consistent(&self) -> bool {
+        self.channels.iter().all(|channel| {
+            channel.outbox.is_consistent(self.own, channel.peer)
+                && channel.outbox.len() <= OUTBOX_MESSAGES_MAX
+        })
+    }
+}
+
+impl Channels {
+    fn page_count(&self) -> u32 {
+        u32::try_from(self.channels.len()).unwrap_or(u32::MAX)
+    }
+
     /// Replaces the inbox and outbox of a channel with those of a page.
-    pub(crate) fn restore_page(&mut self, number: u32, bytes: &[u8]) -> Result<(), String> {
+    fn restore_page(&mut self, number: u32, bytes: &[u8]) -> Result<(), String> {
         let own = self.own;
         let channel = self.channels.get_mut(number as usize).ok_or("the channel does not exist")?;
         let mut reader = Reader::new(bytes);

@@ -81,7 +81,7 @@ impl IdWindow {
             stale: true,
             gone_pages: BTreeSet::new(),
         };
-        window.commit();
+        window.update_hash();
         window
     }
 
@@ -175,7 +175,7 @@ impl IdWindow {
     }
 
     /// Updates the digests and the hash. Returns the hash.
-    pub(crate) fn commit(&mut self) -> Hash {
+    fn update_hash(&mut self) -> Hash {
         while let Some(number) = self.open.pop_first() {
             if let Some(bucket) = self.buckets.get_mut(&number) {
                 bucket.extend_digest();
@@ -197,11 +197,6 @@ impl IdWindow {
     pub(crate) fn undigested(&self) -> usize {
         let open = self.open.iter().filter_map(|number| self.buckets.get(number));
         open.map(Bucket::undigested).sum()
-    }
-
-    /// Whether every digest matches its entries.
-    pub(crate) fn is_consistent(&self) -> bool {
-        self.buckets.values().all(|bucket| bucket.rebuilt_digest() == bucket.digest)
     }
 
     /// Creates the bucket of an id if it does not exist.

@@ -1,4 +1,4 @@
-//! The state root is a hash over a fixed list of parts.
+//! The state root is a hash over the parts of the state.
 //!
 //! Together, the parts commit to everything that execution reads, except what is in the header
 //! (height, time, parent) or in the genesis.
@@ -11,9 +11,10 @@
 use serde::{Deserialize, Serialize};
 use tributary_chain::DenseTree;
 use tributary_chain::merkle::TreeCommitment;
-use tributary_types::{ChainId, Domain, Encode as _, Hash, TimeMs, canonical};
+use tributary_types::{ChainId, Domain, Hash, TimeMs, canonical};
 
 use crate::ledger::{ChainState, Ledger};
+use crate::resharding::ShapeHashes;
 
 /// A user chain has at least one header with a state root in this much block time.
 pub const STATE_ROOT_INTERVAL_MS: u64 = 1_000;
@@ -90,6 +91,18 @@ impl StateParts {
     }
 }
 
+/// A state root in the making. Every part puts its hashes here.
+pub(crate) struct Root {
+    /// `registry` is still the hash of the registry alone.
+    pub(crate) parts: StateParts,
+    /// The hashes of the rules and of the tables that came with version 6 or later, in the order of
+    /// the list of parts. Empty before version 6.
+    pub(crate) terms: Vec<u8>,
+    /// `None` before version 7.
+    pub(crate) shape: Option<ShapeHashes>,
+    pub(crate) id_answers: TreeCommitment,
+}
+
 impl Ledger {
     /// Whether the next header must have a state root, whatever its block contains. `time` is its
     /// block time.
@@ -126,39 +139,18 @@ impl Ledger {
     /// Updates all trees and hashes. The channels must be committed already.
     pub(crate) fn commit_state(&mut self) {
         let empty = DenseTree::default().commitment();
-        let (proxies, merchants, transfers, settlement) = match &mut self.chain_state {
-            ChainState::User(user) => {
-                let proxies = user.proxies.commit();
-                (proxies, empty, user.transfers.commit(), user.settlement.commit())
-            }
-            ChainState::Hf(hf) => {
-                (empty, hf.merchants.commit(), Hash::ZERO, hf.last_statements.commit())
-            }
-        };
-        self.parts = StateParts {
-            accounts: self.core.accounts.commit(),
-            proxies,
-            merchants,
-            registry: self.commit_registry_and_terms(),
-            routes: self.core.rules.routes_hash,
-            id_window: self.core.window.commit(),
-            channels: self.core.channels.hash(),
-            transfers,
-            settlement,
-        };
-    }
-
-    fn commit_registry_and_terms(&mut self) -> Hash {
-        let registry = self.core.registry.commit();
-        if !self.core.rules.version.has_terms {
-            return registry;
+        let parts = StateParts { proxies: empty, merchants: empty, ..StateParts::default() };
+        let mut root = Root { parts, terms: Vec::new(), shape: None, id_answers: empty };
+        self.each_part(|_, part, _| part.commit(&mut root));
+        let Root { mut parts, terms, shape, id_answers } = root;
+        if !terms.is_empty() {
+            let bytes = [&parts.registry.as_bytes()[..], &terms].concat();
+            parts.registry = Domain::StatePart.hash(&bytes);
         }
-        let mut bytes = (registry, self.core.rules.state.commit()).to_bytes();
-        for (_, table) in self.core.terms.tables_mut() {
-            table.commit().encode(&mut bytes);
+        if let Some(shape) = shape {
+            parts.registry = self.core.shape.extend(parts.registry, shape, id_answers);
         }
-        let hash = Domain::StatePart.hash(&bytes);
-        if self.core.rules.version.has_shape { self.core.shape.commit(hash) } else { hash }
+        self.parts = parts;
     }
 
     /// Whether some headers have no state root.

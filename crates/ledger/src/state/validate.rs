@@ -6,12 +6,11 @@ use tributary_types::Amount;
 
 use crate::balance::Balance;
 use crate::books::AssetBooks;
-use crate::collections::expiring::Paged as _;
 use crate::collections::queue::Queue;
-use crate::collections::table::Table;
 use crate::ledger::{ChainState, Ledger};
 use crate::limits::{GROUP_ROWS_MAX, ROWS_MAX};
 use crate::state::merchant::Merchant;
+use crate::state::parts::Part as _;
 use crate::state::proxy::Proxy;
 use crate::user::UserChain;
 use crate::user::settlement::Series;
@@ -33,17 +32,23 @@ impl Ledger {
     /// The first [`Violation`] found.
     pub fn validate(&self) -> Result<(), Violation> {
         self.validate_rows()?;
+        // The list of parts lends them for changes, so it is walked on a copy.
+        let mut copy = self.clone();
         if self.header.has_state_root() {
             let (expected, found) = (self.header.state_root, self.parts.root());
             check("the header has the root of the state", expected == found, || {
                 format!("header {expected}, state {found}")
             })?;
-            self.validate_roots()
         } else {
-            let mut committed = self.clone();
-            committed.commit_state();
-            committed.validate_roots()
+            copy.commit_state();
         }
+        let mut broken = Vec::new();
+        copy.each_part(|section, part, _| {
+            broken.extend((!part.is_consistent()).then_some(section))
+        });
+        check("every part of the state matches its hashes", broken.is_empty(), || {
+            format!("the parts with the sections {broken:?} have other hashes")
+        })
     }
 
     /// Checks all invariants except hashes, which take most of the time.
@@ -144,25 +149,6 @@ impl Ledger {
             || "a queue or the count of a payer is wrong".to_owned(),
         )
     }
-
-    fn validate_roots(&self) -> Result<(), Violation> {
-        check("every id bucket matches its digest", self.core.window.is_consistent(), || {
-            "a bucket has another digest".to_owned()
-        })?;
-        check("every outbox matches its digests", self.core.channels.is_consistent(), || {
-            "an outbox has another digest".to_owned()
-        })?;
-        let rebuilt = |same| {
-            check("every tree matches its rows", same, || "a tree has another root".to_owned())
-        };
-        rebuilt(is_rebuilt(&self.core.accounts))?;
-        rebuilt(self.core.shape.answers.is_consistent())?;
-        rebuilt(self.core.terms.tables().iter().all(|(_, table)| table.is_consistent()))?;
-        match &self.chain_state {
-            ChainState::User(user) => rebuilt(is_rebuilt(&user.proxies)),
-            ChainState::Hf(hf) => rebuilt(is_rebuilt(&hf.merchants)),
-        }
-    }
 }
 
 fn validate_double_entry(books: &AssetBooks) -> Result<(), Violation> {
@@ -187,11 +173,6 @@ fn validate_proxy(proxy: &Proxy) -> Result<(), Violation> {
     let covered = proxy.request.as_ref().map_or(0, |request| request.covered);
     let waiting = proxy.waiting.as_ref().map_or(0, |queue| queue.count);
     check("a request covers only waiting refunds", covered <= waiting, || format!("{proxy:?}"))
-}
-
-fn is_rebuilt<R: crate::collections::row::Row + Clone>(table: &Table<R>) -> bool {
-    let rebuilt = Table::of(table.rows().to_vec(), table.key());
-    rebuilt.is_some_and(|rebuilt| rebuilt.commitment() == table.commitment())
 }
 
 fn check(rule: &'static str, holds: bool, found: impl FnOnce() -> String) -> Result<(), Violation> {

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tributary_types::{
-    AccountId, Amount, AssetId, InstitutionId, Link, OutcomeCode, PaymentId, Receipt, TimeMs,
-    canonical,
+    AccountId, Amount, AssetId, InstitutionId, Link, OutcomeCode, PaymentId, Receipt, SlotRange,
+    TimeMs, canonical,
 };
 
 use crate::balance::Balance;
@@ -16,8 +16,10 @@ use crate::collections::expiring::{Entry, ExpiringTable};
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
-use crate::limits::{HOLDS_MAX, HOLDS_RELEASED_PER_BLOCK_MAX};
-use crate::refusal::Refusal;
+use crate::limits::{GROUP_ROWS_MAX, HOLDS_MAX, HOLDS_RELEASED_PER_BLOCK_MAX};
+use crate::refusal::{Refusal, RuleBroken};
+use crate::resharding::{ShapeMessage, SlotRow, of_payers};
+use crate::shape::Group;
 use crate::state::Core;
 use crate::user::UserChain;
 
@@ -58,12 +60,12 @@ pub struct AccountHolds {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Holds {
     pub(crate) table: ExpiringTable<Hold>,
-    payers: Payers,
+    pub(crate) payers: Payers,
 }
 
 /// Derived from the table. Payers are row numbers of accounts.
 #[derive(Debug, Clone, Default)]
-struct Payers {
+pub(crate) struct Payers {
     /// Only sums above zero.
     held: BTreeMap<u32, u128>,
     /// Whether a payer is in `held`. Payments of all other payers read only this.
@@ -214,7 +216,7 @@ impl Core {
     }
 
     /// Adds a hold from another chain. `false` if it exists or is not covered.
-    pub(crate) fn adopt_hold(&mut self, hold: Hold) -> bool {
+    fn adopt_hold(&mut self, hold: Hold) -> bool {
         let Holds { table, payers } = &self.terms.holds;
         let payer = self.covering_payer(payers, &hold).filter(|_| table.get(hold.key()).is_none());
         let Some(payer) = payer else { return false };
@@ -271,7 +273,7 @@ impl Core {
     }
 
     /// Ends the reservation of `amount`, which must not exceed the rest of the hold.
-    pub(crate) fn release(&mut self, hold: Hold, amount: Amount) {
+    fn release(&mut self, hold: Hold, amount: Amount) {
         let payer = self.accounts.find(hold.payer).expect("accounts are never removed");
         let Holds { table, payers } = &mut self.terms.holds;
         payers.set_held(payer, payers.held(payer) - amount.get());
@@ -280,6 +282,34 @@ impl Core {
         } else if let Some(open) = table.get_mut(hold.key()) {
             open.remaining = Amount::new(hold.remaining.get() - amount.get());
         }
+    }
+}
+
+impl SlotRow for Hold {
+    const TURN: u8 = 1;
+    const MESSAGE: fn(Vec<Self>) -> ShapeMessage = ShapeMessage::Holds;
+
+    fn count(core: &Core, slots: SlotRange) -> usize {
+        core.terms.holds.table.range(of_payers(slots)).count()
+    }
+
+    fn give(core: &mut Core, slots: SlotRange) -> Vec<Self> {
+        let holds: Vec<_> = core.terms.holds.table.range(of_payers(slots)).copied().collect();
+        holds.iter().for_each(|hold| core.release(*hold, hold.remaining));
+        holds
+    }
+
+    fn has_room(core: &Core) -> bool {
+        core.terms.holds.table.can_take(GROUP_ROWS_MAX)
+    }
+
+    fn take(core: &mut Core, group: &Group, rows: Vec<Self>) -> Result<(), RuleBroken> {
+        if core.terms.holds.table.can_take(rows.len())
+            && rows.iter().all(|hold| group.slots.has_user(hold.payer) && core.adopt_hold(*hold))
+        {
+            return Ok(());
+        }
+        Err(RuleBroken("hold that cannot be in the group"))
     }
 }
 

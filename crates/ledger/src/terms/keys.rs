@@ -3,20 +3,24 @@
 //! A key is stored in the block that decides its payment. When there is no room, payments with new
 //! keys are refused. No key is forgotten before its time.
 
+use std::ops::RangeInclusive;
+
 use serde::{Deserialize, Serialize};
 use tributary_chain::terms::{CallerKey, Terms};
 use tributary_routing::routing_account;
 use tributary_types::{
-    AccountClass, AccountId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Position,
-    Receipt, TimeMs, canonical,
+    AccountClass, AccountId, ChainId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId,
+    Position, Receipt, Slot, SlotRange, TimeMs, canonical,
 };
 
 use crate::collections::expiring::Entry;
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
-use crate::limits::KEYS_MAX;
-use crate::refusal::Refusal;
+use crate::limits::{GROUP_ROWS_MAX, KEYS_MAX};
+use crate::refusal::{Refusal, RuleBroken};
+use crate::resharding::{ShapeMessage, SlotRow};
+use crate::shape::Group;
 use crate::state::Core;
 
 /// Identifies a key. Keys of different institutions or payers never meet. Where a merchant or
@@ -104,7 +108,7 @@ impl KeptKey {
         self.content == content.short()
     }
 
-    pub(crate) const fn slot_field(&self) -> u16 {
+    const fn slot_field(&self) -> u16 {
         (self.tag >> 112) as u16
     }
 
@@ -187,4 +191,62 @@ impl Core {
         }
         Ok(())
     }
+}
+
+impl SlotRow for KeptKey {
+    const TURN: u8 = 3;
+    const MESSAGE: fn(Vec<Self>) -> ShapeMessage = ShapeMessage::Keys;
+
+    /// Without the copies of [`Core::old_issuer_keys`].
+    fn count(core: &Core, slots: SlotRange) -> usize {
+        core.terms.keys.range(tags(slots.first.get(), slots.last.get())).count()
+    }
+
+    fn give(core: &mut Core, slots: SlotRange) -> Vec<Self> {
+        let mut keys = core.terms.keys.take_range(tags(slots.first.get(), slots.last.get()));
+        let copies: Vec<_> = core.old_issuer_keys(slots).copied().collect();
+        let issuers = core.rules.genesis_routes.user_chains();
+        for key in keys.iter().filter(|key| issuers.contains(&ChainId::new(key.slot_field()))) {
+            core.terms.keys.insert(*key);
+        }
+        keys.extend(copies);
+        keys
+    }
+
+    fn has_room(core: &Core) -> bool {
+        core.terms.keys.can_take(GROUP_ROWS_MAX)
+    }
+
+    fn take(core: &mut Core, group: &Group, rows: Vec<Self>) -> Result<(), RuleBroken> {
+        let (slots, table) = (group.slots, &mut core.terms.keys);
+        let is_in = |key: &Self| Slot::new(key.slot_field()).is_some_and(|it| slots.contains(it));
+        let issuers = core.rules.issuer_fields(slots);
+        let is_possible = |key: &Self| is_in(key) || issuers.contains(&key.slot_field());
+        if !table.can_take(rows.len()) || !rows.iter().all(is_possible) {
+            return Err(RuleBroken("key that cannot be in the group"));
+        }
+        for mut key in rows {
+            // A copy must not replace the key that it was made of.
+            if is_in(&key) || table.get(key.key()).is_none() {
+                key.position = Position::NONE;
+                table.remove(key.key());
+                table.insert(key);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Core {
+    /// An issuer's key of version 6 does not tell its user, and looks like a key of one certain slot.
+    /// So the keys of that slot stay when it leaves, and every group takes copies.
+    pub(crate) fn old_issuer_keys(&self, slots: SlotRange) -> impl Iterator<Item = &KeptKey> {
+        let fields = self.rules.issuer_fields(slots).into_iter();
+        fields.flat_map(|field| self.terms.keys.range(tags(field, field)))
+    }
+}
+
+/// The tags of the keys whose slot fields are `first` to `last`.
+fn tags(first: u16, last: u16) -> RangeInclusive<u128> {
+    u128::from(first) << 112..=u128::from(last) << 112 | u128::MAX >> 16
 }

@@ -11,7 +11,7 @@ use tributary_chain::terms::{PaymentTerms, ProvedPayment, Purpose, RefundTerms};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Receipt,
-    SignatureCheck, TimeMs, canonical,
+    SignatureCheck, SlotRange, TimeMs, canonical,
 };
 
 use crate::collections::expiring::Entry;
@@ -19,9 +19,11 @@ use crate::execute::block::Block;
 use crate::execute::owners::SignatureVerifier;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
-use crate::limits::REFUNDED_MAX;
+use crate::limits::{GROUP_ROWS_MAX, REFUNDED_MAX};
 use crate::outcome::{Subject, outcome_leaf, receipts_root};
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, RuleBroken};
+use crate::resharding::{ShapeMessage, SlotRow, of_payers};
+use crate::shape::Group;
 use crate::state::Core;
 use crate::user::UserChain;
 
@@ -122,6 +124,35 @@ impl Core {
         if let Some(entry) = self.terms.refunded.get_mut((refund.credit.get(), original.get())) {
             entry.refunded = entry.refunded.checked_sub(refund.amount).unwrap_or_default();
         }
+    }
+}
+
+impl SlotRow for RefundedPayment {
+    const TURN: u8 = 2;
+    const MESSAGE: fn(Vec<Self>) -> ShapeMessage = ShapeMessage::Refunded;
+
+    fn count(core: &Core, slots: SlotRange) -> usize {
+        core.terms.refunded.range(of_payers(slots)).count()
+    }
+
+    fn give(core: &mut Core, slots: SlotRange) -> Vec<Self> {
+        core.terms.refunded.take_range(of_payers(slots))
+    }
+
+    fn has_room(core: &Core) -> bool {
+        core.terms.refunded.can_take(GROUP_ROWS_MAX)
+    }
+
+    fn take(core: &mut Core, group: &Group, rows: Vec<Self>) -> Result<(), RuleBroken> {
+        let table = &mut core.terms.refunded;
+        if !table.can_take(rows.len()) || !rows.iter().all(|row| group.slots.has_user(row.payer)) {
+            return Err(RuleBroken("refunded payment that cannot be in the group"));
+        }
+        for row in rows {
+            table.remove(row.key());
+            table.insert(row);
+        }
+        Ok(())
     }
 }
 

@@ -5,28 +5,27 @@ use tributary_types::{InstitutionId, Link, PaymentId, PaymentRecord, Receipt, Ti
 
 use super::holds::Holds;
 use super::{KeptKey, RefundedPayment};
-use crate::collections::expiring::{Entry, ExpiringTable, Paged};
+use crate::collections::expiring::{Entry, ExpiringTable};
 use crate::execute::block::Block;
 use crate::limits::{EXPIRED_PER_BLOCK_MAX, ROWS_MAX};
 use crate::refusal::is_remembered;
 use crate::state::Core;
-use crate::state::page::section;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TermsState {
     pub(crate) keys: ExpiringTable<KeptKey>,
     pub(crate) holds: Holds,
     pub(crate) refunded: ExpiringTable<RefundedPayment>,
-    pub(super) pending: ExpiringTable<PendingTerms>,
+    pub(crate) pending: ExpiringTable<PendingTerms>,
 }
 
 /// What the final outcome of a pending payment must update.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct PendingTerms {
-    pub(super) id: PaymentId,
+pub(crate) struct PendingTerms {
+    id: PaymentId,
     /// A [`KeptKey::tag`].
-    pub(super) key: Option<u128>,
-    pub(super) refund_of: Option<PaymentId>,
+    key: Option<u128>,
+    refund_of: Option<PaymentId>,
 }
 
 canonical!(PendingTerms { id: PaymentId, key: Option<u128>, refund_of: Option<PaymentId> });
@@ -50,25 +49,6 @@ impl Entry for PendingTerms {
 }
 
 impl TermsState {
-    /// Every table with the section of its pages.
-    pub(crate) fn tables(&self) -> [(u8, &dyn Paged); 4] {
-        [
-            (section::KEYS, &self.keys),
-            (section::HOLDS, &self.holds.table),
-            (section::REFUNDED, &self.refunded),
-            (section::PENDING_TERMS, &self.pending),
-        ]
-    }
-
-    pub(crate) fn tables_mut(&mut self) -> [(u8, &mut dyn Paged); 4] {
-        [
-            (section::KEYS, &mut self.keys),
-            (section::HOLDS, &mut self.holds.table),
-            (section::REFUNDED, &mut self.refunded),
-            (section::PENDING_TERMS, &mut self.pending),
-        ]
-    }
-
     /// Keeps the key of a payment that was executed, and what its final outcome must update.
     pub(super) fn remember(&mut self, id: PaymentId, key: Option<KeptKey>, receipt: &Receipt) {
         if let Some(key) = key.filter(|_| is_remembered(receipt.code)) {

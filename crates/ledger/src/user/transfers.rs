@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::Message;
 use tributary_chain::message::{Transfer, TransferOutcome};
-use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
+use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_exact};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, ChainId, Domain, Hash, OutcomeCode, PaymentId, PaymentRecord, Position,
@@ -25,6 +25,8 @@ use crate::limits::UNANSWERED_MAX;
 use crate::refusal::{Refusal, RuleBroken};
 use crate::resharding::{ShapeMessage, TransferMoved};
 use crate::state::Core;
+use crate::state::parts::{InvalidPage, Pages, Part};
+use crate::state::roots::Root;
 use crate::user::UserChain;
 
 /// Unanswered transfers, by the payee's chain.
@@ -86,64 +88,17 @@ impl Transfers {
         self.stale = true;
     }
 
-    /// Updates and returns the hash.
-    pub(crate) fn commit(&mut self) -> Hash {
-        if std::mem::take(&mut self.stale) {
-            let mut bytes = Vec::new();
-            for (peer, queue) in &self.queues {
-                peer.encode(&mut bytes);
-                queue.commitment().encode(&mut bytes);
-            }
-            self.hash = Domain::StatePart.hash(&bytes);
-        }
-        self.hash
+    pub(crate) fn unanswered(&self, peer: ChainId) -> usize {
+        self.queues.get(&peer).map_or(0, Queue::len)
     }
 
-    /// Whether the queues match their digests and the counts per payer.
-    pub(crate) fn is_consistent(&self) -> bool {
+    /// What `payers` must be, by the queues.
+    fn derived_payers(&self) -> BTreeMap<AccountId, u32> {
         let mut payers = BTreeMap::new();
         for transit in self.queues.values().flat_map(Queue::iter) {
             *payers.entry(transit.payment.debit).or_insert(0) += 1;
         }
-        payers == self.payers
-            && self
-                .queues
-                .values()
-                .all(|queue| queue.is_consistent() && queue.len() <= UNANSWERED_MAX)
-    }
-
-    /// The peers, ascending. A peer's index is its page number.
-    pub(crate) fn peers(&self) -> impl Iterator<Item = ChainId> + '_ {
-        self.queues.keys().copied()
-    }
-
-    /// Peers whose queue changed since the last call.
-    pub(crate) fn take_dirty(&mut self) -> BTreeSet<ChainId> {
-        std::mem::take(&mut self.dirty)
-    }
-
-    /// Appends the canonical bytes of the queue to a peer. Appends nothing if it is empty.
-    pub(crate) fn encode_page(&self, peer: ChainId, out: &mut Vec<u8>) {
-        if let Some(queue) = self.queues.get(&peer).filter(|queue| !queue.is_empty()) {
-            queue.encode(out);
-        }
-    }
-
-    /// Sets the queue to a peer from a page. `false` if the page is invalid.
-    pub(crate) fn restore(&mut self, peer: ChainId, queue: Queue<InTransit>) -> bool {
-        let known = self.queues.contains_key(&peer) && queue.is_consistent();
-        if known {
-            for transit in queue.iter() {
-                *self.payers.entry(transit.payment.debit).or_insert(0) += 1;
-            }
-            self.queues.insert(peer, queue);
-            self.stale = true;
-        }
-        known
-    }
-
-    pub(crate) fn unanswered(&self, peer: ChainId) -> usize {
-        self.queues.get(&peer).map_or(0, Queue::len)
+        payers
     }
 
     pub(super) fn push(&mut self, peer: ChainId, payment: Payment) {
@@ -165,6 +120,58 @@ impl Transfers {
             self.stale = true;
             self.dirty.insert(peer);
         }
+    }
+}
+
+/// One page for each peer. The peers ascend, and a peer's index is its page number.
+impl Part for Transfers {
+    fn commit(&mut self, root: &mut Root) {
+        if std::mem::take(&mut self.stale) {
+            let mut bytes = Vec::new();
+            for (peer, queue) in &self.queues {
+                peer.encode(&mut bytes);
+                queue.commitment().encode(&mut bytes);
+            }
+            self.hash = Domain::StatePart.hash(&bytes);
+        }
+        root.parts.transfers = self.hash;
+    }
+
+    fn pages(&self) -> Vec<u32> {
+        (0..).take(self.queues.len()).collect()
+    }
+
+    fn take_dirty_pages(&mut self) -> Vec<u32> {
+        let dirty = std::mem::take(&mut self.dirty);
+        let peers = (0..).zip(self.queues.keys()).filter(|(_, peer)| dirty.contains(peer));
+        peers.map(|(number, _)| number).collect()
+    }
+
+    fn encode_page(&self, number: u32, out: &mut Vec<u8>) {
+        if let Some(queue) = self.queues.values().nth(number as usize).filter(|it| !it.is_empty()) {
+            queue.encode(out);
+        }
+    }
+
+    fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
+        for (number, bytes) in pages {
+            let queue: Queue<InTransit> =
+                decode_exact(&bytes).map_err(|error| (number, error.to_string()))?;
+            let own = self.queues.values_mut().nth(number as usize);
+            let Some(own) = own.filter(|_| queue.is_consistent()) else {
+                let reason = "the peer does not exist, or the queue does not match its digests";
+                return Err((number, reason.to_owned()));
+            };
+            *own = queue;
+        }
+        (self.payers, self.stale) = (self.derived_payers(), true);
+        Ok(())
+    }
+
+    /// Whether the queues match their digests and the counts per payer.
+    fn is_consistent(&self) -> bool {
+        self.derived_payers() == self.payers
+            && self.queues.values().all(|it| it.is_consistent() && it.len() <= UNANSWERED_MAX)
     }
 }
 

@@ -9,18 +9,22 @@
 //! for others (Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet
 //! switches", 1998, with a factor of 1).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
+use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_exact};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, OutcomeCode, PaymentRecord, Receipt};
 
 use crate::collections::queue::Queue;
+use crate::collections::table::Table;
 use crate::execute::block::Block;
 use crate::execute::payment::{RowHints, moved};
 use crate::limits::WAITING_REFUNDS_OF_CHAIN_MAX;
 use crate::refusal::Refusal;
 use crate::state::Core;
+use crate::state::parts::{InvalidPage, Pages, Part};
+use crate::state::proxy::Proxy;
+use crate::state::roots::Root;
 use crate::state::rules::Rules;
 use crate::user::UserChain;
 
@@ -202,5 +206,63 @@ impl UserChain {
             request.covered = covered;
         }
         self.dirty_queues.insert(proxy);
+    }
+}
+
+/// The queues as a part of the state: one page for each, with the number of its proxy.
+pub(crate) struct WaitingQueues<'a> {
+    pub(crate) proxies: &'a Table<Proxy>,
+    pub(crate) waiting: &'a mut BTreeMap<u32, Queue<WaitingRefund>>,
+    pub(crate) dirty_queues: &'a mut BTreeSet<u32>,
+}
+
+impl WaitingQueues<'_> {
+    /// Whether this is the queue that the proxy's row commits to.
+    fn is_committed(&self, proxy: u32, queue: &Queue<WaitingRefund>) -> bool {
+        let row = self.proxies.rows().get(proxy as usize);
+        let committed = row.and_then(|row| row.waiting.as_deref().copied());
+        committed.is_some() && committed == queue.commitment() && queue.is_consistent()
+    }
+}
+
+impl Part for WaitingQueues<'_> {
+    /// The rows of the proxies have put the queues into the root.
+    fn commit(&mut self, _root: &mut Root) {}
+
+    fn pages(&self) -> Vec<u32> {
+        self.waiting.keys().copied().collect()
+    }
+
+    fn take_dirty_pages(&mut self) -> Vec<u32> {
+        std::mem::take(self.dirty_queues).into_iter().collect()
+    }
+
+    fn encode_page(&self, number: u32, out: &mut Vec<u8>) {
+        if let Some(queue) = self.waiting.get(&number) {
+            queue.encode(out);
+        }
+    }
+
+    /// There must be exactly the queues that the proxies commit to.
+    fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
+        for (number, bytes) in pages {
+            let queue = decode_exact(&bytes).map_err(|error| (number, error.to_string()))?;
+            if !self.is_committed(number, &queue) {
+                let reason = "the queue is not the one that its proxy commits to";
+                return Err((number, reason.to_owned()));
+            }
+            self.waiting.insert(number, queue);
+        }
+        for (number, proxy) in (0..).zip(self.proxies.rows()) {
+            if proxy.waiting.is_some() && !self.waiting.contains_key(&number) {
+                let reason = "the proxy has waiting refunds, but the page is missing";
+                return Err((number, reason.to_owned()));
+            }
+        }
+        Ok(())
+    }
+
+    fn is_consistent(&self) -> bool {
+        self.waiting.iter().all(|(proxy, queue)| self.is_committed(*proxy, queue))
     }
 }

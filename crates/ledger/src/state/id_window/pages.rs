@@ -10,6 +10,8 @@ use super::entry::Entry;
 use super::packed::{CHUNK_ENTRIES, FullChunk, SPAN_MS_MAX};
 use super::{BUCKETS, IdWindow};
 use crate::limits::ID_WINDOW_MS_MAX;
+use crate::state::parts::{InvalidPage, Pages, Part};
+use crate::state::roots::Root;
 
 /// Number of entries of a page: one chunk.
 const PAGE_ENTRIES: usize = CHUNK_ENTRIES;
@@ -21,14 +23,16 @@ const LONGEST_BUCKETS: u64 = 2 * ID_WINDOW_MS_MAX / SPAN_MS_MAX;
 const _: () = assert!(PAGE_BUCKETS > BUCKETS + 2, "live buckets have different page numbers");
 const _: () = assert!(PAGE_BUCKETS > LONGEST_BUCKETS + 3, "also in the longest window");
 
-impl IdWindow {
-    /// The numbers of all pages.
-    pub(crate) fn pages(&self) -> Vec<u32> {
+impl Part for IdWindow {
+    fn commit(&mut self, root: &mut Root) {
+        root.parts.id_window = self.update_hash();
+    }
+
+    fn pages(&self) -> Vec<u32> {
         self.buckets.iter().flat_map(|(number, bucket)| numbers(*number, bucket)).collect()
     }
 
-    /// The numbers of the pages that changed since the last call.
-    pub(crate) fn take_dirty_pages(&mut self) -> Vec<u32> {
+    fn take_dirty_pages(&mut self) -> Vec<u32> {
         let mut dirty = std::mem::take(&mut self.gone_pages);
         for (number, bucket) in &mut self.buckets {
             if let Some(first) = bucket.take_unsaved() {
@@ -40,7 +44,7 @@ impl IdWindow {
     }
 
     /// The page, if its chunk is full.
-    pub(crate) fn full_page(&self, page: u32) -> Option<IdPage> {
+    fn shared_page(&self, page: u32) -> Option<IdPage> {
         let (bucket, slice) = self.slice(page)?;
         let chunk = self.buckets.get(&bucket)?.entries.full_chunk(slice)?;
         Some(IdPage { bucket, chunk })
@@ -48,7 +52,7 @@ impl IdWindow {
 
     /// Appends the canonical bytes of a page whose chunk is not full. Appends nothing if the page
     /// does not exist.
-    pub(crate) fn encode_page(&self, page: u32, out: &mut Vec<u8>) {
+    fn encode_page(&self, page: u32, out: &mut Vec<u8>) {
         let Some((number, slice)) = self.slice(page) else { return };
         let entries = &self.buckets[&number].entries;
         let rows = slice * PAGE_ENTRIES..entries.len();
@@ -57,6 +61,22 @@ impl IdWindow {
         }
     }
 
+    fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
+        for (number, bytes) in pages {
+            self.restore_page(number, &bytes).map_err(|reason| (number, reason))?;
+        }
+        self.buckets.values_mut().for_each(Bucket::restored);
+        self.stale = true;
+        Ok(())
+    }
+
+    /// Whether every digest matches its entries.
+    fn is_consistent(&self) -> bool {
+        self.buckets.values().all(|bucket| bucket.rebuilt_digest() == bucket.digest)
+    }
+}
+
+impl IdWindow {
     /// The bucket of a page, and the number of its slice.
     fn slice(&self, page: u32) -> Option<(u64, usize)> {
         let residue = u64::from(page >> PAGE_BITS);
@@ -65,7 +85,7 @@ impl IdWindow {
     }
 
     /// Adds the entries of a page. The pages of a bucket must come in order.
-    pub(crate) fn restore_page(&mut self, page: u32, bytes: &[u8]) -> Result<(), String> {
+    fn restore_page(&mut self, page: u32, bytes: &[u8]) -> Result<(), String> {
         let mut reader = Reader::new(bytes);
         let decoded = u64::decode(&mut reader).and_then(|number| {
             let entries: Vec<Entry> = decode_list(&mut reader, "ids", PAGE_ENTRIES)?;
@@ -85,12 +105,6 @@ impl IdWindow {
         pushed.ok_or_else(|| {
             format!("an id does not fit the time span or block order of bucket {number}")
         })
-    }
-
-    /// Recomputes all digests. Must be called after the last page.
-    pub(crate) fn restored(&mut self) {
-        self.buckets.values_mut().for_each(Bucket::restored);
-        self.stale = true;
     }
 }
 

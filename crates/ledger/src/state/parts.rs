@@ -1,0 +1,182 @@
+//! The one list of the state's parts.
+//!
+//! [`roots`](super::roots), [`page`](super::page), [`restore`](super::restore),
+//! [`validate`](super::validate) and the hand-over of slots all walk this list, and name no table
+//! themselves. A line of it has the [`section`] of a part's pages, the [`Part`], and what becomes of
+//! it when a slot moves ([`OnMove`]).
+//!
+//! The list takes the structs of the state apart without `..`. So a new field does not compile until
+//! it is listed, or marked with `_` as derived from other parts.
+
+mod singles;
+mod tables;
+
+use std::borrow::Cow;
+
+use self::singles::{RulesPart, ShapePart, Small};
+use self::tables::{Entries, Rows};
+use crate::hf::HfChain;
+use crate::ledger::{ChainState, Ledger};
+use crate::resharding::OnMove::{self, Stays};
+use crate::state::Core;
+use crate::state::account::Account;
+use crate::state::id_window::IdPage;
+use crate::state::roots::Root;
+use crate::terms::{Hold, Holds, KeptKey, RefundedPayment, TermsState};
+use crate::user::UserChain;
+use crate::user::waiting::WaitingQueues;
+
+/// The non-empty pages of one part with their numbers, ascending.
+pub(crate) type Pages<'a> = Vec<(u32, Cow<'a, [u8]>)>;
+
+/// The number of an invalid page, and the reason.
+pub(crate) type InvalidPage = (u32, String);
+
+/// What every part of the state can do.
+pub(crate) trait Part {
+    /// Updates the part's hashes, and puts them into the state root.
+    fn commit(&mut self, root: &mut Root);
+
+    /// The numbers of all pages.
+    fn pages(&self) -> Vec<u32>;
+
+    /// The numbers of the pages that changed or went since the last call. The part must be
+    /// committed.
+    fn take_dirty_pages(&mut self) -> Vec<u32>;
+
+    /// Appends the canonical bytes of a page. Appends nothing if the page does not exist.
+    fn encode_page(&self, number: u32, out: &mut Vec<u8>);
+
+    /// Fills a new part from all its pages. The parts before it in the list are restored already.
+    fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage>;
+
+    /// Whether the part's hashes and indexes match its content. The part must be committed.
+    fn is_consistent(&self) -> bool;
+
+    /// The approximate size of a page, if the part is large. It only saves allocations.
+    fn page_bytes_estimate(&self) -> usize {
+        0
+    }
+
+    /// A page that shares the part's memory, and so need not be encoded now.
+    fn shared_page(&self, _number: u32) -> Option<IdPage> {
+        None
+    }
+}
+
+impl Ledger {
+    /// Calls `visit` for every part that this kind of chain has under its version of the rules.
+    pub(crate) fn each_part(&mut self, mut visit: impl FnMut(u8, &mut dyn Part, OnMove)) {
+        self.core.each_part(&mut visit);
+        self.chain_state.each_part(&mut self.core, &mut visit);
+    }
+}
+
+impl Core {
+    /// The parts of both kinds of chain. The order of the lines is the order of the restore, and
+    /// that of the hashes in [`Root::terms`].
+    #[deny(unused_variables)]
+    pub(crate) fn each_part(&mut self, visit: &mut dyn FnMut(u8, &mut dyn Part, OnMove)) {
+        // These two come first: their pages tell which parts and which channels there are.
+        visit(section::RULES, &mut RulesPart(&mut self.rules), Stays);
+        let version = self.rules.version;
+        if version.has_shape {
+            visit(section::SHAPE, &mut ShapePart(self), Stays);
+        }
+        // The registry shares its page with the progress of settlement, below.
+        let Self { index_key: _, rules: _, registry: _, accounts, window, channels, terms, shape } =
+            self;
+        let TermsState { keys, holds: Holds { table: holds, payers: _ }, refunded, pending } =
+            terms;
+
+        let accounts = &mut Rows(accounts, |root, tree| root.parts.accounts = tree);
+        visit(section::ACCOUNTS, accounts, OnMove::rows::<Account>());
+        visit(section::CHANNELS, channels, Stays);
+        // The receiver of a slot asks its former owners about ids.
+        visit(section::ID_WINDOW, window, Stays);
+        if version.has_terms {
+            visit(section::KEYS, &mut Entries::of(keys), OnMove::rows::<KeptKey>());
+            visit(section::HOLDS, &mut Entries::of(holds), OnMove::rows::<Hold>());
+            visit(section::REFUNDED, &mut Entries::of(refunded), OnMove::rows::<RefundedPayment>());
+            // A slot moves only when it has no pending payments.
+            visit(section::PENDING_TERMS, &mut Entries::of(pending), Stays);
+        }
+        if version.has_shape {
+            visit(section::ID_ANSWERS, &mut Entries::in_shape(&mut shape.answers), Stays);
+        }
+    }
+}
+
+impl ChainState {
+    /// The parts of one kind of chain. None of them moves with a slot.
+    #[deny(unused_variables)]
+    pub(crate) fn each_part(
+        &mut self,
+        core: &mut Core,
+        visit: &mut dyn FnMut(u8, &mut dyn Part, OnMove),
+    ) {
+        let registry = &mut core.registry;
+        match self {
+            Self::User(user) => {
+                let UserChain {
+                    settlement,
+                    proxies,
+                    waiting,
+                    dirty_queues,
+                    transfers,
+                    waiting_refunds: _,
+                    waiting_payees: _,
+                    unsettled: _,
+                    asking: _,
+                    requests: _,
+                    touched_waiting: _,
+                } = &mut **user;
+                visit(section::SMALL, &mut Small { registry, settlement }, Stays);
+                let rows = &mut Rows(proxies, |root, tree| root.parts.proxies = tree);
+                visit(section::PROXIES, rows, Stays);
+                let queues = &mut WaitingQueues { proxies, waiting, dirty_queues };
+                visit(section::WAITING, queues, Stays);
+                visit(section::TRANSFERS, transfers, Stays);
+            }
+            Self::Hf(hf) => {
+                let HfChain { last_statements, merchants } = &mut **hf;
+                visit(section::SMALL, &mut Small { registry, settlement: last_statements }, Stays);
+                let rows = &mut Rows(merchants, |root, tree| root.parts.merchants = tree);
+                visit(section::MERCHANTS, rows, Stays);
+            }
+        }
+    }
+}
+
+/// The first half of the key of a page. These numbers are stored, so they never change.
+pub(crate) mod section {
+    /// One page: the registry and the progress of settlement.
+    pub(crate) const SMALL: u8 = 1;
+    /// By row number.
+    pub(crate) const ACCOUNTS: u8 = 2;
+    /// By row number (user chain).
+    pub(crate) const PROXIES: u8 = 3;
+    /// By row number (HF chain).
+    pub(crate) const MERCHANTS: u8 = 4;
+    /// By number of the peer.
+    pub(crate) const CHANNELS: u8 = 5;
+    /// By bucket and slice.
+    pub(crate) const ID_WINDOW: u8 = 6;
+    /// By number of the proxy (user chain).
+    pub(crate) const WAITING: u8 = 7;
+    /// By number of the peer (user chain).
+    pub(crate) const TRANSFERS: u8 = 8;
+    /// One page: the state root, if the header has none.
+    pub(crate) const ROOT: u8 = 9;
+    /// One page, from version 6 of the rules on: the version and the limits.
+    pub(crate) const RULES: u8 = 10;
+    /// This section and the next three: by row number.
+    pub(crate) const KEYS: u8 = 11;
+    pub(crate) const HOLDS: u8 = 12;
+    pub(crate) const REFUNDED: u8 = 13;
+    pub(crate) const PENDING_TERMS: u8 = 14;
+    /// One page, from version 7 of the rules on: chains, routes, placement and moves.
+    pub(crate) const SHAPE: u8 = 15;
+    /// By row number.
+    pub(crate) const ID_ANSWERS: u8 = 16;
+}
