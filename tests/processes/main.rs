@@ -33,5 +33,6 @@ mod shops;
 mod shortcuts;
 mod statements;
 mod terms;
+mod tutorial;
 mod upgrade;
 mod versions;

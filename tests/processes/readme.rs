@@ -27,10 +27,10 @@ impl Drop for Demo {
     }
 }
 
-/// The commands in the `console` blocks of a section, each with the output shown below it.
-fn examples(page: &str, heading: &str) -> Vec<(String, String)> {
-    let blocks = code_blocks(page, heading);
-    let blocks = blocks.iter().filter_map(|it| it.strip_prefix("console"));
+/// The commands in those code blocks that are fenced as `console`, each with the output shown below
+/// it.
+pub fn examples<'a>(blocks: impl Iterator<Item = &'a str>) -> Vec<(String, String)> {
+    let blocks = blocks.filter_map(|it| it.strip_prefix("console"));
     let examples = blocks.flat_map(|block| block.split("\n$ ").skip(1)).map(|example| {
         let example = example.replace("\\\n", "");
         let (command, shown) = example.split_once('\n').unwrap_or((&example, ""));
@@ -57,7 +57,7 @@ fn the_examples_beside_the_demo_print_what_the_pages_show() {
     let exports: Vec<String> = lines.filter(|line| line.starts_with("  export ")).collect();
     assert_eq!(exports.len(), 2, "the demo did not come up");
     for (page, heading) in SECTIONS {
-        let examples = examples(page, heading);
+        let examples = examples(code_blocks(page, heading).iter().map(String::as_str));
         assert!(!examples.is_empty(), "{page} has no example under {heading}");
         // A load test's verdict depends on the machine's speed.
         for (command, shown) in examples.iter().filter(|(it, _)| !it.contains("loadtest")) {
