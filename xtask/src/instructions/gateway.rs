@@ -3,7 +3,6 @@
 
 use std::fmt::Write as _;
 use std::fs;
-use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -13,9 +12,11 @@ use crate::cluster::{Cluster, Gateway};
 use crate::command::{self, program};
 
 /// Requests with one payment each, one after the other on one connection.
-const SINGLE_PAYMENTS: u32 = 200;
+const SINGLE_PAYMENTS: u32 = 32;
 /// Payments of the one request with a batch.
-const BATCH_PAYMENTS: u32 = 2_048;
+const BATCH_PAYMENTS: u32 = 1_024;
+/// The gateway's timers add to some counts, so the lowest of this many is taken.
+const ROUNDS: u32 = 9;
 
 /// A gateway under callgrind, with a customer who has money and a merchant.
 pub struct Counted {
@@ -43,14 +44,19 @@ impl Counted {
         });
         counted.pay(&[issue], 1)?;
         // The first payment looks up the accounts.
-        counted.pay(&payments("first", 0..2), 2)?;
+        counted.pay(&payments("first", 2), 2)?;
         Ok(counted)
     }
 
     pub fn count(&mut self, case: &str) -> Result<u64> {
+        (0..ROUNDS).try_fold(u64::MAX, |lowest, _| Ok(lowest.min(self.count_once(case)?)))
+    }
+
+    fn count_once(&mut self, case: &str) -> Result<u64> {
+        let name = &self.dumps.to_string();
         let (bodies, expected) = match case {
-            "single" => (payments(case, 0..SINGLE_PAYMENTS), SINGLE_PAYMENTS),
-            "batch" => (vec![payments(case, 0..BATCH_PAYMENTS).into()], BATCH_PAYMENTS),
+            "single" => (payments(name, SINGLE_PAYMENTS), SINGLE_PAYMENTS),
+            "batch" => (vec![payments(name, BATCH_PAYMENTS).into()], BATCH_PAYMENTS),
             _ => bail!("the gateway has no case {case}"),
         };
         self.tell_callgrind("zero")?;
@@ -81,12 +87,15 @@ impl Counted {
     fn post(&self, path: &str, bodies: &[Value]) -> Result<String> {
         let Gateway { url, key, .. } = &self.gateway;
         let mut requests = String::new();
-        for body in bodies {
-            let next = if requests.is_empty() { "" } else { "next\n" };
+        for (index, body) in bodies.iter().enumerate() {
+            let next = if index == 0 { "" } else { "next\n" };
+            let file = self.folder.join(format!("body-{index}"));
+            fs::write(&file, body.to_string())?;
             writeln!(
                 requests,
                 "{next}url = {url}/v1/{path}\nnoproxy = 127.0.0.1\nfail-with-body\n\
-                 oauth2-bearer = {key}\nheader = Content-Type:application/json\ndata = {body}"
+                 oauth2-bearer = {key}\nheader = Content-Type:application/json\ndata = {:?}",
+                format!("@{}", file.display())
             )?;
         }
         let file = self.folder.join("requests");
@@ -100,12 +109,12 @@ fn pipes(folder: &Path) -> String {
     format!("--vgdb-prefix={}", folder.join("vgdb").display())
 }
 
-fn payments(name: &str, numbers: Range<u32>) -> Vec<Value> {
+fn payments(name: &str, count: u32) -> Vec<Value> {
     let payment = |number| {
         json!({
             "payer": "ann", "payee": "shop", "amount": "1", "currency": "GBP",
             "idempotency_key": format!("{name}-{number}")
         })
     };
-    numbers.map(payment).collect()
+    (0..count).map(payment).collect()
 }
