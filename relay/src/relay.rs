@@ -135,8 +135,5 @@ pub(crate) fn run_forever(
 fn load_genesis(path: &Path) -> Result<Genesis, StartError> {
     let failed = |reason: String| StartError::Genesis { path: path.display().to_string(), reason };
     let text = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
-    let genesis: Genesis =
-        serde_json::from_slice(&text).map_err(|error| failed(error.to_string()))?;
-    genesis.validate().map_err(|error| failed(error.to_string()))?;
-    Ok(genesis)
+    Genesis::from_json(&text).map_err(|error| failed(error.to_string()))
 }

@@ -79,10 +79,7 @@ fn addresses(
 fn read_genesis(path: &Path) -> anyhow::Result<Genesis> {
     let shown = path.display();
     let text = std::fs::read_to_string(path).with_context(|| format!("genesis {shown}"))?;
-    let genesis: Genesis =
-        serde_json::from_str(&text).with_context(|| format!("genesis {shown}"))?;
-    genesis.validate().with_context(|| format!("genesis {shown}"))?;
-    Ok(genesis)
+    Genesis::from_json(text.as_bytes()).with_context(|| format!("genesis {shown}"))
 }
 
 /// Serves until a signal stops the router or one of its tasks ends.

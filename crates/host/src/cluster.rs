@@ -110,10 +110,7 @@ pub fn load_genesis(path: &Path) -> Result<Genesis, ClusterError> {
     let failed =
         |reason: String| ClusterError::Genesis { path: path.display().to_string(), reason };
     let text = std::fs::read(path).map_err(|error| failed(error.to_string()))?;
-    let genesis: Genesis =
-        serde_json::from_slice(&text).map_err(|error| failed(error.to_string()))?;
-    genesis.validate().map_err(|error| failed(error.to_string()))?;
-    Ok(genesis)
+    Genesis::from_json(&text).map_err(|error| failed(error.to_string()))
 }
 
 fn with_added_chains(genesis: &Genesis, path: &Path) -> Result<Genesis, ClusterError> {

@@ -172,6 +172,15 @@ impl Encode for Genesis {
     }
 }
 
+/// Why the content of a genesis file is refused.
+#[derive(Debug, Error)]
+pub enum GenesisFileError {
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error(transparent)]
+    Invalid(#[from] GenesisError),
+}
+
 /// Why a genesis is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum GenesisError {
@@ -221,6 +230,16 @@ impl Genesis {
     #[must_use]
     pub fn hash(&self) -> Hash {
         Domain::Genesis.hash_value(self)
+    }
+
+    /// Reads the content of a genesis file, and [validates](Self::validate) it.
+    ///
+    /// # Errors
+    /// It is no genesis in JSON, or breaks a rule.
+    pub fn from_json(json: &[u8]) -> Result<Self, GenesisFileError> {
+        let genesis: Self = serde_json::from_slice(json)?;
+        genesis.validate()?;
+        Ok(genesis)
     }
 
     /// Checks everything that a ledger relies on.

@@ -131,10 +131,7 @@ impl ClientConfig {
 /// # Errors
 /// [`ConfigError`], which names the file.
 pub fn load_genesis(path: &Path) -> Result<Genesis, ConfigError> {
-    let genesis: Genesis =
-        serde_json::from_str(&read(path)?).map_err(|error| malformed(path, &error))?;
-    genesis.validate().map_err(|error| malformed(path, &error))?;
-    Ok(genesis)
+    Genesis::from_json(read(path)?.as_bytes()).map_err(|error| malformed(path, &error))
 }
 
 /// Reads a signing key. The error never contains the content of the file.

@@ -283,4 +283,9 @@ fn a_genesis_is_read_from_json_with_the_same_identity() {
     assert_eq!((back.hash(), &back), (genesis.hash(), &genesis));
     let unknown = json.replacen("\"cluster\"", "\"nonsense\": 1, \"cluster\"", 1);
     assert!(serde_json::from_str::<Genesis>(&unknown).is_err());
+
+    assert_eq!(Genesis::from_json(json.as_bytes()).unwrap(), genesis);
+    let nameless = serde_json::to_vec(&Genesis { cluster: String::new(), ..genesis }).unwrap();
+    let refusal = Genesis::from_json(&nameless).unwrap_err().to_string();
+    assert_eq!(refusal, GenesisError::ClusterName(0).to_string());
 }
