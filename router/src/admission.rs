@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tributary_decisions::router::quota::Quota;
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_transport::{FairLimit, FairPermit, Identity, RefusalLog, Role};
-use tributary_types::PaymentRecord;
+use tributary_types::{PaymentRecord, millis};
 use tributary_wire::router::RouterError;
 
 use crate::batch_queue::OVERLOADED_RETRY_MS;
@@ -134,7 +134,7 @@ impl AdmissionControl {
         let (quota, rate) = &mut *entry;
         rate.add(payments, now);
         quota.take(payments, now).map_err(|wait| {
-            let retry_after_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX).max(1);
+            let retry_after_ms = millis(wait).max(1);
             RouterError::Overloaded { retry_after_ms }
         })
     }

@@ -10,6 +10,7 @@ use tributary_client::{
     AskError, Client, RULES_MAX, RulesChanged, RulesError, TermLimits, UnreadyReplica,
 };
 use tributary_service::Topology;
+use tributary_types::millis;
 
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
@@ -159,14 +160,13 @@ async fn show(
 
 impl LimitArguments {
     fn apply(&self, limits: &mut TermLimits) {
-        let ms = |period: Duration| u64::try_from(period.as_millis()).unwrap_or(u64::MAX);
         for (given, limit) in [
             (self.keys_max, &mut limits.keys_max),
-            (self.key_period_max.map(ms), &mut limits.key_ms_max),
+            (self.key_period_max.map(millis), &mut limits.key_ms_max),
             (self.holds_max, &mut limits.holds_max),
-            (self.hold_period_max.map(ms), &mut limits.hold_ms_max),
+            (self.hold_period_max.map(millis), &mut limits.hold_ms_max),
             (self.refunded_max, &mut limits.refunded_max),
-            (self.refund_period.map(ms), &mut limits.refund_period_ms),
+            (self.refund_period.map(millis), &mut limits.refund_period_ms),
         ] {
             *limit = given.unwrap_or(*limit);
         }

@@ -9,6 +9,7 @@ use serde::{Serialize, Serializer};
 use tributary_client::{AssetCode, Balance, Client, Money, OutcomeCode};
 use tributary_import::report::{RowReport, Summary, Sums};
 use tributary_import::{Import, Opening};
+use tributary_types::millis;
 
 use super::arguments::{ImportArguments, default_opening};
 use crate::output::{Format, Rows, StdoutClosed, print, stdout_error};
@@ -189,7 +190,7 @@ impl<'a> Report<'a> {
             writeln!(out, "The rows are from {first} to {last}.")?;
         }
         if let Some(time) = summary.references_kept_for.filter(|_| summary.decided > 0) {
-            let time = period_text(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+            let time = period_text(millis(time));
             writeln!(out, "The cluster keeps the references for {time}.")?;
         }
         if summary.ignored > 0 {

@@ -2,11 +2,11 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use tributary_types::TimeMs;
+use tributary_types::{TimeMs, millis};
 
 /// A clock set before 1970 reads zero. On a node, the other validators of the chain outvote it.
 #[must_use]
 pub fn wall_clock() -> TimeMs {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    TimeMs::new(u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX))
+    TimeMs::new(millis(since_epoch))
 }

@@ -10,6 +10,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use tributary_transport::{Backoff, Endpoint, Expected, PeerLink, RequestError, Role, RoleKind};
+use tributary_types::millis;
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 use tributary_wire::{RefusalCause, decode, encode, released};
 
@@ -164,7 +165,7 @@ impl Routers {
             }
             backoff.wait(hint_ms, deadline).await;
             if Instant::now() >= deadline {
-                let waited_ms = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);
+                let waited_ms = millis(begin.elapsed());
                 return Err(AskError::Unreachable { waited_ms, last });
             }
         }

@@ -7,13 +7,13 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use rand::Rng as _;
-use tributary_types::{PaymentId, TimeMs};
+use tributary_types::{PaymentId, TimeMs, millis};
 
 /// This machine's wall clock.
 #[must_use]
 pub fn wall_clock() -> TimeMs {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    TimeMs::new(u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX))
+    TimeMs::new(millis(since_epoch))
 }
 
 /// A new id: a UUIDv7 of the wall clock and 74 random bits from a generator that the operating

@@ -7,7 +7,7 @@ use thiserror::Error;
 use tributary_chain::terms::CallerKey;
 use tributary_ledger::{KeptKey, KeyScope};
 use tributary_routing::routing_account;
-use tributary_types::AccountId;
+use tributary_types::{AccountId, millis};
 use tributary_wire::query::{AnswerValue, PAGE_ENTRIES_MAX, Query};
 
 use crate::{AskError, Client};
@@ -123,8 +123,4 @@ impl Client {
         })
         .await
     }
-}
-
-pub(super) fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }

@@ -5,9 +5,10 @@ use std::time::Duration;
 use tributary_chain::terms::{CallerKey, Leg, Purpose, Terms, owner_message};
 use tributary_ledger::KeptKey;
 use tributary_types::payment::Payment;
-use tributary_types::{Amount, Hash, PaymentId, PaymentRecord, Reference, Signature, SigningKey};
+use tributary_types::{
+    Amount, Hash, PaymentId, PaymentRecord, Reference, Signature, SigningKey, millis,
+};
 
-use crate::pay::keys::millis;
 use crate::{Key, PaymentDraft, new_payment_id};
 
 /// What [`Client::execute`](crate::Client::execute) submits.

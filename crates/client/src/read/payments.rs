@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, judge};
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, ChainId, PaymentId};
+use tributary_types::{AccountClass, AccountId, ChainId, PaymentId, millis};
 
 use crate::connect::client::Client;
 use crate::errors::{AskError, FinalError};
@@ -186,7 +186,7 @@ impl Client {
             }
             let waited = begin.elapsed();
             if waited >= self.deadline() {
-                let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
+                let waited_ms = millis(waited);
                 return Err(FinalError::Deadline { id, chain, code, waited_ms });
             }
             sleep(Duration::from_millis(FINAL_POLL_INTERVAL_MS)).await;

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use tributary_ledger::SettlementStatus;
-use tributary_types::{BlockHeight, ChainId};
+use tributary_types::{BlockHeight, ChainId, millis};
 
 use crate::connect::client::{AsOf, Client};
 use crate::errors::ChannelWaitError;
@@ -97,7 +97,7 @@ impl Client {
     ) -> Result<(), ChannelWaitError> {
         let waited = begin.elapsed();
         if waited >= self.deadline() {
-            let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
+            let waited_ms = millis(waited);
             return Err(ChannelWaitError::Deadline { chain, waited_ms, missing });
         }
         sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;

@@ -13,7 +13,7 @@ use tributary_chain::Header;
 use tributary_replica::store::StorageFault;
 use tributary_replica::{Effect, Fatality, Now, Replica, RequestId};
 use tributary_service::wall_clock;
-use tributary_types::{AccountId, ChainId};
+use tributary_types::{AccountId, ChainId, millis};
 use tributary_wire::node::Submitted;
 
 use super::capture::Captures;
@@ -390,8 +390,4 @@ impl ChainDriver {
     fn now(&self) -> Now {
         Now { wall: wall_clock(), monotonic_ms: millis(self.started.elapsed()) }
     }
-}
-
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
