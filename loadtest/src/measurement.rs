@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::lag::Lag;
-use crate::part::{ClockOffset, Part};
+use crate::part::{ClockOffsetBounds, Part};
 use crate::probe::Probe;
 use crate::stats::LoadStats;
 use crate::units::as_ms;
@@ -47,7 +47,7 @@ pub struct Goal {
 pub struct Generator {
     pub part: Option<Part>,
     /// Only parts measure it.
-    pub clock_offset_ms: Option<ClockOffset>,
+    pub clock_offset_ms: Option<ClockOffsetBounds>,
     pub not_sent: u64,
     /// How long it could not send because too many payments had no answer yet.
     pub blocked_ms: f64,

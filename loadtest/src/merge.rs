@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::arguments::FILE_SETTINGS;
 use crate::measurement::{Generator, Measurement};
-use crate::part::{ClockOffset, Part};
+use crate::part::{ClockOffsetBounds, Part};
 use crate::units::{show_ms, show_time};
 use crate::usage::OWN_NAME;
 
@@ -23,7 +23,7 @@ const LOCAL_SETTINGS: [&str; 6] =
 struct PartFile {
     name: String,
     part: Part,
-    clock: ClockOffset,
+    clock: ClockOffsetBounds,
     measurement: Measurement,
 }
 
@@ -129,7 +129,7 @@ mod tests {
     fn part(text: &str, payments: usize, latency_ms: u64) -> (String, Measurement) {
         let mut part = measurement([0, 0, latency_ms], vec![PAID; payments]);
         part.generators[0].part = Some(text.parse().unwrap());
-        part.generators[0].clock_offset_ms = Some(ClockOffset { min: 3_000.0, max: 3_005.0 });
+        part.generators[0].clock_offset_ms = Some(ClockOffsetBounds { min: 3_000.0, max: 3_005.0 });
         part.config.extend([("part".into(), text.into()), ("accounts".into(), 5.into())]);
         (format!("{}.json", &text[..1]), part)
     }
@@ -173,7 +173,7 @@ mod tests {
         check("differ in accounts: 5 and 6", |part| part.config["accounts"] = 6.into());
         check("with --part", |part| part.generators.clear());
         check("part 1/2 is at least 2,995 ms behind", |part| {
-            part.generators[0].clock_offset_ms = Some(ClockOffset { min: 0.0, max: 5.0 });
+            part.generators[0].clock_offset_ms = Some(ClockOffsetBounds { min: 0.0, max: 5.0 });
         });
     }
 }

@@ -27,7 +27,7 @@ pub struct Part {
 
 /// Bounds of how far the cluster's clock is ahead of this machine's, in ms.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub struct ClockOffset {
+pub struct ClockOffsetBounds {
     pub min: f64,
     pub max: f64,
 }
@@ -90,9 +90,9 @@ pub fn start_instant(unix_ms: u64) -> Result<Instant> {
 
 /// Compares this machine's clock with that of the first payer's chain. A payment makes the chain
 /// build a block, so its newest block was built between the two readings of the local clock.
-pub async fn clock_offset(client: &Client, parties: &Parties) -> Result<ClockOffset> {
+pub async fn clock_offset(client: &Client, parties: &Parties) -> Result<ClockOffsetBounds> {
     let payer = parties.payers.first().context("no payer")?;
-    let mut best = ClockOffset { min: f64::NEG_INFINITY, max: f64::INFINITY };
+    let mut best = ClockOffsetBounds { min: f64::NEG_INFINITY, max: f64::INFINITY };
     for _ in 0..CLOCK_READINGS {
         let draft = parties.draft_on(payer.chain).context("no payer")?;
         let before = now_unix_ms();
@@ -101,7 +101,8 @@ pub async fn clock_offset(client: &Client, parties: &Parties) -> Result<ClockOff
             ensure!(code.is_committed(), "a payment was refused as {code}");
         }
         let block_time = client.settlement(client.chain_of(payer.account)).await?.time.get() as f64;
-        let offset = ClockOffset { min: block_time - now_unix_ms(), max: block_time - before };
+        let offset =
+            ClockOffsetBounds { min: block_time - now_unix_ms(), max: block_time - before };
         if offset.max - offset.min < best.max - best.min {
             best = offset;
         }
