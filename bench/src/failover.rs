@@ -12,6 +12,7 @@ use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
 use super::cluster::{CANONICAL, Cluster, kill};
+use super::goals::FAILOVER_SECONDS_MAX;
 use super::load::{Signed, Workbench};
 use xtask::command;
 use xtask::command::target_dir;
@@ -29,8 +30,6 @@ const BATCH: &str = "256";
 /// Milliseconds between two probes of a chain. The result may be too large by this much.
 const PROBE_INTERVAL_MS: &str = "10";
 
-/// A recovery that takes longer than this is printed.
-const LONG_SECONDS: f64 = 1.5;
 /// The folder of kept logs, in cargo's target directory.
 const LOGS: &str = "bench/row-16-logs";
 
@@ -109,7 +108,7 @@ fn kill_leader(cluster: &Cluster, number: usize) -> Result<Kill> {
 
 /// Prints slow recoveries and keeps the logs.
 fn report_slow_recoveries(recoveries: &[(&Kill, f64)], cluster: &Cluster) -> Result<()> {
-    let long = recoveries.iter().filter(|(_, seconds)| *seconds >= LONG_SECONDS);
+    let long = recoveries.iter().filter(|(_, seconds)| *seconds >= FAILOVER_SECONDS_MAX);
     let lines: Vec<_> = long.map(|(kill, seconds)| describe(kill, *seconds)).collect();
     if !lines.is_empty() {
         let kept = target_dir()?.join(LOGS);

@@ -18,6 +18,9 @@ pub struct Goal {
     pub yardstick: Option<&'static str>,
 }
 
+/// The longest time from the kill of a leader to the next commit.
+pub const FAILOVER_SECONDS_MAX: f64 = 1.5;
+
 const ROW_COUNT: usize = 36;
 
 /// All goals, in the order of the table.
@@ -81,7 +84,13 @@ pub const GOALS: [Goal; ROW_COUNT] = [
     less("13.id", "memory per remembered id", "B", |_| Some(32.0), |_| Some(24.0)),
     less("14", "disk per payment and replica", "B", |_| Some(400.0), |_| Some(250.0)),
     less("15", "restart of a node until it serves", "s", |_| Some(10.0), |_| Some(3.0)),
-    less("16", "leader killed: next commit, p99", "s", |_| Some(1.5), |_| Some(0.5)),
+    less(
+        "16",
+        "leader killed: next commit, p99",
+        "s",
+        |_| Some(FAILOVER_SECONDS_MAX),
+        |_| Some(0.5),
+    ),
     less("17", "import of the retail file", "s", |_| Some(5.0), |_| Some(2.0)),
     more("18", "8 chains beside 1, on 16 cores", "×", |_| None, |_| None),
     more(
