@@ -59,6 +59,16 @@ fn new_key(cluster: &Cluster, option: &str, value: &str) -> String {
     cluster.run(&["api", "keys", "create", "test", option, value]).trim().to_owned()
 }
 
+/// Starts `tributary api serve`, and returns it with the address that it logs.
+pub fn start_gateway(mut serve: Command) -> (Child, String) {
+    let mut gateway = serve.stderr(Stdio::piped()).spawn().expect("the gateway starts");
+    let log = BufReader::new(gateway.stderr.take().expect("piped")).lines();
+    let mut log = log.map_while(Result::ok).inspect(|line| eprintln!("{line}"));
+    let url = log.find_map(|line| Some(line.split_once("listening at ")?.1.to_owned()));
+    std::thread::spawn(|| log.count());
+    (gateway, url.expect("the gateway listens"))
+}
+
 impl Api {
     fn start(cluster: &Cluster, options: &[&str]) -> Self {
         let mut command = cluster.command(&["api", "serve", "--listen", "127.0.0.1:0"]);
@@ -66,14 +76,11 @@ impl Api {
         Self::serve(cluster, command)
     }
 
-    fn serve(cluster: &Cluster, mut command: Command) -> Self {
+    fn serve(cluster: &Cluster, command: Command) -> Self {
         let key = new_key(cluster, "--scopes", "pay,refund,read,admin");
-        let mut gateway = command.stderr(Stdio::piped()).spawn().unwrap();
-        let mut log = BufReader::new(gateway.stderr.take().unwrap()).lines().map_while(Result::ok);
-        let url = log.find_map(|line| Some(line.split_once("listening at ")?.1.to_owned()));
-        std::thread::spawn(|| log.for_each(|line| eprintln!("{line}")));
+        let (gateway, url) = start_gateway(command);
         let agent = ureq::Agent::config_builder().http_status_as_error(false).proxy(None).build();
-        Self { gateway, url: url.expect("the gateway starts"), key, agent: agent.into() }
+        Self { gateway, url, key, agent: agent.into() }
     }
 
     fn address(&self) -> &str {

@@ -1,9 +1,10 @@
 //! A gateway of any version.
 
-use std::io::{BufRead as _, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 
 use serde_json::Value;
+
+use crate::http::start_gateway;
 
 /// The command line of a gateway on a free port, whose webhooks reach this machine.
 pub const SERVE: &[&str] =
@@ -18,14 +19,10 @@ pub struct Gateway {
 
 impl Gateway {
     /// `serve` is a `tributary` with the arguments [`SERVE`].
-    pub fn start(mut serve: Command) -> Self {
-        let mut process = serve.stderr(Stdio::piped()).spawn().expect("the gateway starts");
-        let log = BufReader::new(process.stderr.take().expect("piped")).lines();
-        let mut log = log.map_while(Result::ok).inspect(|line| eprintln!("{line}"));
-        let url = log.find_map(|line| Some(line.split_once("listening at ")?.1.to_owned()));
-        std::thread::spawn(|| log.count());
+    pub fn start(serve: Command) -> Self {
+        let (process, url) = start_gateway(serve);
         let agent = ureq::Agent::config_builder().http_status_as_error(false).proxy(None).build();
-        Self { process, url: url.expect("the gateway listens"), agent: agent.into() }
+        Self { process, url, agent: agent.into() }
     }
 
     /// The status and the body of the reply.
