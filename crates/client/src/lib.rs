@@ -111,19 +111,19 @@
 //!
 //! # Keys, refunds, holds and splits
 //!
-//! Each is an [`Instruction`]. With a [`Key`], it can be made anew for every repetition.
+//! Each is a [`Request`]. With a [`Key`], it can be made anew for every repetition.
 //!
 //! ```no_run
 //! # use std::time::Duration;
 //! # use tributary_client::*;
 //! # async fn example(client: &Client, draft: PaymentDraft) -> Result<(), Box<dyn std::error::Error>> {
-//! let hold = Instruction::hold(&draft, Duration::from_secs(3_600));
+//! let hold = Request::hold(&draft, Duration::from_secs(3_600));
 //! let held = client.execute(&hold.with_key(Key::new("order 17")?)).await?;
 //! let hold = Payment { id: held.id, ..*draft.payment() };
 //!
-//! let capture = Instruction::capture(&hold, Amount::new(900));
+//! let capture = Request::capture(&hold, Amount::new(900));
 //! let paid = client.execute(&capture.with_key(Key::new("order 17, parcel 1")?)).await?;
-//! client.execute(&Instruction::void(&hold).with_key(Key::new("order 17, rest")?)).await?;
+//! client.execute(&Request::void(&hold).with_key(Key::new("order 17, rest")?)).await?;
 //!
 //! let refund = client.refundable(paid.id, Some(hold.debit)).await?;
 //! let refund = refund.refund(Amount::new(200), None);
@@ -198,7 +198,7 @@ pub use pay::keys::{EmptyKey, KEY_KEPT_MIN, Key};
 pub use pay::lookup::{LookupError, OtherPayer};
 pub use pay::order::{Order, reference_of};
 pub use pay::refunds::Refundable;
-pub use pay::request::Instruction;
+pub use pay::request::Request;
 pub use pay::send::Paid;
 pub use pay::status::{Done, PayError};
 pub use read::account_statement::{AccountStatement, Movement, StatementError};

@@ -1,4 +1,4 @@
-//! Reads holds. [`Instruction`](crate::Instruction) makes, captures and voids them.
+//! Reads holds. [`Request`](crate::Request) makes, captures and voids them.
 
 use std::time::Duration;
 

@@ -7,7 +7,7 @@ use tributary_types::{AccountClass, AccountId, Amount, Detail, OutcomeCode, Paym
 use crate::admin::clock::ClockOffset;
 use crate::connect::client::Client;
 use crate::pay::status::PayError;
-use crate::{Instruction, Key};
+use crate::{Key, Request};
 
 const DAY_SECONDS: u64 = 24 * 3_600;
 
@@ -50,14 +50,14 @@ impl Client {
     /// returned as it is if the chain does not tell that payment.
     pub(crate) async fn naming_first_use(
         &self,
-        instruction: &Instruction,
+        request: &Request,
         mut error: PayError,
         deadline: Instant,
     ) -> PayError {
-        let Payment { debit, credit, .. } = *instruction.payment();
+        let Payment { debit, credit, .. } = *request.payment();
         if let PayError::NotAccepted { outcome: Some(outcome), reason, first, .. } = &mut error
             && outcome.receipt.code == OutcomeCode::KeyReused
-            && let Some(key) = instruction.terms().key
+            && let Some(key) = request.terms().key
             && let Ok(Ok(Some(kept))) =
                 timeout_at(deadline, self.kept_key(Key(key), debit, credit)).await
         {

@@ -9,7 +9,7 @@ use crate::connect::client::Client;
 use crate::errors::AskError;
 use crate::pay::id::new_payment_id;
 use crate::pay::lookup::LookupError;
-use crate::pay::request::Instruction;
+use crate::pay::request::Request;
 
 /// A committed payment to a merchant, with the proof that its refunds need.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,12 +35,12 @@ impl Refundable {
     ///
     /// `refunded_before` is the refunded sum that the person saw who decided on this refund. If the
     /// chain has another sum, it refuses. So a double click refunds once.
-    pub fn refund(&self, amount: Amount, refunded_before: Option<Amount>) -> Instruction {
+    pub fn refund(&self, amount: Amount, refunded_before: Option<Amount>) -> Request {
         let (debit, credit) = (self.payment.credit, self.payment.debit);
         let (id, kind) = (new_payment_id(), PaymentKind::Refund);
         let terms = RefundTerms { refunded_before, original: self.proved.clone() };
         let refund = Payment { id, kind, debit, credit, amount, ..self.payment };
-        Instruction::new(refund, Purpose::Refund(Box::new(terms)))
+        Request::new(refund, Purpose::Refund(Box::new(terms)))
     }
 }
 

@@ -1,4 +1,4 @@
-//! An instruction is a payment with terms: a key, a refunded payment, a hold, or further legs.
+//! A request is a payment with terms: a key, a refunded payment, a hold, or further legs.
 
 use std::time::Duration;
 
@@ -13,18 +13,18 @@ use crate::{Key, PaymentDraft, new_payment_id};
 
 /// What [`Client::execute`](crate::Client::execute) submits.
 ///
-/// Every constructor makes a new id or takes that of the draft. To repeat an instruction safely,
-/// keep its id or give it a [`Key`]. Changing an instruction removes its signature.
+/// Every constructor makes a new id or takes that of the draft. To repeat a request safely,
+/// keep its id or give it a [`Key`]. Changing a request removes its signature.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
-pub struct Instruction {
+pub struct Request {
     payment: Payment,
     terms: Terms,
     owner_signature: Option<Signature>,
 }
 
-impl Instruction {
-    /// The draft's payment without terms, to submit it in order with other instructions.
+impl Request {
+    /// The draft's payment without terms, to submit it in order with other requests.
     pub fn plain(draft: &PaymentDraft) -> Self {
         Self::new(*draft.payment(), Purpose::Plain)
     }
@@ -40,7 +40,7 @@ impl Instruction {
     }
 
     /// Pays `amount` out of a hold. `hold` is the [`payment`](Self::payment) of the hold's
-    /// instruction. Only the merchant's institution may capture.
+    /// request. Only the merchant's institution may capture.
     pub fn capture(hold: &Payment, amount: Amount) -> Self {
         Self::new(Payment { id: new_payment_id(), amount, ..*hold }, Purpose::Capture(hold.id))
     }
@@ -60,28 +60,28 @@ impl Instruction {
         Self { payment, terms: Terms { key: None, purpose }, owner_signature: None }
     }
 
-    /// The same instruction with a key.
+    /// The same request with a key.
     pub fn with_key(self, key: Key) -> Self {
         Self { terms: Terms { key: Some(key.0), ..self.terms }, owner_signature: None, ..self }
     }
 
-    /// The same instruction under another id.
+    /// The same request under another id.
     pub fn with_id(self, id: PaymentId) -> Self {
         Self { payment: Payment { id, ..self.payment }, owner_signature: None, ..self }
     }
 
-    /// The same instruction with another reference.
+    /// The same request with another reference.
     pub fn with_reference(self, reference: Reference) -> Self {
         Self { payment: Payment { reference, ..self.payment }, owner_signature: None, ..self }
     }
 
-    /// The same instruction, signed by the payer's owner. Captures and voids need no signature.
+    /// The same request, signed by the payer's owner. Captures and voids need no signature.
     pub fn signed(self, cluster: &Hash, owner: &SigningKey) -> Self {
         let signature = owner.sign(&self.signing_hash(cluster));
         self.with_signature(signature)
     }
 
-    /// The same instruction with a signature of [`Instruction::signing_hash`] made elsewhere.
+    /// The same request with a signature of [`Request::signing_hash`] made elsewhere.
     pub fn with_signature(self, signature: Signature) -> Self {
         Self { owner_signature: Some(signature), ..self }
     }
@@ -92,7 +92,7 @@ impl Instruction {
         owner_message(cluster, &PaymentRecord::from(&self.payment), Some(&self.terms))
     }
 
-    /// Whether the first payment of a key had this instruction's content, whatever its id.
+    /// Whether the first payment of a key had this request's content, whatever its id.
     #[must_use]
     pub fn repeats(&self, kept: &KeptKey) -> bool {
         let record = PaymentRecord::from(&self.payment);

@@ -1,4 +1,4 @@
-//! What became of an [`Instruction`]: found by its key or its id, and compared with its content.
+//! What became of a [`Request`]: found by its key or its id, and compared with its content.
 
 use tributary_chain::terms::Purpose;
 use tributary_decisions::sdk::verdict::{ChainAnswer, LocatedOutcome, PaymentReport, Verdict};
@@ -9,28 +9,25 @@ use tributary_wire::query::{PaymentFound, Query};
 
 use crate::connect::client::Client;
 use crate::errors::AskError;
-use crate::{Instruction, Key};
+use crate::{Key, Request};
 
 impl Client {
     /// As [`Client::payment_status`], which knows nothing of keys and holds.
     ///
-    /// While the instruction's key is kept, this reports the first submission with that key, under
+    /// While the request's key is kept, this reports the first submission with that key, under
     /// that one's id. A hold or void that was carried out is [`Verdict::Committed`]. If the id or key
     /// was used for other content, `others` has that payment.
     ///
     /// # Errors
-    /// [`AskError`] if the instruction's chain does not answer.
-    pub async fn instruction_status(
-        &self,
-        instruction: &Instruction,
-    ) -> Result<PaymentReport, AskError> {
+    /// [`AskError`] if the request's chain does not answer.
+    pub async fn instruction_status(&self, request: &Request) -> Result<PaymentReport, AskError> {
         self.following(|client| async move {
-            let payment = instruction.payment();
+            let payment = request.payment();
 
             // The id comes first: the key is then read no earlier than the time that ends the id.
             let answer = client.closest_outcome(payment).await?;
             let mut candidates = vec![(payment.id, answer.chain, answer.found)];
-            if let Some(key) = instruction.terms().key
+            if let Some(key) = request.terms().key
                 && let Some(kept) = client.kept_key(Key(key), payment.debit, payment.credit).await?
             {
                 let first = client.closest_outcome(&Payment { id: kept.id, ..*payment }).await?;
@@ -39,7 +36,7 @@ impl Client {
             // The own id counts too: another payment may have taken the key after it expired.
             for &(id, chain, ref found) in &candidates {
                 if let Some(found) = found
-                    && client.is_outcome_of(chain, found, &instruction.clone().with_id(id)).await?
+                    && client.is_outcome_of(chain, found, &request.clone().with_id(id)).await?
                 {
                     let at = LocatedOutcome::new(chain, found);
                     let verdict = match found.receipt.code {
@@ -80,9 +77,9 @@ impl Client {
         &self,
         chain: ChainId,
         found: &PaymentFound,
-        instruction: &Instruction,
+        request: &Request,
     ) -> Result<bool, AskError> {
-        let (payment, terms, receipt) = (instruction.payment(), instruction.terms(), found.receipt);
+        let (payment, terms, receipt) = (request.payment(), request.terms(), found.receipt);
         if found.payment != Some(*payment) {
             return Ok(false);
         }
@@ -96,7 +93,7 @@ impl Client {
         Ok(match terms.purpose {
             Purpose::Hold { .. } => receipt.code == OutcomeCode::Held,
             Purpose::Void(_) => receipt.code == OutcomeCode::Voided,
-            Purpose::Split(_) => self.has_exactly_its_legs(chain, instruction).await?,
+            Purpose::Split(_) => self.has_exactly_its_legs(chain, request).await?,
             _ => !receipt.code.is_hold_or_void(),
         })
     }
@@ -104,7 +101,7 @@ impl Client {
     async fn has_exactly_its_legs(
         &self,
         chain: ChainId,
-        split: &Instruction,
+        split: &Request,
     ) -> Result<bool, AskError> {
         let id = split.payment().id;
         let expected = split.legs().map(Some).chain([None]);

@@ -9,8 +9,8 @@ use tributary_types::{Amount, OutcomeCode, PaymentId, Receipt};
 use tributary_wire::router::Outcome;
 
 use crate::{
-    AskError, Client, Done, Instruction, ItemError, ItemResult, Key, LocatedOutcome, PayError,
-    PaymentDraft, Verdict,
+    AskError, Client, Done, ItemError, ItemResult, Key, LocatedOutcome, PayError, PaymentDraft,
+    Request, Verdict,
 };
 
 /// How often the chains are asked while an id has expired on some of them only.
@@ -79,16 +79,16 @@ impl Client {
         self.conclude(payment, self.final_or_pending(id, outcome, deadline).await)
     }
 
-    /// Carries out one instruction, as [`Client::pay_one`] makes a payment. It is safe to repeat
+    /// Carries out one request, as [`Client::pay_one`] makes a payment. It is safe to repeat
     /// with the same key while that is kept. Without a key, it is always safe with the same id.
     ///
     /// # Errors
     /// [`PayError`]. To try again after a refusal, use a new id and a new key. After an unknown
     /// outcome, repeat the call or ask [`Client::instruction_status`].
-    pub async fn execute(&self, instruction: &Instruction) -> Result<Done, PayError> {
+    pub async fn execute(&self, request: &Request) -> Result<Done, PayError> {
         let deadline = Instant::now() + self.deadline();
-        let last = self.execute_all(std::slice::from_ref(instruction)).await.remove(0);
-        self.conclude_instruction(instruction, last, deadline).await
+        let last = self.execute_all(std::slice::from_ref(request)).await.remove(0);
+        self.conclude_instruction(request, last, deadline).await
     }
 
     /// As [`Client::conclude_payment`], for one result of [`Client::execute_all`].
@@ -97,16 +97,16 @@ impl Client {
     /// As [`Client::execute`].
     pub async fn conclude_instruction(
         &self,
-        instruction: &Instruction,
+        request: &Request,
         last: ItemResult,
         deadline: Instant,
     ) -> Result<Done, PayError> {
-        let id = instruction.payment().id;
+        let id = request.payment().id;
         let unknown = |reason: String| PayError::Unknown { id, reason };
         if let Err(ItemError::Unanswered { last, .. }) = last {
             return Err(unknown(last));
         }
-        let (id, first) = timeout_at(deadline, self.first_submission(instruction, last))
+        let (id, first) = timeout_at(deadline, self.first_submission(request, last))
             .await
             .map_err(|_| unknown("the chain did not tell its first outcome in time".to_owned()))?
             .map_err(|error| unknown(error.to_string()))?;
@@ -115,26 +115,26 @@ impl Client {
             return Ok(Done { id, outcome });
         }
         let outcome = self.final_or_pending(id, outcome, deadline).await;
-        let total = instruction.legs().fold(0, |sum, leg| leg.amount.get().saturating_add(sum));
-        let whole = Payment { id, amount: Amount::new(total), ..*instruction.payment() };
+        let total = request.legs().fold(0, |sum, leg| leg.amount.get().saturating_add(sum));
+        let whole = Payment { id, amount: Amount::new(total), ..*request.payment() };
         match self.conclude(&whole, outcome) {
             Ok(Paid { id, outcome }) => Ok(Done { id, outcome }),
-            Err(error) => Err(self.naming_first_use(instruction, error, deadline).await),
+            Err(error) => Err(self.naming_first_use(request, error, deadline).await),
         }
     }
 
     /// The id and the outcome of the submission that counts, given the outcome of the last one.
     async fn first_submission(
         &self,
-        instruction: &Instruction,
+        request: &Request,
         last: ItemResult,
     ) -> Result<(PaymentId, ItemResult), AskError> {
-        let (payment, receipt) = (instruction.payment(), last.as_ref().ok().map(|it| it.receipt));
+        let (payment, receipt) = (request.payment(), last.as_ref().ok().map(|it| it.receipt));
         // After these, the chain has not looked for an earlier submission.
         if receipt.is_none_or(|it| {
             matches!(it.code, OutcomeCode::Expired | OutcomeCode::UnknownKey | OutcomeCode::Moved)
         }) {
-            let report = match self.instruction_status(instruction).await {
+            let report = match self.instruction_status(request).await {
                 // The refusal of the submission says best what is wrong.
                 Err(AskError::Refused(_) | AskError::Denied(_)) if last.is_err() => {
                     return Ok((payment.id, last));
@@ -148,8 +148,7 @@ impl Client {
             };
             return Ok((report.id, first));
         }
-        let Some(key) = instruction.terms().key.filter(|_| receipt.is_some_and(|it| it.replay))
-        else {
+        let Some(key) = request.terms().key.filter(|_| receipt.is_some_and(|it| it.replay)) else {
             return Ok((payment.id, last));
         };
         // If the key has expired just now, the outcome still stands. An error would invite a
@@ -158,7 +157,7 @@ impl Client {
         let id = kept.map_or(payment.id, |kept| kept.id);
         // A key that has moved tells the outcome, but not where it is recorded.
         if kept.is_some_and(|kept| kept.position.is_none())
-            && let Some(first) = self.instruction_status(instruction).await?.verdict.outcome()
+            && let Some(first) = self.instruction_status(request).await?.verdict.outcome()
         {
             return Ok((id, Ok(replay(first))));
         }

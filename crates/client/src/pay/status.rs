@@ -4,7 +4,7 @@ use thiserror::Error;
 use tributary_types::{OutcomeCode, PaymentId};
 use tributary_wire::router::Outcome;
 
-/// The instruction was carried out, exactly once. This is final.
+/// The request was carried out, exactly once. This is final.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Done {
@@ -45,7 +45,7 @@ pub enum PayError {
         outcome: Outcome,
     },
     /// There was no answer before the deadline. **It may be paid, now or later.** Repeat the call,
-    /// or ask [`Client::payment_status`](crate::Client::payment_status); for an instruction, `Client::instruction_status`.
+    /// or ask [`Client::payment_status`](crate::Client::payment_status); for a request, `Client::instruction_status`.
     #[error("the outcome of payment {id} is unknown: ask, or repeat with the same id ({reason})")]
     #[non_exhaustive]
     Unknown {

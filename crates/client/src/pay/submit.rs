@@ -28,7 +28,7 @@ use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterReply, RouterRequest};
 use tributary_wire::{BatchOutcomes, Canonical, encode};
 
 use crate::connect::routers::Attempt;
-use crate::{Client, Instruction, PaymentDraft, wall_clock};
+use crate::{Client, PaymentDraft, Request, wall_clock};
 
 impl Client {
     /// Executes many payments. Returns one result per draft, in order. **`Ok` does not mean paid**;
@@ -64,16 +64,16 @@ impl Client {
         self.submit_once(times(drafts), Some(REQUEST_PAYMENTS_MAX), request).await
     }
 
-    /// Submits many instructions, as [`Client::pay`] does with payments. **`Ok` can be a refusal.**
-    /// If an instruction with a key gets a replay, [`Client::kept_key`] tells the first id.
+    /// Submits many requests, as [`Client::pay`] does with payments. **`Ok` can be a refusal.**
+    /// If a request with a key gets a replay, [`Client::kept_key`] tells the first id.
     #[must_use = "each result can be a refusal"]
-    pub async fn execute_all(&self, instructions: &[Instruction]) -> Vec<ItemResult> {
-        let times = instructions.iter().map(|it| it.payment().id.time()).collect();
-        let fitting = instructions.iter().map(Instruction::terms).map(|terms| {
+    pub async fn execute_all(&self, requests: &[Request]) -> Vec<ItemResult> {
+        let times = requests.iter().map(|it| it.payment().id.time()).collect();
+        let fitting = requests.iter().map(Request::terms).map(|terms| {
             let by_legs = REQUEST_PAYMENTS_MAX / (1 + terms.further_legs());
             by_legs.min(BATCH_TERMS_BYTES_MAX / terms.bytes_max()).max(1)
         });
-        self.submit(times, fitting.min(), |round| encode_instructions(instructions, round)).await
+        self.submit(times, fitting.min(), |round| encode_instructions(requests, round)).await
     }
 
     /// Submits a single round. The parameters are those of `submit`.
@@ -161,13 +161,13 @@ fn encode_payments(drafts: &[PaymentDraft], round: &[usize]) -> Bytes {
     encode(&RouterRequest::Pay { payments, owner_signatures }).into()
 }
 
-/// `round` has the indexes of the instructions to send.
-fn encode_instructions(instructions: &[Instruction], round: &[usize]) -> Bytes {
+/// `round` has the indexes of the requests to send.
+fn encode_instructions(requests: &[Request], round: &[usize]) -> Bytes {
     let (mut records, mut signatures, mut terms) = (Vec::new(), Vec::new(), Vec::new());
-    for (payment, instruction) in (0..).zip(round.iter().map(|index| &instructions[*index])) {
-        records.push(PaymentRecord::from(instruction.payment()));
-        terms.push(PaymentTerms { payment, terms: instruction.terms().clone() });
-        if let Some(&signature) = instruction.owner_signature() {
+    for (payment, request) in (0..).zip(round.iter().map(|index| &requests[*index])) {
+        records.push(PaymentRecord::from(request.payment()));
+        terms.push(PaymentTerms { payment, terms: request.terms().clone() });
+        if let Some(&signature) = request.owner_signature() {
             signatures.push(OwnerSignature { payment, signature });
         }
     }
