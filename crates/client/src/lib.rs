@@ -198,9 +198,8 @@ pub use pay::keys::{EmptyKey, KEY_KEPT_MIN, Key};
 pub use pay::lookup::{LookupError, OtherPayer};
 pub use pay::order::{Order, reference_of};
 pub use pay::refunds::Refundable;
-pub use pay::request::Request;
-pub use pay::send::Paid;
-pub use pay::status::{Done, PayError};
+pub use pay::request::{Request, Submittable};
+pub use pay::status::{Done, PayError, Status};
 pub use read::account_statement::{AccountStatement, Movement, StatementError};
 pub use read::accounts::{HistoryPages, MerchantPages, MerchantReport};
 pub use read::csv_cell::csv_cell;
@@ -246,8 +245,8 @@ pub use tributary_transport::Credentials;
 pub use tributary_types::payment::Payment;
 pub use tributary_types::{
     AccountClass, AccountId, AccountName, Amount, AssetCode, AssetId, BlockHeight, ChainId, Detail,
-    Hash, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Position, PublicKey, Receipt,
-    Reference, SigningKey, Slot, SlotRange, TimeMs,
+    Hash, InstitutionId, Link, NotAcceptedCause, OutcomeClass, OutcomeCode, PaymentId, PaymentKind,
+    Position, PublicKey, Receipt, Reference, SigningKey, Slot, SlotRange, TimeMs,
 };
 pub use tributary_wire::blocks::{
     BlockView, BlocksFrom, PAGE_BLOCKS_MAX, StatementView, WantedRows,

@@ -54,7 +54,7 @@ impl Client {
     #[must_use = "each result can be a refusal"]
     pub async fn operate(&self, operations: &[Operation]) -> Vec<ItemResult> {
         let times = operations.iter().map(|operation| operation.id.time()).collect();
-        let results = self.submit(times, Some(REQUEST_OPERATIONS_MAX), |round| {
+        let results = self.submit_rounds(times, Some(REQUEST_OPERATIONS_MAX), |round| {
             let chosen = round.iter().map(|index| operations[*index].clone());
             encode(&RouterRequest::Operate(Canonical(chosen.collect()))).into()
         });

@@ -1,4 +1,5 @@
 //! What only programs that were written against a released SDK use. The documentation hides it.
 
 pub(crate) mod paths;
+mod paying;
 mod renamed;

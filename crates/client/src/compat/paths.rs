@@ -5,6 +5,7 @@ pub use tributary_decisions::sdk::verdict;
 #[expect(deprecated, reason = "programs use the old name")]
 pub use tributary_decisions::sdk::verdict::Located;
 
+pub use super::paying::Paid;
 pub use crate::Request as Instruction;
 
 // Not a type alias, because programs can import the variants by this name.

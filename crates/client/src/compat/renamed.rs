@@ -5,34 +5,25 @@ use crate::{
     Payment, PaymentId, PaymentReport, RegistryChange,
 };
 
+#[doc(hidden)]
 impl Client {
-    /// The old name of [`Client::submit_batch`].
     #[deprecated(note = "renamed: use `submit_batch`")]
     #[must_use = "each result can be a refusal"]
     pub async fn forward(&self, batch: &Batch) -> Vec<ItemResult> {
         self.submit_batch(batch).await
     }
 
-    /// The old name of [`Client::submit_batch_once`].
-    #[deprecated(note = "renamed: use `submit_batch_once`")]
+    #[deprecated(note = "use `without_retries` and `submit_batch`")]
     #[must_use = "each result can be a refusal"]
     pub async fn forward_once(&self, batch: &Batch) -> Vec<ItemResult> {
         self.submit_batch_once(batch).await
     }
 
-    /// The old name of [`Client::payment_status`].
-    ///
-    /// # Errors
-    /// As [`Client::payment_status`].
-    #[deprecated(note = "renamed: use `payment_status`")]
+    #[deprecated(note = "renamed: use `status`")]
     pub async fn what_became_of(&self, payment: &Payment) -> Result<PaymentReport, AskError> {
-        self.payment_status(payment).await
+        self.status(*payment).await
     }
 
-    /// The old name of [`Client::wait_until_final`].
-    ///
-    /// # Errors
-    /// As [`Client::wait_until_final`].
     #[deprecated(note = "renamed: use `wait_until_final`")]
     pub async fn finals(
         &self,
@@ -41,28 +32,16 @@ impl Client {
         self.wait_until_final(pending).await
     }
 
-    /// The old name of [`Client::wait_until_settled`].
-    ///
-    /// # Errors
-    /// As [`Client::wait_until_settled`].
     #[deprecated(note = "renamed: use `wait_until_settled`")]
     pub async fn settled(&self) -> Result<(), ChannelWaitError> {
         self.wait_until_settled().await
     }
 
-    /// The old name of [`Client::wait_until_announced`].
-    ///
-    /// # Errors
-    /// As [`Client::wait_until_announced`].
     #[deprecated(note = "renamed: use `wait_until_announced`")]
     pub async fn announced(&self) -> Result<(), ChannelWaitError> {
         self.wait_until_announced().await
     }
 
-    /// The old name of [`Client::change_registry`].
-    ///
-    /// # Errors
-    /// As [`Client::change_registry`].
     #[deprecated(note = "renamed: use `change_registry`")]
     pub async fn register(&self, change: RegistryChange) -> ItemResult {
         self.change_registry(change).await

@@ -34,6 +34,7 @@ const HF_WAIT_MAX: Duration = Duration::from_secs(1);
 pub struct Client {
     shared: Arc<Shared>,
     deadline: Duration,
+    retries: bool,
     /// Set within [`Client::following`].
     pinned: Option<Arc<Pinned>>,
 }
@@ -109,7 +110,7 @@ impl Client {
             routes,
             placement: config.placement,
         };
-        let client = Self { shared: Arc::new(shared), deadline, pinned: None };
+        let client = Self { shared: Arc::new(shared), deadline, retries: true, pinned: None };
         // A client must be able to connect while no chain answers, and to older routers. It then
         // knows the assets of the genesis. `find_asset` asks again and reports the error.
         _ = tokio::time::timeout(ASSETS_WAIT.min(deadline), client.assets()).await;
@@ -121,6 +122,18 @@ impl Client {
     #[must_use]
     pub fn with_deadline(&self, deadline: Duration) -> Self {
         Self { deadline, ..self.clone() }
+    }
+
+    /// The same client, but each submission is sent to a router only once, with as many items as fit.
+    /// The caller repeats the others: those that did not fit, were refused as overloaded, or got no
+    /// answer are [`ItemError::Unanswered`](crate::ItemError::Unanswered). Load generators need this.
+    #[must_use]
+    pub fn without_retries(&self) -> Self {
+        Self { retries: false, ..self.clone() }
+    }
+
+    pub(crate) const fn retries(&self) -> bool {
+        self.retries
     }
 
     /// How long each method call retries.

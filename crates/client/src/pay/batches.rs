@@ -5,7 +5,7 @@ use tributary_chain::batch::BATCH_PAYMENTS_MAX;
 use tributary_chain::{Batch, SealedBatch};
 use tributary_routing::{RouteError, route};
 use tributary_types::{OutcomeCode, PaymentId, SigningKey, TimeMs};
-use tributary_wire::router::RouterRequest;
+use tributary_wire::router::{Outcome, RouterRequest};
 use tributary_wire::{Canonical, encode};
 
 use crate::pay::submit::split;
@@ -53,22 +53,17 @@ impl Client {
     ///
     /// The router forwards the batch as it is. This costs the router less than collecting and
     /// signing single payments. But it cannot send payments after a slot that moves. They are
-    /// refused as `moved`: submit them again with [`Client::pay`], under the same ids.
+    /// refused as `moved`: submit them again with [`Client::submit`], under the same ids.
     #[must_use = "each result can be a refusal"]
     pub async fn submit_batch(&self, batch: &Batch) -> Vec<ItemResult> {
         let request = encode_batch(batch);
-        let results = self.submit(times_in(batch), None, |_| request.clone()).await;
-        if results.iter().flatten().any(|it| it.receipt.code == OutcomeCode::Moved) {
+        let results = self.submit_rounds(times_in(batch), None, |_| request.clone()).await;
+        let is_moved = |it: &Outcome| it.receipt.code == OutcomeCode::Moved;
+        if self.retries() && results.iter().flatten().any(is_moved) {
             // For the next batches. If this fails, they are refused as `moved` and it is tried again.
             _ = self.with_deadline(SHAPE_WAIT).prove_shape().await;
         }
         results
-    }
-
-    /// Like [`Client::submit_batch`], but sends a single request, as [`Client::pay_once`] does.
-    #[must_use = "each result can be a refusal"]
-    pub async fn submit_batch_once(&self, batch: &Batch) -> Vec<ItemResult> {
-        self.submit_once(times_in(batch), None, |_| encode_batch(batch)).await
     }
 }
 

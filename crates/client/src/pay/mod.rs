@@ -1,6 +1,6 @@
 //! Paying: payments, refunds, holds and splits.
 //!
-//! Begin with `request`, then read `send`, `submit` and `conclude`.
+//! Begin with `request`, then read `send`, `submit` and `status`.
 
 pub(crate) mod batches;
 pub(crate) mod draft;

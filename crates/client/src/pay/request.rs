@@ -1,9 +1,14 @@
-//! A request is a payment with terms: a key, a refunded payment, a hold, or further legs.
+//! The one request: a payment, with or without terms.
+//!
+//! Terms are a key, a refunded payment, a hold, or further legs. A request has one of two forms on
+//! the wire. The plain form works with every version of the rules. The form with terms needs
+//! version 6, and has another fingerprint even if its terms are empty: to a chain, the same id in
+//! the other form is another payment. So nothing but the caller changes a request's form.
 
 use std::time::Duration;
 
 use tributary_chain::terms::{CallerKey, Leg, Purpose, Terms, owner_message};
-use tributary_ledger::KeptKey;
+use tributary_ledger::{Balance, KeptKey};
 use tributary_types::payment::Payment;
 use tributary_types::{
     Amount, Hash, PaymentId, PaymentRecord, Reference, Signature, SigningKey, millis,
@@ -11,29 +16,29 @@ use tributary_types::{
 
 use crate::{Key, PaymentDraft, new_payment_id};
 
-/// What [`Client::execute`](crate::Client::execute) submits.
+/// A payment, refund, hold, capture, void or split, for [`Client::send`](crate::Client::send).
 ///
-/// Every constructor makes a new id or takes that of the draft. To repeat a request safely,
-/// keep its id or give it a [`Key`]. Changing a request removes its signature.
+/// A [`PaymentDraft`] converts into the request of a plain payment. Every constructor makes a new id
+/// or takes that of the draft. To repeat a request safely, keep its id or give it a [`Key`].
+/// Changing a request removes its signature.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]
 pub struct Request {
     payment: Payment,
+    /// Empty unless `has_terms`.
     terms: Terms,
+    has_terms: bool,
     owner_signature: Option<Signature>,
 }
 
+/// What [`Client::submit`](crate::Client::submit) takes without copying it: a [`Request`], a
+/// [`PaymentDraft`], or a type of yours that contains one of them.
+pub trait Submittable {
+    /// The payment, its terms if it is sent with terms, and the signature of the payer's owner.
+    fn parts(&self) -> (&Payment, Option<&Terms>, Option<&Signature>);
+}
+
 impl Request {
-    /// The draft's payment without terms, to submit it in order with other requests.
-    pub fn plain(draft: &PaymentDraft) -> Self {
-        Self::new(*draft.payment(), Purpose::Plain)
-    }
-
-    /// The draft's payment, made once for this key.
-    pub fn keyed(draft: &PaymentDraft, key: Key) -> Self {
-        Self::plain(draft).with_key(key)
-    }
-
     /// Reserves the amount of a payment to a merchant, for `duration` of block time.
     pub fn hold(draft: &PaymentDraft, duration: Duration) -> Self {
         Self::new(*draft.payment(), Purpose::Hold { duration_ms: millis(duration) })
@@ -57,12 +62,24 @@ impl Request {
     }
 
     pub(crate) const fn new(payment: Payment, purpose: Purpose) -> Self {
-        Self { payment, terms: Terms { key: None, purpose }, owner_signature: None }
+        let terms = Terms { key: None, purpose };
+        Self { payment, terms, has_terms: true, owner_signature: None }
     }
 
-    /// The same request with a key.
+    /// The same request, carried out once for this key.
+    #[inline]
     pub fn with_key(self, key: Key) -> Self {
-        Self { terms: Terms { key: Some(key.0), ..self.terms }, owner_signature: None, ..self }
+        let terms = Terms { key: Some(key.0), ..self.terms };
+        Self { terms, has_terms: true, owner_signature: None, ..self }
+    }
+
+    /// The same request in the form with terms, even if it has none. [`Client::submit`] then keeps
+    /// its order among requests with terms. Repeat it in the same form.
+    ///
+    /// [`Client::submit`]: crate::Client::submit
+    #[inline]
+    pub fn in_form_with_terms(self) -> Self {
+        Self { has_terms: true, owner_signature: None, ..self }
     }
 
     /// The same request under another id.
@@ -89,7 +106,11 @@ impl Request {
     /// What the payer's owner signs. It covers the terms.
     #[must_use]
     pub fn signing_hash(&self, cluster: &Hash) -> Hash {
-        owner_message(cluster, &PaymentRecord::from(&self.payment), Some(&self.terms))
+        owner_message(
+            cluster,
+            &PaymentRecord::from(&self.payment),
+            self.has_terms.then_some(&self.terms),
+        )
     }
 
     /// Whether the first payment of a key had this request's content, whatever its id.
@@ -106,6 +127,12 @@ impl Request {
         &self.payment
     }
 
+    /// Whether it is sent in the form with terms, which needs version 6 of the rules.
+    #[must_use]
+    pub const fn has_terms(&self) -> bool {
+        self.has_terms
+    }
+
     /// Its key and purpose.
     #[must_use]
     pub const fn terms(&self) -> &Terms {
@@ -118,6 +145,12 @@ impl Request {
         self.owner_signature.as_ref()
     }
 
+    /// The sum of its [legs](Self::legs).
+    #[must_use]
+    pub fn total(&self) -> Balance {
+        self.legs().map(|leg| Balance::from(leg.amount)).sum()
+    }
+
     /// Its payment, then the further legs if it is a split. A refund names one of these.
     pub fn legs(&self) -> impl Iterator<Item = Payment> {
         let further = match &self.terms.purpose {
@@ -125,5 +158,47 @@ impl Request {
             _ => &[],
         };
         tributary_chain::terms::legs(&self.payment, further)
+    }
+}
+
+impl From<PaymentDraft> for Request {
+    #[inline]
+    fn from(draft: PaymentDraft) -> Self {
+        let (payment, owner_signature) = (*draft.payment(), draft.owner_signature().copied());
+        Self { payment, terms: Terms::default(), has_terms: false, owner_signature }
+    }
+}
+
+impl From<Payment> for Request {
+    #[inline]
+    fn from(payment: Payment) -> Self {
+        PaymentDraft::from(payment).into()
+    }
+}
+
+impl From<&Self> for Request {
+    fn from(request: &Self) -> Self {
+        request.clone()
+    }
+}
+
+impl Submittable for Request {
+    #[inline]
+    fn parts(&self) -> (&Payment, Option<&Terms>, Option<&Signature>) {
+        (&self.payment, self.has_terms.then_some(&self.terms), self.owner_signature())
+    }
+}
+
+impl Submittable for PaymentDraft {
+    #[inline]
+    fn parts(&self) -> (&Payment, Option<&Terms>, Option<&Signature>) {
+        (self.payment(), None, self.owner_signature())
+    }
+}
+
+impl<T: Submittable> Submittable for &T {
+    #[inline]
+    fn parts(&self) -> (&Payment, Option<&Terms>, Option<&Signature>) {
+        T::parts(self)
     }
 }

@@ -3,6 +3,9 @@
 use tributary_chain::terms::Purpose;
 use tributary_decisions::sdk::verdict::{ChainAnswer, LocatedOutcome, PaymentReport, Verdict};
 use tributary_routing::routing_account;
+use tributary_types::OutcomeClass::{
+    Committed, Expired, Held, NotAccepted, Pending, Refused, Voided,
+};
 use tributary_types::payment::Payment;
 use tributary_types::{ChainId, Link, OutcomeCode};
 use tributary_wire::query::{PaymentFound, Query};
@@ -12,15 +15,31 @@ use crate::errors::AskError;
 use crate::{Key, Request};
 
 impl Client {
-    /// As [`Client::payment_status`], which knows nothing of keys and holds.
+    /// What became of exactly this request, whatever else was submitted under its id. It submits
+    /// nothing.
     ///
-    /// While the request's key is kept, this reports the first submission with that key, under
-    /// that one's id. A hold or void that was carried out is [`Verdict::Committed`]. If the id or key
-    /// was used for other content, `others` has that payment.
+    /// This is how to find out for certain whether a request was executed: after a crash, after a
+    /// deadline, or when a submission returned `expired`. Only [`Verdict::NeverExecuted`] says that no
+    /// submission under its id ever executed or can execute.
+    ///
+    /// While the request's key is kept, this reports the first submission with that key, under that
+    /// one's id. A hold or void that was carried out is [`Verdict::Committed`]. If the id or key was
+    /// used for other content, `others` has that payment.
     ///
     /// # Errors
-    /// [`AskError`] if the request's chain does not answer.
-    pub async fn instruction_status(&self, request: &Request) -> Result<PaymentReport, AskError> {
+    /// [`AskError`] if a chain does not answer. The HF chain need not for a payment from or to a user.
+    pub async fn status(&self, request: impl Into<Request>) -> Result<PaymentReport, AskError> {
+        let request = request.into();
+        match request.has_terms() {
+            false => self.plain_status(request.payment()).await,
+            true => self.status_with_terms(&request).await,
+        }
+    }
+
+    pub(super) async fn status_with_terms(
+        &self,
+        request: &Request,
+    ) -> Result<PaymentReport, AskError> {
         self.following(|client| async move {
             let payment = request.payment();
 
@@ -39,10 +58,10 @@ impl Client {
                     && client.is_outcome_of(chain, found, &request.clone().with_id(id)).await?
                 {
                     let at = LocatedOutcome::new(chain, found);
-                    let verdict = match found.receipt.code {
-                        code if code.is_pending() => Verdict::Pending(at),
-                        code if code.is_refused() => Verdict::Refused(at),
-                        _ => Verdict::Committed(at),
+                    let verdict = match found.receipt.code.class() {
+                        Committed | Held | Voided => Verdict::Committed(at),
+                        Pending => Verdict::Pending(at),
+                        Refused | Expired | NotAccepted(_) => Verdict::Refused(at),
                     };
                     return Ok(PaymentReport::new(id, found.payment, verdict, Vec::new()));
                 }

@@ -1,66 +1,72 @@
-//! One call for one payment, whose `Ok` means *paid*.
+//! Sends one request, and finds out what the result of a submission means for the money.
+//!
+//! A receipt alone does not always tell. After `expired`, for example, an earlier submission may have
+//! paid. So a request is reported as refused only if the chain remembers the refusal, or if its id has
+//! expired and no chain has executed it.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 use tributary_ledger::is_remembered;
 use tributary_types::payment::Payment;
-use tributary_types::{Amount, OutcomeCode, PaymentId, Receipt};
+use tributary_types::{Amount, OutcomeClass, OutcomeCode, PaymentId, Receipt};
 use tributary_wire::router::Outcome;
 
 use crate::{
-    AskError, Client, Done, ItemError, ItemResult, Key, LocatedOutcome, PayError, PaymentDraft,
-    Request, Verdict,
+    AskError, Client, Done, ItemError, ItemResult, Key, LocatedOutcome, PayError, Request, Verdict,
 };
 
 /// How often the chains are asked while an id has expired on some of them only.
 const EXPIRY_POLL: Duration = Duration::from_millis(50);
 
-/// The money has moved, exactly once. This is final.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Paid {
-    /// The payment.
-    pub id: PaymentId,
-    /// Where it is recorded. The receipt is a *replay* if an earlier submission made the payment.
-    /// That can be one of this same call, whose reply was lost.
-    pub outcome: Outcome,
-}
-
 impl Client {
-    /// Makes one payment. `Ok` means that it is paid. The call takes at most the client's deadline.
+    /// Carries out one request. `Ok` means that it is done: paid, held or voided. The call takes at
+    /// most the client's deadline.
     ///
-    /// Call it with the same payment as often as you like, also after a crash or years later: it
-    /// pays at most once, and reports what became of the payment.
+    /// Send the same request as often as you like. Under the same id it pays at most once, also after
+    /// a crash or years later. Under a new id it does so while the chain keeps its [`Key`]. Each call
+    /// reports what became of the request.
     ///
     /// # Errors
-    /// [`PayError`], which says what to do next.
-    pub async fn pay_one(&self, draft: &PaymentDraft) -> Result<Paid, PayError> {
-        let deadline = Instant::now() + self.deadline();
-        let result = self.pay(&[*draft]).await.remove(0);
-        self.conclude_payment(draft, result, deadline).await
+    /// [`PayError`], which says what to do next. To try again after a refusal, use a new id and a new
+    /// key.
+    pub async fn send(&self, request: impl Into<Request>) -> Result<Done, PayError> {
+        let (request, deadline) = (request.into(), Instant::now() + self.deadline());
+        let result = self.submit(std::slice::from_ref(&request)).await.remove(0);
+        self.conclude(&request, result, deadline).await
     }
 
-    /// Makes of one result of [`Client::pay`] what [`Client::pay_one`] would return. Until
+    /// Turns one result of [`Client::submit`] into what [`Client::send`] would return. Until
     /// `deadline`, it asks for an earlier outcome and waits for a pending one.
     ///
     /// # Errors
-    /// [`PayError`], which says what to do next.
-    pub async fn conclude_payment(
+    /// As [`Client::send`].
+    pub async fn conclude(
         &self,
-        draft: &PaymentDraft,
+        request: &Request,
         result: ItemResult,
         deadline: Instant,
-    ) -> Result<Paid, PayError> {
-        let (id, payment) = (draft.id(), draft.payment());
+    ) -> Result<Done, PayError> {
+        match request.has_terms() {
+            false => self.conclude_plain(request.payment(), result, deadline).await,
+            true => self.conclude_with_terms(request, result, deadline).await,
+        }
+    }
+
+    async fn conclude_plain(
+        &self,
+        payment: &Payment,
+        result: ItemResult,
+        deadline: Instant,
+    ) -> Result<Done, PayError> {
+        let id = payment.id;
         let unknown = |reason: String| PayError::Unknown { id, reason };
         let mut outcome = match result {
             Ok(outcome) => outcome,
             // Even if this call sent nothing, an earlier one may have.
             Err(ItemError::Unanswered { last, .. }) => return Err(unknown(last)),
             Err(ItemError::Refused(reason)) => {
-                let Ok(Ok(report)) = timeout_at(deadline, self.payment_status(payment)).await
-                else {
+                let Ok(Ok(report)) = timeout_at(deadline, self.plain_status(payment)).await else {
                     return Err(unknown(format!("its status cannot be read, after: {reason}")));
                 };
                 let earlier = report.verdict.outcome().map(replay);
@@ -76,26 +82,10 @@ impl Client {
                 .map_err(|_| unknown("not all chains told its status in time".to_owned()))?
                 .map_err(|error| unknown(error.to_string()))?;
         }
-        self.conclude(payment, self.final_or_pending(id, outcome, deadline).await)
+        self.paid_or_not(payment, self.final_or_pending(id, outcome, deadline).await)
     }
 
-    /// Carries out one request, as [`Client::pay_one`] makes a payment. It is safe to repeat
-    /// with the same key while that is kept. Without a key, it is always safe with the same id.
-    ///
-    /// # Errors
-    /// [`PayError`]. To try again after a refusal, use a new id and a new key. After an unknown
-    /// outcome, repeat the call or ask [`Client::instruction_status`].
-    pub async fn execute(&self, request: &Request) -> Result<Done, PayError> {
-        let deadline = Instant::now() + self.deadline();
-        let last = self.execute_all(std::slice::from_ref(request)).await.remove(0);
-        self.conclude_instruction(request, last, deadline).await
-    }
-
-    /// As [`Client::conclude_payment`], for one result of [`Client::execute_all`].
-    ///
-    /// # Errors
-    /// As [`Client::execute`].
-    pub async fn conclude_instruction(
+    async fn conclude_with_terms(
         &self,
         request: &Request,
         last: ItemResult,
@@ -117,8 +107,8 @@ impl Client {
         let outcome = self.final_or_pending(id, outcome, deadline).await;
         let total = request.legs().fold(0, |sum, leg| leg.amount.get().saturating_add(sum));
         let whole = Payment { id, amount: Amount::new(total), ..*request.payment() };
-        match self.conclude(&whole, outcome) {
-            Ok(Paid { id, outcome }) => Ok(Done { id, outcome }),
+        match self.paid_or_not(&whole, outcome) {
+            Ok(done) => Ok(done),
             Err(error) => Err(self.naming_first_use(request, error, deadline).await),
         }
     }
@@ -134,7 +124,7 @@ impl Client {
         if receipt.is_none_or(|it| {
             matches!(it.code, OutcomeCode::Expired | OutcomeCode::UnknownKey | OutcomeCode::Moved)
         }) {
-            let report = match self.instruction_status(request).await {
+            let report = match self.status_with_terms(request).await {
                 // The refusal of the submission says best what is wrong.
                 Err(AskError::Refused(_) | AskError::Denied(_)) if last.is_err() => {
                     return Ok((payment.id, last));
@@ -157,7 +147,7 @@ impl Client {
         let id = kept.map_or(payment.id, |kept| kept.id);
         // A key that has moved tells the outcome, but not where it is recorded.
         if kept.is_some_and(|kept| kept.position.is_none())
-            && let Some(first) = self.instruction_status(request).await?.verdict.outcome()
+            && let Some(first) = self.status_with_terms(request).await?.verdict.outcome()
         {
             return Ok((id, Ok(replay(first))));
         }
@@ -166,7 +156,7 @@ impl Client {
 
     /// Waits for the end of a pending payment. Without an answer it stays pending, as far as the
     /// caller knows.
-    pub(crate) async fn final_or_pending(
+    async fn final_or_pending(
         &self,
         id: PaymentId,
         outcome: Outcome,
@@ -186,7 +176,7 @@ impl Client {
     /// only once it is certain that the payment never executes.
     async fn earlier_or(&self, refusal: Outcome, payment: &Payment) -> Result<Outcome, AskError> {
         loop {
-            let report = self.payment_status(payment).await?;
+            let report = self.plain_status(payment).await?;
             if let Some(earlier) = report.verdict.outcome() {
                 // With a link, the same record was part of a split or had other terms.
                 return Ok(match earlier.receipt.link() {
@@ -208,20 +198,23 @@ impl Client {
         }
     }
 
-    pub(crate) fn conclude(&self, payment: &Payment, outcome: Outcome) -> Result<Paid, PayError> {
+    /// `outcome` is that of the submission that counts. It is `expired` only if none was executed.
+    fn paid_or_not(&self, payment: &Payment, outcome: Outcome) -> Result<Done, PayError> {
+        use OutcomeClass::{Committed, Expired, Held, NotAccepted, Pending, Refused, Voided};
         let (id, code) = (payment.id, outcome.receipt.code);
-        if code.is_committed() {
-            return Ok(Paid { id, outcome });
+        let reason = || self.refusal_reason(payment, &outcome.receipt);
+        match code.class() {
+            Committed => Ok(Done { id, outcome }),
+            Pending => Err(PayError::Pending { id, outcome }),
+            // A plain payment whose id a hold or void has used is not paid, and never will be.
+            Refused | Expired | Held | Voided => {
+                Err(PayError::Refused { id, code, reason: reason(), outcome })
+            }
+            NotAccepted(_) => {
+                let (reason, outcome) = (reason(), Some(outcome));
+                Err(PayError::NotAccepted { id, reason, outcome, first: None })
+            }
         }
-        if code.is_pending() {
-            return Err(PayError::Pending { id, outcome });
-        }
-        let reason = self.refusal_reason(payment, &outcome.receipt);
-        Err(if is_remembered(code) || code == OutcomeCode::Expired {
-            PayError::Refused { id, code, reason, outcome }
-        } else {
-            PayError::NotAccepted { id, reason, outcome: Some(outcome), first: None }
-        })
     }
 }
 
@@ -232,7 +225,7 @@ fn may_hide_earlier_outcome(code: OutcomeCode) -> bool {
 }
 
 /// A refusal keeps its own receipt, whose detail tells the reason.
-pub(crate) fn replay(first: &LocatedOutcome) -> Outcome {
+fn replay(first: &LocatedOutcome) -> Outcome {
     let receipt = match first.receipt.code {
         code if code.is_refused() => first.receipt,
         code => Receipt::repeating(code, first.position),
@@ -240,6 +233,6 @@ pub(crate) fn replay(first: &LocatedOutcome) -> Outcome {
     Outcome { chain: first.chain, position: first.position, receipt }
 }
 
-pub(crate) const fn id_reused() -> Receipt {
-    Receipt::refused(OutcomeCode::IdReused, tributary_types::Amount::ZERO)
+const fn id_reused() -> Receipt {
+    Receipt::refused(OutcomeCode::IdReused, Amount::ZERO)
 }

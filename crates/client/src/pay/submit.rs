@@ -1,4 +1,4 @@
-//! Submits payments, operations and batches, and repeats them until every item has a definite
+//! Submits requests, operations and batches, and repeats them until every item has a definite
 //! answer.
 //!
 //! - An item is always repeated under its own id. A chain answers a repeated id with the first
@@ -20,7 +20,7 @@
 use bytes::Bytes;
 use tokio::time::Instant;
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
-use tributary_chain::terms::PaymentTerms;
+use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_decisions::sdk::undecided::{ItemResult, RoundFailure, Undecided};
 use tributary_transport::Backoff;
 use tributary_types::{PaymentRecord, TimeMs};
@@ -28,73 +28,57 @@ use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterReply, RouterRequest};
 use tributary_wire::{BatchOutcomes, Canonical, encode};
 
 use crate::connect::routers::Attempt;
-use crate::{Client, PaymentDraft, Request, wall_clock};
+use crate::{Client, Submittable, wall_clock};
 
 impl Client {
-    /// Executes many payments. Returns one result per draft, in order. **`Ok` does not mean paid**;
-    /// with [`Client::pay_one`] it does.
+    /// Submits many requests. Returns one result per request, in order. **`Ok` does not mean paid**:
+    /// it has a receipt, which can be a refusal. [`Client::conclude`] turns a result into what
+    /// [`Client::send`] would return. To read a receipt yourself, take its
+    /// [`Status::of`](crate::Status::of):
     ///
-    /// A result has a receipt. Its code says what happened:
+    /// - `Paid`, `Held`, `Voided`: it is done.
+    /// - `Pending`: it is not final yet. [`Client::wait_until_final`] waits for the end.
+    /// - `Refused`: this is final for the id and the key. To try again, use new ones.
+    /// - `NotAccepted`: this submission was not executed. **Another one under the same id may have
+    ///   been, also if the code is `expired`**: ask [`Client::status`] before you pay again.
     ///
-    /// - `committed`: it is paid.
-    /// - `awaiting_funds`, `in_transit`: not final yet. [`Client::wait_until_final`] waits for the
-    ///   end.
-    /// - `expired`: this submission was not executed, because the id is too old. **An earlier one
-    ///   under the same id may have been**: ask [`Client::payment_status`] before you pay again.
-    /// - `id_reused`: the id was used for another payment.
-    /// - `from_future`, `moved`, `wrong_chain`, `unknown_key`, `unauthorized`, `owner_signature_*`,
-    ///   `limit_reached`: this submission was refused, and the id stays free. Another submission of
-    ///   the same payment, earlier or later, can still execute.
-    /// - Any other refusal is final for the id. To try the payment again, use a new id.
+    /// If the receipt is a *replay*, the same request was submitted before, and this is its first
+    /// outcome. For a request with a key, [`Client::kept_key`] then tells the first id.
     ///
-    /// If the receipt is a *replay*, the same payment was submitted before, and this is its first
-    /// outcome.
+    /// A request without an answer is submitted again under its own id, through another router if need
+    /// be. At the deadline it is [`ItemError::Unanswered`](crate::ItemError::Unanswered).
+    ///
+    /// The requests of one payer execute in the order given, if all of them
+    /// [have terms](crate::Request::has_terms) or none has. Otherwise those without terms go first,
+    /// and each of the two groups has the client's deadline.
     #[must_use = "each result can be a refusal"]
-    pub async fn pay(&self, drafts: &[PaymentDraft]) -> Vec<ItemResult> {
-        let request = |round: &[usize]| encode_payments(drafts, round);
-        self.submit(times(drafts), Some(REQUEST_PAYMENTS_MAX), request).await
+    pub async fn submit(&self, requests: &[impl Submittable]) -> Vec<ItemResult> {
+        let count_with_terms = requests.iter().filter(has_terms).count();
+        if count_with_terms == 0 || count_with_terms == requests.len() {
+            return self.submit_one_form(requests).await;
+        }
+        let (with_terms, plain): (Vec<_>, Vec<_>) = requests.iter().partition(has_terms);
+        let mut plain = self.submit_one_form(&plain).await.into_iter();
+        let mut with_terms = self.submit_one_form(&with_terms).await.into_iter();
+        let result = |request| if has_terms(request) { with_terms.next() } else { plain.next() };
+        requests.iter().map(result).map(|it| it.expect("each request has a result")).collect()
     }
 
-    /// Like [`Client::pay`], but sends a single request, with as many payments as fit. The caller
-    /// repeats the others: those that did not fit, were refused as overloaded, or got no answer are
-    /// [`ItemError::Unanswered`](crate::ItemError::Unanswered).
-    #[must_use = "each result can be a refusal"]
-    pub async fn pay_once(&self, drafts: &[PaymentDraft]) -> Vec<ItemResult> {
-        let request = |round: &[usize]| encode_payments(drafts, round);
-        self.submit_once(times(drafts), Some(REQUEST_PAYMENTS_MAX), request).await
-    }
-
-    /// Submits many requests, as [`Client::pay`] does with payments. **`Ok` can be a refusal.**
-    /// If a request with a key gets a replay, [`Client::kept_key`] tells the first id.
-    #[must_use = "each result can be a refusal"]
-    pub async fn execute_all(&self, requests: &[Request]) -> Vec<ItemResult> {
-        let times = requests.iter().map(|it| it.payment().id.time()).collect();
-        let fitting = requests.iter().map(Request::terms).map(|terms| {
-            let by_legs = REQUEST_PAYMENTS_MAX / (1 + terms.further_legs());
-            by_legs.min(BATCH_TERMS_BYTES_MAX / terms.bytes_max()).max(1)
-        });
-        self.submit(times, fitting.min(), |round| encode_instructions(requests, round)).await
-    }
-
-    /// Submits a single round. The parameters are those of `submit`.
-    pub(super) async fn submit_once(
+    /// All requests have terms, or none has.
+    fn submit_one_form(
         &self,
-        times: Vec<TimeMs>,
-        round_items_max: Option<usize>,
-        request: impl FnOnce(&[usize]) -> Bytes,
-    ) -> Vec<ItemResult> {
-        let mut items = Undecided::new(times);
-        let round = items.poll_round(round_items_max);
-        let deadline = Instant::now() + self.deadline();
-        let attempt = self.routers().ask(request(&round), deadline).await;
-        record_attempt(&mut items, &round, attempt);
-        items.finish()
+        requests: &[impl Submittable],
+    ) -> impl Future<Output = Vec<ItemResult>> {
+        let times = requests.iter().map(|it| it.parts().0.id.time()).collect();
+        let fitting = requests.iter().map_while(|it| it.parts().1).map(fitting_in_a_round).min();
+        let encoded = |round: &[usize]| encode_round(requests, round);
+        self.submit_rounds(times, Some(fitting.unwrap_or(REQUEST_PAYMENTS_MAX)), encoded)
     }
 
     /// Submits rounds until every item is decided or the deadline has passed. `times` has the time
     /// in each item's id. A round has at most `round_items_max` items; `None` means that it always
     /// has all. `request` encodes the request for the items with these indexes.
-    pub(crate) async fn submit(
+    pub(crate) async fn submit_rounds(
         &self,
         times: Vec<TimeMs>,
         round_items_max: Option<usize>,
@@ -110,6 +94,7 @@ impl Client {
             }
             let attempt = self.routers().ask(request(&round), deadline).await;
             match record_attempt(&mut items, &round, attempt) {
+                _ if !self.retries() => return items.finish(),
                 Some(wait_ms) => backoff.wait(wait_ms, deadline).await,
                 None => backoff.reset(),
             }
@@ -149,43 +134,43 @@ fn record_attempt(items: &mut Undecided, round: &[usize], attempt: Attempt) -> O
     Some(0)
 }
 
-/// The time in the id of each draft.
-fn times(drafts: &[PaymentDraft]) -> Vec<TimeMs> {
-    drafts.iter().map(|draft| draft.id().time()).collect()
+fn has_terms(request: &impl Submittable) -> bool {
+    request.parts().1.is_some()
 }
 
-/// Encodes the request for the drafts of a round. `round` has their indexes.
-fn encode_payments(drafts: &[PaymentDraft], round: &[usize]) -> Bytes {
-    let (records, signatures) = split(round.iter().map(|index| &drafts[*index]));
+/// How many requests with such terms one message to a router can have.
+fn fitting_in_a_round(terms: &Terms) -> usize {
+    let by_legs = REQUEST_PAYMENTS_MAX / (1 + terms.further_legs());
+    by_legs.min(BATCH_TERMS_BYTES_MAX / terms.bytes_max()).max(1)
+}
+
+/// Encodes the requests with the indexes in `round`. All have terms, or none has.
+fn encode_round(requests: &[impl Submittable], round: &[usize]) -> Bytes {
+    let chosen = || round.iter().map(|index| &requests[*index]);
+    let (records, signatures) = split(chosen());
     let (payments, owner_signatures) = (Canonical(records), Canonical(signatures));
-    encode(&RouterRequest::Pay { payments, owner_signatures }).into()
-}
-
-/// `round` has the indexes of the requests to send.
-fn encode_instructions(requests: &[Request], round: &[usize]) -> Bytes {
-    let (mut records, mut signatures, mut terms) = (Vec::new(), Vec::new(), Vec::new());
-    for (payment, request) in (0..).zip(round.iter().map(|index| &requests[*index])) {
-        records.push(PaymentRecord::from(request.payment()));
-        terms.push(PaymentTerms { payment, terms: request.terms().clone() });
-        if let Some(&signature) = request.owner_signature() {
-            signatures.push(OwnerSignature { payment, signature });
+    let terms = (0..).zip(chosen().map_while(|it| it.parts().1.cloned()));
+    let terms: Vec<_> = terms.map(|(payment, terms)| PaymentTerms { payment, terms }).collect();
+    let request = match terms.is_empty() {
+        true => RouterRequest::Pay { payments, owner_signatures },
+        false => {
+            RouterRequest::PayWithTerms { payments, owner_signatures, terms: Canonical(terms) }
         }
-    }
-    let (payments, owner_signatures) = (Canonical(records), Canonical(signatures));
-    let terms = Canonical(terms);
-    encode(&RouterRequest::PayWithTerms { payments, owner_signatures, terms }).into()
+    };
+    encode(&request).into()
 }
 
-/// The payments and the owner signatures, in the form of requests and batches.
-pub(super) fn split<'a>(
-    drafts: impl ExactSizeIterator<Item = &'a PaymentDraft>,
+/// The payments and the owner signatures, as messages and batches have them.
+pub(super) fn split(
+    requests: impl ExactSizeIterator<Item = impl Submittable>,
 ) -> (Vec<PaymentRecord>, Vec<OwnerSignature>) {
-    let (mut records, mut signatures) = (Vec::with_capacity(drafts.len()), Vec::new());
-    for (payment, draft) in (0..).zip(drafts) {
-        if let Some(signature) = draft.owner_signature() {
-            signatures.push(OwnerSignature { payment, signature: *signature });
+    let (mut records, mut signatures) = (Vec::with_capacity(requests.len()), Vec::new());
+    for (index, request) in (0..).zip(requests) {
+        let (payment, _, signature) = request.parts();
+        if let Some(&signature) = signature {
+            signatures.push(OwnerSignature { payment: index, signature });
         }
-        records.push(draft.record());
+        records.push(PaymentRecord::from(payment));
     }
     (records, signatures)
 }

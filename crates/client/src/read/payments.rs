@@ -38,7 +38,7 @@ impl Client {
     /// executed, or not seen yet. A hold or void reads as an operation: its report has no payment.
     ///
     /// Another institution can have submitted a different payment under the same id on another
-    /// chain. If you have the payment itself, ask [`Client::payment_status`].
+    /// chain. If you have the payment itself, ask [`Client::status`].
     ///
     /// # Errors
     /// [`AskError`] if a chain does not answer. The HF chain need not if a user chain has committed
@@ -60,18 +60,8 @@ impl Client {
         self.judge(id, None, HfChain::for_payments_of(payer)).await
     }
 
-    /// The status of exactly this payment, whatever else was submitted under its id. For the
-    /// payment of an instruction, ask [`Client::instruction_status`].
-    ///
-    /// This is how to find out for certain whether a payment was executed: after a crash, after
-    /// a deadline, or when a submission returned `expired`. Only [`Verdict::NeverExecuted`]
-    /// says that no submission of it ever executed or can execute.
-    ///
-    /// [`Verdict::NeverExecuted`]: crate::Verdict::NeverExecuted
-    ///
-    /// # Errors
-    /// [`AskError`] if a chain does not answer. The HF chain need not for a payment from or to a user.
-    pub async fn payment_status(&self, payment: &Payment) -> Result<PaymentReport, AskError> {
+    /// [`Client::status`] for a request without terms.
+    pub(crate) async fn plain_status(&self, payment: &Payment) -> Result<PaymentReport, AskError> {
         let routing = routing_account(payment.debit, payment.credit);
         self.judge(payment.id, Some(payment), HfChain::for_payments_of(routing)).await
     }
