@@ -23,16 +23,17 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     // To open an account again changes nothing.
     let (customer, shop) = ("example-customer".parse()?, "example-shop".parse()?);
-    client.apply(client.account_opening(&customer, gbp, None)).await?;
-    client.apply(client.merchant_opening(&shop, gbp, FloatPolicy::default())).await?;
+    let admin = client.admin();
+    admin.apply(admin.account_opening(&customer, gbp, None)).await?;
+    admin.apply(admin.merchant_opening(&shop, gbp, FloatPolicy::default())).await?;
     let (customer, shop) =
         (client.resolve_user(&customer).await?, client.resolve_merchant(&shop).await?);
 
     // Money enters through the issuer account on the customer's own chain.
     let issuer = client.issuer_of(customer, gbp);
     let (order, price) = (Order::new(number, placed.parse()?, 1), Amount::new(1_530));
-    client.pay_one(&PaymentDraft::for_order(&order, issuer, customer, price, gbp)).await?;
-    let paid = client.pay_one(&PaymentDraft::for_order(&order, customer, shop, price, gbp)).await?;
+    client.send(PaymentDraft::for_order(&order, issuer, customer, price, gbp)).await?;
+    let paid = client.send(PaymentDraft::for_order(&order, customer, shop, price, gbp)).await?;
     println!("order {number} is paid by {}: ship it", paid.id);
 
     client.wait_until_settled().await?;

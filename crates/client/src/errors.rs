@@ -79,10 +79,10 @@ pub enum ResolveError {
     Ask(#[from] AskError),
 }
 
-/// [`Client::wait_until_settled`] or [`Client::wait_until_announced`] failed.
+/// [`Client::wait_until_settled`] or [`Admin::wait_until_announced`] failed.
 ///
 /// [`Client::wait_until_settled`]: crate::Client::wait_until_settled
-/// [`Client::wait_until_announced`]: crate::Client::wait_until_announced
+/// [`Admin::wait_until_announced`]: crate::Admin::wait_until_announced
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ChannelWaitError {

@@ -21,8 +21,8 @@
 //! // `row` is the order in your own database. Never use the current time here.
 //! let order = Order::new(&row.number, TimeMs::new(row.placed_ms), row.attempt);
 //! let draft = PaymentDraft::for_order(&order, payer, shop, Amount::new(row.pence), gbp);
-//! match client.with_deadline(Duration::from_secs(5)).pay_one(&draft).await {
-//!     Ok(_paid) => ship(&row),
+//! match client.with_deadline(Duration::from_secs(5)).send(draft).await {
+//!     Ok(_done) => ship(&row),
 //!     Err(PayError::Refused { reason, .. }) => decline(&row, &reason),
 //!     Err(undecided) => repeat_later(&row, &undecided),
 //! }
@@ -30,7 +30,7 @@
 //! # }
 //! ```
 //!
-//! | result of [`Client::pay_one`] | the money | what to do |
+//! | result of [`Client::send`] | the money | what to do |
 //! | --- | --- | --- |
 //! | `Ok` | has moved, once | deliver |
 //! | [`PayError::Refused`] | has not moved and will not | to try again, store a raised attempt number and a new time |
@@ -41,57 +41,46 @@
 //! order's time. After that the call reports what became of it. An order that was never paid is
 //! then refused as `expired`.
 //!
-//! # All methods
+//! # The calls
 //!
-//! [`Client::connect`] connects to a router of the client's institution. It checks that the
-//! router belongs to the cluster of the genesis file, and verifies the proof of the router's
-//! route table. Then:
+//! [`Client::connect`] connects to a router of the client's institution, and checks that the router
+//! belongs to the cluster of the genesis file. These calls are enough for a shop:
 //!
-//! | method | what it does |
+//! | to pay | |
 //! | --- | --- |
-//! | [`Client::pay_one`] | makes one payment; `Ok` means paid |
-//! | [`Client::execute`], [`Client::execute_all`] | keys, refunds, holds and splits: see below |
-//! | [`Client::refundable`], [`Client::find_hold`], [`Client::holds`], [`Client::kept_key`] | reads their state |
-//! | [`Client::hold_after`], [`Client::released`], [`Client::other_legs`] | what a hold has left, what a void released, what a refund leaves out |
-//! | [`Client::rules`], [`Client::upgrade_rules`], [`Client::change_limits`] | the rules of the chains |
-//! | [`Client::apply`] | opens or changes one account, or changes the registry; `Ok` means done |
-//! | [`Client::pay`], [`Client::operate`] | executes many; one receipt each, order per payer kept |
-//! | [`Client::find_asset`], [`Client::assets`], [`Client::institutions`] | reads the registry |
-//! | [`Client::money`] | an amount as people read it |
-//! | [`Client::statement`], [`Client::movements`] | a merchant's payments on all chains |
-//! | [`Client::sign_batches`], [`Client::submit_batch`] | signs with the caller's key, and submits |
-//! | [`Client::payment_status`], [`Client::instruction_status`] | the status of one payment or instruction |
-//! | [`Client::payment`] | the status by the id alone |
-//! | [`Client::wait_until_final`] | waits until pending payments are final |
-//! | [`Client::account`], [`Client::account_history`] | a user account and its payments, newest first |
-//! | [`Client::payment_page`] | the payments of a user or merchant, page by page, with a cursor |
-//! | [`Client::events`], [`Client::event_cursor`] | what became of payments, oldest first: nothing lost, nothing twice |
-//! | [`Client::merchant`], [`Client::merchants`] | one merchant on all chains; your merchants |
-//! | [`Client::merchant_profile`], [`Client::merchant_profiles`] | merchants of all institutions |
-//! | [`Client::payable_merchant`] | a merchant to pay, also while the HF chain is down |
-//! | [`Client::wait_until_settled`] | waits until what is committed now has reached the HF chain |
-//! | [`Client::wait_until_announced`] | waits until all user chains know the merchants opened now |
-//! | [`Client::books`] | checks over all chains that no money is lost or made |
-//! | [`Client::chains`], [`Client::channels`] | the status of all chains; the channels of one |
-//! | [`Client::blocks`], [`Client::prove_block`] | the blocks of a chain, with their statements |
-//! | [`Client::prove_payment`], [`Client::prove_balance`] | proofs to verify offline |
+//! | [`Client::send`] | carries out one [`Request`]: a payment, refund, hold, capture, void or split |
+//! | [`Client::submit`] | submits many requests at once, and returns a receipt for each |
+//! | [`Client::status`] | tells what became of a request |
+//! | [`Client::refundable`] | finds a payment to refund |
+//! | [`Client::find_hold`] | finds a hold to capture or void |
 //!
+//! | to read | |
+//! | --- | --- |
+//! | [`Client::resolve_user`], [`Client::resolve_merchant`] | the account that has a name |
+//! | [`Client::find_asset`] | the asset that has a currency code |
+//! | [`Client::account`] | a customer's balance |
+//! | [`Client::merchant`] | a merchant's balance, what is available, and what is on its way |
+//! | [`Client::payment`] | a payment by its id |
+//! | [`Client::statement`] | a merchant's movements in a period, with the balance after each |
+//! | [`Client::events`] | what became of payments, oldest first, from a cursor on |
+//!
+//! [`Client::admin`] has the calls that open accounts and run the cluster. The other methods of
+//! [`Client`] are for gateways and tools: lists in pages, proofs, and batches that the caller signs.
 //! The certificate decides what a client may read and write: see [`Access`].
-//!
-//! Proofs are verified without a client: [`verify_outcome`], [`verify_balance`].
 //!
 //! A cluster has user chains and one HF chain (high frequency). Each user account is on one user
 //! chain. A merchant's account is on the HF chain, and has a proxy on every user chain that takes
 //! payments there. Settlement adds these payments to the merchant's totals on the HF chain.
 //!
 //! Submitting is safe to repeat: an id never executes twice. The client submits an unanswered
-//! item again under the same id, through another router if need be, until it has a definite
-//! answer or the deadline passes. Reads are linearizable: a chain's leader
-//! answers each one after it has confirmed that it still leads.
+//! request again under the same id, through another router if need be, until it has a definite
+//! answer or the deadline passes. Reads are linearizable: a chain's leader answers each one after
+//! it has confirmed that it still leads.
 //!
 //! # Many payments in one call
 //!
-//! [`Client::pay`] returns receipts, and leaves it to the caller to read them.
+//! [`Client::submit`] returns receipts. [`Client::conclude`] tells what one of them means, or the
+//! caller reads them itself, as follows.
 //!
 //! Store a payment with its id before you submit it. Then submit it as often as you like. An
 //! id stays valid for a window of time, by default ten minutes. Within the window the payment
@@ -99,7 +88,7 @@
 //!
 //! After the window a submission returns `expired`. **`expired` says only that this one
 //! submission was not executed. An earlier one under the same id may have been.** So never pay
-//! again because of `expired`: ask [`Client::payment_status`]. Ask it also after a crash or
+//! again because of `expired`: ask [`Client::status`]. Ask it also after a crash or
 //! when a deadline has passed. Its verdict decides what to do:
 //!
 //! | verdict | what to do |
@@ -118,16 +107,16 @@
 //! # use tributary_client::*;
 //! # async fn example(client: &Client, draft: PaymentDraft) -> Result<(), Box<dyn std::error::Error>> {
 //! let hold = Request::hold(&draft, Duration::from_secs(3_600));
-//! let held = client.execute(&hold.with_key(Key::new("order 17")?)).await?;
+//! let held = client.send(hold.with_key(Key::new("order 17")?)).await?;
 //! let hold = Payment { id: held.id, ..*draft.payment() };
 //!
 //! let capture = Request::capture(&hold, Amount::new(900));
-//! let paid = client.execute(&capture.with_key(Key::new("order 17, parcel 1")?)).await?;
-//! client.execute(&Request::void(&hold).with_key(Key::new("order 17, rest")?)).await?;
+//! let paid = client.send(capture.with_key(Key::new("order 17, parcel 1")?)).await?;
+//! client.send(Request::void(&hold).with_key(Key::new("order 17, rest")?)).await?;
 //!
 //! let refund = client.refundable(paid.id, Some(hold.debit)).await?;
 //! let refund = refund.refund(Amount::new(200), None);
-//! client.execute(&refund.with_key(Key::new("return 5")?)).await?;
+//! client.send(refund.with_key(Key::new("return 5")?)).await?;
 //! # Ok(())
 //! # }
 //! ```
@@ -162,22 +151,27 @@
 //!
 //! - Read a user's payments with [`Client::account_history`], which asks its former chains too.
 //! - Name the issuer by [`Client::issuer_of`], which a move does not change.
-//! - If you sign batches yourself, submit payments that are `moved` again with [`Client::pay`].
+//! - If you sign batches yourself, submit payments that are `moved` again with [`Client::submit`].
 //!
-//! Operators use [`Client::change_shape`] and [`Client::shape`]. The client stores nothing on disk.
+//! Operators use [`Admin::change_shape`] and [`Admin::shape`]. The client stores nothing on disk.
 
 #![warn(missing_docs)]
 
+// The documentation of `Client` lists its methods in this order.
+mod pay;
+
+mod read;
+
 mod admin;
-mod compat;
 mod connect;
 mod errors;
-mod pay;
-mod read;
+
+mod compat;
 
 #[doc(hidden)]
 pub use compat::paths::*;
 
+pub use admin::Admin;
 pub use admin::chains::ChainOverview;
 pub use admin::clock::ClockOffset;
 pub use admin::opening::NewUser;

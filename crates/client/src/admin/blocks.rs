@@ -1,6 +1,6 @@
 //! Reads for an explorer: blocks, with their payments and statements.
 //!
-//! Programs of the first release refuse these requests.
+//! Programs of release 0.1 refuse these requests.
 
 use tokio::time::Instant;
 use tributary_ledger::proof::BlockProof;
@@ -9,26 +9,27 @@ use tributary_wire::blocks::{BlockView, BlocksFrom, WantedRows};
 use tributary_wire::query::{AnswerValue, Events, EventsFrom, Query};
 use tributary_wire::router::{RouterReply, RouterRequest, SentBatch};
 
-use crate::connect::client::{AsOf, Client};
 use crate::errors::AskError;
+use crate::{Admin, AsOf};
 
-impl Client {
+impl Admin<'_> {
     /// Up to `limit` consecutive blocks. There can be fewer, but at least one if there is any.
     ///
     /// # Errors
     /// [`AskError`] if the chain does not answer.
     pub async fn blocks(
-        &self,
+        self,
         chain: ChainId,
         from: BlocksFrom,
         rows: WantedRows,
         limit: u32,
     ) -> Result<AsOf<Vec<BlockView>>, AskError> {
-        self.read_as(chain, Query::Blocks { from, rows, limit }, "blocks", |value| match value {
-            AnswerValue::Blocks(blocks) => Some(blocks),
-            _ => None,
-        })
-        .await
+        self.client
+            .read_as(chain, Query::Blocks { from, rows, limit }, "blocks", |value| match value {
+                AnswerValue::Blocks(blocks) => Some(blocks),
+                _ => None,
+            })
+            .await
     }
 
     /// A proof of a block's header; `None` if the chain has no such block yet.
@@ -36,7 +37,7 @@ impl Client {
     /// # Errors
     /// [`AskError`] if the chain does not answer.
     pub async fn prove_block(
-        &self,
+        self,
         chain: ChainId,
         height: BlockHeight,
     ) -> Result<Option<BlockProof>, AskError> {
@@ -45,11 +46,13 @@ impl Client {
             AnswerValue::BlockProof(proof) if proof.as_deref().is_none_or(is_it) => Some(proof),
             _ => None,
         };
-        let answer = self.read_as(chain, Query::ProveBlock(height), "a block's proof", pick);
+        let answer = self.client.read_as(chain, Query::ProveBlock(height), "a block's proof", pick);
         let Some(mut proof) = answer.await?.value else { return Ok(None) };
-        proof.shape = self.proof_of_chain(chain).await?;
-        proof.certificate.successions =
-            self.successions(&proof.header, &proof.descendants, proof.shape.as_deref()).await?;
+        proof.shape = self.client.proof_of_chain(chain).await?;
+        proof.certificate.successions = self
+            .client
+            .successions(&proof.header, &proof.descendants, proof.shape.as_deref())
+            .await?;
         Ok(Some(*proof))
     }
 
@@ -58,13 +61,13 @@ impl Client {
     /// # Errors
     /// [`AskError`] if the chain does not answer, or has not reached the position.
     pub async fn events_at(
-        &self,
+        self,
         chain: ChainId,
         from: Position,
         limit: u32,
     ) -> Result<Events, AskError> {
         let query = Query::Events { account: None, from: EventsFrom::Position(from), limit };
-        let answer = self.read_as(chain, query, "events", |value| match value {
+        let answer = self.client.read_as(chain, query, "events", |value| match value {
             AnswerValue::Events(events) => Some(events),
             _ => None,
         });
@@ -77,12 +80,17 @@ impl Client {
     /// # Errors
     /// [`AskError`] if no router answers.
     pub async fn sent_batch(
-        &self,
+        self,
         chain: ChainId,
         position: Position,
     ) -> Result<Option<SentBatch>, AskError> {
         let request = RouterRequest::SentBatch { chain, position };
-        match self.routers().ask_until_answered(&request, Instant::now() + self.deadline()).await? {
+        match self
+            .client
+            .routers()
+            .ask_until_answered(&request, Instant::now() + self.client.deadline())
+            .await?
+        {
             RouterReply::SentBatch(found) => Ok(found),
             _ => Err(AskError::OtherAnswer { asked: "the time of a batch" }),
         }

@@ -11,52 +11,56 @@ use tributary_ledger::books::{BooksError, BooksReport, BooksSummary, ChannelBook
 use tributary_types::ChainId;
 use tributary_wire::query::{AnswerValue, Query};
 
-use crate::connect::client::Client;
+use crate::Admin;
 use crate::errors::{AskError, CheckBooksError};
 
-impl Client {
+impl Admin<'_> {
     /// Reads the books of every chain and checks them together.
     ///
     /// # Errors
     /// [`CheckBooksError`] if a chain does not answer, if the books do not balance, or if the
     /// reports still did not fit together at the client's deadline.
-    pub async fn books(&self) -> Result<BooksSummary, CheckBooksError> {
-        self.following(|client| async move {
-            let deadline = Instant::now() + client.deadline();
-            let mut reads = JoinSet::new();
-            for chain in client.chain_ids() {
-                let client = client.clone();
-                reads.spawn(async move { client.books_of(chain).await });
-            }
-            let reports: Result<Vec<_>, AskError> = reads.join_all().await.into_iter().collect();
-            let mut reports = reports?;
-            // A chain that is not active has never had money, and may not run.
-            let active = client.chain_ids();
-            let counts = |it: &ChannelBooks| {
-                active.contains(&it.peer) || it.control.iter().any(|(_, owed)| !owed.is_zero())
-            };
-            loop {
-                reports.iter_mut().for_each(|report| report.channels.retain(counts));
-                match check_books(&reports) {
-                    Ok(summary) => return Ok(summary),
-                    Err(BooksError::Inconsistent { chain, .. }) if Instant::now() < deadline => {
-                        let newer = client.books_of(chain).await?;
-                        reports.retain(|report| report.chain != chain);
-                        reports.push(newer);
-                    }
-                    Err(error) => return Err(error.into()),
+    pub async fn books(self) -> Result<BooksSummary, CheckBooksError> {
+        self.client
+            .following(|client| async move {
+                let deadline = Instant::now() + client.deadline();
+                let mut reads = JoinSet::new();
+                for chain in client.chain_ids() {
+                    let client = client.clone();
+                    reads.spawn(async move { client.admin().books_of(chain).await });
                 }
-            }
-        })
-        .await
+                let reports: Result<Vec<_>, AskError> =
+                    reads.join_all().await.into_iter().collect();
+                let mut reports = reports?;
+                // A chain that is not active has never had money, and may not run.
+                let active = client.chain_ids();
+                let counts = |it: &ChannelBooks| {
+                    active.contains(&it.peer) || it.control.iter().any(|(_, owed)| !owed.is_zero())
+                };
+                loop {
+                    reports.iter_mut().for_each(|report| report.channels.retain(counts));
+                    match check_books(&reports) {
+                        Ok(summary) => return Ok(summary),
+                        Err(BooksError::Inconsistent { chain, .. })
+                            if Instant::now() < deadline =>
+                        {
+                            let newer = client.admin().books_of(chain).await?;
+                            reports.retain(|report| report.chain != chain);
+                            reports.push(newer);
+                        }
+                        Err(error) => return Err(error.into()),
+                    }
+                }
+            })
+            .await
     }
 
     /// The books of one chain, with the money in its channels.
     ///
     /// # Errors
     /// [`AskError`] if the chain does not answer.
-    pub async fn books_of(&self, chain: ChainId) -> Result<BooksReport, AskError> {
-        let answer = self.read_as(chain, Query::Books, "books", |value| match value {
+    pub async fn books_of(self, chain: ChainId) -> Result<BooksReport, AskError> {
+        let answer = self.client.read_as(chain, Query::Books, "books", |value| match value {
             AnswerValue::Books(report) => Some(*report),
             _ => None,
         });

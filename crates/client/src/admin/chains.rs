@@ -5,8 +5,8 @@ use tributary_types::{BlockHeight, ChainId, TimeMs};
 use tributary_wire::query::{AnswerValue, ReplicaStatus};
 use tributary_wire::router::{RouterReply, RouterRequest};
 
-use crate::connect::client::{AsOf, Client};
 use crate::errors::AskError;
+use crate::{Admin, AsOf};
 
 /// The status of one chain and its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
@@ -31,20 +31,21 @@ pub struct ChainOverview {
     pub replicas: Vec<(u16, Option<AsOf<ReplicaStatus>>)>,
 }
 
-impl Client {
+impl Admin<'_> {
     /// The status of every chain, ascending by id. This read is not linearizable: each replica
     /// reports its own state.
     ///
     /// # Errors
     /// [`AskError`] if no router answers.
-    pub async fn chains(&self) -> Result<Vec<ChainOverview>, AskError> {
-        let deadline = tokio::time::Instant::now() + self.deadline();
-        let reply = self.routers().ask_until_answered(&RouterRequest::Cluster, deadline).await?;
+    pub async fn chains(self) -> Result<Vec<ChainOverview>, AskError> {
+        let deadline = tokio::time::Instant::now() + self.client.deadline();
+        let reply =
+            self.client.routers().ask_until_answered(&RouterRequest::Cluster, deadline).await?;
         let RouterReply::Cluster(replicas) = reply else {
             return Err(AskError::OtherAnswer { asked: "the cluster" });
         };
         let mut overviews: Vec<_> =
-            self.genesis().chains.iter().map(|it| empty(it.id, it.kind)).collect();
+            self.client.genesis().chains.iter().map(|it| empty(it.id, it.kind)).collect();
         overviews.sort_by_key(|overview| overview.chain);
         for (chain, validator, answer) in replicas {
             let status = answer.and_then(|answer| match answer.value {

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tributary_types::TimeMs;
 use tributary_wire::router::{RouterReply, RouterRequest};
 
-use crate::connect::client::Client;
+use crate::Admin;
 use crate::errors::AskError;
 use crate::pay::id::wall_clock;
 
@@ -37,15 +37,15 @@ impl fmt::Display for ClockOffset {
     }
 }
 
-impl Client {
+impl Admin<'_> {
     /// How far this machine's clock is from the router's, at least. The time that the request takes
     /// does not count.
     ///
     /// # Errors
-    /// [`AskError`] if no router answers. Routers of the first release refuse the request.
-    pub async fn clock_offset(&self) -> Result<ClockOffset, AskError> {
-        let (before, deadline) = (wall_clock(), Instant::now() + self.deadline());
-        match self.routers().ask_until_answered(&RouterRequest::Clock, deadline).await? {
+    /// [`AskError`] if no router answers. Routers of release 0.1 refuse the request.
+    pub async fn clock_offset(self) -> Result<ClockOffset, AskError> {
+        let (before, deadline) = (wall_clock(), Instant::now() + self.client.deadline());
+        match self.client.routers().ask_until_answered(&RouterRequest::Clock, deadline).await? {
             RouterReply::Clock(router) => {
                 Ok(ClockOffset::between(router.max(before).min(wall_clock()), router))
             }

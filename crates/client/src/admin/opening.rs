@@ -11,9 +11,9 @@ use tributary_transport::Backoff;
 use tributary_types::{AccountId, AccountName, AssetId, OutcomeCode, PublicKey};
 
 use crate::pay::reasons::reason;
-use crate::{Client, ItemError, ItemResult, OperationError, operation};
+use crate::{Admin, ItemError, ItemResult, OperationError, operation};
 
-/// A user account for [`Client::open_users`].
+/// A user account for [`Admin::open_users`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct NewUser {
     /// Unique within the institution.
@@ -34,13 +34,13 @@ impl NewUser {
     }
 }
 
-impl Client {
+impl Admin<'_> {
     /// Opens user accounts by the cluster's placement rules, and returns their ids in order. An account
     /// that exists stays where it is, so the call can be repeated.
     #[must_use = "each result can be a refusal"]
-    pub async fn open_users(&self, users: &[NewUser]) -> Vec<Result<AccountId, OperationError>> {
+    pub async fn open_users(self, users: &[NewUser]) -> Vec<Result<AccountId, OperationError>> {
         let first_step = |&NewUser { name, asset, owner, purpose }| {
-            let open = OpenAccount { account: self.place_user(&name, asset), asset, owner };
+            let open = OpenAccount { account: self.client.place_user(&name, asset), asset, owner };
             operation(match purpose {
                 // Clusters of every version know this form.
                 None => Action::OpenAccount(open),
@@ -61,9 +61,9 @@ impl Client {
         opened.collect()
     }
 
-    /// Like [`Client::operate`]. An opening that a rule concerns is replaced by its further steps.
-    pub(crate) async fn operate_and_place(&self, operations: &mut [Operation]) -> Vec<ItemResult> {
-        let (deadline, mut backoff) = (Instant::now() + self.deadline(), Backoff::new());
+    /// Like [`Admin::operate`]. An opening that a rule concerns is replaced by its further steps.
+    pub(crate) async fn operate_and_place(self, operations: &mut [Operation]) -> Vec<ItemResult> {
+        let (deadline, mut backoff) = (Instant::now() + self.client.deadline(), Backoff::new());
         let mut results = self.operate(operations).await;
         for attempts in 1.. {
             let steps = operations.iter().zip(&results).enumerate();

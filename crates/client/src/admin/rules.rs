@@ -13,8 +13,8 @@ use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::{Outcome, RouterReply, RouterRequest};
 
 use crate::admin::operations::operation;
-use crate::connect::client::{AsOf, Client};
 use crate::errors::{AskError, OperationError};
+use crate::{Admin, AsOf};
 
 /// A replica that is not known to support the newest rules.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +32,7 @@ pub struct UnreadyReplica {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RulesChanged {
-    /// [`Client::prove_payment`] proves it.
+    /// [`Client::prove_payment`](crate::Client::prove_payment) proves it.
     pub id: PaymentId,
     /// Its chain and block.
     pub outcome: Outcome,
@@ -51,21 +51,21 @@ pub enum RulesError {
     /// This chain did not confirm the change.
     #[error("chain {0}: {1}")]
     Operation(ChainId, OperationError),
-    /// A router or chain did not answer. Routers of the first release refuse the request.
+    /// A router or chain did not answer. Routers of release 0.1 refuse the request.
     #[error(transparent)]
     Ask(#[from] AskError),
 }
 
-impl Client {
+impl Admin<'_> {
     /// The rules of every chain, ascending by chain.
     ///
     /// # Errors
-    /// [`AskError`] if a chain does not answer. Programs of the first release refuse the request.
-    pub async fn rules(&self) -> Result<Vec<AsOf<RulesView>>, AskError> {
-        self.learn_added_chains().await?;
+    /// [`AskError`] if a chain does not answer. Programs of release 0.1 refuse the request.
+    pub async fn rules(self) -> Result<Vec<AsOf<RulesView>>, AskError> {
+        self.client.learn_added_chains().await?;
         let mut all = Vec::new();
-        for chain in self.chain_ids() {
-            let answer = self.read_as(chain, Query::Rules, "rules", |value| match value {
+        for chain in self.client.chain_ids() {
+            let answer = self.client.read_as(chain, Query::Rules, "rules", |value| match value {
                 AnswerValue::Rules(rules) => Some(rules),
                 _ => None,
             });
@@ -78,17 +78,18 @@ impl Client {
     ///
     /// # Errors
     /// [`RulesError::Unready`], [`RulesError::Ask`].
-    pub async fn check_rules_known(&self) -> Result<(), RulesError> {
-        let deadline = Instant::now() + self.deadline();
-        let reply = self.routers().ask_until_answered(&RouterRequest::KnownRules, deadline).await?;
+    pub async fn check_rules_known(self) -> Result<(), RulesError> {
+        let deadline = Instant::now() + self.client.deadline();
+        let reply =
+            self.client.routers().ask_until_answered(&RouterRequest::KnownRules, deadline).await?;
         let RouterReply::KnownRules(answers) = reply else {
             return Err(AskError::OtherAnswer { asked: "the known rules" }.into());
         };
         let mut unready = Vec::new();
-        if answers.iter().any(|it| self.genesis().chain(it.0).is_none()) {
-            self.learn_added_chains().await?;
+        if answers.iter().any(|it| self.client.genesis().chain(it.0).is_none()) {
+            self.client.learn_added_chains().await?;
         }
-        for chain in self.chain_ids() {
+        for chain in self.client.chain_ids() {
             let asked = answers.iter().filter(|it| it.0 == chain).map(|it| it.1).collect();
             for validator in self.validator_numbers(chain, asked).await? {
                 let answer = answers.iter().find(|it| (it.0, it.1) == (chain, validator));
@@ -101,7 +102,7 @@ impl Client {
         if !unready.is_empty() {
             return Err(RulesError::Unready(unready));
         }
-        if self.routers().is_old(deadline).await {
+        if self.client.routers().is_old(deadline).await {
             let reason = format!("the router does not know version {RULES_MAX} of the rules");
             return Err(AskError::Refused(reason).into());
         }
@@ -111,11 +112,11 @@ impl Client {
     /// The chain is asked only if the router's topology differs from the genesis. So a chain without
     /// a leader is reported by its replicas.
     async fn validator_numbers(
-        &self,
+        self,
         chain: ChainId,
         asked: Vec<u16>,
     ) -> Result<Vec<u16>, AskError> {
-        let count = self.genesis().chain(chain).map_or(0, |spec| spec.validators.len());
+        let count = self.client.genesis().chain(chain).map_or(0, |spec| spec.validators.len());
         let first: Vec<u16> = (0..).take(count).collect();
         if count > 0 && asked == first {
             return Ok(first);
@@ -132,7 +133,7 @@ impl Client {
     ///
     /// # Errors
     /// [`RulesError`].
-    pub async fn upgrade_rules(&self) -> Result<Vec<RulesChanged>, RulesError> {
+    pub async fn upgrade_rules(self) -> Result<Vec<RulesChanged>, RulesError> {
         self.check_rules_known().await?;
         let mut changed = Vec::new();
         for old in self.rules().await?.into_iter().filter(|it| it.value.version < RULES_MAX) {
@@ -148,12 +149,12 @@ impl Client {
     ///
     /// # Errors
     /// [`RulesError`]. After [`RulesError::Unready`], the chains that it does not name are switched.
-    pub async fn upgrade_added_chains(&self) -> Result<Vec<RulesChanged>, RulesError> {
+    pub async fn upgrade_added_chains(self) -> Result<Vec<RulesChanged>, RulesError> {
         let (first, mut added): (Vec<_>, Vec<_>) = self
             .rules()
             .await?
             .into_iter()
-            .partition(|it| self.genesis().chain(it.chain).is_some());
+            .partition(|it| self.client.genesis().chain(it.chain).is_some());
         let version = first.iter().map(|it| it.value.version).min().unwrap_or_default();
         added.retain(|it| it.value.version < version);
         if added.is_empty() {
@@ -178,7 +179,7 @@ impl Client {
     /// # Errors
     /// [`RulesError`].
     pub async fn change_limits(
-        &self,
+        self,
         change: impl Fn(&mut TermLimits),
     ) -> Result<Vec<RulesChanged>, RulesError> {
         let mut changed = Vec::new();
@@ -195,7 +196,7 @@ impl Client {
         Ok(changed)
     }
 
-    async fn set_rules(&self, set: SetRules) -> Result<RulesChanged, RulesError> {
+    async fn set_rules(self, set: SetRules) -> Result<RulesChanged, RulesError> {
         let operation = operation(Action::SetRules(set));
         let id = operation.id;
         let outcome = self.commit_operation(operation).await;

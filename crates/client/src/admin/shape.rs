@@ -9,16 +9,16 @@ use tributary_ledger::shape::ShapeView;
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::connect::shape::KnownShape;
-use crate::{AsOf, AskError, Client, OperationError, operation};
+use crate::{Admin, AsOf, AskError, OperationError, operation};
 
-impl Client {
+impl Admin<'_> {
     /// Chains, slots and the changes under way; `None` before version 7 of the rules.
     ///
     /// # Errors
     /// [`AskError`] if the HF chain does not answer. Older programs refuse the request.
-    pub async fn shape(&self) -> Result<Option<AsOf<ShapeView>>, AskError> {
-        let chain = self.genesis().hf_chain();
-        let answer = self.read_as(chain, Query::Shape, "the shape", |value| match value {
+    pub async fn shape(self) -> Result<Option<AsOf<ShapeView>>, AskError> {
+        let chain = self.client.genesis().hf_chain();
+        let answer = self.client.read_as(chain, Query::Shape, "the shape", |value| match value {
             AnswerValue::Shape(shape) => Some(shape.map(|shape| *shape)),
             _ => None,
         });
@@ -26,14 +26,14 @@ impl Client {
     }
 
     /// Gives the HF chain an order. Only an operator may do so. `Ok` means that it is recorded: the
-    /// chains carry it out by themselves, and [`Client::shape`] shows how far they are.
+    /// chains carry it out by themselves, and [`Admin::shape`] shows how far they are.
     ///
-    /// Call [`Client::upgrade_rules`] first: the channel to a chain with older rules would stall.
-    /// Before slots move to an added chain, call [`Client::upgrade_added_chains`].
+    /// Call [`Admin::upgrade_rules`] first: the channel to a chain with older rules would stall.
+    /// Before slots move to an added chain, call [`Admin::upgrade_added_chains`].
     ///
     /// # Errors
     /// [`OperationError`].
-    pub async fn change_shape(&self, change: ShapeChange) -> Result<(), OperationError> {
+    pub async fn change_shape(self, change: ShapeChange) -> Result<(), OperationError> {
         self.commit_operation(operation(Action::ChangeShape(change))).await.map(drop)
     }
 
@@ -42,19 +42,21 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if the HF chain does not answer. Older programs refuse the request.
-    pub async fn prove_shape(&self) -> Result<Option<Box<ShapeProof>>, AskError> {
-        let (genesis, wrong) = (self.genesis(), AskError::OtherAnswer { asked: "a proved shape" });
-        let mut proof = match self.read_once(genesis.hf_chain(), Query::ProveShape).await?.value {
-            AnswerValue::ShapeProof(None) => return Ok(None),
-            AnswerValue::ShapeProof(Some(proof)) => proof,
-            _ => return Err(wrong),
-        };
+    pub async fn prove_shape(self) -> Result<Option<Box<ShapeProof>>, AskError> {
+        let (genesis, wrong) =
+            (self.client.genesis(), AskError::OtherAnswer { asked: "a proved shape" });
+        let mut proof =
+            match self.client.read_once(genesis.hf_chain(), Query::ProveShape).await?.value {
+                AnswerValue::ShapeProof(None) => return Ok(None),
+                AnswerValue::ShapeProof(Some(proof)) => proof,
+                _ => return Err(wrong),
+            };
         let routes = &mut proof.routes;
         routes.certificate.successions =
-            self.successions(&routes.header, &routes.descendants, None).await?;
+            self.client.successions(&routes.header, &routes.descendants, None).await?;
         proof.verify(genesis).map_err(|_| wrong)?;
         let new = KnownShape::new(genesis, proof.routes.routes.clone(), Some(proof.clone()));
-        self.latest_shape().send_modify(|known| {
+        self.client.latest_shape().send_modify(|known| {
             if known.height() < new.height() {
                 *known =
                     Arc::new(KnownShape { has_moves: known.has_moves || new.has_moves, ..new });

@@ -7,16 +7,16 @@ use tributary_types::ChainId;
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::admin::operations::operation;
-use crate::connect::client::{AsOf, Client};
 use crate::errors::{AskError, OperationError};
+use crate::{Admin, AsOf};
 
-impl Client {
+impl Admin<'_> {
     /// The validators of a chain, and the change under way.
     ///
     /// # Errors
     /// [`AskError`] if the chain does not answer. Older programs refuse the request.
-    pub async fn validators(&self, chain: ChainId) -> Result<AsOf<ValidatorsView>, AskError> {
-        let answer = self.read_once(chain, Query::Validators).await?;
+    pub async fn validators(self, chain: ChainId) -> Result<AsOf<ValidatorsView>, AskError> {
+        let answer = self.client.read_once(chain, Query::Validators).await?;
         let AnswerValue::Validators(view) = answer.value else {
             return Err(AskError::OtherAnswer { asked: "the validators" });
         };
@@ -24,14 +24,14 @@ impl Client {
     }
 
     /// Gives a chain an order about its validators. Only an operator may do so. `Ok` means that it is
-    /// recorded: the chain carries it out by itself, and [`Client::validators`] shows how far it is.
+    /// recorded: the chain carries it out by itself, and [`Admin::validators`] shows how far it is.
     ///
-    /// Call [`Client::upgrade_rules`] first: the channel to a chain with older rules would stall.
+    /// Call [`Admin::upgrade_rules`] first: the channel to a chain with older rules would stall.
     ///
     /// # Errors
     /// [`OperationError`].
     pub async fn change_validators(
-        &self,
+        self,
         chain: ChainId,
         order: ValidatorOrder,
     ) -> Result<(), OperationError> {

@@ -37,12 +37,12 @@ impl Client {
         self.wait_until_settled().await
     }
 
-    #[deprecated(note = "renamed: use `wait_until_announced`")]
+    #[deprecated(note = "renamed: use `admin().wait_until_announced`")]
     pub async fn announced(&self) -> Result<(), ChannelWaitError> {
-        self.wait_until_announced().await
+        self.admin().wait_until_announced().await
     }
 
-    #[deprecated(note = "renamed: use `change_registry`")]
+    #[deprecated(note = "renamed: use `admin().apply`")]
     pub async fn register(&self, change: RegistryChange) -> ItemResult {
         self.change_registry(change).await
     }

@@ -62,7 +62,7 @@ impl Client {
         if !self.access().covers(account) {
             let (chain, query) = (self.chain_of(account), Query::MerchantProfile(account));
             match self.profiles(chain, query).await {
-                // Programs of the first release do not know the query.
+                // Programs of release 0.1 do not know the query.
                 Err(AskError::Refused(_)) => {}
                 found => return Ok(found?.pop()),
             }
@@ -70,7 +70,7 @@ impl Client {
         Ok(self.settled_merchant(account).await?.map(|found| MerchantProfile::of(&found.value)))
     }
 
-    /// The profiles of all institutions' merchants, oldest first. A router of the first release
+    /// The profiles of all institutions' merchants, oldest first. A router of release 0.1
     /// returns only those of [`Client::merchants`].
     ///
     /// # Errors

@@ -84,9 +84,9 @@ impl Client {
     /// the next attempt too.
     async fn learn_newer_shape(&self, outdated: &KnownShape) -> Result<(), AskError> {
         if outdated.has_moves {
-            return self.prove_shape().await.map(drop);
+            return self.admin().prove_shape().await.map(drop);
         }
-        match self.with_deadline(self.hf_wait()).prove_shape().await {
+        match self.with_deadline(self.hf_wait()).admin().prove_shape().await {
             Err(AskError::Unreachable { .. }) => {}
             fetched => return fetched.map(drop),
         }
@@ -101,7 +101,7 @@ impl Client {
 
     /// For calls that concern every chain, also one that has no slots yet.
     pub(crate) async fn learn_added_chains(&self) -> Result<(), AskError> {
-        match self.prove_shape().await {
+        match self.admin().prove_shape().await {
             // Programs that do not know the request run no added chains.
             Ok(_) | Err(AskError::Refused(_)) => Ok(()),
             Err(error) => Err(error),
@@ -119,7 +119,7 @@ impl Client {
             None if known.proof.is_some() && known.chains.contains(&chain) => {
                 Ok(known.proof.clone())
             }
-            None => self.prove_shape().await,
+            None => self.admin().prove_shape().await,
         }
     }
 

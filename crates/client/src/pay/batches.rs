@@ -61,7 +61,7 @@ impl Client {
         let is_moved = |it: &Outcome| it.receipt.code == OutcomeCode::Moved;
         if self.retries() && results.iter().flatten().any(is_moved) {
             // For the next batches. If this fails, they are refused as `moved` and it is tried again.
-            _ = self.with_deadline(SHAPE_WAIT).prove_shape().await;
+            _ = self.with_deadline(SHAPE_WAIT).admin().prove_shape().await;
         }
         results
     }

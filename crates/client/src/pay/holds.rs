@@ -81,7 +81,7 @@ impl Client {
     /// How long a hold of this payer may last. `None` if its chain's rules have no holds.
     ///
     /// # Errors
-    /// [`AskError`] if its chain does not answer. Programs of the first release refuse the request.
+    /// [`AskError`] if its chain does not answer. Programs of release 0.1 refuse the request.
     pub async fn longest_hold(&self, payer: AccountId) -> Result<Option<Duration>, AskError> {
         let answer =
             self.read_as(self.chain_of(payer), Query::Rules, "rules", |value| match value {
@@ -95,7 +95,7 @@ impl Client {
     /// `None` if the account does not exist.
     ///
     /// # Errors
-    /// [`AskError`] if its chain does not answer. Programs of the first release refuse the request.
+    /// [`AskError`] if its chain does not answer. Programs of release 0.1 refuse the request.
     pub async fn holds(
         &self,
         account: AccountId,

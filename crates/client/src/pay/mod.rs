@@ -1,19 +1,23 @@
 //! Paying: payments, refunds, holds and splits.
 //!
-//! Begin with `request`, then read `send`, `submit` and `status`.
+//! The modules are in reading order. `send` and `submit` are the way of every payment.
 
-pub(crate) mod batches;
+pub(crate) mod request;
+pub(crate) mod send;
+pub(crate) mod status;
+pub(crate) mod submit;
+
+mod request_status;
+
+// What requests are made from.
 pub(crate) mod draft;
 pub(crate) mod holds;
 pub(crate) mod id;
 pub(crate) mod keys;
-pub(crate) mod lookup;
 pub(crate) mod order;
-pub(crate) mod reasons;
 pub(crate) mod refunds;
-pub(crate) mod request;
-pub(crate) mod request_status;
-pub(crate) mod send;
-pub(crate) mod status;
-pub(crate) mod submit;
-pub(crate) mod voids;
+
+mod batches;
+pub(crate) mod lookup;
+pub(crate) mod reasons;
+mod voids;

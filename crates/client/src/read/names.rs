@@ -19,7 +19,7 @@ use crate::pay::id::wall_clock;
 
 impl Client {
     /// The usual id of a user account of this name. A placement rule of the cluster can give the
-    /// account another one, which [`Client::open_users`] and [`Client::resolve_user`] return.
+    /// account another one, which [`Admin::open_users`](crate::Admin::open_users) and [`Client::resolve_user`] return.
     #[must_use]
     pub fn place_user(&self, name: &AccountName, asset: AssetId) -> AccountId {
         self.place(AccountClass::User, name, asset)

@@ -93,7 +93,7 @@ impl Client {
         if first.is_none_or(|first| first.hash() == signed.validator_set) {
             return Ok(Vec::new());
         }
-        let mut all = self.validators(signed.chain).await?.value.validators.successions;
+        let mut all = self.admin().validators(signed.chain).await?.value.validators.successions;
         let last = all.iter().position(|it| it.next.hash() == signed.validator_set);
         all.truncate(last.map_or(0, |last| last + 1));
         Ok(all)

@@ -69,7 +69,7 @@ impl Client {
     /// answers with the assets that were announced to it.
     ///
     /// # Errors
-    /// [`AskError`] if no chain answers. Programs of the first release refuse the request.
+    /// [`AskError`] if no chain answers. Programs of release 0.1 refuse the request.
     pub async fn assets(&self) -> Result<Vec<AssetEntry>, AskError> {
         let chains = [self.genesis().hf_chain()].into_iter().chain(self.routes().user_chains());
         let mut reads = JoinSet::new();
@@ -93,7 +93,7 @@ impl Client {
     /// All institutions with their keys, ascending by id.
     ///
     /// # Errors
-    /// [`AskError`] if the HF chain does not answer. Programs of the first release refuse the
+    /// [`AskError`] if the HF chain does not answer. Programs of release 0.1 refuse the
     /// request.
     pub async fn institutions(&self) -> Result<Vec<InstitutionEntry>, AskError> {
         let (chain, asked) = (self.genesis().hf_chain(), "institutions");

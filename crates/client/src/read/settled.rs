@@ -33,7 +33,7 @@ impl Client {
             let begin = Instant::now();
             let mut statuses = Vec::new();
             for chain in client.user_chains() {
-                let status = client.settlement(chain).await?;
+                let status = client.admin().settlement(chain).await?;
                 statuses.push((chain, status.height, status));
             }
             let hf_chain = client.genesis().hf_chain();
@@ -60,7 +60,7 @@ impl Client {
                 Some(since) if since <= height => {
                     let missing = format!("payments since block {since} are not in a statement");
                     self.pause(chain, begin, missing).await?;
-                    status = self.settlement(chain).await?;
+                    status = self.admin().settlement(chain).await?;
                 }
                 _ => return Ok(status.value.sent_sequence_to_hf),
             }
@@ -76,7 +76,7 @@ impl Client {
     ) -> Result<(), ChannelWaitError> {
         let user_chain = if from == self.genesis().hf_chain() { to } else { from };
         loop {
-            let channels = self.channels(to).await?.value;
+            let channels = self.admin().channels(to).await?.value;
             let channel = channels.iter().find(|channel| channel.peer == from);
             let received = channel.map_or(0, |channel| channel.received);
             if received >= sent {
