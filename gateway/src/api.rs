@@ -7,7 +7,7 @@ use std::time::Instant;
 use axum::http::HeaderMap;
 use dashmap::DashMap;
 use tokio::sync::watch;
-use tributary_client::{AccountClass, AccountId, AccountName, Client, Instruction, PaymentDraft};
+use tributary_client::{AccountClass, AccountId, AccountName, Client};
 
 use crate::api_keys::{ApiKeys, UsedKey};
 use crate::catalogue::Code;
@@ -28,8 +28,8 @@ pub struct Api {
     pub(crate) ids: DashMap<(AccountClass, AccountName), AccountId>,
     /// Hashes of the ids and idempotency keys of single requests under way.
     pub(crate) running: Mutex<HashSet<blake3::Hash>>,
-    pub(crate) plain: Joiner<PaymentDraft>,
-    pub(crate) keyed: Joiner<Instruction>,
+    pub(crate) plain: Joiner,
+    pub(crate) keyed: Joiner,
     pub(crate) room: Room,
     pub(crate) newest: Newest,
     pub(crate) chains: ChainWatch,

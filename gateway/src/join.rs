@@ -8,48 +8,27 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tributary_client::{ChainId, Client, Instruction, ItemError, ItemResult, PaymentDraft};
+use tributary_client::{ChainId, Client, ItemError, ItemResult, Request};
 
 use crate::limits::{JOIN_TIME_EACH, JOIN_TIME_MAX};
 
-/// The payments that wait for others.
-pub struct Joiner<T>(Arc<Mutex<Groups<T>>>);
+/// The payments that wait for others. All have terms, or none has.
+#[derive(Default)]
+pub struct Joiner(Arc<Mutex<Groups>>);
 
 /// By chain, and by how long their callers wait.
-type Groups<T> = HashMap<(ChainId, Duration), Group<T>>;
-type Group<T> = (Vec<T>, Vec<oneshot::Sender<ItemResult>>);
+type Groups = HashMap<(ChainId, Duration), Group>;
+type Group = (Vec<Request>, Vec<oneshot::Sender<ItemResult>>);
 
-pub trait Item: Sized + Send + Sync + 'static {
-    fn submit(client: &Client, all: &[Self]) -> impl Future<Output = Vec<ItemResult>> + Send;
-}
-
-impl Item for PaymentDraft {
-    async fn submit(client: &Client, all: &[Self]) -> Vec<ItemResult> {
-        client.pay(all).await
-    }
-}
-
-impl Item for Instruction {
-    async fn submit(client: &Client, all: &[Self]) -> Vec<ItemResult> {
-        client.execute_all(all).await
-    }
-}
-
-impl<T> Default for Joiner<T> {
-    fn default() -> Self {
-        Self(Arc::default())
-    }
-}
-
-impl<T: Item> Joiner<T> {
+impl Joiner {
     /// A task of its own submits the group, because any of the requests can be dropped.
     pub fn submit(
         &self,
         client: &Client,
-        chain: ChainId,
-        item: T,
+        item: Request,
         under_way: usize,
-    ) -> impl Future<Output = ItemResult> + use<T> {
+    ) -> impl Future<Output = ItemResult> + use<> {
+        let chain = client.chain_for(item.payment());
         let (key, (sender, result)) = ((chain, client.deadline()), oneshot::channel());
         let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (items, senders) = groups.entry(key).or_insert_with(|| {
@@ -58,7 +37,7 @@ impl<T: Item> Joiner<T> {
                 tokio::time::sleep(join_time(under_way)).await;
                 let group = groups.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
                 let (items, senders) = group.unwrap_or_default();
-                for (sender, result) in senders.into_iter().zip(T::submit(&client, &items).await) {
+                for (sender, result) in senders.into_iter().zip(client.submit(&items).await) {
                     // The caller may have left.
                     _ = sender.send(result);
                 }

@@ -24,13 +24,17 @@ pub enum Status {
 }
 
 impl From<OutcomeCode> for Status {
+    /// The HTTP API's word for the status of a recorded payment.
     fn from(code: OutcomeCode) -> Self {
-        match code {
-            OutcomeCode::Committed => Self::Committed,
-            OutcomeCode::Held => Self::Held,
-            OutcomeCode::Voided => Self::Voided,
-            _ if code.is_pending() => Self::Pending,
-            _ => Self::Refused,
+        use tributary_client::Status::{
+            self, Held, NotAccepted, Paid, Pending, Refused, Unknown, Voided,
+        };
+        match Status::of(code) {
+            Paid => Self::Committed,
+            Held => Self::Held,
+            Voided => Self::Voided,
+            Pending | Unknown => Self::Pending,
+            Refused | NotAccepted => Self::Refused,
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::PoisonError;
 
 use futures_util::{StreamExt as _, stream};
 use tributary_client::{
-    AssetCode, Client, Instruction, ItemResult, Key, Outcome, PaymentDraft, PaymentId, Purpose,
+    AssetCode, ItemResult, Outcome, PaymentId, Purpose, Request, Submittable, Terms,
 };
 use tributary_types::Signature;
 
@@ -25,14 +25,9 @@ pub struct Identity {
 }
 
 pub struct Submission {
-    content: Content,
+    request: Request,
     currency: AssetCode,
     identity: Identity,
-}
-
-enum Content {
-    Plain(PaymentDraft),
-    WithTerms(Box<Instruction>),
 }
 
 impl Identity {
@@ -45,34 +40,19 @@ impl Identity {
         }
         Ok(Self { id, key })
     }
-
-    fn key(&self) -> Option<Key> {
-        self.key.as_ref().map(Text::to_key)
-    }
 }
 
 impl Submission {
-    /// The draft has the id of `identity`, if that has one.
-    pub fn plain(draft: PaymentDraft, currency: AssetCode, identity: Identity) -> Self {
-        let content = match identity.key() {
-            Some(key) => Content::WithTerms(Instruction::keyed(&draft, key).into()),
-            None => Content::Plain(draft),
-        };
-        Self { content, currency, identity }
-    }
-
-    pub fn with_terms(
-        mut instruction: Instruction,
-        currency: AssetCode,
-        identity: Identity,
-    ) -> Self {
+    /// Gives the request the id and the key of `identity`.
+    pub fn new(request: impl Into<Request>, currency: AssetCode, identity: Identity) -> Self {
+        let mut request = request.into();
         if let Some(id) = identity.id {
-            instruction = instruction.with_id(id);
+            request = request.with_id(id);
         }
-        if let Some(key) = identity.key() {
-            instruction = instruction.with_key(key);
+        if let Some(key) = &identity.key {
+            request = request.with_key(key.to_key());
         }
-        Self { content: Content::WithTerms(instruction.into()), currency, identity }
+        Self { request, currency, identity }
     }
 
     /// The signature covers the id, so the caller must have chosen that.
@@ -81,59 +61,29 @@ impl Submission {
         if self.identity.id.is_none() {
             return Err(Code::InvalidRequest.because("a signed payment needs its id").at("id"));
         }
-        let content = match self.content {
-            Content::Plain(draft) => Content::Plain(draft.with_signature(signature)),
-            Content::WithTerms(it) => Content::WithTerms(it.with_signature(signature).into()),
-        };
-        Ok(Self { content, ..self })
+        Ok(Self { request: self.request.with_signature(signature), ..self })
     }
 
-    pub fn payment(&self) -> &tributary_client::Payment {
-        match &self.content {
-            Content::Plain(draft) => draft.payment(),
-            Content::WithTerms(instruction) => instruction.payment(),
-        }
+    pub const fn request(&self) -> &Request {
+        &self.request
     }
 
-    pub fn purpose(&self) -> &Purpose {
-        match &self.content {
-            Content::Plain(_) => &Purpose::Plain,
-            Content::WithTerms(instruction) => &instruction.terms().purpose,
-        }
+    pub const fn payment(&self) -> &tributary_client::Payment {
+        self.request.payment()
     }
 
-    /// Only a split has more than one.
-    pub fn legs(&self) -> Vec<tributary_client::Payment> {
-        match &self.content {
-            Content::Plain(draft) => vec![*draft.payment()],
-            Content::WithTerms(instruction) => instruction.legs().collect(),
-        }
-    }
-
-    pub fn signing_hash(&self, client: &Client) -> tributary_client::Hash {
-        match &self.content {
-            Content::Plain(draft) => draft.record().signing_hash(client.cluster()),
-            Content::WithTerms(instruction) => instruction.signing_hash(client.cluster()),
-        }
+    pub const fn purpose(&self) -> &Purpose {
+        &self.request.terms().purpose
     }
 
     pub async fn send(self, caller: &Caller) -> Result<Payment, Problem> {
         let (api, running) = (&caller.api, Running::begin(&caller.api, &self)?);
         let (client, deadline) = (caller.client(), caller.deadline());
-        let chain = (running.count > JOIN_ABOVE).then(|| client.chain_for(self.payment()));
-        let result = match (&self.content, chain) {
-            (Content::Plain(draft), Some(chain)) => {
-                api.plain.submit(&client, chain, *draft, running.count).await
-            }
-            (Content::WithTerms(it), Some(chain)) if it.terms().purpose == Purpose::Plain => {
-                api.keyed.submit(&client, chain, (**it).clone(), running.count).await
-            }
-            (Content::Plain(draft), _) => {
-                Box::pin(client.pay(std::slice::from_ref(draft))).await.remove(0)
-            }
-            (Content::WithTerms(it), _) => {
-                Box::pin(client.execute_all(std::slice::from_ref(it))).await.remove(0)
-            }
+        let result = if running.count > JOIN_ABOVE && matches!(self.purpose(), Purpose::Plain) {
+            let joiner = if self.request.has_terms() { &api.keyed } else { &api.plain };
+            joiner.submit(&client, self.request.clone(), running.count).await
+        } else {
+            Box::pin(client.submit(std::slice::from_ref(&self))).await.remove(0)
         };
         match paid_now(&result) {
             Some(outcome) => Ok(self.shown(self.payment().id, outcome)),
@@ -145,22 +95,8 @@ impl Submission {
     /// those that were not simply paid now, each with its index, ascending.
     pub async fn send_all(all: &[Self], caller: &Caller) -> Vec<(usize, Result<Payment, Problem>)> {
         let (client, deadline) = (caller.client(), caller.deadline());
-        let (mut drafts, mut instructions) = (Vec::with_capacity(all.len()), Vec::new());
-        for submission in all {
-            match &submission.content {
-                Content::Plain(draft) => drafts.push(*draft),
-                Content::WithTerms(instruction) => instructions.push((**instruction).clone()),
-            }
-        }
-        let mut plain = client.pay(&drafts).await.into_iter();
-        let mut with_terms = client.execute_all(&instructions).await.into_iter();
         let mut open = Vec::new();
-        for (index, submission) in all.iter().enumerate() {
-            let result = match submission.content {
-                Content::Plain(_) => plain.next(),
-                Content::WithTerms(_) => with_terms.next(),
-            };
-            let result = result.expect("the SDK has a result for each item");
+        for (index, (submission, result)) in all.iter().zip(client.submit(all).await).enumerate() {
             if paid_now(&result).is_none() {
                 open.push(
                     async move { (index, submission.conclude(caller, result, deadline).await) },
@@ -171,6 +107,12 @@ impl Submission {
             stream::iter(open).buffer_unordered(READS_AT_ONCE_MAX).collect().await;
         others.sort_unstable_by_key(|(index, _)| *index);
         others
+    }
+}
+
+impl Submittable for Submission {
+    fn parts(&self) -> (&tributary_client::Payment, Option<&Terms>, Option<&Signature>) {
+        self.request.parts()
     }
 }
 

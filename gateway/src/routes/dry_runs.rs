@@ -101,7 +101,7 @@ pub async fn dry_run_split(
 }
 
 async fn check(caller: &Caller, submission: &Submission) -> Result<Json<DryRun>, Problem> {
-    let (client, legs) = (caller.client(), submission.legs());
+    let (client, legs) = (caller.client(), submission.request().legs().collect::<Vec<_>>());
     let Payment { id, debit: payer, credit: payee, .. } = *submission.payment();
     let (mut is_covered, mut refusal) = (None, None);
     if caller.require(Scope::Read).is_ok() {
@@ -114,7 +114,7 @@ async fn check(caller: &Caller, submission: &Submission) -> Result<Json<DryRun>,
         refusal = refusal.or((is_covered == Some(false)).then_some(OutcomeCode::InsufficientFunds));
     }
     let (signing_hash, refusal) =
-        (submission.signing_hash(&client), refusal.map(OutcomeCode::as_str));
+        (submission.request().signing_hash(client.cluster()), refusal.map(OutcomeCode::as_str));
     let (payer_type, payee_type) = (AccountType::of(payer), AccountType::of(payee));
     Ok(Json(DryRun { id, payer, payer_type, payee, payee_type, signing_hash, is_covered, refusal }))
 }

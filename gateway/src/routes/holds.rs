@@ -6,7 +6,7 @@ use axum::Json;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, Amount, AssetCode, Instruction, LookupError, PaymentDraft, PaymentId,
+    AccountId, Amount, AssetCode, LookupError, PaymentDraft, PaymentId, Request,
 };
 use tributary_reports::times::iso;
 use tributary_types::Signature;
@@ -135,8 +135,8 @@ impl NewHold {
         let payee = caller.merchant(self.payee.0).await.map_err(|it| it.at("payee"))?;
         let draft = PaymentDraft::between(payer, payee, self.amount, asset);
         let draft = draft.with_reference(reference(self.reference.as_ref()));
-        let hold = Instruction::hold(&draft, Duration::from_secs(self.seconds));
-        Submission::with_terms(hold, self.currency, identity).signed(self.owner_signature)
+        let hold = Request::hold(&draft, Duration::from_secs(self.seconds));
+        Submission::new(hold, self.currency, identity).signed(self.owner_signature)
     }
 }
 
@@ -197,8 +197,8 @@ pub async fn capture_hold(
     let identity = Identity::new(request.id, key)?;
     let hold = held_payment(&caller, id, query).await?;
     check_currency(&caller, request.currency, hold.asset).await?;
-    let capture = Instruction::capture(&hold, request.amount);
-    Ok(Submission::with_terms(capture, request.currency, identity).send(&caller).await?.submitted())
+    let capture = Request::capture(&hold, request.amount);
+    Ok(Submission::new(capture, request.currency, identity).send(&caller).await?.submitted())
 }
 
 /// Release the rest of a hold
@@ -218,10 +218,7 @@ pub async fn void_hold(
     let identity = Identity::new(body.object::<NewVoid>()?.id, key)?;
     let hold = held_payment(&caller, id, query).await?;
     let currency = caller.currency(hold.asset).await?;
-    Ok(Submission::with_terms(Instruction::void(&hold), currency, identity)
-        .send(&caller)
-        .await?
-        .submitted())
+    Ok(Submission::new(Request::void(&hold), currency, identity).send(&caller).await?.submitted())
 }
 
 async fn held_payment(

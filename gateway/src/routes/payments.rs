@@ -149,7 +149,7 @@ impl NewPayment {
             asset,
             reference: reference(self.reference.as_ref()),
         });
-        let submission = Submission::plain(draft, self.currency, identity);
+        let submission = Submission::new(draft, self.currency, identity);
         match &self.owner_signature {
             Some(signature) => submission.signed(Some(**signature)),
             None => Ok(submission),

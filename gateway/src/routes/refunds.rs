@@ -73,7 +73,7 @@ pub async fn create_refund(
         refund = refund.with_reference(reference(request.reference.as_ref()));
     }
     let other_legs = other_legs(&caller, &found).await?;
-    match Submission::with_terms(refund, request.currency, identity).send(&caller).await {
+    match Submission::new(refund, request.currency, identity).send(&caller).await {
         Ok(refund) => Ok(Payment { other_legs, ..refund }.submitted()),
         Err(mut problem)
             if other_legs.is_some() && problem.is(OutcomeCode::RefundExceedsPayment) =>

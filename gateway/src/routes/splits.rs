@@ -3,9 +3,7 @@
 use axum::Json;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use tributary_client::{
-    Amount, AssetCode, Instruction, Leg, PaymentDraft, PaymentId, SPLIT_LEGS_MAX,
-};
+use tributary_client::{Amount, AssetCode, Leg, PaymentDraft, PaymentId, Request, SPLIT_LEGS_MAX};
 use tributary_types::Signature;
 use utoipa::ToSchema;
 
@@ -77,7 +75,8 @@ pub async fn create_split(
     body: JsonBody,
 ) -> Result<(StatusCode, Json<Split>), Problem> {
     let split = body.object::<NewSplit>()?.prepare(&caller, key).await?;
-    let (legs, paid) = (split.legs(), split.send(&caller).await?);
+    let legs: Vec<_> = split.request().legs().collect();
+    let paid = split.send(&caller).await?;
     // A repetition has the id of the first request.
     let legs = (0..).zip(legs).map(|(number, leg)| Payment {
         id: paid.id.leg(number),
@@ -109,7 +108,7 @@ impl NewSplit {
         let first = legs.remove(0);
         let draft = PaymentDraft::between(payer, first.merchant, first.amount, asset);
         let draft = draft.with_reference(reference(self.reference.as_ref()));
-        let split = Instruction::split(&draft, legs);
-        Submission::with_terms(split, self.currency, identity).signed(self.owner_signature)
+        let split = Request::split(&draft, legs);
+        Submission::new(split, self.currency, identity).signed(self.owner_signature)
     }
 }

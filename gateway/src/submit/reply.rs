@@ -14,13 +14,13 @@ use axum::response::{IntoResponse, Response};
 use tokio::time::Instant;
 use tributary_client::totals::MovementKind;
 use tributary_client::{
-    Client, ItemError, ItemResult, LookupError, Outcome, OutcomeCode, PayError, PaymentId, Purpose,
-    Reference,
+    Client, Done, ItemError, ItemResult, LookupError, Outcome, OutcomeCode, PayError, PaymentId,
+    Purpose, Reference,
 };
 use tributary_reports::movement_word;
 use uuid::Uuid;
 
-use super::{Content, Submission};
+use super::Submission;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
@@ -77,18 +77,8 @@ impl Submission {
             return Err(self.with_url(unanswered(code, last)));
         }
         let client = caller.client();
-        let concluded = match &self.content {
-            Content::Plain(draft) => {
-                let paid = Box::pin(client.conclude_payment(draft, result, deadline)).await;
-                paid.map(|paid| (paid.id, paid.outcome))
-            }
-            Content::WithTerms(it) => {
-                let done = Box::pin(client.conclude_instruction(it, result, deadline)).await;
-                done.map(|done| (done.id, done.outcome))
-            }
-        };
-        match concluded {
-            Ok((id, outcome)) | Err(PayError::Pending { id, outcome, .. }) => {
+        match Box::pin(client.conclude(&self.request, result, deadline)).await {
+            Ok(Done { id, outcome, .. }) | Err(PayError::Pending { id, outcome, .. }) => {
                 // The request has been carried out. No failure of a read may suggest otherwise.
                 let shown = Box::pin(self.with_effect(&client, id, &outcome)).await;
                 shown.map_err(|error| self.with_url(unanswered(Code::NoAnswer, &error)))
@@ -147,10 +137,7 @@ impl Submission {
     }
 
     pub(super) fn shown(&self, id: PaymentId, outcome: &Outcome) -> Payment {
-        let link = match &self.content {
-            Content::Plain(_) => None,
-            Content::WithTerms(instruction) => instruction.terms().link(id),
-        };
+        let link = self.request.terms().link(id);
         let payment = tributary_client::Payment { id, ..*self.payment() };
         let shown = Payment::new(&payment, self.currency, outcome.receipt.code, link);
         Payment { replayed: Some(outcome.receipt.replay), ..shown }
@@ -159,12 +146,12 @@ impl Submission {
     /// With a key, the id of this submission tells nothing about an earlier one.
     pub(super) fn with_url(&self, mut problem: Problem) -> Problem {
         let tributary_client::Payment { id, debit, credit, .. } = *self.payment();
-        problem.0.url = Some(match (&self.identity.key, &self.content) {
+        problem.0.url = Some(match (&self.identity.key, self.purpose()) {
             (Some(Text(key)), _) => {
                 let key: String = form_urlencoded::byte_serialize(key.as_bytes()).collect();
                 format!("/v1/idempotency-keys?key={key}&payer={debit}&payee={credit}")
             }
-            (None, Content::WithTerms(it)) if let Purpose::Void(hold) = it.terms().purpose => {
+            (None, Purpose::Void(hold)) => {
                 format!("/v1/holds/{hold}?customer={debit}")
             }
             (None, _) => url_of(id, debit),
@@ -222,7 +209,7 @@ mod tests {
             let draft = PaymentDraft::between(payer, payee, Amount::new(u128::MAX), asset);
             let (draft, mut written) = (draft.with_reference(reference), Vec::new());
             let identity = Identity::new(Some(draft.id()), None).unwrap();
-            Submission::plain(draft, currency, identity).write_paid(&mut written);
+            Submission::new(draft, currency, identity).write_paid(&mut written);
             let shown = Payment::new(draft.payment(), currency, OutcomeCode::Committed, None);
             let expected = serde_json::json!(Payment { replayed: Some(false), ..shown });
             assert_eq!(serde_json::from_slice::<serde_json::Value>(&written).unwrap(), expected);
