@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use tributary_client::{
-    AsOf, AskError, ChainId, Client, Instruction, KeptKey, Key, OutcomeCode, Payment, PaymentId,
-    PaymentKind, RulesView, Verdict,
+    AsOf, AskError, ChainId, Client, KeptKey, Key, OutcomeCode, Payment, PaymentId, PaymentKind,
+    Request, RulesView, Verdict,
 };
 
 use crate::items::Item;
@@ -127,13 +127,13 @@ async fn final_code(client: &Client, payment: &Payment, kept: &KeptKey) -> Resul
 }
 
 async fn is_same(client: &Client, payment: &Payment, key: Key, kept: &KeptKey) -> Result<bool> {
-    if Instruction::keyed(&(*payment).into(), key).repeats(kept) {
+    if Request::from(*payment).with_key(key).repeats(kept) {
         return Ok(true);
     }
     if payment.kind != PaymentKind::Refund {
         return Ok(false);
     }
     // The content of a refund that names its payment includes that one, so the record is compared.
-    let report = client.payment_status(&Payment { id: kept.id, ..*payment }).await?;
+    let report = client.status(Payment { id: kept.id, ..*payment }).await?;
     Ok(matches!(report.verdict, Verdict::Committed(_)))
 }

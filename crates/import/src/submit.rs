@@ -10,8 +10,8 @@ use anyhow::{Context, Result, anyhow, bail};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::task::JoinHandle;
 use tributary_client::{
-    ChainId, Client, Instruction, ItemError, ItemResult, LookupError, OutcomeCode, PaymentDraft,
-    PaymentId, Refundable, Verdict, is_remembered, new_payment_id, new_payment_ids,
+    ChainId, Client, ItemError, ItemResult, LookupError, OutcomeCode, PaymentId, Refundable,
+    Request, Verdict, is_remembered, new_payment_id, new_payment_ids,
 };
 
 use crate::import::READS_MAX;
@@ -103,12 +103,14 @@ impl<'a> Submitter<'a> {
         let refunds = all.iter().filter(|item| item.original.is_some());
         let reads = stream::iter(refunds).map(|item| self.original(item));
         let mut originals = reads.buffered(READS_MAX).try_collect::<Vec<_>>().await?.into_iter();
-        let (mut items, mut instructions) = (Vec::with_capacity(all.len()), Vec::new());
+        let (mut items, mut requests) = (Vec::with_capacity(all.len()), Vec::new());
+        // Only requests of one form keep their order.
         let has_terms = self.keys.kept_for.is_some() || originals.len() > 0;
         for item in all {
             let payment = &item.payment;
-            let instruction = match item.original.and_then(|_| originals.next()) {
-                None => Instruction::plain(&(*payment).into()),
+            let request = match item.original.and_then(|_| originals.next()) {
+                None if has_terms => Request::from(*payment).in_form_with_terms(),
+                None => Request::from(*payment),
                 Some(Some(original)) => {
                     let refund = original.refund(payment.amount, None);
                     refund.with_id(payment.id).with_reference(payment.reference)
@@ -118,20 +120,14 @@ impl<'a> Submitter<'a> {
                     continue;
                 }
             };
-            instructions.push(match self.keys.of(&item) {
-                Some(key) => instruction.with_key(key),
-                None => instruction,
+            requests.push(match self.keys.of(&item) {
+                Some(key) => request.with_key(key),
+                None => request,
             });
             items.push(item);
         }
         let client = self.client.clone();
-        let results = tokio::spawn(async move {
-            if has_terms {
-                return client.execute_all(&instructions).await;
-            }
-            let drafts = instructions.iter().map(|it| PaymentDraft::from(*it.payment()));
-            client.pay(&drafts.collect::<Vec<_>>()).await
-        });
+        let results = tokio::spawn(async move { client.submit(&requests).await });
         Ok(Flight { items, results })
     }
 
@@ -189,7 +185,7 @@ impl<'a> Submitter<'a> {
         match code {
             // The id may have been executed before, and then without a key.
             OutcomeCode::Expired | OutcomeCode::IdReused => {
-                match self.client.payment_status(&item.payment).await?.verdict {
+                match self.client.status(item.payment).await?.verdict {
                     Verdict::Committed(at) | Verdict::Refused(at) | Verdict::Pending(at) => {
                         (code, first.1) = (at.receipt.code, at.chain);
                     }
