@@ -105,10 +105,11 @@ impl Caller {
 }
 
 pub async fn currency(client: &Client, asset: AssetId) -> Result<AssetCode, AskError> {
-    if client.asset_by_id(asset).is_none() {
-        Box::pin(client.assets()).await?;
-    }
-    Ok(client.asset_by_id(asset).ok_or(AskError::OtherAnswer { asked: "the assets" })?.code)
+    Ok(client
+        .find_asset_by_id(asset)
+        .await?
+        .ok_or(AskError::OtherAnswer { asked: "the assets" })?
+        .code)
 }
 
 async fn resolve(

@@ -202,7 +202,7 @@ pub use read::money::{AmountText, AmountTextError, Money};
 pub use read::payable::PayableMerchant;
 pub use read::payment_list::{InvalidCursor, PaymentCursor, PaymentPage};
 pub use read::proofs::{verify_balance, verify_outcome};
-pub use read::totals::{MerchantFunds, MerchantTotals, MovementKind, MovementSums};
+pub use read::totals::{MerchantFunds, MerchantTotals, MovementKind, MovementSums, Unsettled};
 pub use tributary_decisions::sdk::undecided::{ItemError, ItemResult};
 pub use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, Verdict};
 

@@ -45,7 +45,7 @@ impl Import {
             None
         } else if self.rows.parties[at].is_merchant {
             let report = client.merchant(account.id).await?;
-            report.map(|it| it.merchant.value.balance.plus(it.on_its_way()))
+            report.map(|it| it.balance_when_settled())
         } else if self.keys.exist() {
             client.holds(account.id, None).await?.map(|holds| holds.value.available)
         } else {

@@ -99,10 +99,7 @@ impl StatementFile {
             let movements =
                 client.statement(merchant, from.unwrap_or_default().min(end)..end).await?;
             let view = &movements.merchant;
-            if client.asset_by_id(view.value.asset).is_none() {
-                client.assets().await?;
-            }
-            let asset = client.asset_by_id(view.value.asset).cloned();
+            let asset = client.find_asset_by_id(view.value.asset).await?.cloned();
             let summary = Summary {
                 name: labels.of_merchant(merchant, view.value.name).await,
                 account: merchant,

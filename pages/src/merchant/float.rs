@@ -22,6 +22,8 @@ pub struct Float {
     pub proxies: Vec<AsOf<ProxyView>>,
     /// Payments less refunds.
     on_its_way: Balance,
+    /// Refunds and payouts that wait for money.
+    waiting: Option<Balance>,
     /// The oldest that was found of the payments on their way.
     since: Option<TimeMs>,
 }
@@ -33,29 +35,26 @@ impl Float {
         let report = client.merchant(shop.view.account).await?.ok_or_else(no_such_merchant)?;
         shop.view = report.merchant.value.clone();
         let (view, mut since) = (&shop.view, None);
-        for AsOf { chain, value: proxy, .. } in &report.proxies {
-            let settled = view.chains.iter().find(|it| it.chain == *chain);
-            let open = proxy
-                .counters
-                .payments
-                .saturating_sub(settled.map_or(0, |it| it.counters.payments));
+        for proxy in &report.proxies {
+            let (chain, open) = (proxy.chain, report.unsettled(proxy).payments);
             if open > 0 {
                 let count = usize::try_from(open).unwrap_or(usize::MAX);
                 let entries =
-                    client.history(*chain, view.account).take(count.min(READ_ENTRIES_MAX)).await?;
+                    client.history(chain, view.account).take(count.min(READ_ENTRIES_MAX)).await?;
                 let watch = &shop.visit.site.watch;
                 let older = watch
-                    .waiting_since(*chain, client.genesis().hf_chain())
+                    .waiting_since(chain, client.genesis().hf_chain())
                     .filter(|_| count > entries.len());
                 since =
                     since.into_iter().chain(entries.last().map(|it| it.time)).chain(older).min();
             }
         }
-        Ok(Self { on_its_way: report.on_its_way(), proxies: report.proxies, since })
+        let (on_its_way, waiting) = (report.on_its_way(), report.waiting());
+        Ok(Self { on_its_way, waiting, proxies: report.proxies, since })
     }
 
     pub fn is_at_rest(&self) -> bool {
-        self.since.is_none() && self.proxies.iter().all(|it| it.value.waiting == 0)
+        self.since.is_none() && self.waiting.is_none()
     }
 
     pub fn on_its_way(&self, shop: &Shop<'_>) -> Markup {
@@ -86,16 +85,13 @@ impl Float {
             let text = html! { "Money on its way takes longer than usual. It is yours, and it arrives by itself." };
             all.push((Tone::Waiting, "Late", text));
         }
-        let proxies = || self.proxies.iter().map(|it| &it.value);
-        let waiting: u64 = proxies().map(|it| it.waiting).sum();
-        if waiting > 0 {
-            let sum =
-                shop.money(proxies().map(|it| Balance::from(it.waiting_amount)).sum::<Balance>());
+        if let Some(waiting) = self.waiting {
+            let sum = shop.money(waiting);
             let text = html! { (cell::money(&sum)) " in refunds and payouts waits for money from your balance." };
             all.push((Tone::Waiting, "Waiting", text));
         }
-        let is_low = |it: &ProxyView| it.balance < it.float.low_mark;
-        if proxies().any(is_low) && shop.view.available < shop.view.float.low_mark {
+        let is_low = |it: &AsOf<ProxyView>| it.value.balance < it.value.float.low_mark;
+        if self.proxies.iter().any(is_low) && shop.view.available < shop.view.float.low_mark {
             let text =
                 html! { "Your balance is too small to fill it. Refunds may be slow or refused." };
             all.push((Tone::Waiting, "Low float", text));

@@ -65,6 +65,17 @@ impl Client {
         Ok(self.asset(code))
     }
 
+    /// Like [`Client::find_asset`], by the number that accounts and payments contain.
+    ///
+    /// # Errors
+    /// As [`Client::assets`].
+    pub async fn find_asset_by_id(&self, id: AssetId) -> Result<Option<&AssetEntry>, AskError> {
+        if self.asset_by_id(id).is_none() {
+            Box::pin(self.assets()).await?;
+        }
+        Ok(self.asset_by_id(id))
+    }
+
     /// All assets, ascending by id. The HF chain is asked first. If it is slow, a user chain
     /// answers with the assets that were announced to it.
     ///

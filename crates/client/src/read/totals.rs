@@ -1,12 +1,13 @@
-//! The sums that explain a merchant's balance.
+//! The sums that explain a merchant's balance. The gateway, the pages and the command line show these,
+//! and compute none of their own.
 
 use serde::Serialize;
-use tributary_ledger::{Balance, MerchantView};
+use tributary_ledger::{Balance, MerchantView, ProxyView};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Link, OutcomeCode, PaymentKind};
 use tributary_wire::query::HistoryEntry;
 
-use crate::read::accounts::MerchantReport;
+use crate::{AsOf, MerchantReport};
 
 /// What a payment does with money. [`PaymentKind`] is only what its sender declared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,10 +92,16 @@ impl MerchantTotals {
         }
     }
 
+    /// Received − refunded.
+    #[must_use]
+    pub fn net(&self) -> Balance {
+        self.received.minus(self.refunded)
+    }
+
     /// Received − refunded − paid out + paid in.
     #[must_use]
     pub fn sum(&self) -> Balance {
-        self.received.minus(self.refunded).minus(self.paid_out).plus(self.paid_in)
+        self.net().minus(self.paid_out).plus(self.paid_in)
     }
 }
 
@@ -146,6 +153,26 @@ impl MovementSums {
     }
 }
 
+/// What is final on one user chain and not in the merchant's balance yet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Unsettled {
+    /// Payments of customers, in minor units.
+    pub received: Balance,
+    /// Refunds and payouts, in minor units.
+    pub refunded: Balance,
+    /// The number of the proxy's payments that are not settled.
+    pub payments: u64,
+}
+
+impl Unsettled {
+    /// This chain's part of [`MerchantReport::on_its_way`].
+    #[must_use]
+    pub fn on_its_way(&self) -> Balance {
+        self.received.minus(self.refunded)
+    }
+}
+
 impl MerchantReport {
     /// What can be withdrawn now: the balance less the [float](Self::float).
     #[must_use]
@@ -166,5 +193,32 @@ impl MerchantReport {
         let committed: Balance = counters.map(|it| Balance::of(it.received, it.refunded)).sum();
         let settled = &self.merchant.value;
         committed.minus(Balance::of(settled.received, settled.refunded))
+    }
+
+    /// The balance once all that is [on its way](Self::on_its_way) has arrived.
+    #[must_use]
+    pub fn balance_when_settled(&self) -> Balance {
+        self.merchant.value.balance.plus(self.on_its_way())
+    }
+
+    /// What is on its way from one of the [proxies](Self::proxies).
+    #[must_use]
+    pub fn unsettled(&self, proxy: &AsOf<ProxyView>) -> Unsettled {
+        let known = self.merchant.value.chains.iter().find(|it| it.chain == proxy.chain);
+        let (settled, now) =
+            (known.map(|it| it.counters).unwrap_or_default(), proxy.value.counters);
+        Unsettled {
+            received: Balance::of(now.received, settled.received),
+            refunded: Balance::of(now.refunded, settled.refunded),
+            payments: now.payments.saturating_sub(settled.payments),
+        }
+    }
+
+    /// The refunds and payouts that wait for the merchant's money. `None` if none waits.
+    #[must_use]
+    pub fn waiting(&self) -> Option<Balance> {
+        let proxies = || self.proxies.iter().map(|proxy| &proxy.value);
+        let sum = proxies().map(|it| Balance::from(it.waiting_amount)).sum();
+        proxies().any(|it| it.waiting > 0).then_some(sum)
     }
 }
