@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 use clap::Args;
 use serde_json::{Value, json};
-use tributary_client::{AccountStatus, Balance, Client, MerchantReport, MerchantTotals};
+use tributary_client::{AccountStatus, Balance, Client, MerchantReport, MerchantTotals, Unsettled};
 
 use super::verify::{Proof, write};
 use super::{currency, word};
@@ -84,7 +84,7 @@ pub async fn run(
     let totals = MerchantTotals::of(merchant);
     let first = json!({
         "merchant": merchant,
-        "net": totals.received.minus(totals.refunded),
+        "net": totals.net(),
         "height": report.merchant.height,
         "time_ms": report.merchant.time,
         "in_flight": in_flight,
@@ -168,8 +168,7 @@ fn chains(client: &Client, report: &MerchantReport) -> (Rows, Vec<Value>) {
     for proxy in &report.proxies {
         let known = merchant.chains.iter().find(|known| known.chain == proxy.chain);
         let settled = known.map(|known| known.counters).unwrap_or_default();
-        let received = Balance::of(proxy.value.counters.received, settled.received);
-        let refunded = Balance::of(proxy.value.counters.refunded, settled.refunded);
+        let unsettled @ Unsettled { received, refunded, .. } = report.unsettled(proxy);
         rows.push(cells![
             proxy.chain.to_string(),
             money(settled.received.into()),
@@ -182,7 +181,7 @@ fn chains(client: &Client, report: &MerchantReport) -> (Rows, Vec<Value>) {
             known.map_or(0, |known| known.as_of_height.get()).to_string(),
             known.map_or(0, |known| known.as_of_time.get()).to_string(),
             currency(client, merchant.asset),
-            money(received.minus(refunded)),
+            money(unsettled.on_its_way()),
             known.filter(|known| known.epoch > 0).map(|known| iso(known.as_of_time)),
         ]);
         documents.push(json!({

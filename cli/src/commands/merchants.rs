@@ -107,7 +107,7 @@ pub async fn list(
     let (mut rows, mut documents) =
         (Rows::new(COLUMNS).in_table(in_table).titled(TITLES), Vec::new());
     for merchant in &merchants {
-        let MerchantTotals { received, refunded, paid_out, paid_in, .. } =
+        let totals @ MerchantTotals { received, refunded, paid_out, paid_in, .. } =
             MerchantTotals::of(merchant);
         let available = MerchantFunds::of(merchant).available;
         let money = |minor| client.money(minor, merchant.asset);
@@ -129,7 +129,7 @@ pub async fn list(
             name,
             money(received),
             money(refunded),
-            money(received.minus(refunded)),
+            money(totals.net()),
             money(merchant.balance),
             currency,
             money(paid_out),

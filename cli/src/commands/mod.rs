@@ -36,10 +36,7 @@ fn if_known<T>(read: Result<T, AskError>) -> Result<Option<T>, AskError> {
 
 async fn asset_entry(client: &Client, asset: AssetId) -> Result<&AssetEntry> {
     let unknown = || format!("the cluster does not tell the decimals of asset {asset}");
-    if client.asset_by_id(asset).is_none() {
-        client.assets().await.with_context(unknown)?;
-    }
-    client.asset_by_id(asset).with_context(unknown)
+    client.find_asset_by_id(asset).await.with_context(unknown)?.with_context(unknown)
 }
 
 /// A typed amount in minor units.

@@ -7,9 +7,9 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Subcommand;
 use serde_json::json;
-use tributary_client::{AmountText, Client, HoldReport, Instruction, PaymentDraft};
+use tributary_client::{AmountText, Client, HoldReport, PaymentDraft, Request};
 
-use super::submission::{Earlier, Prepared, Request, Submission, SubmitOptions};
+use super::submission::{Earlier, Prepared, Submission, SubmitOptions};
 use crate::commands::{self, currency};
 use crate::connect::connect;
 use crate::names::{HurriedLabels, Name, find_customer, labels, merchant_to_pay};
@@ -68,7 +68,7 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
                 let payee = merchant_to_pay(client, root, merchant, payer.asset).await?;
                 let amount = commands::amount(client, amount, payer.asset).await?;
                 let draft = PaymentDraft::between(payer.id, payee.id, amount, payer.asset);
-                let request = Request::WithTerms(Instruction::hold(&draft, *period));
+                let request = Request::hold(&draft, *period);
                 Ok(Prepared::new(request, payer.label, vec![payee.label]))
             });
             held.await
@@ -83,14 +83,14 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
                         options.rest_or_first_amount(client, accounts, remaining, whole).await?
                     }
                 };
-                let capture = Instruction::capture(&payment, amount);
+                let capture = Request::capture(&payment, amount);
                 Ok(Prepared::labelled(&mut HurriedLabels::new(client, root), capture).await)
             });
             captured.await
         }
         HoldCommand::Void { hold, options } => {
             let voided = submission(options).run(async |client| {
-                let void = Instruction::void(&find(client, root, hold).await?.payment);
+                let void = Request::void(&find(client, root, hold).await?.payment);
                 Ok(Prepared::labelled(&mut HurriedLabels::new(client, root), void).await)
             });
             voided.await

@@ -14,11 +14,11 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tributary_client::{
-    AccountClass, AmountText, AssetCode, AssetId, Client, Instruction, Leg, Order, PaymentDraft,
+    AccountClass, AmountText, AssetCode, AssetId, Client, Leg, Order, PaymentDraft, Request,
     SPLIT_LEGS_MAX, TimeMs,
 };
 
-use self::submission::{Prepared, Request, Submission, SubmitOptions};
+use self::submission::{Prepared, Submission, SubmitOptions};
 use crate::exit::WrongUsage;
 use crate::names::{self, Found, HurriedLabels, ISSUER, Name, Party, PartyType};
 use crate::output::Format;
@@ -125,7 +125,7 @@ async fn prepare(
     };
     let (mut further, mut payees) = (Vec::new(), vec![payee.label]);
     if !is_split {
-        return Ok(Prepared::new(Request::Plain(draft), payer.label, payees));
+        return Ok(Prepared::new(draft.into(), payer.label, payees));
     }
     let is_payment = (payer.id.class(), payee.id.class()) == (AccountClass::User, AccountClass::Hf);
     ensure!(is_payment, SPLIT_RULE);
@@ -135,7 +135,7 @@ async fn prepare(
         further.push(Leg { merchant: merchant.id, amount });
         payees.push(merchant.label);
     }
-    let request = Request::WithTerms(Instruction::split(&draft, further));
+    let request = Request::split(&draft, further);
     Ok(Prepared::new(request, payer.label, payees))
 }
 

@@ -5,8 +5,8 @@ use std::process::ExitCode;
 use anyhow::Result;
 use serde_json::json;
 use tributary_client::{
-    Balance, Client, Detail, LookupError, Money, Outcome, OutcomeCode, PayError, Payment,
-    PaymentId, Purpose,
+    Client, Detail, Done, LookupError, Money, Outcome, OutcomeCode, PayError, Payment, PaymentId,
+    Purpose, Status,
 };
 use tributary_reports::party_word;
 use tributary_service::with_causes;
@@ -50,32 +50,6 @@ const HOLD_IN_TABLE: &[&str] =
 /// A void has the whole amount of its hold, which is not what it releases.
 const VOID_IN_TABLE: &[&str] =
     &["outcome", "released", "payer", "payee", "chain", "position", "id"];
-
-/// The results of [`tributary_client::Client::pay_one`].
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Status {
-    Paid,
-    Held,
-    Voided,
-    Refused,
-    Pending,
-    Unknown,
-    NotAccepted,
-}
-
-impl Status {
-    const fn as_str(self) -> &'static str {
-        match self {
-            Self::Paid => "paid",
-            Self::Held => "held",
-            Self::Voided => "voided",
-            Self::Refused => "refused",
-            Self::Pending => "pending",
-            Self::Unknown => "unknown",
-            Self::NotAccepted => "not_accepted",
-        }
-    }
-}
 
 pub struct Report {
     id: Option<PaymentId>,
@@ -125,54 +99,43 @@ impl Report {
     }
 
     pub fn unknown(client: &Client, prepared: &Prepared, reason: String) -> Self {
-        let legs = prepared.request.legs();
-        let (id, asset) = (legs[0].id, legs[0].asset);
-        let total: Balance = legs.iter().map(|leg| Balance::from(leg.amount)).sum();
-        let amounts = legs.iter().map(|leg| client.money(leg.amount, asset));
+        let request = &prepared.request;
+        let Payment { id, debit, credit, asset, .. } = *request.payment();
+        let amounts = request.legs().map(|leg| client.money(leg.amount, asset));
         let names = (prepared.payer.clone(), prepared.payees.join(","));
-        let (goal, void_of) = match prepared.request.purpose() {
+        let (goal, void_of) = match &request.terms().purpose {
             Purpose::Hold { .. } => (Status::Held, None),
             Purpose::Void(hold) => (Status::Voided, Some(*hold)),
             _ => (Status::Paid, None),
         };
         Self {
-            types: Some((party_word(legs[0].debit), party_word(legs[0].credit))),
+            types: Some((party_word(debit), party_word(credit))),
             other_legs: prepared.other_legs.clone(),
             goal,
             hold: HoldFacts { void_of, ..HoldFacts::default() },
-            submitted: Some((client.money(total, asset), currency(client, asset))),
+            submitted: Some((client.money(request.total(), asset), currency(client, asset))),
             legs: prepared.payees.iter().cloned().zip(amounts).collect(),
             ..Self::not_submitted(names, Some(id), reason)
         }
     }
 
-    pub fn of(
-        client: &Client,
-        prepared: &Prepared,
-        result: Result<(PaymentId, Outcome), PayError>,
-    ) -> Self {
-        let mut first_id = None;
-        let (id, status, outcome, reason) = match result {
-            Ok((id, outcome)) => {
-                // `read_hold` says more.
-                let unread = || format!("`tributary payments show {id}` tells its state");
-                let (status, reason) = match outcome.receipt.code {
-                    OutcomeCode::Held => (Status::Held, unread()),
-                    OutcomeCode::Voided => (Status::Voided, unread()),
-                    _ => (Status::Paid, String::new()),
-                };
-                (id, status, Some(outcome), reason)
+    pub fn of(client: &Client, prepared: &Prepared, result: Result<Done, PayError>) -> Self {
+        let status = result.as_ref().map_or_else(PayError::status, Done::status);
+        let (id, outcome, first_id, reason) = match result {
+            Ok(Done { id, outcome, .. }) if status == Status::Paid => {
+                (id, Some(outcome), None, String::new())
             }
-            Err(PayError::Refused { id, outcome, reason, .. }) => {
-                (id, Status::Refused, Some(outcome), reason)
+            // `read_hold` says more.
+            Ok(Done { id, outcome, .. }) => {
+                (id, Some(outcome), None, format!("`tributary payments show {id}` tells its state"))
             }
+            Err(PayError::Refused { id, outcome, reason, .. }) => (id, Some(outcome), None, reason),
             Err(PayError::Pending { id, outcome, .. }) => {
-                (id, Status::Pending, Some(outcome), outcome.receipt.code.reason().to_owned())
+                (id, Some(outcome), None, outcome.receipt.code.reason().to_owned())
             }
-            Err(PayError::Unknown { id, reason, .. }) => (id, Status::Unknown, None, reason),
+            Err(PayError::Unknown { id, reason, .. }) => (id, None, None, reason),
             Err(PayError::NotAccepted { id, outcome, reason, first, .. }) => {
-                first_id = first;
-                (id, Status::NotAccepted, outcome, reason)
+                (id, outcome, first, reason)
             }
         };
         Self { id: Some(id), status, outcome, first_id, ..Self::unknown(client, prepared, reason) }
@@ -181,7 +144,7 @@ impl Report {
     /// Adds what a hold has left or a void has released. Only a repetition has to ask the chain.
     pub async fn read_hold(&mut self, client: &Client, prepared: &Prepared) {
         let Some((id, outcome)) = self.id.zip(self.outcome) else { return };
-        let payment = Payment { id, ..prepared.request.legs()[0] };
+        let payment = Payment { id, ..*prepared.request.payment() };
         if let Err(error) = self.try_read_hold(client, &payment, &outcome).await {
             tell(&format!("warning: the hold cannot be read just now: {}", with_causes(&error)));
         }

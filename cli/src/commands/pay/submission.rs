@@ -6,8 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use clap::Args;
 use tributary_client::{
-    AccountId, Amount, Client, Instruction, KEY_KEPT_MIN, Key, LookupError, Outcome, PayError,
-    Payment, PaymentDraft, PaymentId, Purpose, Reference,
+    AccountId, Amount, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Reference, Request,
 };
 
 use super::related::Leg;
@@ -88,12 +87,6 @@ pub struct Submission<'a> {
     pub typed: (String, String),
 }
 
-pub enum Request {
-    /// Works with every version of the rules.
-    Plain(PaymentDraft),
-    WithTerms(Instruction),
-}
-
 /// A request whose accounts are looked up.
 pub struct Prepared {
     pub request: Request,
@@ -140,46 +133,17 @@ impl SubmitOptions {
     }
 
     pub fn apply(&self, request: Request, id: Option<PaymentId>) -> Result<Request> {
-        let first = request.legs()[0];
+        let first = *request.payment();
         let id = id.unwrap_or(first.id);
         let reference = match &self.reference {
             Some(text) => Reference::from_text(text).context("the reference is over 16 bytes")?,
             None => first.reference,
         };
-        let key = self.key.map(|key| key.kept_for(self.keep_key.unwrap_or(KEY_KEPT_MIN)));
-        let instruction = match (request, key) {
-            (Request::Plain(draft), None) => {
-                return Ok(Request::Plain(draft.with_id(id).with_reference(reference)));
-            }
-            (Request::Plain(draft), Some(key)) => Instruction::keyed(&draft, key),
-            (Request::WithTerms(instruction), Some(key)) => instruction.with_key(key),
-            (Request::WithTerms(instruction), None) => instruction,
-        };
-        Ok(Request::WithTerms(instruction.with_id(id).with_reference(reference)))
-    }
-}
-
-impl Request {
-    /// At least one.
-    pub fn legs(&self) -> Vec<Payment> {
-        match self {
-            Self::Plain(draft) => vec![*draft.payment()],
-            Self::WithTerms(instruction) => instruction.legs().collect(),
-        }
-    }
-
-    pub const fn purpose(&self) -> &Purpose {
-        match self {
-            Self::Plain(_) => &Purpose::Plain,
-            Self::WithTerms(instruction) => &instruction.terms().purpose,
-        }
-    }
-
-    pub async fn send(&self, client: &Client) -> Result<(PaymentId, Outcome), PayError> {
-        match self {
-            Self::Plain(draft) => client.pay_one(draft).await.map(|it| (it.id, it.outcome)),
-            Self::WithTerms(it) => client.execute(it).await.map(|it| (it.id, it.outcome)),
-        }
+        let request = request.with_id(id).with_reference(reference);
+        Ok(match self.key {
+            Some(key) => request.with_key(key.kept_for(self.keep_key.unwrap_or(KEY_KEPT_MIN))),
+            None => request,
+        })
     }
 }
 
@@ -188,10 +152,10 @@ impl Prepared {
         Self { request, payer, payees, other_legs: Vec::new() }
     }
 
-    /// For an instruction whose accounts come from an earlier payment or hold.
-    pub async fn labelled(labels: &mut HurriedLabels, instruction: Instruction) -> Self {
-        let payment = instruction.payment();
+    /// For a request whose accounts come from an earlier payment or hold.
+    pub async fn labelled(labels: &mut HurriedLabels, request: Request) -> Self {
+        let payment = request.payment();
         let (payer, payee) = (labels.of(payment.debit).await, labels.of(payment.credit).await);
-        Self::new(Request::WithTerms(instruction), payer, vec![payee])
+        Self::new(request, payer, vec![payee])
     }
 }

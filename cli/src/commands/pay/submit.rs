@@ -44,10 +44,10 @@ impl Submission<'_> {
             Err(reason) => Report::not_submitted(self.typed.clone(), id, reason),
             Ok((client, prepared)) => {
                 // If this process is killed, the log still has the id.
-                tracing::info!("payment {}", prepared.request.legs()[0].id);
+                tracing::info!("payment {}", prepared.request.payment().id);
                 let client = client.with_deadline(deadline - Instant::now());
                 let result = tokio::select! {
-                    result = prepared.request.send(&client) => result,
+                    result = client.send(&prepared.request) => result,
                     () = &mut stopped => {
                         return Ok(Report::unknown(&client, &prepared, "interrupted".to_owned()).finish(&self));
                     }
