@@ -34,7 +34,7 @@ pub async fn connect_within(root: &Path, limit: Duration) -> Result<Client> {
         }
         connected => connected?,
     };
-    match client.with_deadline(CLOCK_WAIT).clock_offset().await {
+    match client.with_deadline(CLOCK_WAIT).admin().clock_offset().await {
         Ok(offset) if offset.distance > CLOCK_OFFSET_MAX => tell(&format!(
             "warning: this machine's clock is {offset} the router's. Set the clocks: chains refuse \
              payments with a wrong time."

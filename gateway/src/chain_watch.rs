@@ -87,7 +87,7 @@ fn reason(chain: ChainId, failure: &str) -> String {
 
 /// Routers of every version answer this.
 async fn without_leader(client: &Client, chain: ChainId) -> Option<String> {
-    match client.chains().await {
+    match client.admin().chains().await {
         Ok(all) if all.iter().any(|it| it.chain == chain && it.leader.is_some()) => None,
         Ok(_) => Some("it has no known leader".to_owned()),
         Err(error) => Some(error.to_string()),

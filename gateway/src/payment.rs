@@ -1,10 +1,9 @@
 //! A payment as the API shows it.
 
 use serde::{Deserialize, Serialize};
-use tributary_client::totals::MovementKind;
 use tributary_client::{
-    AccountId, Amount, AssetCode, Detail, HoldReport, Link, OutcomeCode, PaymentId, PaymentKind,
-    Receipt, TimeMs,
+    AccountId, Amount, AssetCode, Detail, HoldReport, Link, MovementKind, OutcomeCode, PaymentId,
+    PaymentKind, Receipt, TimeMs,
 };
 use tributary_reports::movement_word;
 use tributary_reports::times::iso;
@@ -27,9 +26,9 @@ impl From<OutcomeCode> for Status {
     /// The HTTP API's word for the status of a recorded payment.
     fn from(code: OutcomeCode) -> Self {
         use tributary_client::Status::{
-            self, Held, NotAccepted, Paid, Pending, Refused, Unknown, Voided,
+            Held, NotAccepted, Paid, Pending, Refused, Unknown, Voided,
         };
-        match Status::of(code) {
+        match tributary_client::Status::of(code) {
             Paid => Self::Committed,
             Held => Self::Held,
             Voided => Self::Voided,

@@ -51,7 +51,10 @@ pub async fn drive(
     load: &Load,
     begin: Instant,
 ) -> Result<(LoadStats, Generator)> {
-    let sender = |client| Sender { client, once: load.once, signer: signer.clone(), begin };
+    let sender = |client: Client| {
+        let client = if load.once { client.without_retries() } else { client };
+        Sender { client, signer: signer.clone(), begin }
+    };
     let senders = clients.iter().cycle().cloned().map(sender);
     let busy_before = busy_seconds();
     let (stats, blocked) = match load.schedule() {

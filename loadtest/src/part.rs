@@ -96,11 +96,12 @@ pub async fn clock_offset(client: &Client, parties: &Parties) -> Result<ClockOff
     for _ in 0..CLOCK_READINGS {
         let draft = parties.draft_on(payer.chain).context("no payer")?;
         let before = now_unix_ms();
-        for result in client.pay(&[draft]).await {
+        for result in client.submit(&[draft]).await {
             let code = result?.receipt.code;
             ensure!(code.is_committed(), "a payment was refused as {code}");
         }
-        let block_time = client.settlement(client.chain_of(payer.account)).await?.time.get() as f64;
+        let block_time =
+            client.admin().settlement(client.chain_of(payer.account)).await?.time.get() as f64;
         let offset =
             ClockOffsetBounds { min: block_time - now_unix_ms(), max: block_time - before };
         if offset.max - offset.min < best.max - best.min {

@@ -72,7 +72,7 @@ async fn probe(
             let slot = draft.payment().debit.slot().map(|slot| slot.get());
             requests.spawn(async move {
                 let sent_unix_ms = now_unix_ms();
-                let results = client.pay(&[draft]).await;
+                let results = client.submit(&[draft]).await;
                 let is_committed = results.iter().all(|result| {
                     result.as_ref().is_ok_and(|outcome| outcome.receipt.code.is_committed())
                 });

@@ -131,7 +131,7 @@ async fn check_books(client: &Client, is_quiet: bool) -> (Books, Result<()>) {
     if let Err(error) = client.wait_until_settled().await {
         return (Books::NotChecked, Err(error).context("waiting for settlement"));
     }
-    match client.books().await {
+    match client.admin().books().await {
         Ok(summary) => {
             progress(&format!("the books of {} assets balance", summary.assets.len()));
             (Books::Balanced, Ok(()))

@@ -12,8 +12,6 @@ use crate::stats::AnsweredRequest;
 
 pub struct Sender {
     pub client: Client,
-    /// Send each request only once, instead of until it is answered.
-    pub once: bool,
     /// Signs each request as a batch; all its payments must be for one chain. `None` if the router
     /// signs.
     pub signer: Option<Arc<SigningKey>>,
@@ -43,24 +41,19 @@ impl Sender {
     async fn submit(&self, Request { drafts, batches }: &Request) -> Vec<ItemResult> {
         let client = &self.client;
         let mut results = match &batches[..] {
-            [batch] if self.once => client.submit_batch_once(batch).await,
             [batch] => client.submit_batch(batch).await,
-            _ => return self.send_unsigned(drafts).await,
+            _ => return client.submit(drafts).await,
         };
         let is_moved =
             |it: &ItemResult| it.as_ref().is_ok_and(|it| it.receipt.code == OutcomeCode::Moved);
         let moved = results.iter_mut().zip(drafts).filter(|(result, _)| is_moved(result));
         let (places, again): (Vec<_>, Vec<PaymentDraft>) = moved.unzip();
         if !again.is_empty() {
-            for (place, result) in places.into_iter().zip(self.send_unsigned(&again).await) {
+            for (place, result) in places.into_iter().zip(client.submit(&again).await) {
                 *place = result;
             }
         }
         results
-    }
-
-    async fn send_unsigned(&self, drafts: &[PaymentDraft]) -> Vec<ItemResult> {
-        if self.once { self.client.pay_once(drafts).await } else { self.client.pay(drafts).await }
     }
 
     /// Signs and sends a request that has no scheduled time.

@@ -73,7 +73,7 @@ async fn existing_names(client: &Client, load: &Load) -> Result<Names> {
 }
 
 async fn has_placement(client: &Client) -> Result<bool, AskError> {
-    match client.prove_shape().await {
+    match client.admin().prove_shape().await {
         // Programs that do not know the request have no rules.
         Err(AskError::Refused(_)) => Ok(false),
         shape => Ok(shape?.is_some_and(|shape| !shape.placement.is_empty())),
@@ -101,7 +101,7 @@ async fn user_ids(
     while ids.len() < load.accounts {
         let numbers = (ids.len()..load.accounts).take(CHUNK_ITEMS);
         let users = numbers.map(|it| user(load, asset, names, it)).collect::<Result<Vec<_>>>()?;
-        for opened in client.open_users(&users).await {
+        for opened in client.admin().open_users(&users).await {
             ids.push(opened.context("opening accounts")?);
         }
     }
@@ -139,15 +139,16 @@ async fn parties(
 
 fn merchants_opening(client: &Client, load: &Load, asset: AssetId) -> Result<Vec<Operation>> {
     let float = FloatPolicy::default();
-    let open =
-        |number| Ok(client.merchant_opening(&Names::Current.merchant(number)?, asset, float));
+    let open = |number| {
+        Ok(client.admin().merchant_opening(&Names::Current.merchant(number)?, asset, float))
+    };
     (0..load.merchants).map(open).collect()
 }
 
 fn users_opening(client: &Client, load: &Load, asset: AssetId) -> Result<Vec<Operation>> {
     let open = |number| {
         let NewUser { name, owner, .. } = user(load, asset, Names::Current, number)?;
-        Ok(client.account_opening(&name, asset, owner))
+        Ok(client.admin().account_opening(&name, asset, owner))
     };
     (0..load.accounts).map(open).collect()
 }
@@ -166,7 +167,7 @@ async fn operate(
     is_accepted: fn(OutcomeCode) -> bool,
 ) -> Result<()> {
     in_chunks(clients, operations, is_accepted, |client, chunk: Vec<Operation>| async move {
-        client.operate(&chunk).await
+        client.admin().operate(&chunk).await
     })
     .await
 }
@@ -180,7 +181,7 @@ async fn announce(
 ) -> Result<()> {
     for chunk in operations.chunks(CHUNK_ITEMS) {
         operate(clients, chunk, is_accepted).await?;
-        clients[0].wait_until_announced().await?;
+        clients[0].admin().wait_until_announced().await?;
     }
     Ok(())
 }
@@ -207,7 +208,7 @@ async fn fund(clients: &[Client], parties: &Parties) -> Result<()> {
                 PaymentDraft::new(PaymentKind::Issue, issuer, payer.account, OPENING_BALANCE, asset)
             };
             let drafts: Vec<_> = chunk.iter().map(draft).collect();
-            client.pay(&drafts).await
+            client.submit(&drafts).await
         },
     )
     .await

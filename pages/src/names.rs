@@ -169,7 +169,9 @@ impl Visit {
         let chain: ChainId = signed.chain;
         let latest = proof.certificate.successions.last().map(|it| &it.next);
         let now = match latest {
-            Some(_) => self.client.validators(chain).await.ok().map(|it| it.value.validators),
+            Some(_) => {
+                self.client.admin().validators(chain).await.ok().map(|it| it.value.validators)
+            }
             None => None,
         };
         let number = |place: u16| {

@@ -11,8 +11,8 @@ use anyhow::{Context, Result, bail, ensure};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tributary_client::{
-    AccountId, Amount, AssetId, Client, FloatPolicy, Instruction, Key, Leg, OutcomeCode, PayError,
-    Payment, PaymentDraft, PaymentId, new_payment_id,
+    AccountId, Amount, AssetId, Client, FloatPolicy, Key, Leg, OutcomeCode, PayError, Payment,
+    PaymentDraft, PaymentId, Request, new_payment_id,
 };
 
 use crate::history::FromFuture;
@@ -53,17 +53,18 @@ pub async fn start(clients: &[Client], log: &Arc<Log>) -> Result<JoinSet<Result<
     let asset = client.genesis().assets[0].id;
     let open = async |name: String| {
         let name = name.parse()?;
-        client.apply(client.merchant_opening(&name, asset, FloatPolicy::default())).await?;
+        client
+            .admin()
+            .apply(client.admin().merchant_opening(&name, asset, FloatPolicy::default()))
+            .await?;
         anyhow::Ok(client.place_merchant(&name, asset))
     };
     for number in 0..CUSTOMERS {
         let name = format!("buyer-{number}").parse()?;
-        client.apply(client.account_opening(&name, asset, None)).await?;
+        client.admin().apply(client.admin().account_opening(&name, asset, None)).await?;
         let customer = client.place_user(&name, asset);
         let issuer = client.issuer_of(customer, asset);
-        client
-            .pay_one(&PaymentDraft::between(issuer, customer, Amount::new(OPENING), asset))
-            .await?;
+        client.send(PaymentDraft::between(issuer, customer, Amount::new(OPENING), asset)).await?;
         let shop = Shop {
             front_ends: [0, 1].map(|index| clients[index].with_deadline(ATTEMPT)),
             asset,
@@ -73,7 +74,7 @@ pub async fn start(clients: &[Client], log: &Arc<Log>) -> Result<JoinSet<Result<
             log: Arc::clone(log),
         };
         let early = PaymentDraft::between(customer, shop.merchant, Amount::new(EARLY), asset);
-        shops.spawn(shop.run(client.pay_one(&early).await?.id));
+        shops.spawn(shop.run(client.send(early).await?.id));
     }
     Ok(shops)
 }
@@ -107,13 +108,13 @@ impl Shop {
         let draft = |minor| {
             PaymentDraft::between(self.customer, self.merchant, Amount::new(minor), self.asset)
         };
-        let hold = Instruction::hold(&draft(HELD), Duration::from_secs(86_400));
+        let hold = Request::hold(&draft(HELD), Duration::from_secs(86_400));
         let hold = Payment { id: self.once(&hold, key("hold")?).await?, ..*hold.payment() };
-        let capture = Instruction::capture(&hold, Amount::new(CAPTURED));
+        let capture = Request::capture(&hold, Amount::new(CAPTURED));
         let paid = self.once(&capture, key("capture")?).await?;
-        self.once(&Instruction::void(&hold), key("void")?).await?;
+        self.once(&Request::void(&hold), key("void")?).await?;
         let fee = vec![Leg { merchant: self.platform, amount: Amount::new(FEE) }];
-        self.once(&Instruction::split(&draft(PRICE), fee), key("split")?).await?;
+        self.once(&Request::split(&draft(PRICE), fee), key("split")?).await?;
         self.refund_once(paid, REFUNDED, &number.to_string()).await
     }
 
@@ -129,14 +130,14 @@ impl Shop {
         }
     }
 
-    async fn once(&self, instruction: &Instruction, key: Key) -> Result<PaymentId> {
+    async fn once(&self, instruction: &Request, key: Key) -> Result<PaymentId> {
         match self.race(instruction, [key; 2]).await? {
             [Ok(first), Ok(second)] if first == second => Ok(first),
             other => bail!("one key must execute once: {other:?} for {instruction:?}"),
         }
     }
 
-    async fn race(&self, instruction: &Instruction, keys: [Key; 2]) -> Result<[Decision; 2]> {
+    async fn race(&self, instruction: &Request, keys: [Key; 2]) -> Result<[Decision; 2]> {
         let side = |index: usize| {
             decide(&self.front_ends[index], instruction.clone().with_key(keys[index]), &self.log)
         };
@@ -144,11 +145,11 @@ impl Shop {
     }
 }
 
-async fn decide(client: &Client, instruction: Instruction, log: &Log) -> Result<Decision> {
+async fn decide(client: &Client, instruction: Request, log: &Log) -> Result<Decision> {
     let begin = Instant::now();
     loop {
         let (id, invoked) = (new_payment_id(), log.now());
-        match client.execute(&instruction.clone().with_id(id)).await {
+        match client.send(instruction.clone().with_id(id)).await {
             Ok(done) => return Ok(Ok(done.id)),
             Err(PayError::Refused { code, .. }) => return Ok(Err(code)),
             Err(error) if begin.elapsed() > STEP_WITHIN => return Err(error.into()),

@@ -35,7 +35,7 @@ pub async fn conclude(client: &Client, parties: &Parties, history: &mut History)
     history.final_outcomes = final_outcomes(client, parties, history, &mut told).await?;
     let settling = client.with_deadline(SETTLED_WITHIN);
     settling.wait_until_settled().await.context("statements do not reach the HF chain")?;
-    history.books = client.books().await.err().map(|error| error.to_string());
+    history.books = client.admin().books().await.err().map(|error| error.to_string());
     for payer in &parties.payers {
         let view = client.account(*payer).await?.context("a payer's account is missing")?.value;
         let end = PayerTotals {
@@ -154,7 +154,7 @@ async fn final_outcome(client: &Client, parties: &Parties, one: &Submission) -> 
             Ok(Verdict::NotSeen { .. }) => {
                 "not seen".clone_into(&mut last);
                 // The next read tells the outcome.
-                _ = client.pay(&[parties.draft(one)]).await;
+                _ = client.submit(&[parties.draft(one)]).await;
                 continue;
             }
             Err(error) => last = error.to_string(),

@@ -133,7 +133,7 @@ impl<'a> Operator<'a> {
         let first = self.client.genesis().chains.iter().map(|chain| chain.id);
         let chain = self.pick(&first.chain(shape.added.iter().map(|it| it.id)).collect::<Vec<_>>());
         let client = self.client.with_deadline(deadline.saturating_duration_since(Instant::now()));
-        let now = self.runtime.block_on(client.validators(chain))?.value.validators;
+        let now = self.runtime.block_on(client.admin().validators(chain))?.value.validators;
         let (old, new) = match now.next_number {
             new if usize::from(new) == now.numbers.len() => (self.pick(&now.numbers), new),
             new => (new - 1, new),
@@ -164,7 +164,7 @@ impl<'a> Operator<'a> {
 
     fn shape(&self, deadline: Instant) -> Result<ShapeView> {
         let client = self.client.with_deadline(deadline.saturating_duration_since(Instant::now()));
-        Ok(self.runtime.block_on(client.shape())?.context("the rules are too old")?.value)
+        Ok(self.runtime.block_on(client.admin().shape())?.context("the rules are too old")?.value)
     }
 
     /// A payer that has moved did so between `begin` and now.

@@ -155,14 +155,17 @@ impl Purchase {
     async fn make(client: &Client, institution: Reader) -> Result<Self> {
         let (asset, amount) = (client.genesis().assets[0].id, Amount::new(1));
         let (customer, merchant) = ("guest".parse()?, "kiosk".parse()?);
-        client.apply(client.account_opening(&customer, asset, None)).await?;
-        client.apply(client.merchant_opening(&merchant, asset, FloatPolicy::default())).await?;
+        client.admin().apply(client.admin().account_opening(&customer, asset, None)).await?;
+        client
+            .admin()
+            .apply(client.admin().merchant_opening(&merchant, asset, FloatPolicy::default()))
+            .await?;
         let (customer, merchant) =
             (client.place_user(&customer, asset), client.place_merchant(&merchant, asset));
         let issuer = client.issuer_of(customer, asset);
-        client.pay_one(&PaymentDraft::between(issuer, customer, amount, asset)).await?;
+        client.send(PaymentDraft::between(issuer, customer, amount, asset)).await?;
         let draft = PaymentDraft::between(customer, merchant, amount, asset);
-        client.pay_one(&draft).await?;
+        client.send(draft).await?;
         Ok(Self { draft, institution })
     }
 }
@@ -227,7 +230,7 @@ impl Prober {
             Request::Payment => found(client.payment(id).await.map(|report| report.payment)),
             Request::PaymentProof => found(client.prove_payment(id).await),
             Request::Pay => {
-                written(client.pay(&[purchase.draft.with_id(new_payment_id())]).await.remove(0))
+                written(client.submit(&[purchase.draft.with_id(new_payment_id())]).await.remove(0))
             }
             Request::SetStatus => written(client.set_status(merchant, AccountStatus::Open).await),
         };

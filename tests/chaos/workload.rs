@@ -60,13 +60,13 @@ impl Parties {
         let mut merchants = Vec::new();
         for number in 0..MERCHANTS {
             let name = format!("shop{number}").parse()?;
-            client.apply(client.merchant_opening(&name, asset, float)).await?;
+            client.admin().apply(client.admin().merchant_opening(&name, asset, float)).await?;
             merchants.push(client.place_merchant(&name, asset));
         }
         let mut payers = Vec::new();
         for number in 0..PAYERS {
             let name = format!("payer{number}").parse()?;
-            client.apply(client.account_opening(&name, asset, None)).await?;
+            client.admin().apply(client.admin().account_opening(&name, asset, None)).await?;
             payers.push(client.place_user(&name, asset));
         }
         let issue = |payer: &AccountId| {
@@ -74,7 +74,7 @@ impl Parties {
             PaymentDraft::new(PaymentKind::Issue, issuer, *payer, Amount::new(OPENING), asset)
         };
         let drafts: Vec<_> = payers.iter().map(issue).collect();
-        for result in client.pay(&drafts).await {
+        for result in client.submit(&drafts).await {
             ensure!(
                 result?.receipt.code == OutcomeCode::Committed,
                 "the opening money of a payer was refused"
@@ -200,7 +200,7 @@ async fn pay(client: Client, parties: Parties, payer: usize, log: Arc<Log>, mut 
         }
         let drafts: Vec<_> = items.iter().map(|item| parties.draft(item)).collect();
         let invoked = log.now();
-        let results = client.pay(&drafts).await;
+        let results = client.submit(&drafts).await;
         let completed = log.now();
         for (item, result) in items.iter_mut().zip(results) {
             (item.invoked, item.completed) = (invoked, completed);

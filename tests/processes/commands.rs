@@ -117,7 +117,11 @@ async fn a_name_that_a_customer_and_a_merchant_share_is_never_chosen_silently() 
     // The command line refuses to open it. The SDK and the API do not.
     let client = cluster.client().await;
     let asset = client.asset("GBP".parse().unwrap()).unwrap().id;
-    client.apply(client.account_opening(&"m1".parse().unwrap(), asset, None)).await.unwrap();
+    client
+        .admin()
+        .apply(client.admin().account_opening(&"m1".parse().unwrap(), asset, None))
+        .await
+        .unwrap();
     cluster.says("merchants open m2 --currency GBP", 0, &[]);
     let types = |line: &str| cluster.fields_of(line, &["status", "payer_type", "payee_type"]);
 

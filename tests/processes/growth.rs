@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use tributary_client::{Amount, Instruction, Key, PaymentDraft, RULES_MAX, SigningKey, Verdict};
+use tributary_client::{Amount, Key, PaymentDraft, RULES_MAX, Request, SigningKey, Verdict};
 use tributary_service::Topology;
 
 use crate::cluster::{Cluster, SMALL, program, scratch, shown, text, wait_until};
@@ -74,10 +74,10 @@ async fn clients_from_before_follow_a_new_chain_and_its_new_address() {
     let ann = payer.resolve_user(&"ann".parse().unwrap()).await.unwrap();
     let shop = payer.resolve_merchant(&"shop".parse().unwrap()).await.unwrap();
     let draft = || PaymentDraft::between(ann, shop, Amount::new(7), payer.genesis().assets[0].id);
-    let (old, keyed) = (draft(), Instruction::keyed(&draft(), Key::new("k").unwrap()));
+    let (old, keyed) = (draft(), Request::from(draft()).with_key(Key::new("k").unwrap()));
     cluster.says("pay ann shop 1", 0, &[]);
     cluster.says("chain add", 0, &["Chain 4 now has the rules"]);
-    let rules = cluster.client().await.rules().await.unwrap();
+    let rules = cluster.client().await.admin().rules().await.unwrap();
     assert_eq!(rules.iter().map(|it| it.value.version).collect::<Vec<_>>(), [RULES_MAX; 4]);
     cluster.says("chain move --slots 0-16383 --to 4", 0, &[]);
 
@@ -88,11 +88,9 @@ async fn clients_from_before_follow_a_new_chain_and_its_new_address() {
         .unwrap();
     cluster.signal("shard-4-1", Signal::SIGKILL);
 
-    assert_eq!(payer.pay_one(&old).await.unwrap().outcome.chain.get(), 4);
-    payer.execute(&keyed).await.unwrap();
-    for report in
-        [first.payment_status(old.payment()).await, second.instruction_status(&keyed).await]
-    {
+    assert_eq!(payer.send(old).await.unwrap().outcome.chain.get(), 4);
+    payer.send(&keyed).await.unwrap();
+    for report in [first.status(*old.payment()).await, second.status(&keyed).await] {
         assert!(matches!(report.unwrap().verdict, Verdict::Committed(at) if at.chain.get() == 4));
     }
     third.prove_balance(ann).await.unwrap().unwrap().verify(payer.genesis()).unwrap();

@@ -33,7 +33,7 @@ async fn a_revocation_closes_connections_and_reaches_a_node_that_was_down() {
     let begin = Instant::now();
     cluster.says(&revoke(&till.folder), 0, &["hf-3 true", "router-1 true", "relay-1 true"]);
     println!("all eight processes confirmed within {:?}", begin.elapsed());
-    assert!(matches!(open.books_of(open.chain_ids()[0]).await, Err(AskError::Denied(_))));
+    assert!(matches!(open.admin().books_of(open.chain_ids()[0]).await, Err(AskError::Denied(_))));
     till.says("pay c1 m1 1.00", 1, &["institution/1/till is revoked"]);
     assert!(denials(&cluster, "router-1", "revoked") > 0);
 

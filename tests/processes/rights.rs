@@ -38,10 +38,10 @@ async fn an_institution_reads_its_own_and_pays_everybody() {
     let own = cluster.client().await;
     let opening = |number| {
         let name = format!("many-{number}").parse().expect("a name");
-        own.merchant_opening(&name, own.genesis().assets[0].id, FloatPolicy::default())
+        own.admin().merchant_opening(&name, own.genesis().assets[0].id, FloatPolicy::default())
     };
     let openings: Vec<_> = (0..MANY_MERCHANTS).map(opening).collect();
-    assert!(own.operate(&openings).await.iter().all(Result::is_ok));
+    assert!(own.admin().operate(&openings).await.iter().all(Result::is_ok));
     let (_, bravo) = add_institution_with_a_shop(&cluster, "bravo", 2);
     bravo.says("accounts open b1 --currency GBP", 0, &[]);
     let other = bravo.client().await;
@@ -92,7 +92,7 @@ async fn a_payment_is_read_by_its_two_sides_whoever_else_uses_its_id() {
     let shop = account(&other, "shop").await;
 
     let too_much = draft(&own, c1, shop, 5_000);
-    assert!(own.pay_one(&too_much).await.is_err());
+    assert!(own.send(too_much).await.is_err());
     for (client, sees_balance) in [(&own, true), (&other, false)] {
         let report = client.payment(too_much.id()).await.expect("both sides read it");
         let Verdict::Refused(at) = report.verdict else { panic!("{report:?}") };
@@ -104,10 +104,10 @@ async fn a_payment_is_read_by_its_two_sides_whoever_else_uses_its_id() {
     let mine = draft(&own, c1, m1, 100);
     let issuer = other.issuer(mine.payment().asset, other.chain_of(shop));
     let theirs = draft(&other, issuer, shop, 7).with_id(mine.id());
-    other.pay_one(&theirs).await.expect("paid on the HF chain");
+    other.send(theirs).await.expect("paid on the HF chain");
     denied(own.payment(mine.id()).await);
-    denied(own.payment_status(theirs.payment()).await);
-    let report = own.payment_status(mine.payment()).await.expect("its own payment");
+    denied(own.status(*theirs.payment()).await);
+    let report = own.status(*mine.payment()).await.expect("its own payment");
     assert!(matches!(report.verdict, Verdict::NotSeen { .. }) && report.others.is_empty());
     let files = scratch();
     let released = Programs::released(FIRST, files.path());
@@ -119,7 +119,7 @@ async fn a_payment_is_read_by_its_two_sides_whoever_else_uses_its_id() {
     };
     released_says("denied");
 
-    own.pay_one(&mine).await.expect("paid on a user chain");
+    own.send(mine).await.expect("paid on a user chain");
     for (client, draft) in [(&own, mine), (&other, theirs)] {
         let report = client.payment(mine.id()).await.expect("its own payment");
         assert_eq!((report.payment, report.others), (Some(*draft.payment()), Vec::new()));

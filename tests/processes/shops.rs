@@ -28,7 +28,11 @@ impl Shop {
         let (ann, name) = ("ann".parse().expect("a name"), "shop".parse().expect("a name"));
         let (customer, merchant) =
             (client.place_user(&ann, asset), client.place_merchant(&name, asset));
-        client.apply(client.account_opening(&ann, asset, None)).await.expect("opened");
+        client
+            .admin()
+            .apply(client.admin().account_opening(&ann, asset, None))
+            .await
+            .expect("opened");
         let shop = Self { client, customer, merchant, asset };
         shop.top_up(money).await;
         let opened = shop.client.open_merchant(&name, asset, FloatPolicy::default()).await;
@@ -39,14 +43,14 @@ impl Shop {
     async fn top_up(&self, money: u128) {
         let issuer = self.client.issuer_of(self.customer, self.asset);
         let issue = PaymentDraft::between(issuer, self.customer, Amount::new(money), self.asset);
-        self.client.pay_one(&issue).await.expect("issued");
+        self.client.send(issue).await.expect("issued");
     }
 
     /// The whole checkout: a new draft each time, and `?`.
     async fn sell(&self, order: &Order, price: u128) -> Result<&'static str, PayError> {
         let Self { customer, merchant, asset, .. } = *self;
         let draft = PaymentDraft::for_order(order, customer, merchant, Amount::new(price), asset);
-        self.client.pay_one(&draft).await?;
+        self.client.send(draft).await?;
         Ok("shipped")
     }
 

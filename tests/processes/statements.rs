@@ -159,7 +159,7 @@ async fn a_statement_ends_at_its_block_while_payments_go_on() {
     let pay = async || {
         for (from, to, amount) in [(customer, merchant, 7), (merchant, customer, 3)] {
             let draft = PaymentDraft::between(from, to, Amount::new(amount), asset);
-            client.pay_one(&draft).await.unwrap();
+            client.send(draft).await.unwrap();
         }
     };
     pay().await;

@@ -6,7 +6,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tributary_client::{
-    Amount, FloatPolicy, Instruction, Key, Leg, OutcomeCode, PayError, PaymentDraft, PaymentId,
+    Amount, FloatPolicy, Key, Leg, OutcomeCode, PayError, PaymentDraft, PaymentId, Request,
     Verdict, wall_clock,
 };
 
@@ -151,8 +151,8 @@ async fn racing_refunds_of_two_front_ends_stop_at_the_payment() {
     let cluster = Cluster::up(SMALL);
     let Shop { client, customer, merchant, asset } = Shop::open(&cluster, 5_000).await;
     let pay = |minor| PaymentDraft::between(customer, merchant, Amount::new(minor), asset);
-    client.pay_one(&pay(4_000)).await.unwrap();
-    let paid = client.pay_one(&pay(1_000)).await.unwrap().id;
+    client.send(pay(4_000)).await.unwrap();
+    let paid = client.send(pay(1_000)).await.unwrap().id;
     // The refunds must wait for the merchant's money.
     client.wait_until_settled().await.unwrap();
     let mut refunds = JoinSet::new();
@@ -160,7 +160,7 @@ async fn racing_refunds_of_two_front_ends_stop_at_the_payment() {
         refunds.spawn(async move {
             let refund =
                 client.refundable(paid, None).await.unwrap().refund(Amount::new(300), None);
-            client.execute(&refund).await
+            client.send(&refund).await
         });
     }
     assert_eq!(refunds.join_all().await.iter().flatten().count(), 3);
@@ -172,31 +172,32 @@ async fn splits_fill_several_requests_and_are_found_after_their_window() {
     let cluster = Cluster::up(SMALL);
     let Shop { client, customer, merchant, asset } = Shop::open(&cluster, 20_000).await;
     let name = "fee".parse().unwrap();
-    client.apply(client.merchant_opening(&name, asset, FloatPolicy::default())).await.unwrap();
+    client
+        .admin()
+        .apply(client.admin().merchant_opening(&name, asset, FloatPolicy::default()))
+        .await
+        .unwrap();
     let split = |fee| {
         let leg = Leg { merchant: client.place_merchant(&name, asset), amount: Amount::new(fee) };
-        Instruction::split(
-            &PaymentDraft::between(customer, merchant, Amount::new(1), asset),
-            vec![leg],
-        )
+        Request::split(&PaymentDraft::between(customer, merchant, Amount::new(1), asset), vec![leg])
     };
     let end = wall_clock().plus_ms(8_000);
     let old = PaymentId::of_bits(end.minus_ms(client.genesis().parameters.id_window_back_ms), 1);
-    client.execute(&split(5).with_id(old)).await.unwrap();
-    let results = client.execute_all(&(0..5_000).map(|_| split(1)).collect::<Vec<_>>()).await;
+    client.send(split(5).with_id(old)).await.unwrap();
+    let results = client.submit(&(0..5_000).map(|_| split(1)).collect::<Vec<_>>()).await;
     assert!(results.into_iter().all(|it| it.unwrap().receipt.code == OutcomeCode::Committed));
     let history = client.history(client.chain_of(customer), customer).take(usize::MAX).await;
     assert_eq!(history.unwrap().len(), 10_003);
 
     // Ids leave the ledger with their bucket, some seconds after their window.
     wait_until("the window has closed", WAIT, || wall_clock() > end.plus_ms(3_000));
-    assert!(client.execute(&split(5).with_id(old)).await.unwrap().outcome.receipt.replay);
-    let changed = client.execute(&split(6).with_id(old)).await;
+    assert!(client.send(split(5).with_id(old)).await.unwrap().outcome.receipt.replay);
+    let changed = client.send(split(6).with_id(old)).await;
     assert!(matches!(changed, Err(PayError::NotAccepted { .. })), "{changed:?}");
-    let shorter = Instruction::split(&(*split(5).payment()).into(), Vec::new()).with_id(old);
-    assert!(matches!(client.execute(&shorter).await, Err(PayError::NotAccepted { .. })));
+    let shorter = Request::split(&(*split(5).payment()).into(), Vec::new()).with_id(old);
+    assert!(matches!(client.send(&shorter).await, Err(PayError::NotAccepted { .. })));
     let fee = client.refundable(old.leg(1), None).await.unwrap();
-    client.execute(&fee.refund(fee.rest(), None)).await.unwrap();
+    client.send(fee.refund(fee.rest(), None)).await.unwrap();
     assert_eq!(client.account(customer).await.unwrap().unwrap().value.balance.to_string(), "9999");
 }
 
@@ -206,11 +207,11 @@ async fn the_status_of_a_repeated_hold_is_that_of_the_first() {
     let Shop { client, customer, merchant, asset } = Shop::open(&cluster, 100).await;
     let hold = |minor| {
         let draft = PaymentDraft::between(customer, merchant, Amount::new(minor), asset);
-        Instruction::hold(&draft, WAIT).with_key(Key::new("order").unwrap())
+        Request::hold(&draft, WAIT).with_key(Key::new("order").unwrap())
     };
-    let status = async |minor| client.instruction_status(&hold(minor)).await.unwrap();
+    let status = async |minor| client.status(hold(minor)).await.unwrap();
     assert!(matches!(status(5).await.verdict, Verdict::NotSeen { .. }));
-    let first = client.execute(&hold(5)).await.unwrap();
+    let first = client.send(hold(5)).await.unwrap();
     let (same, other) = (status(5).await, status(6).await);
     assert!(same.id == first.id && matches!(same.verdict, Verdict::Committed(_)), "{same:?}");
     assert_eq!((other.verdict.outcome(), other.others.len()), (None, 1));

@@ -79,7 +79,7 @@ pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
 async fn upgrade_rules(root: &Path) -> anyhow::Result<()> {
     let (client, deadline) = (connect(root).await?, Instant::now() + READY_WAIT);
     loop {
-        match client.upgrade_rules().await {
+        match client.admin().upgrade_rules().await {
             // A router is ready before it has reached the followers.
             Err(RulesError::Unready(_)) if Instant::now() < deadline => {
                 tokio::time::sleep(POLL).await

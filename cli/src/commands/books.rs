@@ -10,7 +10,7 @@ use crate::output::{Extended, Format, Rows, cells, print, print_line};
 
 /// Prints the books. Fails if money is missing.
 pub async fn run(client: &Client, format: Format) -> Result<()> {
-    let summary = client.books().await?;
+    let summary = client.admin().books().await?;
     let mut rows = Rows::new(&["asset", "issued", "users", "proxies", "merchants", "in_flight"]);
     let mut documents = Vec::new();
     for asset in &summary.assets {

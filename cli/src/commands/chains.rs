@@ -34,7 +34,7 @@ pub struct ChainState {
 /// The state of every chain, without channels.
 pub async fn states(client: &Client, topology: &Topology) -> Result<Vec<ChainState>> {
     let mut states = Vec::new();
-    for overview in client.chains().await? {
+    for overview in client.admin().chains().await? {
         let leader = overview
             .leader
             .and_then(|validator| topology.node_of(overview.chain, validator))
@@ -94,7 +94,10 @@ pub async fn run(client: &Client, root: &Path, format: Format) -> Result<()> {
     let mut states = states(client, &topology).await?;
     let ask = |state: &ChainState| {
         let (client, chain) = (client.with_deadline(CHANNELS_WAIT), ChainId::new(state.chain));
-        state.leader.is_some().then(|| tokio::spawn(async move { client.channels(chain).await }))
+        state
+            .leader
+            .is_some()
+            .then(|| tokio::spawn(async move { client.admin().channels(chain).await }))
     };
     let asked: Vec<_> = states.iter().map(ask).collect();
     for (state, asked) in states.iter_mut().zip(asked) {

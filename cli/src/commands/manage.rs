@@ -112,7 +112,7 @@ pub async fn accounts(
                 super::shape::check_purpose(client, purpose).await?;
             }
             let user = NewUser { name, asset, owner, purpose };
-            let id = definite(client.open_users(&[user]).await.remove(0))?;
+            let id = definite(client.admin().open_users(&[user]).await.remove(0))?;
             customers::remember(root, [name]);
             Found { id, asset, label: name.to_string() }
         }
@@ -146,7 +146,10 @@ pub async fn merchants(
             let (name, asset) =
                 (account.name, check_new(client, &account, AccountClass::Hf).await?);
             let float = float_policy(client, asset, &float, &low_mark).await?;
-            (client.place_merchant(&name, asset), client.merchant_opening(&name, asset, float))
+            (
+                client.place_merchant(&name, asset),
+                client.admin().merchant_opening(&name, asset, float),
+            )
         }
         MerchantChange::Float { name, amount, low_mark } => {
             let Found { id: account, asset, .. } = find_merchant(client, root, &name).await?;

@@ -5,8 +5,7 @@ use std::path::Path;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use serde_json::json;
-use tributary_client::totals::MerchantFunds;
-use tributary_client::{Client, MerchantTotals, MerchantView};
+use tributary_client::{Client, MerchantFunds, MerchantTotals, MerchantView};
 use tributary_loadtest::is_loadtest_name;
 
 use super::manage::{self, MerchantChange};

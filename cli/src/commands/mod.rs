@@ -51,7 +51,7 @@ async fn amount(client: &Client, text: &AmountText, asset: AssetId) -> Result<Am
 }
 
 async fn apply(client: &Client, operation: Operation) -> Result<()> {
-    definite(client.apply(operation).await)
+    definite(client.admin().apply(operation).await)
 }
 
 /// Without a definite answer the exit code is that of an unknown outcome.

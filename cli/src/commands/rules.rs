@@ -84,8 +84,10 @@ pub async fn run(
             dry_run(client, root).await?;
             return show(client, root, &[], format).await;
         }
-        RulesCommand::Upgrade { dry_run: false } => client.upgrade_rules().await,
-        RulesCommand::Set(given) => client.change_limits(|limits| given.apply(limits)).await,
+        RulesCommand::Upgrade { dry_run: false } => client.admin().upgrade_rules().await,
+        RulesCommand::Set(given) => {
+            client.admin().change_limits(|limits| given.apply(limits)).await
+        }
     };
     let changed = changed.map_err(|error| explain(error, root))?;
     for RulesChanged { id, outcome, .. } in &changed {
@@ -99,11 +101,12 @@ pub async fn run(
 }
 
 async fn dry_run(client: &Client, root: &Path) -> Result<()> {
-    client.check_rules_known().await.map_err(|error| explain(error, root))?;
+    client.admin().check_rules_known().await.map_err(|error| explain(error, root))?;
     let institutions = client.institutions().await?;
     let own = institutions.iter().find(|it| it.id == client.institution() && it.operator);
     own.context("only an operating institution can change the rules")?;
-    let old = client.rules().await?.iter().filter(|it| it.value.version < RULES_MAX).count();
+    let old =
+        client.admin().rules().await?.iter().filter(|it| it.value.version < RULES_MAX).count();
     tell(&format!("Every replica knows version {RULES_MAX}. Chains that would switch: {old}."));
     Ok(())
 }
@@ -135,7 +138,7 @@ async fn show(
     format: Format,
 ) -> Result<()> {
     let (mut rows, mut documents) = (Rows::new(COLUMNS), Vec::new());
-    for found in client.rules().await.map_err(|error| explain(error.into(), root))? {
+    for found in client.admin().rules().await.map_err(|error| explain(error.into(), root))? {
         let (rules, limits) = (found.value, found.value.limits);
         rows.push(cells![
             found.chain.to_string(),

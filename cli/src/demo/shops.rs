@@ -45,20 +45,20 @@ impl Shops {
         let mut merchants = Vec::new();
         for name in NAMES {
             let name: AccountName = name.parse()?;
-            client.apply(client.merchant_opening(&name, asset, FLOAT)).await?;
+            client.admin().apply(client.admin().merchant_opening(&name, asset, FLOAT)).await?;
             merchants.push(client.place_merchant(&name, asset));
         }
         let names = (1..=CUSTOMERS).map(|number| format!("guest-{number}").parse());
         let names: Vec<AccountName> = names.collect::<Result<_, _>>()?;
         let users: Vec<_> = names.iter().map(|name| NewUser::new(*name, asset)).collect();
         let customers =
-            client.open_users(&users).await.into_iter().collect::<Result<Vec<_>, _>>()?;
+            client.admin().open_users(&users).await.into_iter().collect::<Result<Vec<_>, _>>()?;
         customers::remember(root, names);
         for customer in &customers {
             let (issuer, money) = (client.issuer_of(*customer, asset), Amount::new(OPENING_PENCE));
-            client.pay_one(&PaymentDraft::between(issuer, *customer, money, asset)).await?;
+            client.send(PaymentDraft::between(issuer, *customer, money, asset)).await?;
         }
-        client.wait_until_announced().await?;
+        client.admin().wait_until_announced().await?;
         let mut shops = Self {
             client: client.clone(),
             asset,
@@ -96,16 +96,16 @@ impl Shops {
             PaymentDraft::between(from, to, amount, asset)
                 .with_reference(reference_of(&format!("{kind}-{number}")))
         };
-        let paid = client.pay_one(&draft(customer, shop, price, "order")).await?;
+        let paid = client.send(draft(customer, shop, price, "order")).await?;
         if is_refunded {
             client
-                .execute(&client.refundable(paid.id, Some(customer)).await?.refund(price, None))
+                .send(client.refundable(paid.id, Some(customer)).await?.refund(price, None))
                 .await?;
         }
         if number.is_multiple_of(ORDERS_PER_WITHDRAWAL) {
             client.wait_until_settled().await?;
             client
-                .pay_one(&draft(shop, client.issuer_of(shop, asset), Amount::new(25_000), "bank"))
+                .send(draft(shop, client.issuer_of(shop, asset), Amount::new(25_000), "bank"))
                 .await?;
         }
         Ok(())

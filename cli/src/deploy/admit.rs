@@ -41,7 +41,7 @@ pub async fn run(layout: &Layout, arguments: &AdmitArguments, format: Format) ->
     };
     let (genesis, topology) = (load_genesis(&layout.genesis())?, layout.topology());
     let mut bundle = Bundle::new(genesis, Topology::read(&topology)?, ca);
-    let shape = connect(layout.root()).await?.prove_shape().await?;
+    let shape = connect(layout.root()).await?.admin().prove_shape().await?;
     let shape = shape.context("chains and validators are fixed: run `rules upgrade` first")?;
     let known = shape.verify(&bundle.genesis)?;
     bundle.birth = (!shape.added.is_empty()).then_some(*shape);

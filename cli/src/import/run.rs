@@ -155,7 +155,7 @@ async fn execute(import: &mut Import, root: &Path, times: &mut Times) -> Result<
 
 /// With a wrong clock, the chains would refuse every payment.
 async fn check_clock(client: &Client) -> Result<()> {
-    let offset = match client.clock_offset().await {
+    let offset = match client.admin().clock_offset().await {
         // Routers of release 0.1 refuse this request.
         Err(AskError::Refused(_)) => return Ok(()),
         offset => offset?,

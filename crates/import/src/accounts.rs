@@ -139,16 +139,16 @@ impl Import {
         let (merchants, customers): (Vec<_>, _) =
             new.partition(|at| self.rows.parties[*at].is_merchant);
         // An interrupted import may have opened merchants that not every chain knows yet.
-        self.client.wait_until_announced().await?;
+        self.client.admin().wait_until_announced().await?;
         for merchants in merchants.chunks(OPENED_AT_ONCE) {
             self.open_merchants(merchants).await?;
-            self.client.wait_until_announced().await?;
+            self.client.admin().wait_until_announced().await?;
         }
         for customers in customers.chunks(OPENED_AT_ONCE) {
             let user =
                 |at: &usize| NewUser::new(self.rows.parties[*at].name, self.accounts[*at].asset);
             let users: Vec<_> = customers.iter().map(user).collect();
-            for (at, result) in customers.iter().zip(self.client.open_users(&users).await) {
+            for (at, result) in customers.iter().zip(self.client.admin().open_users(&users).await) {
                 self.accounts[*at].id = result.with_context(|| self.rows.parties[*at].shown())?;
             }
         }
@@ -158,10 +158,10 @@ impl Import {
     async fn open_merchants(&self, merchants: &[usize]) -> Result<()> {
         let opening = |at: &usize| {
             let (name, asset) = (&self.rows.parties[*at].name, self.accounts[*at].asset);
-            self.client.merchant_opening(name, asset, FloatPolicy::default())
+            self.client.admin().merchant_opening(name, asset, FloatPolicy::default())
         };
         let operations: Vec<_> = merchants.iter().map(opening).collect();
-        for (at, result) in merchants.iter().zip(self.client.operate(&operations).await) {
+        for (at, result) in merchants.iter().zip(self.client.admin().operate(&operations).await) {
             let (party, account) = (&self.rows.parties[*at], &self.accounts[*at]);
             match result.with_context(|| party.shown())?.receipt.code {
                 OutcomeCode::Committed => {}

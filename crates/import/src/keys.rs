@@ -38,7 +38,7 @@ pub enum Kept {
 impl Keys {
     /// Without `wanted`, keys are kept as long as the operator allows. With zero, none are made.
     pub async fn of_cluster(client: &Client, wanted: Option<Duration>) -> Result<Self> {
-        let mut rules = match client.rules().await {
+        let mut rules = match client.admin().rules().await {
             // Programs of the first release know neither this read nor keys.
             Err(AskError::Refused(_)) => Vec::new(),
             rules => rules.context("reading the rules")?,

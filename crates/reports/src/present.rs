@@ -44,7 +44,7 @@ impl PresentPayment {
         let latest = match client.outcome_on(self.chain, payment.id).await {
             // Programs of the first release do not know that query.
             Err(AskError::Refused(_)) => {
-                client.payment_status(&payment).await?.verdict.outcome().map(|it| it.receipt)
+                client.status(payment).await?.verdict.outcome().map(|it| it.receipt)
             }
             found => found?.filter(|it| it.payment == Some(payment)).map(|it| it.receipt),
         };

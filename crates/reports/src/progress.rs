@@ -40,12 +40,13 @@ pub fn of_shape(shape: &ShapeView) -> Vec<Progress> {
 }
 
 pub async fn of_validators(client: &Client, chain: ChainId) -> Result<Option<Progress>, AskError> {
-    let answer = client.validators(chain).await?;
+    let answer = client.admin().validators(chain).await?;
     let ValidatorsView { validators: now, mut uninformed } = answer.value;
     let (done, waits_for) = match (now.change, now.joining()) {
         (None, _) if uninformed.is_empty() => return Ok(None),
         (None, _) => {
-            let active = client.shape().await?.map(|shape| active_chains(client, &shape.value));
+            let active =
+                client.admin().shape().await?.map(|shape| active_chains(client, &shape.value));
             let active = active.unwrap_or_default();
             uninformed.retain(|peer| active.contains(peer));
             let Some(peer) = uninformed.first() else { return Ok(None) };
@@ -70,7 +71,7 @@ pub async fn of_validators(client: &Client, chain: ChainId) -> Result<Option<Pro
 
 /// Of the validators in the router's topology.
 pub async fn heights(client: &Client, chain: ChainId) -> Result<Vec<(u16, Option<u64>)>, AskError> {
-    let chains = client.chains().await?.into_iter().filter(|it| it.chain == chain);
+    let chains = client.admin().chains().await?.into_iter().filter(|it| it.chain == chain);
     let replicas = chains.flat_map(|it| it.replicas);
     Ok(replicas.map(|(number, status)| (number, status.map(|it| it.height.get()))).collect())
 }

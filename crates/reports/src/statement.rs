@@ -13,10 +13,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::BoxFuture;
 use thiserror::Error;
-use tributary_client::totals::MovementSums;
 use tributary_client::{
     AccountId, AccountStatement, AskError, AssetEntry, Balance, BlockHeight, ChainId,
-    MerchantTotals, Money, StatementError, TimeMs, wall_clock,
+    MerchantTotals, Money, MovementSums, StatementError, TimeMs, wall_clock,
 };
 
 use crate::{Cell, Labels, Line};

@@ -1,9 +1,8 @@
 //! What people call currencies, payments and sums.
 
-use tributary_client::totals::{MovementKind, MovementSums};
 use tributary_client::{
-    AccountClass, AccountId, AssetId, Balance, Client, Link, MerchantTotals, Money, OutcomeCode,
-    Payment, PaymentId, Receipt,
+    AccountClass, AccountId, AssetId, Balance, Client, Link, MerchantTotals, Money, MovementKind,
+    MovementSums, OutcomeCode, Payment, PaymentId, Receipt,
 };
 
 use crate::ISSUER;

@@ -91,7 +91,7 @@ pub async fn create_customer(
     let NewCustomer { name, currency, owner, purpose } = body.object()?;
     check_name(&name)?;
     let user = NewUser { name, asset: caller.asset(currency).await?, owner, purpose };
-    let id = caller.client().open_users(&[user]).await.remove(0)?;
+    let id = caller.client().admin().open_users(&[user]).await.remove(0)?;
     let status = caller.client().account(id).await?.ok_or_else(no_such_account)?.value.status;
     Opened { id, name, currency, status }.into_reply()
 }

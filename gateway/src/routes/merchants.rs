@@ -3,10 +3,9 @@
 use axum::Json;
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
-use tributary_client::totals::MerchantFunds;
 use tributary_client::{
-    AccountId, AccountName, AccountStatus, AssetCode, Balance, FloatPolicy, MerchantTotals,
-    MerchantView,
+    AccountId, AccountName, AccountStatus, AssetCode, Balance, FloatPolicy, MerchantFunds,
+    MerchantTotals, MerchantView,
 };
 use utoipa::{IntoParams, ToSchema};
 
@@ -103,7 +102,10 @@ pub async fn create_merchant(
     let NewMerchant { name, currency } = body.object()?;
     check_name(&name)?;
     let (asset, client) = (caller.asset(currency).await?, caller.client());
-    client.apply(client.merchant_opening(&name, asset, FloatPolicy::default())).await?;
+    client
+        .admin()
+        .apply(client.admin().merchant_opening(&name, asset, FloatPolicy::default()))
+        .await?;
     let id = client.place_merchant(&name, asset);
     let status = client.merchant_profile(id).await?.ok_or_else(no_such_account)?.status;
     Opened { id, name, currency, status }.into_reply()

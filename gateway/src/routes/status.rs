@@ -123,7 +123,7 @@ async fn narrowed(
     if !report.payment.as_ref().is_some_and(is_wanted)
         && let Some(other) = report.others.iter().find(|it| is_wanted(it))
     {
-        report = client.payment_status(other).await?;
+        report = client.status(*other).await?;
     }
     // That report has a hold or void like an operation: as committed, and without its accounts.
     if let (None, Verdict::Committed(at)) = (report.payment, &mut report.verdict)

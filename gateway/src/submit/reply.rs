@@ -12,10 +12,9 @@ use axum::body::Body;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use tokio::time::Instant;
-use tributary_client::totals::MovementKind;
 use tributary_client::{
-    Client, Done, ItemError, ItemResult, LookupError, Outcome, OutcomeCode, PayError, PaymentId,
-    Purpose, Reference,
+    Client, Done, ItemError, ItemResult, LookupError, MovementKind, Outcome, OutcomeCode, PayError,
+    PaymentId, Purpose, Reference,
 };
 use tributary_reports::movement_word;
 use uuid::Uuid;

@@ -16,7 +16,7 @@ pub async fn page(visit: Visit) -> Outcome {
     let (chain, height) =
         (chain_in_path(&visit).await?, BlockHeight::new(visit.segment("height")?));
     let answer =
-        visit.client.blocks(chain, BlocksFrom::Height(height), WantedRows::None, 1).await?;
+        visit.client.admin().blocks(chain, BlocksFrom::Height(height), WantedRows::None, 1).await?;
     let block = answer.value.iter().find(|it| it.header.height == height);
     let block =
         block.ok_or_else(|| Failure::not_found(format!("Chain {chain} has no block {height}.")))?;
@@ -32,7 +32,7 @@ pub async fn page(visit: Visit) -> Outcome {
             cell::number(it.row_count),
         ]);
     }
-    let signed = match visit.client.prove_block(chain, height).await {
+    let signed = match visit.client.admin().prove_block(chain, height).await {
         Ok(Some(proof)) => html! {
             (visit.signers(&proof).await.join(", "))
             @if !proof.descendants.is_empty() { ", with block " (cell::block(chain, proof.signed().height)) }
@@ -77,7 +77,7 @@ async fn payments_of(
     let Some(from) = Position::new(height, first).filter(|_| left > 0) else {
         return Ok((payments(visit, Vec::new()).await?, None));
     };
-    let page = visit.client.events_at(chain, from, left.min(PAGE_PAYMENTS)).await?;
+    let page = visit.client.admin().events_at(chain, from, left.min(PAGE_PAYMENTS)).await?;
     let own = page.entries.into_iter().filter(|it| it.position.height() == height);
     let more = (page.next.height() == height).then(|| page.next.index());
     Ok((payments(visit, own.map(|it| (chain, it)).collect()).await?, more))

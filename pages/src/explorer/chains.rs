@@ -21,7 +21,7 @@ pub async fn all(visit: Visit) -> Outcome {
         (&visit.client, Table::new("Chains", &["Chain", "~Has", ">Newest block", ">Time"]));
     let chains = client.chain_ids();
     let newest =
-        chains.iter().map(|it| client.blocks(*it, BlocksFrom::Newest, WantedRows::None, 0));
+        chains.iter().map(|it| client.admin().blocks(*it, BlocksFrom::Newest, WantedRows::None, 0));
     for (chain, answer) in chains.iter().zip(join_all(newest).await) {
         let has = if *chain == client.genesis().hf_chain() {
             "merchants’ balances"
@@ -51,7 +51,8 @@ pub async fn one(visit: Visit) -> Outcome {
     let chain = chain_in_path(&visit).await?;
     let before = visit.parsed("before")?.map(BlockHeight::new);
     let from = before.map_or(BlocksFrom::Newest, BlocksFrom::Before);
-    let blocks = visit.client.blocks(chain, from, WantedRows::None, PAGE_BLOCKS).await?.value;
+    let blocks =
+        visit.client.admin().blocks(chain, from, WantedRows::None, PAGE_BLOCKS).await?.value;
     let is_hf = chain == visit.client.genesis().hf_chain();
     let statements = if is_hf { "Statements" } else { "!Statements" };
     let mut table =

@@ -20,7 +20,7 @@ pub async fn of_account(visit: Visit) -> Outcome {
 pub async fn of_block(visit: Visit) -> Outcome {
     let (chain, height) =
         (chain_in_path(&visit).await?, BlockHeight::new(visit.segment("height")?));
-    let proof = visit.client.prove_block(chain, height).await?;
+    let proof = visit.client.admin().prove_block(chain, height).await?;
     file("proof", proof.map(|proof| json!({"block": proof})))
 }
 

@@ -152,6 +152,7 @@ async fn other_places(visit: &Visit, text: &str) -> Vec<(String, &'static str, S
         }
         if let Some(epoch) = pair.filter(|it| it.0 == chain.get()).map(|it| it.1).or(number)
             && client
+                .admin()
                 .settlement(chain)
                 .await
                 .is_ok_and(|it| (1..=it.value.last_epoch).contains(&epoch))
@@ -181,7 +182,8 @@ async fn block_of(
     number: Option<u64>,
     hash: Option<Hash>,
 ) -> Option<BlockHeight> {
-    let read = async |from, limit| client.blocks(chain, from, WantedRows::None, limit).await.ok();
+    let read =
+        async |from, limit| client.admin().blocks(chain, from, WantedRows::None, limit).await.ok();
     if let Some(height) = number.filter(|it| *it > 0).map(BlockHeight::new) {
         return (height <= read(BlocksFrom::Newest, 0).await?.height).then_some(height);
     }
@@ -229,7 +231,7 @@ async fn newest_of(
         (BlocksFrom::Newest, Found::default(), 0, 0);
     let mut limit = 4;
     loop {
-        let blocks = client.blocks(chain, from, WantedRows::None, limit).await?.value;
+        let blocks = client.admin().blocks(chain, from, WantedRows::None, limit).await?.value;
         let Some(oldest) = blocks.last() else { return Ok(found) };
         (from, limit) =
             (BlocksFrom::Before(oldest.header.height), (limit * 4).min(PAGE_BLOCKS_MAX));
@@ -244,7 +246,10 @@ async fn newest_of(
         while let Some(at) =
             next.filter(|it| it.height() <= end && left > 0 && looked_at < looked_at_max)
         {
-            let page = client.events_at(chain, at, u32::try_from(left).unwrap_or(u32::MAX)).await?;
+            let page = client
+                .admin()
+                .events_at(chain, at, u32::try_from(left).unwrap_or(u32::MAX))
+                .await?;
             (looked_at, next) = (looked_at + page.entries.len(), Some(page.next));
             left = left.saturating_sub(page.entries.len() as u64);
             let own = page

@@ -43,8 +43,11 @@ pub async fn page(visit: Visit) -> Outcome {
         Some(height) => BlockHeight::new(height),
         None => by_number(client, chain, number).await?.ok_or_else(missing)?,
     };
-    let blocks =
-        client.blocks(hf_chain, BlocksFrom::Height(height), WantedRows::All, 1).await?.value;
+    let blocks = client
+        .admin()
+        .blocks(hf_chain, BlocksFrom::Height(height), WantedRows::All, 1)
+        .await?
+        .value;
     let found = statements(&blocks, chain).find(|it| it.statement.epoch == number);
     let Credited { statement, height, time } = found.ok_or_else(missing)?;
     let skipped: usize = visit.parsed("after")?.unwrap_or(0);
@@ -100,7 +103,7 @@ async fn by_number(
     number: u64,
 ) -> Result<Option<BlockHeight>, AskError> {
     let newest =
-        client.blocks(client.genesis().hf_chain(), BlocksFrom::Newest, WantedRows::None, 0);
+        client.admin().blocks(client.genesis().hf_chain(), BlocksFrom::Newest, WantedRows::None, 0);
     let (mut low, mut high, mut found) = (1, newest.await?.height.get() + 1, None);
     let mut search = Search { client, rows: WantedRows::None, reads: 0 };
     while low < high && search.reads < READS_MAX {
@@ -145,7 +148,7 @@ impl Search<'_> {
         let is_inside = |height| end.is_none_or(|end| height < end);
         while self.reads < READS_MAX {
             self.reads += 1;
-            let blocks = self.client.blocks(hf_chain, from, self.rows, limit).await?.value;
+            let blocks = self.client.admin().blocks(hf_chain, from, self.rows, limit).await?.value;
             if let Some(found) = statements(&blocks, chain).find(|it| is_wanted(&it.statement)) {
                 return Ok(Some(found).filter(|it| is_inside(it.height)));
             }

@@ -139,7 +139,7 @@ impl Story {
     async fn add_outcome(&mut self, visit: &Visit, chain: ChainId, outcome: &PaymentFound) {
         let (code, height) = (outcome.receipt.code, outcome.position.height());
         let mut remarks = Vec::new();
-        if let Ok(Some(batch)) = visit.client.sent_batch(chain, outcome.position).await {
+        if let Ok(Some(batch)) = visit.client.admin().sent_batch(chain, outcome.position).await {
             let remark = format!("in a batch of {}", cell::grouped(batch.items.into()));
             self.add(
                 Some(batch.sent),
@@ -171,7 +171,7 @@ impl Story {
         let settled = client.settled_merchant(merchant).await;
         let mut chains = settled.iter().flatten().flat_map(|it| &it.value.chains);
         if !chains.any(|it| it.chain == chain && it.as_of_height >= height) {
-            let status = client.settlement(chain).await;
+            let status = client.admin().settlement(chain).await;
             let is_waiting = status
                 .is_ok_and(|it| it.value.unsettled_since.is_some_and(|since| since <= height));
             let interval = cell::whole_ms(client.genesis().parameters.settlement_interval_ms).text;
@@ -242,6 +242,6 @@ fn in_block(visit: &Visit, what: &str, chain: ChainId, height: BlockHeight) -> C
 }
 
 async fn signed_by(visit: &Visit, chain: ChainId, height: BlockHeight) -> Option<String> {
-    let proof = visit.client.prove_block(chain, height).await.ok()??;
+    let proof = visit.client.admin().prove_block(chain, height).await.ok()??;
     Some(format!("signed by {}", visit.signers(&proof).await.join(", ")))
 }

@@ -7,8 +7,9 @@ pub mod statement;
 pub mod takings;
 
 use maud::{Markup, html};
-use tributary_client::totals::MerchantFunds;
-use tributary_client::{AccountStatus, Balance, MerchantTotals, MerchantView, Money};
+use tributary_client::{
+    AccountStatus, Balance, MerchantFunds, MerchantTotals, MerchantView, Money,
+};
 use tributary_gateway::api_keys::Scope;
 use tributary_reports::{Term, word};
 

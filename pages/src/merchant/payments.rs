@@ -1,8 +1,9 @@
 //! The lists of a merchant's movements, with search, filters and sums.
 
 use maud::{Markup, Render, html};
-use tributary_client::totals::{MovementKind, MovementSums};
-use tributary_client::{Balance, ChainId, HistoryEntry, PaymentCursor, TimeMs};
+use tributary_client::{
+    Balance, ChainId, HistoryEntry, MovementKind, MovementSums, PaymentCursor, TimeMs,
+};
 use tributary_reports::times::{parse_end, parse_start};
 use tributary_reports::{PaymentWords, Term, movement_word};
 

@@ -31,7 +31,7 @@ pub async fn ask(visit: Visit) -> Outcome {
             ("Slots that have moved stay, and a group that is being handed over arrives.", None)
         }
         _ => {
-            let now = visit.client.validators(chain(found.number)?).await?.value.validators;
+            let now = visit.client.admin().validators(chain(found.number)?).await?.value.validators;
             let changed = now.joining().or(now.change.and_then(|change| change.remove));
             ("The chain keeps the validators that it has.", Some(changed.ok_or_else(ended)?))
         }
@@ -61,12 +61,12 @@ pub async fn abort(visit: Visit, request: Request) -> Outcome {
     let (client, kind) =
         (visit.client.with_deadline(WAIT_DEFAULT), field(&form, "kind").unwrap_or_default());
     let ordered = match kind.as_str() {
-        "join" => client.change_shape(ShapeChange::CancelChain(chain(number)?)).await,
-        "move" => client.change_shape(ShapeChange::AbortMove(number)).await,
+        "join" => client.admin().change_shape(ShapeChange::CancelChain(chain(number)?)).await,
+        "move" => client.admin().change_shape(ShapeChange::AbortMove(number)).await,
         "validators" => {
             let validator =
                 field(&form, "validator").and_then(|it| it.parse().ok()).ok_or_else(incomplete)?;
-            client.change_validators(chain(number)?, ValidatorOrder::Abort(validator)).await
+            client.admin().change_validators(chain(number)?, ValidatorOrder::Abort(validator)).await
         }
         _ => return Err(incomplete()),
     };

@@ -66,7 +66,7 @@ impl Sampler {
             (meter.measure(&view).await, view)
         };
         let chains = client.chain_ids();
-        let channels = join_all(chains.iter().map(|chain| client.channels(*chain)));
+        let channels = join_all(chains.iter().map(|chain| client.admin().channels(*chain)));
         let validators =
             join_all(chains.iter().map(|chain| progress::of_validators(client, *chain)));
         let ((load, view), channels, validators, shape) =
@@ -111,9 +111,9 @@ impl Sampler {
 
 /// The joins and moves. It also makes the client learn of a chain that has joined.
 async fn shape(client: &Client) -> Option<Vec<Progress>> {
-    let shape = client.shape().await.ok()??.value;
+    let shape = client.admin().shape().await.ok()??.value;
     if progress::active_chains(client, &shape).len() > client.chain_ids().len() {
-        client.prove_shape().await.ok()?;
+        client.admin().prove_shape().await.ok()?;
     }
     Some(progress::of_shape(&shape))
 }

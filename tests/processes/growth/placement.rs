@@ -37,10 +37,10 @@ async fn rules_place_new_accounts_and_every_name_keeps_its_account() {
     ] {
         cluster.says(line, code, &[sentence]);
     }
-    client.apply(client.account_opening(&name("cat"), asset, None)).await.unwrap();
+    client.admin().apply(client.admin().account_opening(&name("cat"), asset, None)).await.unwrap();
     let users: Vec<_> = (0..40).map(|it| NewUser::new(name(&format!("u{it}")), asset)).collect();
     let open = async |users| {
-        Vec::from_iter(client.open_users(users).await.into_iter().map(Result::unwrap))
+        Vec::from_iter(client.admin().open_users(users).await.into_iter().map(Result::unwrap))
     };
     assert!(open(&users[..20]).await.iter().all(|id| client.chain_of(*id).get() == 2));
     let purpose = Some(name("payroll"));

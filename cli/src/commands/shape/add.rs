@@ -138,7 +138,8 @@ async fn wait_until_active(client: &Client, local: &LocalCluster, id: ChainId) -
     let status = status_of(client, id).await?;
     ensure!(status == Some(ChainStatus::Active), "chain {id} was cancelled");
     watch(async || {
-        let is_led = client.chains().await?.iter().any(|it| it.chain == id && it.leader.is_some());
+        let is_led =
+            client.admin().chains().await?.iter().any(|it| it.chain == id && it.leader.is_some());
         Ok((!is_led).then(|| format!("The router does not reach chain {id} yet.")))
     })
     .await?;
@@ -160,7 +161,7 @@ pub async fn cancel(client: &Client, root: &Path, id: ChainId) -> Result<()> {
 }
 
 pub async fn birth(client: &Client) -> Result<String> {
-    let proof = client.prove_shape().await?.filter(|proof| !proof.added.is_empty());
+    let proof = client.admin().prove_shape().await?.filter(|proof| !proof.added.is_empty());
     Ok(proof.context("no chain was added: `chain add` comes first")?.to_json()?)
 }
 

@@ -188,7 +188,8 @@ pub async fn run(
 /// A receiver whose block time is ahead would refuse the payments of the moved accounts as expired, and
 /// moving them back would not help. Times behind tell nothing: an idle chain makes no blocks.
 async fn check_clocks(client: &Client, ranges: &[SlotRange]) -> Result<()> {
-    let times: Vec<_> = client.rules().await?.iter().map(|it| (it.chain, it.time)).collect();
+    let times: Vec<_> =
+        client.admin().rules().await?.iter().map(|it| (it.chain, it.time)).collect();
     // The HF chain's time counts too, in case this machine's clock is behind.
     let of_hf = times.iter().filter(|it| it.0 == client.genesis().hf_chain());
     let now = of_hf.fold(wall_clock(), |now, it| now.max(it.1));
@@ -221,7 +222,7 @@ async fn wait_until_empty(client: &Client, chain: ChainId) -> Result<()> {
     watch(async || {
         let owners = future_table(&read(client).await?.value)?.user_chains();
         ensure!(!owners.contains(&chain), "another order gives slots to chain {chain}");
-        let books = client.books_of(chain).await?;
+        let books = client.admin().books_of(chain).await?;
         let is_empty = books.assets.iter().all(|it| it.users.is_zero() && it.proxies.is_zero())
             && books.channels.iter().all(|it| it.sent == it.acknowledged);
         Ok((!is_empty).then(|| format!("Chain {chain} still has money or messages to send.")))

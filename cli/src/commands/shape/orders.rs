@@ -53,12 +53,12 @@ pub fn not_started_here(root: &Path, instead: &str) -> String {
 }
 
 pub async fn read(client: &Client) -> Result<AsOf<ShapeView>> {
-    if_known(client.shape().await)?.flatten().context(OLD_RULES)
+    if_known(client.admin().shape().await)?.flatten().context(OLD_RULES)
 }
 
 /// Messages about the shape would block the channel to a chain with older rules.
 pub async fn check_rules(client: &Client) -> Result<()> {
-    for rules in client.rules().await? {
+    for rules in client.admin().rules().await? {
         let (chain, version) = (rules.chain, rules.value.version);
         ensure!(
             version >= RULES_NEEDED,
@@ -77,7 +77,7 @@ pub async fn upgrade_added_chains(
 ) -> Result<()> {
     let deadline = Instant::now() + REPLICAS_WAIT;
     let error = loop {
-        match client.upgrade_added_chains().await {
+        match client.admin().upgrade_added_chains().await {
             Ok(changed) => {
                 for chain in changed.iter().map(|it| it.outcome.chain) {
                     tell(&format!("Chain {chain} now has the rules of the other chains."));
@@ -95,7 +95,7 @@ pub async fn upgrade_added_chains(
             Err(error) => break explain(error, root),
         }
     };
-    let rules = client.rules().await?;
+    let rules = client.admin().rules().await?;
     let first = rules.iter().filter(|it| client.genesis().chain(it.chain).is_some());
     let version = first.map(|it| it.value.version).min().unwrap_or_default();
     let mut behind = rules.iter().filter(|it| it.value.version < version).map(|it| it.chain);
@@ -107,7 +107,7 @@ pub async fn upgrade_added_chains(
 }
 
 pub async fn order(client: &Client, change: ShapeChange) -> Result<()> {
-    recorded(client.change_shape(change).await)
+    recorded(client.admin().change_shape(change).await)
 }
 
 pub fn recorded(result: Result<(), OperationError>) -> Result<()> {

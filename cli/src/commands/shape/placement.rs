@@ -125,7 +125,7 @@ pub async fn check_purpose(client: &Client, purpose: AccountName) -> Result<()> 
 }
 
 async fn proved(client: &Client) -> Result<Box<ShapeProof>> {
-    if_known(client.prove_shape().await)?.flatten().context(OLD_RULES)
+    if_known(client.admin().prove_shape().await)?.flatten().context(OLD_RULES)
 }
 
 fn append(entries: &mut Vec<PlacementEntry>, rule: &Placement) -> Result<()> {

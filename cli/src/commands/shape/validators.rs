@@ -144,7 +144,7 @@ pub async fn run(
     };
     let add = add.zip(number).map(|(key, number)| NewValidator { number, key });
     let change = ValidatorChange { add, remove: leaving };
-    recorded(client.change_validators(chain, ValidatorOrder::Change(change)).await)?;
+    recorded(client.admin().change_validators(chain, ValidatorOrder::Change(change)).await)?;
     if let Some((new, validator)) = joining.filter(|it| !now.is_member(it.1)) {
         new.start(client, root, local.as_ref(), ReplicaPlace { chain, validator }).await?;
     }
@@ -267,7 +267,7 @@ async fn finish(
         Ok(of_validators(client, chain).await?.map(|progress| progress.to_string()))
     })
     .await?;
-    let now = client.validators(chain).await?.value.validators;
+    let now = client.admin().validators(chain).await?.value.validators;
     local.map(|local| local.remove_validators_that_left(chain, &now)).transpose()?;
     let is_done = joining.is_none_or(|number| now.is_member(number))
         && change.remove.is_none_or(|number| !now.is_member(number));
@@ -289,8 +289,8 @@ async fn abort(client: &Client, root: &Path, chain: ChainId, format: Format) -> 
     let number = before.joining().or(before.change.and_then(|change| change.remove));
     let number = number.with_context(|| format!("chain {chain} has no change under way"))?;
     ensure!(!before.is_decided, "too late: the next validators of chain {chain} are decided");
-    recorded(client.change_validators(chain, ValidatorOrder::Abort(number)).await)?;
-    let now = client.validators(chain).await?.value.validators;
+    recorded(client.admin().change_validators(chain, ValidatorOrder::Abort(number)).await)?;
+    let now = client.admin().validators(chain).await?.value.validators;
     LocalCluster::open(root)?.map(|it| it.remove_validators_that_left(chain, &now)).transpose()?;
     list(client, chain, format).await
 }
@@ -298,7 +298,7 @@ async fn abort(client: &Client, root: &Path, chain: ChainId, format: Format) -> 
 async fn validators(client: &Client, chain: ChainId) -> Result<ValidatorsView> {
     let shape = read(client).await?.value;
     ensure!(active_chains(client, &shape).contains(&chain), "there is no active chain {chain}");
-    Ok(client.validators(chain).await?.value)
+    Ok(client.admin().validators(chain).await?.value)
 }
 
 async fn list(client: &Client, chain: ChainId, format: Format) -> Result<()> {

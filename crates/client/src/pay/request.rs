@@ -83,6 +83,7 @@ impl Request {
     }
 
     /// The same request under another id.
+    #[inline]
     pub fn with_id(self, id: PaymentId) -> Self {
         Self { payment: Payment { id, ..self.payment }, owner_signature: None, ..self }
     }

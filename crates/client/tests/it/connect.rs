@@ -108,7 +108,7 @@ async fn a_read_without_router_ends_at_its_deadline() {
     let client = setup.client(&[&listener]).await;
     drop(listener);
     let client = client.with_deadline(Duration::from_millis(50));
-    let error = client.chains().await.unwrap_err();
+    let error = client.admin().chains().await.unwrap_err();
     assert!(matches!(error, AskError::Unreachable { waited_ms: 50.., .. }), "{error}");
 }
 

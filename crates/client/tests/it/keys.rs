@@ -1,7 +1,7 @@
-//! The status of an instruction with a key.
+//! The status of a request with a key.
 
 use tributary_client::{
-    Amount, Instruction, KeptKey, Key, OutcomeCode, Payment, Position, Receipt, TimeMs, Verdict,
+    Amount, KeptKey, Key, OutcomeCode, Payment, Position, Receipt, Request, TimeMs, Verdict,
     new_payment_id,
 };
 use tributary_types::Encode as _;
@@ -12,9 +12,9 @@ use crate::router::{INSTITUTION, Setup, answer, read};
 use crate::submit::draft;
 
 #[tokio::test]
-async fn a_paid_instruction_stays_paid_when_another_payment_has_taken_its_expired_key() {
-    let instruction = Instruction::keyed(&draft(0), Key::new("k").unwrap());
-    let own = *instruction.payment();
+async fn a_paid_request_stays_paid_when_another_payment_has_taken_its_expired_key() {
+    let request = Request::from(draft(0)).with_key(Key::new("k").unwrap());
+    let own = *request.payment();
     let later = Payment { id: new_payment_id(), amount: Amount::new(2), ..own };
     let (tag_and_content, until) = ((0_u128, 0_u128), TimeMs::new(u64::MAX));
     let outcome = ((OutcomeCode::Committed, Position::NONE), until);
@@ -36,7 +36,7 @@ async fn a_paid_instruction_stays_paid_when_another_payment_has_taken_its_expire
         };
         answer(chain, u64::MAX, value)
     });
-    let report = setup.client(&[&listener]).await.instruction_status(&instruction).await.unwrap();
+    let report = setup.client(&[&listener]).await.status(&request).await.unwrap();
     assert!(matches!(report.verdict, Verdict::Committed(_)), "{report:?}");
     assert_eq!(report.id, own.id);
 }

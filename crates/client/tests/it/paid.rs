@@ -1,4 +1,4 @@
-//! `pay_one` says `Ok` only if a payment is paid, and `Refused` only if it never will be.
+//! `send` says `Ok` only if a payment is paid, and `Refused` only if it never will be.
 
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ async fn check(submission: OutcomeCode, chains: Chains, expected: &str) {
     if matches!(expected, "pending" | "unknown") {
         client = client.with_deadline(Duration::from_secs(3));
     }
-    let result = match client.pay_one(&draft).await {
+    let result = match client.send(draft).await {
         Ok(_) => "paid",
         Err(PayError::Refused { code, .. }) => code.as_str(),
         Err(PayError::Pending { .. }) => "pending",
@@ -69,7 +69,7 @@ async fn a_router_that_refuses_everything_leaves_an_earlier_submission_unknown()
     let setup = Setup::new();
     let refused = RouterReply::Error(RouterError::Refused("no".to_owned()));
     let (listener, _) = setup.router(move |_| Some(refused.clone()));
-    let result = setup.client(&[&listener]).await.pay_one(&draft(0)).await;
+    let result = setup.client(&[&listener]).await.send(draft(0)).await;
     assert!(matches!(result, Err(PayError::Unknown { .. })), "{result:?}");
 }
 
@@ -83,6 +83,7 @@ async fn every_answer_has_one_meaning() {
     check(InTransit, Have(CreditAccountClosed), "credit_account_closed").await;
     check(Expired, Have(Committed), "paid").await;
     check(Expired, Have(InsufficientFunds), "insufficient_funds").await;
+    check(Expired, Have(Held), "held").await;
     check(Expired, Closed, "expired").await;
     check(Expired, HaveAnother, "not accepted").await;
     check(IdReused, HaveAnother, "not accepted").await;

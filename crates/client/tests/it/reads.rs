@@ -110,9 +110,9 @@ async fn wait_until_announced_waits_until_every_user_chain_has_all_messages() {
         answer(chain, 1, AnswerValue::Channels(channels))
     });
     let client = setup.client(&[&listener]).await;
-    client.wait_until_announced().await.unwrap();
+    client.admin().wait_until_announced().await.unwrap();
     let before = questions.load(Ordering::Relaxed);
-    assert_eq!(client.wait_until_announced().await, Ok(()));
+    assert_eq!(client.admin().wait_until_announced().await, Ok(()));
     let each_once = 1 + USER_CHAINS.len();
     assert_eq!(questions.load(Ordering::Relaxed) - before, each_once, "it does not wait");
 }
@@ -129,7 +129,7 @@ async fn a_chain_that_has_no_leader_is_asked_again() {
         answer(read(request).0, 7, AnswerValue::Channels(Vec::new()))
     });
     let client = setup.client(&[&listener]).await;
-    assert_eq!(client.channels(HF_CHAIN).await.unwrap().value, []);
+    assert_eq!(client.admin().channels(HF_CHAIN).await.unwrap().value, []);
 }
 
 #[tokio::test]
@@ -238,7 +238,7 @@ async fn the_leader_of_a_chain_is_that_of_the_highest_term() {
     };
     let replicas = vec![status(0, Some(0), 3, 9), status(1, Some(1), 4, 8), (HF_CHAIN, 2, None)];
     let (listener, _) = setup.router(move |_| Some(RouterReply::Cluster(replicas.clone())));
-    let chains = setup.client(&[&listener]).await.chains().await.unwrap();
+    let chains = setup.client(&[&listener]).await.admin().chains().await.unwrap();
     let ids: Vec<_> = chains.iter().map(|chain| chain.chain).collect();
     assert_eq!(ids, [USER_CHAINS[0], USER_CHAINS[1], HF_CHAIN]);
     let hf = &chains[2];
@@ -280,7 +280,7 @@ async fn a_report_that_lacks_a_message_received_elsewhere_is_read_again() {
         };
         answer(chain, 1, AnswerValue::Books(Box::new(report)))
     });
-    let summary = setup.client(&[&listener]).await.books().await.unwrap();
+    let summary = setup.client(&[&listener]).await.admin().books().await.unwrap();
     assert_eq!(summary.assets, []);
     let asked: Vec<_> = router.asked().iter().map(|request| read(request).0).collect();
     assert_eq!(asked.len(), 5);

@@ -52,7 +52,7 @@ async fn overloaded_items_are_repeated_under_the_same_ids_before_later_ones() {
     });
     let client = setup.client(&[&listener]).await;
     let drafts: Vec<_> = (0..6).map(draft).collect();
-    let results = client.pay(&drafts).await;
+    let results = client.submit(&drafts).await;
     assert!(results.iter().all(Result::is_ok));
     let all: Vec<_> = drafts.iter().map(PaymentDraft::id).collect();
     let asked: Vec<_> = router.asked().iter().map(ids).collect();
@@ -68,7 +68,7 @@ async fn a_request_that_is_refused_as_overloaded_is_repeated_whole() {
         if std::mem::take(&mut first) { Some(overloaded) } else { commit_all(request) }
     });
     let client = setup.client(&[&listener]).await;
-    assert!(client.pay(&[draft(0)]).await[0].is_ok());
+    assert!(client.submit(&[draft(0)]).await[0].is_ok());
     let asked = router.asked();
     assert_eq!(asked.len(), 2);
     assert_eq!(asked[0], asked[1]);
@@ -80,7 +80,7 @@ async fn many_payments_are_sent_in_requests_of_the_largest_size_in_order() {
     let (listener, router) = setup.router(commit_all);
     let client = setup.client(&[&listener]).await;
     let drafts: Vec<_> = (0..=u16::try_from(REQUEST_PAYMENTS_MAX).unwrap()).map(draft).collect();
-    assert_eq!(client.pay(&drafts).await.len(), drafts.len());
+    assert_eq!(client.submit(&drafts).await.len(), drafts.len());
     let asked: Vec<_> = router.asked().iter().map(ids).collect();
     assert_eq!(asked.concat(), drafts.iter().map(PaymentDraft::id).collect::<Vec<_>>());
     assert_eq!([asked[0].len(), asked[1].len()], [REQUEST_PAYMENTS_MAX, 1]);
@@ -94,7 +94,7 @@ async fn a_router_that_dies_is_replaced_by_another_with_the_same_ids() {
     let client = setup.client(&[&first, &second]).await;
     let paying = {
         let client = client.clone();
-        tokio::spawn(async move { client.pay(&[draft(0)]).await })
+        tokio::spawn(async move { client.submit(&[draft(0)]).await })
     };
     while silent.asked().is_empty() {
         tokio::time::sleep(Duration::from_millis(1)).await;
@@ -111,7 +111,7 @@ async fn an_unanswered_item_says_whether_it_may_have_been_executed() {
         let (listener, _) = setup.router(move |_| reply.clone().map(RouterReply::Error));
         let client = setup.client(&[&listener]).await;
         let client = client.with_deadline(Duration::from_millis(50));
-        match client.pay(&[draft(0)]).await.remove(0) {
+        match client.submit(&[draft(0)]).await.remove(0) {
             Err(ItemError::Unanswered { attempts: 1.., may_have_executed, .. }) => {
                 assert_eq!(may_have_executed, expected);
             }
@@ -132,7 +132,7 @@ async fn definite_errors_are_not_repeated() {
         let refused = Err(RouterError::Refused("unknown key".to_owned()));
         Some(RouterReply::Outcomes(vec![malformed, refused]))
     });
-    let results = setup.client(&[&listener]).await.pay(&[draft(0), draft(1)]).await;
+    let results = setup.client(&[&listener]).await.submit(&[draft(0), draft(1)]).await;
     assert!(matches!(results[0], Err(ItemError::Malformed { .. })));
     assert_eq!(results[1], Err(ItemError::Refused("unknown key".to_owned())));
     assert_eq!(router.asked().len(), 1);
@@ -145,7 +145,7 @@ async fn owner_signatures_are_sent_with_their_payments() {
     let client = setup.client(&[&listener]).await;
     let owner = SigningKey::from_seed([4; 32]);
     let drafts = [draft(0), draft(1).signed(client.cluster(), &owner)];
-    assert!(client.pay(&drafts).await.iter().all(Result::is_ok));
+    assert!(client.submit(&drafts).await.iter().all(Result::is_ok));
     let RouterRequest::Pay { payments, owner_signatures } = router.asked().remove(0) else {
         panic!("no payments");
     };
@@ -180,7 +180,7 @@ async fn signed_batches_are_for_one_chain_each_and_sent_unchanged() {
     let shape: Vec<_> = batches.iter().map(|batch| (batch.chain, batch.payments.len())).collect();
     assert_eq!(shape, [(USER_CHAINS[0], 2), (USER_CHAINS[1], 1)]);
     assert!(batches.iter().all(|batch| batch.is_signed(client.cluster())));
-    assert!(client.submit_batch_once(&batches[0]).await.iter().all(Result::is_err));
+    assert!(client.without_retries().submit_batch(&batches[0]).await.iter().all(Result::is_err));
     for batch in &batches {
         let outcomes = client.submit_batch(batch).await.into_iter().map(Result::unwrap);
         let places = outcomes.map(|outcome| (outcome.chain, outcome.position.index()));

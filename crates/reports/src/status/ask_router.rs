@@ -29,8 +29,9 @@ pub async fn ask(
     deadline: Instant,
     nodes_suffice: impl Future<Output = bool>,
 ) -> RouterAnswers {
-    let of_chains =
-        async { tokio::join!(answer(deadline, client.chains()), ledgers(client, deadline)) };
+    let of_chains = async {
+        tokio::join!(answer(deadline, client.admin().chains()), ledgers(client, deadline))
+    };
     let of_chains = async {
         tokio::select! {
             true = nodes_suffice => Default::default(),
@@ -51,9 +52,9 @@ pub async fn ask(
 }
 
 async fn ledgers(client: &Client, deadline: Instant) -> BTreeMap<ChainId, LedgerReport> {
-    let validators = |chain| answer(deadline, client.validators(chain));
+    let validators = |chain| answer(deadline, client.admin().validators(chain));
     let validators = join_all(client.chain_ids().into_iter().map(validators));
-    let (validators, rules) = tokio::join!(validators, answer(deadline, client.rules()));
+    let (validators, rules) = tokio::join!(validators, answer(deadline, client.admin().rules()));
     let mut ledgers = BTreeMap::new();
     for AsOf { chain, value, .. } in validators.into_iter().flatten() {
         let (now, first) = (value.validators, client.genesis().validator_set(chain));

@@ -57,5 +57,6 @@ macro_rules! traits {
 
 mod functions;
 mod names;
+mod second_names;
 mod traits;
 mod types;
