@@ -1,7 +1,7 @@
 //! The explorer's lists of payments: one row for each, with its present outcome.
 
 use futures_util::future::join_all;
-use tributary_client::{ChainId, Detail, HistoryEntry, OutcomeCode};
+use tributary_client::{ChainId, Detail, HistoryEntry, OutcomeCode, Status};
 use tributary_reports::{PaymentWords, PresentPayment};
 
 use crate::cell::{self, Cell, Tone};
@@ -63,10 +63,10 @@ async fn outcome(visit: &Visit, row: &PresentPayment) -> Cell {
             Err(_) => return cell::state(Tone::Waiting, "no answer"),
         }
     }
-    let tone = match code {
-        _ if code.is_pending() => Tone::Waiting,
-        _ if code.is_refused() => Tone::Bad,
-        _ => Tone::Quiet,
+    let tone = match Status::of(code) {
+        Status::Paid | Status::Held | Status::Voided => Tone::Quiet,
+        Status::Pending | Status::Unknown => Tone::Waiting,
+        Status::Refused | Status::NotAccepted => Tone::Bad,
     };
     cell::state(tone, code.as_str().replace('_', " "))
 }

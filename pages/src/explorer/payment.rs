@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use maud::{Markup, Render, html};
 use tributary_client::{
     AccountClass, AccountId, ChainId, Link, OutcomeCode, Payment, PaymentFound, PaymentId,
-    PaymentKind, Verdict, is_remembered,
+    PaymentKind, Status, Verdict,
 };
 use tributary_reports::PaymentWords;
 
@@ -47,11 +47,11 @@ pub async fn page(visit: Visit) -> Outcome {
 /// Of two chains' outcomes, the lighter one decides. A transfer is paid once the payee has the money,
 /// and refused only when the payer has it back.
 fn weight(code: OutcomeCode) -> u8 {
-    match code {
-        _ if code.is_committed() => 0,
-        _ if !code.is_refused() => 1,
-        _ if is_remembered(code) => 2,
-        _ => 3,
+    match Status::of(code) {
+        Status::Paid => 0,
+        Status::Held | Status::Voided | Status::Pending => 1,
+        Status::Refused => 2,
+        Status::NotAccepted | Status::Unknown => 3,
     }
 }
 
