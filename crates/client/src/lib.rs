@@ -65,8 +65,8 @@
 //! | [`Client::events`] | what became of payments, oldest first, from a cursor on |
 //!
 //! [`Client::admin`] has the calls that open accounts and run the cluster. The other methods of
-//! [`Client`] are for gateways and tools: lists in pages, proofs, and batches that the caller signs.
-//! The certificate decides what a client may read and write: see [`Access`].
+//! [`Client`] are for gateways and tools: lists in pages, proofs, and batches that the caller
+//! signs. The certificate decides what a client may read and write: see [`Access`].
 //!
 //! A cluster has user chains and one HF chain (high frequency). Each user account is on one user
 //! chain. A merchant's account is on the HF chain, and has a proxy on every user chain that takes
@@ -126,8 +126,8 @@
 //!
 //! # Reconciliation
 //!
-//! To reconcile, read a merchant's [`Client::statement`], or the [`Client::events`] after the cursor
-//! that you stored last.
+//! To reconcile, read a merchant's [`Client::statement`], or the [`Client::events`] after the
+//! cursor that you stored last.
 //!
 //! A proof can be verified without a cluster; it needs only the genesis file.
 //!

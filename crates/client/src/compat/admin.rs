@@ -1,4 +1,4 @@
-//! The methods of [`Admin`](crate::Admin), which used to be methods of [`Client`], and former ways to
+//! The methods of [`Admin`], which used to be methods of [`Client`], and former ways to
 //! execute one operation.
 
 use tributary_chain::operation::Effect;
@@ -153,8 +153,8 @@ impl Client {
     }
 }
 
-/// Unlike [`Admin::apply`], these return a refusal as `Ok`, and wait for the user chains only where a
-/// payment would otherwise be refused.
+/// Unlike [`Admin::apply`], these return a refusal as `Ok`, and wait for the user chains only where
+/// a payment would otherwise be refused.
 #[doc(hidden)]
 impl Client {
     pub async fn open_account(

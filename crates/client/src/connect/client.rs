@@ -124,9 +124,10 @@ impl Client {
         Self { deadline, ..self.clone() }
     }
 
-    /// The same client, but each submission is sent to a router only once, with as many items as fit.
-    /// The caller repeats the others: those that did not fit, were refused as overloaded, or got no
-    /// answer are [`ItemError::Unanswered`](crate::ItemError::Unanswered). Load generators need this.
+    /// The same client, but each submission is sent to a router only once, with as many items as
+    /// fit. The caller repeats the others: those that did not fit, were refused as overloaded, or
+    /// got no answer are [`ItemError::Unanswered`](crate::ItemError::Unanswered). Load generators
+    /// need this.
     #[must_use]
     pub fn without_retries(&self) -> Self {
         Self { retries: false, ..self.clone() }

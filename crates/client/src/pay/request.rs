@@ -18,8 +18,8 @@ use crate::{Key, PaymentDraft, new_payment_id};
 
 /// A payment, refund, hold, capture, void or split, for [`Client::send`](crate::Client::send).
 ///
-/// A [`PaymentDraft`] converts into the request of a plain payment. Every constructor makes a new id
-/// or takes that of the draft. To repeat a request safely, keep its id or give it a [`Key`].
+/// A [`PaymentDraft`] converts into the request of a plain payment. Every constructor makes a new
+/// id or takes that of the draft. To repeat a request safely, keep its id or give it a [`Key`].
 /// Changing a request removes its signature.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use]

@@ -1,8 +1,8 @@
 //! Sends one request, and finds out what the result of a submission means for the money.
 //!
-//! A receipt alone does not always tell. After `expired`, for example, an earlier submission may have
-//! paid. So a request is reported as refused only if the chain remembers the refusal, or if its id has
-//! expired and no chain has executed it.
+//! A receipt alone does not always tell. After `expired`, for example, an earlier submission may
+//! have paid. So a request is reported as refused only if the chain remembers the refusal, or if
+//! its id has expired and no chain has executed it.
 
 use std::time::Duration;
 
@@ -23,13 +23,13 @@ impl Client {
     /// Carries out one request. `Ok` means that it is done: paid, held or voided. The call takes at
     /// most the client's deadline.
     ///
-    /// Send the same request as often as you like. Under the same id it pays at most once, also after
-    /// a crash or years later. Under a new id it does so while the chain keeps its [`Key`]. Each call
-    /// reports what became of the request.
+    /// Send the same request as often as you like. Under the same id it pays at most once, also
+    /// after a crash or years later. Under a new id it does so while the chain keeps its [`Key`].
+    /// Each call reports what became of the request.
     ///
     /// # Errors
-    /// [`PayError`], which says what to do next. To try again after a refusal, use a new id and a new
-    /// key.
+    /// [`PayError`], which says what to do next. To try again after a refusal, use a new id and a
+    /// new key.
     pub async fn send(&self, request: impl Into<Request>) -> Result<Done, PayError> {
         let (request, deadline) = (request.into(), Instant::now() + self.deadline());
         let result = self.submit(std::slice::from_ref(&request)).await.remove(0);

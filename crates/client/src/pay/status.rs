@@ -33,8 +33,8 @@ pub struct Done {
     /// The id under which it was carried out. With a key, that is the first submission's.
     pub id: PaymentId,
     /// Where it is recorded. Its code is `held` for a hold, `voided` for a void, and otherwise
-    /// `committed`. The receipt is a *replay* if an earlier submission carried the request out. That
-    /// can be one of this same call, whose reply was lost.
+    /// `committed`. The receipt is a *replay* if an earlier submission carried the request out.
+    /// That can be one of this same call, whose reply was lost.
     pub outcome: Outcome,
 }
 

@@ -31,9 +31,9 @@ use crate::connect::routers::Attempt;
 use crate::{Client, Submittable, wall_clock};
 
 impl Client {
-    /// Submits many requests. Returns one result per request, in order. **`Ok` does not mean paid**:
-    /// it has a receipt, which can be a refusal. [`Client::conclude`] turns a result into what
-    /// [`Client::send`] would return. To read a receipt yourself, take its
+    /// Submits many requests. Returns one result per request, in order. **`Ok` does not mean
+    /// paid**: it has a receipt, which can be a refusal. [`Client::conclude`] turns a result into
+    /// what [`Client::send`] would return. To read a receipt yourself, take its
     /// [`Status::of`](crate::Status::of):
     ///
     /// - `Paid`, `Held`, `Voided`: it is done.
@@ -45,8 +45,8 @@ impl Client {
     /// If the receipt is a *replay*, the same request was submitted before, and this is its first
     /// outcome. For a request with a key, [`Client::kept_key`] then tells the first id.
     ///
-    /// A request without an answer is submitted again under its own id, through another router if need
-    /// be. At the deadline it is [`ItemError::Unanswered`](crate::ItemError::Unanswered).
+    /// A request without an answer is submitted again under its own id, through another router if
+    /// need be. At the deadline it is [`ItemError::Unanswered`](crate::ItemError::Unanswered).
     ///
     /// The requests of one payer execute in the order given, if all of them
     /// [have terms](crate::Request::has_terms) or none has. Otherwise those without terms go first,

@@ -1,5 +1,5 @@
-//! The sums that explain a merchant's balance. The gateway, the pages and the command line show these,
-//! and compute none of their own.
+//! The sums that explain a merchant's balance. The gateway, the pages and the command line show
+//! these, and compute none of their own.
 
 use serde::Serialize;
 use tributary_ledger::{Balance, MerchantView, ProxyView};

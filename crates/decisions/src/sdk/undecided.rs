@@ -39,7 +39,7 @@ pub enum ItemError {
     #[error("refused: {0}")]
     Refused(String),
     /// There was no definite answer before the deadline. If `may_have_executed` is true, submit it
-    /// again under the same id, or ask `Client::payment_status`.
+    /// again under the same id, or ask `Client::status`.
     #[error(
         "no answer after {attempts} attempts (last: {last}); {}",
         if *may_have_executed { "submit again with the same id" } else { "nothing was done" }
