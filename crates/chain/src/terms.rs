@@ -136,7 +136,8 @@ impl Terms {
     pub fn further_legs(&self) -> usize {
         match &self.purpose {
             Purpose::Split(legs) => legs.len(),
-            _ => 0,
+            Purpose::Plain | Purpose::Refund(_) => 0,
+            Purpose::Hold { .. } | Purpose::Capture(_) | Purpose::Void(_) => 0,
         }
     }
 
@@ -161,7 +162,7 @@ impl Terms {
             + match &self.purpose {
                 Purpose::Split(legs) => legs.len() * Leg::BYTES_MIN,
                 Purpose::Refund(refund) => refund.to_bytes().len(),
-                _ => 0,
+                Purpose::Plain | Purpose::Hold { .. } | Purpose::Capture(_) | Purpose::Void(_) => 0,
             }
     }
 
