@@ -34,6 +34,7 @@ mod shared_chain;
 pub use driver::{ChainDriver, Outputs, Queues};
 pub use handle::{ChainHandle, OVERLOADED_RETRY_MS};
 pub use input::{AsOf, Completion, Found, MessageRange, PeerInput, StateRead};
+pub use proof::ProofCapture;
 #[cfg(test)]
 pub use published::PublishedStatus;
 pub use published::{CertifiedView, Published};

@@ -5,7 +5,10 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
-use tributary_ledger::proof::{BlockProof, OutcomeProof};
+use tributary_chain::{Certificate, Header};
+use tributary_ledger::proof::{
+    BlockProof, OutcomeProof, RoutesProofParts, ShapeProofParts, StateProofParts,
+};
 use tributary_types::{AccountId, BlockHeight, PaymentId, Position};
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{AnswerValue, Query};
@@ -15,7 +18,7 @@ use super::query::{Queries, newest, wrong_reply_kind};
 use crate::archive::blocks::BlockReader;
 use crate::archive::descent::{self, Certified};
 use crate::archive::history::{self, ReadError};
-use crate::chain::{AsOf, ChainHandle, Found, StateRead};
+use crate::chain::{AsOf, ChainHandle, Found, ProofCapture, StateRead};
 
 /// How long a proof waits for a certificate.
 pub const CERTIFICATE_WAIT_MS_MAX: u64 = 5_000;
@@ -26,15 +29,11 @@ pub async fn account(
     chain: &ChainHandle,
     account: AccountId,
 ) -> Result<(AsOf, AnswerValue), NodeError> {
-    let (as_of, capture) = match chain.read_state(StateRead::Proof(account)).await? {
-        (as_of, Found::Proof(capture)) => (as_of, capture),
-        _ => return Err(wrong_reply_kind()),
+    let (as_of, Found::Proof(capture)) = chain.read_state(StateRead::Proof(account)).await? else {
+        return Err(wrong_reply_kind());
     };
-    let Some(capture) = capture else { return Ok((as_of, AnswerValue::StateProof(None))) };
-    let Certified { header, descendants, certificate } =
-        certified(queries, chain, capture.header.height).await?;
-    let proof = capture.parts.certified(header, descendants, certificate);
-    Ok((as_of, AnswerValue::StateProof(Some(Box::new(proof)))))
+    let proof = complete(queries, chain, capture, StateProofParts::certified).await?;
+    Ok((as_of, AnswerValue::StateProof(proof)))
 }
 
 /// Proves the route table as of the state that was read. No quorum signs a chain's genesis state,
@@ -43,17 +42,13 @@ pub async fn routes(
     queries: &Queries,
     chain: &ChainHandle,
 ) -> Result<(AsOf, AnswerValue), NodeError> {
-    let (as_of, capture) = match chain.read_state(StateRead::RoutesProof).await? {
-        (as_of, Found::RoutesProof(capture)) => (as_of, capture),
-        _ => return Err(wrong_reply_kind()),
+    let (as_of, Found::RoutesProof(capture)) = chain.read_state(StateRead::RoutesProof).await?
+    else {
+        return Err(wrong_reply_kind());
     };
-    let Some(capture) = capture.filter(|_| as_of.height > BlockHeight::new(0)) else {
-        return Ok((as_of, AnswerValue::RoutesProof(None)));
-    };
-    let Certified { header, descendants, certificate } =
-        certified(queries, chain, capture.header.height).await?;
-    let proof = capture.parts.certified(header, descendants, certificate);
-    Ok((as_of, AnswerValue::RoutesProof(Some(Box::new(proof)))))
+    let capture = capture.filter(|_| as_of.height > BlockHeight::new(0));
+    let proof = complete(queries, chain, capture, RoutesProofParts::certified).await?;
+    Ok((as_of, AnswerValue::RoutesProof(proof)))
 }
 
 /// As [`routes`], with the added chains.
@@ -64,13 +59,22 @@ pub async fn shape(
     let (as_of, Found::ShapeProof(capture)) = chain.read_state(StateRead::ShapeProof).await? else {
         return Err(wrong_reply_kind());
     };
-    let Some(capture) = capture.filter(|_| as_of.height > BlockHeight::new(0)) else {
-        return Ok((as_of, AnswerValue::ShapeProof(None)));
-    };
+    let capture = capture.filter(|_| as_of.height > BlockHeight::new(0));
+    let proof = complete(queries, chain, capture, ShapeProofParts::certified).await?;
+    Ok((as_of, AnswerValue::ShapeProof(proof)))
+}
+
+/// Waits for the certificate of a captured proof, and joins the two.
+async fn complete<Parts, Proof>(
+    queries: &Queries,
+    chain: &ChainHandle,
+    capture: Option<Box<ProofCapture<Parts>>>,
+    join: fn(Parts, Header, Vec<Header>, Certificate) -> Proof,
+) -> Result<Option<Box<Proof>>, NodeError> {
+    let Some(capture) = capture else { return Ok(None) };
     let Certified { header, descendants, certificate } =
         certified(queries, chain, capture.header.height).await?;
-    let proof = capture.parts.certified(header, descendants, certificate);
-    Ok((as_of, AnswerValue::ShapeProof(Some(Box::new(proof)))))
+    Ok(Some(Box::new(join(capture.parts, header, descendants, certificate))))
 }
 
 pub async fn block(
