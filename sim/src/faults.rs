@@ -155,17 +155,20 @@ impl World {
 
     /// A chain stands if a disk is lost, the replicas that are up to date are too few to prove a
     /// snapshot, and the others refuse one without a proof. They may do so only if their set tolerates
-    /// a second fault, or if the leader has joined after their state. The operator then does what
-    /// the guide says.
+    /// a second fault, or if the leader or the validator without its disk has joined after their
+    /// state. The operator then does what the guide says.
     pub(crate) fn allow_unproved_snapshots(&mut self) {
         let replicas = || self.nodes.iter().flat_map(|node| node.hosted.values());
         let lost = replicas().filter(|it| it.replica.status().recovering_lost_disk);
-        let chains: Vec<_> = lost.map(|it| it.chain).collect();
-        let refusing = replicas().filter(|it| chains.contains(&it.chain)).filter(|it| {
+        let lost: Vec<_> = lost.map(|it| (it.chain, it.validator)).collect();
+        let lost_in = |chain: ChainId| lost.iter().filter(move |it| it.0 == chain).map(|it| it.1);
+        let refusing = replicas().filter(|it| lost_in(it.chain).next().is_some()).filter(|it| {
             let (status, known) = (it.replica.status(), it.replica.ledger().validators());
-            let mut needed = status.leader.into_iter().chain([it.validator]);
+            let present = &self.context.rosters[&it.chain].now;
+            let lost_members = lost_in(it.chain).filter(|number| present.is_member(*number));
+            let mut needed = status.leader.into_iter().chain([it.validator]).chain(lost_members);
             let may_refuse = known.numbers.len() >= 5
-                || self.context.rosters[&it.chain].now.numbers.len() >= 5
+                || present.numbers.len() >= 5
                 || needed.any(|number| !known.is_member(number));
             may_refuse && status.is_catching_up && !status.recovering_lost_disk
         });

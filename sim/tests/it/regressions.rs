@@ -110,3 +110,13 @@ fn an_expired_key_does_not_replace_the_receivers_own_use_of_it() {
 fn a_relay_stayed_with_a_validator_that_had_left() {
     survives_with(73, &Overrides { profile: Profile::named("drains"), ..Overrides::default() });
 }
+
+/// A bug of the simulated operator. A validator joined and lost its disk while another was behind.
+/// That one did not know it as a member, so it rightly refused a snapshot without a proof. The chain
+/// stood, and the operator did not help.
+#[test]
+fn a_new_validator_lost_its_disk_while_another_was_behind() {
+    let (chains, profile, faulty_ms) = (Some(2), Profile::named("all"), Some(20_000));
+    let growth = Some(true);
+    survives_with(6, &Overrides { chains, profile, faulty_ms, growth, ..Overrides::default() });
+}
