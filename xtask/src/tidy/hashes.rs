@@ -62,7 +62,7 @@ fn is_hash(word: &str, follows_commit: bool) -> bool {
     let has_form = if follows_commit {
         (7..=40).contains(&word.len())
     } else {
-        is_mixed && [7, 40].contains(&word.len())
+        is_mixed && [7, 40].contains(&word.len()) && word != "ed25519"
     };
     has_form && word.chars().all(|it| it.is_ascii_hexdigit())
 }
@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn numbers_words_and_ids_are_no_hashes() {
-        let text = "5402318 defaced 019b76da-a800-7abc-8def-0123456789ab, it first releases holds";
+        let text = "5402318 Ed25519 defaced 019b76da-a800-7abc-8def-0123456789ab, first releases";
         assert!(lines_found("README.md", text).is_empty());
     }
 }
