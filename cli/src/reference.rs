@@ -120,3 +120,20 @@ fn old_form(OldForm { old, new, rest }: &OldForm) -> String {
     let [old, new] = [old, new].map(|words| format!("{words} {rest}"));
     format!("| `{}` | `{}` |\n", old.trim_end(), new.trim_end())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::arguments::Arguments;
+
+    #[test]
+    fn the_page_is_up_to_date() {
+        let page = markdown(Arguments::program());
+        let unexplained = page.lines().find(|line| line.ends_with("|  |"));
+        assert_eq!(unexplained, None, "an argument has no help text");
+        assert!(
+            page == include_str!("../../docs/reference/commands.md"),
+            "docs/reference/commands.md is out of date: run `cargo xtask reference`"
+        );
+    }
+}
