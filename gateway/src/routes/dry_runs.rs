@@ -6,8 +6,8 @@ use axum::Json;
 use serde::Serialize;
 use tributary_client::party::{Party, check_accounts};
 use tributary_client::{
-    AccountClass, AccountId, AskError, Balance, Client, Hash, OutcomeCode, Payment, PaymentId,
-    Purpose, new_payment_id,
+    AccountClass, AccountId, AskError, Client, Hash, OutcomeCode, Payment, PaymentId, Purpose,
+    new_payment_id,
 };
 use utoipa::ToSchema;
 
@@ -107,7 +107,7 @@ async fn check(caller: &Caller, submission: &Submission) -> Result<Json<DryRun>,
     if caller.require(Scope::Read).is_ok() {
         if payer.class() == AccountClass::User {
             let available = client.holds(payer, None).await?.map(|it| it.value.available);
-            let sum = legs.iter().fold(Balance::ZERO, |sum, leg| sum.plus(leg.amount.into()));
+            let sum = submission.request().total();
             is_covered = Some(available.is_some_and(|it| !it.minus(sum).is_negative()));
         }
         refusal = Box::pin(refusal_of_accounts(&client, &legs)).await?;
