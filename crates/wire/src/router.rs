@@ -102,7 +102,7 @@ pub struct SentBatch {
 
 /// The result of one payment or operation in a block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[must_use = "it can be a refusal: read its receipt, or call `pay_one` or `apply`"]
+#[must_use = "it can be a refusal: read its receipt, or call `send` or `apply`"]
 pub struct Outcome {
     /// The chain that executed it.
     pub chain: ChainId,
