@@ -4,7 +4,8 @@
 use std::num::NonZero;
 
 use tributary_sim::profile::Profile;
-use tributary_sim::scenario::Overrides;
+use tributary_sim::run::run;
+use tributary_sim::scenario::{Overrides, Scenario};
 
 use crate::seeds::survives_with;
 
@@ -117,6 +118,8 @@ fn a_relay_stayed_with_a_validator_that_had_left() {
 #[test]
 fn a_new_validator_lost_its_disk_while_another_was_behind() {
     let (chains, profile, faulty_ms) = (Some(2), Profile::named("all"), Some(20_000));
-    let growth = Some(true);
-    survives_with(6, &Overrides { chains, profile, faulty_ms, growth, ..Overrides::default() });
+    let given =
+        Overrides { chains, profile, faulty_ms, growth: Some(true), ..Overrides::default() };
+    // `survives_with` wants three chains, and this run has two.
+    assert_eq!(run(&Scenario::draw(6, &given), false).unwrap().failure, None);
 }
