@@ -27,7 +27,7 @@ pub struct Options {
     /// Add chains, split, move and drain them, and replace validators during the faults
     #[arg(long)]
     operator: bool,
-    /// Begin with the rules of the first release, and upgrade them during the faults
+    /// Begin with version 5 of the rules, and upgrade them during the faults
     #[arg(long)]
     upgrade: bool,
 }

@@ -56,6 +56,7 @@ fn a_front_end_may_not_connect_to_a_node() {
 #[test]
 fn a_chain_that_is_not_here_is_named() {
     let cluster = Cluster::running(1);
+    cluster.wait_until_ready();
     let query = NodeRequest::Query { chain: HF_CHAIN, query: Query::Books };
     let reply = cluster.router(0).ask(&query);
     assert!(matches!(reply, Ok(NodeReply::Error(NodeError::UnknownChain(HF_CHAIN)))));
@@ -148,6 +149,7 @@ fn a_full_queue_is_told_at_once() {
 #[test]
 fn a_denial_reaches_each_router_in_the_form_that_it_knows() {
     let cluster = Cluster::running(1);
+    cluster.wait_until_ready();
     let (name, slot) = ("shop".parse().unwrap(), Slot::new(1).unwrap());
     let (merchant, account) = (AccountId::named(AccountClass::Hf, BANK, &name, slot), customer(0));
     let request =
