@@ -181,12 +181,23 @@ impl ShapeState {
 
     /// Whether the page changed since the last call.
     pub(crate) const fn take_dirty(&mut self) -> bool {
-        self.added.take_dirty()
-            | self.placement.take_dirty()
-            | self.validators.take_dirty()
-            | self.peer_validators.take_dirty()
-            | self.plan.take_dirty()
-            | self.slots.take_dirty()
+        let Self {
+            added,
+            placement,
+            validators,
+            peer_validators,
+            plan,
+            slots,
+            answers: _,
+            rows_by_slot: _,
+            rest: _,
+        } = self;
+        added.take_dirty()
+            | placement.take_dirty()
+            | validators.take_dirty()
+            | peer_validators.take_dirty()
+            | plan.take_dirty()
+            | slots.take_dirty()
     }
 
     pub(crate) fn is_consistent(&self) -> bool {
@@ -249,14 +260,25 @@ impl Core {
     }
 
     pub(crate) fn shape_page(&self) -> ShapePage {
+        let ShapeState {
+            added,
+            placement,
+            validators,
+            peer_validators,
+            plan,
+            slots,
+            answers: _,
+            rows_by_slot: _,
+            rest: _,
+        } = &self.shape;
         ShapePage {
-            added: self.shape.added.get().clone(),
-            placement: self.shape.placement.get().clone(),
-            plan: self.shape.plan.get().clone(),
-            slots: self.shape.slots.get().clone(),
+            added: added.get().clone(),
+            placement: placement.get().clone(),
+            plan: plan.get().clone(),
+            slots: slots.get().clone(),
             routes: self.rules.routes.clone(),
-            validators: self.shape.validators.get().clone(),
-            peer_validators: self.shape.peer_validators.get().clone(),
+            validators: validators.get().clone(),
+            peer_validators: peer_validators.get().clone(),
         }
     }
 

@@ -5,8 +5,9 @@
 //! themselves. A line of it has the [`section`] of a part's pages, the [`Part`], and what becomes of
 //! it when a slot moves ([`OnMove`]).
 //!
-//! The list takes the structs of the state apart without `..`. So a new field does not compile until
-//! it is listed, or marked with `_` as derived from other parts.
+//! The list takes the structs that hold parts apart without `..`. So a new field of one of them does
+//! not compile until it is listed, or marked with `_` as derived from other parts. Each part is itself
+//! responsible for the fields inside it.
 
 mod singles;
 mod tables;
@@ -68,7 +69,8 @@ impl Ledger {
     /// Calls `visit` for every part that this kind of chain has under its version of the rules.
     pub(crate) fn each_part(&mut self, mut visit: impl FnMut(u8, &mut dyn Part, OnMove)) {
         self.core.each_part(&mut visit);
-        self.chain_state.each_part(&mut self.core, &mut visit);
+        self.chain_state
+            .each_part(&mut self.core, &mut |section, part| visit(section, part, Stays));
     }
 }
 
@@ -108,13 +110,10 @@ impl Core {
 }
 
 impl ChainState {
-    /// The parts of one kind of chain. None of them moves with a slot.
+    /// The parts of one kind of chain. None of them can move with a slot: list such a table in
+    /// [`Core::each_part`].
     #[deny(unused_variables)]
-    pub(crate) fn each_part(
-        &mut self,
-        core: &mut Core,
-        visit: &mut dyn FnMut(u8, &mut dyn Part, OnMove),
-    ) {
+    pub(crate) fn each_part(&mut self, core: &mut Core, visit: &mut dyn FnMut(u8, &mut dyn Part)) {
         let registry = &mut core.registry;
         match self {
             Self::User(user) => {
@@ -131,18 +130,18 @@ impl ChainState {
                     requests: _,
                     touched_waiting: _,
                 } = &mut **user;
-                visit(section::SMALL, &mut Small { registry, settlement }, Stays);
+                visit(section::SMALL, &mut Small { registry, settlement });
                 let rows = &mut Rows(proxies, |root, tree| root.parts.proxies = tree);
-                visit(section::PROXIES, rows, Stays);
+                visit(section::PROXIES, rows);
                 let queues = &mut WaitingQueues { proxies, waiting, dirty_queues };
-                visit(section::WAITING, queues, Stays);
-                visit(section::TRANSFERS, transfers, Stays);
+                visit(section::WAITING, queues);
+                visit(section::TRANSFERS, transfers);
             }
             Self::Hf(hf) => {
                 let HfChain { last_statements, merchants } = &mut **hf;
-                visit(section::SMALL, &mut Small { registry, settlement: last_statements }, Stays);
+                visit(section::SMALL, &mut Small { registry, settlement: last_statements });
                 let rows = &mut Rows(merchants, |root, tree| root.parts.merchants = tree);
-                visit(section::MERCHANTS, rows, Stays);
+                visit(section::MERCHANTS, rows);
             }
         }
     }

@@ -14,7 +14,6 @@ use tributary_types::{BlockHeight, ChainId, Hash, Position};
 use crate::collections::index_key::IndexKey;
 use crate::genesis::{Genesis, GenesisError};
 use crate::ledger::{ChainState, Ledger};
-use crate::resharding::OnMove;
 use crate::state::Core;
 use crate::state::page::{Page, PageKey};
 use crate::state::parts::{InvalidPage, Pages, Part, section};
@@ -141,12 +140,12 @@ fn restore(
     header: &Header,
 ) -> Result<ChainState, PageError> {
     let mut first_error = None;
-    let mut restore_part = |section: u8, part: &mut dyn Part, _: OnMove| {
+    let mut restore_part = |section: u8, part: &mut dyn Part| {
         if first_error.is_none() {
             first_error = part.restore(take(sections, section)).map_err(in_section(section)).err();
         }
     };
-    core.each_part(&mut restore_part);
+    core.each_part(&mut |section, part, _| restore_part(section, part));
     let mut chain_state = ChainState::genesis(core, header.time);
     chain_state.each_part(core, &mut restore_part);
     if let Some(error) = first_error {

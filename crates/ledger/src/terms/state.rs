@@ -65,16 +65,20 @@ impl TermsState {
 
     /// Number of leaves that the next state root must hash.
     pub(crate) const fn touched(&self) -> usize {
-        self.keys.touched() + self.holds.table.touched() + self.refunded.touched()
+        // The queues of pending payments keep `pending` small.
+        let Self { keys, holds, refunded, pending: _ } = self;
+        keys.touched() + holds.table.touched() + refunded.touched()
     }
 }
 
 impl Core {
     /// Runs at the start of every block, so released money is available in it.
     pub(crate) fn expire_terms(&mut self, time: TimeMs) {
-        self.terms.keys.expire(time, EXPIRED_PER_BLOCK_MAX);
+        // Holds follow below. Pending terms end with their payment.
+        let TermsState { keys, refunded, holds: _, pending: _ } = &mut self.terms;
+        keys.expire(time, EXPIRED_PER_BLOCK_MAX);
         let cutoff = self.rules.state.get().refund_cutoff(time);
-        self.terms.refunded.expire(cutoff, EXPIRED_PER_BLOCK_MAX);
+        refunded.expire(cutoff, EXPIRED_PER_BLOCK_MAX);
         self.release_due_holds(time);
     }
 
