@@ -52,6 +52,7 @@ pub const OLD_FORMS: &[OldForm] = &[
 ];
 
 const CHANGES: [&str; 6] = ["open", "freeze", "unfreeze", "reopen", "close", "float"];
+const HOLD_VERBS: [&str; 4] = ["create", "capture", "void", "list"];
 /// They may stand anywhere, and each has a value.
 const GLOBAL_OPTIONS: [&str; 3] = ["--cluster", "--output", "--format"];
 const LIST_OPTIONS: [&str; 2] = ["--settled", "--no-loadtest"];
@@ -93,7 +94,10 @@ impl Rest {
                 CHANGES.contains(verb) && words.windows(2).any(names_or_asks)
             }
             (Self::Options, [first, ..]) => is_option(first) && !asks_for_help(first),
-            (Self::Name, [name]) => !is_option(name),
+            (Self::Name, [name] | [name, "--"]) => !is_option(name),
+            (Self::Name, [name, last]) => {
+                asks_for_help(last) && !is_option(name) && !HOLD_VERBS.contains(name)
+            }
             (Self::Change | Self::Name, _) => false,
         }
     }
