@@ -21,7 +21,7 @@ pub struct Goal {
 /// The longest time from the kill of a leader to the next commit.
 pub const FAILOVER_SECONDS_MAX: f64 = 1.5;
 
-const ROW_COUNT: usize = 36;
+const ROW_COUNT: usize = 37;
 
 /// All goals, in the order of the table.
 pub const GOALS: [Goal; ROW_COUNT] = [
@@ -115,6 +115,13 @@ pub const GOALS: [Goal; ROW_COUNT] = [
         |_| None,
     ),
     more("http.shared", "the same, of the SDK on 2 connections", "%", |_| None, |_| Some(50.0)),
+    more(
+        "http.keyed",
+        "single payments by HTTP with keys, of those with ids",
+        "%",
+        |_| None,
+        |_| None,
+    ),
     less("http.idle", "what HTTP adds on an idle cluster, p50", "ms", |_| Some(0.3), |_| None),
     more("chains.1", "payments, 1 chain", "/s", |_| None, |_| None),
     more("chains.2", "payments, 2 chains", "/s", |_| None, |_| None),

@@ -1,21 +1,24 @@
 -- For wrk: payments of 1 between the load test's accounts, each with a new UUIDv7.
--- Arguments: API key, accounts, merchants, payments in a request.
+-- Arguments: API key, accounts, merchants, payments in a request, and "ids" or "keys".
+-- With "keys", a single payment has an Idempotency-Key in place of its id.
 --
 -- An id has the time, a number of this run, the number of the request, and that of the payer.
 
 local START = '{"id":"%08x-%04x-7%03x-8000-%06x'
 local END = '%06x","payer":"loadtest-u%d","payee":"loadtest-m%d","amount":"1","currency":"GBP"}'
 local WHOLE = START .. END
+local KEYED = '{"payer":"loadtest-u%d","payee":"loadtest-m%d","amount":"1","currency":"GBP"}'
 -- This prime visits every account, in no order that a cache could use.
 local STEP = 48271
 
-local head, accounts, merchants, size, run
+local head, accounts, merchants, size, run, has_keys
 local ends, first, requests = {}, 1, 0
 
 function init(arguments)
   accounts, merchants, size = tonumber(arguments[2]), tonumber(arguments[3]), tonumber(arguments[4])
   head = "POST /v1/payments HTTP/1.1\r\nHost: " .. wrk.host .. "\r\nAuthorization: Bearer "
     .. arguments[1] .. "\r\nContent-Type: application/json\r\nContent-Length: "
+  has_keys = arguments[5] == "keys"
   math.randomseed(os.time())
   run = math.random(4095)
   -- wrk shares the cores with the cluster, so most of a batch is made in advance.
@@ -31,6 +34,11 @@ function request()
   requests = requests + 1
   if size == 1 then
     local payer = requests * STEP % accounts
+    if has_keys then
+      local body = string.format(KEYED, payer, math.random(merchants) - 1)
+      return head .. #body .. "\r\nIdempotency-Key: order-" .. os.time() .. "-" .. run .. "-" .. requests
+        .. "\r\n\r\n" .. body
+    end
     local body = string.format(WHOLE, high, low, run, requests, payer, payer, math.random(merchants) - 1)
     return head .. #body .. "\r\n\r\n" .. body
   end

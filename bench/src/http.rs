@@ -1,6 +1,7 @@
 //! The HTTP API beside the SDK: `wrk` and `loadtest` take turns with the same work on one cluster.
 //!
 //! Both send payments with ids, which the router signs. `wrk` names accounts, as a shop does.
+//! Single payments by HTTP are also sent with idempotency keys.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -30,6 +31,10 @@ const BATCHES: Work = (8_192, 4);
 const SINGLES: Work = (1, 1_000);
 const IDLE: Work = (1, 1);
 
+/// What makes a payment safe to repeat, as `http.lua` is told.
+const IDS: &str = "ids";
+const KEYS: &str = "keys";
+
 struct Gateway {
     process: Child,
     url: String,
@@ -55,23 +60,24 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     let (mut named, warm_up) = (0.0, Load { seconds: WARM_UP_SECONDS, ..warm_up });
     for _ in 0..WARM_UPS_MAX {
         if named < ACCOUNTS as f64 {
-            named = gateway.load(&prepared, &warm_up, BATCHES)?.rate * WARM_UP_SECONDS as f64;
+            named = gateway.load(&prepared, &warm_up, BATCHES, IDS)?.rate * WARM_UP_SECONDS as f64;
         }
     }
     for (key, work) in [("http.batch", BATCHES), ("http.single", SINGLES), ("http.idle", IDLE)] {
-        let (mut own, mut shared) = (Vec::new(), Vec::new());
+        let (mut own, mut shared, mut keyed) = (Vec::new(), Vec::new(), Vec::new());
         for turn in 1..=TURNS {
             let title = format!("{key}: the SDK, turn {turn}");
             let same = load(bench, work, work.1, &title);
             let sdk = sdk_turn(bench, &mut prepared, &same)?;
-            let http = gateway.load(&prepared, &same, work)?;
+            let http = gateway.load(&prepared, &same, work, IDS)?;
             own.push(compared(work, http, sdk));
             if work == SINGLES {
+                keyed.push(compared(work, gateway.load(&prepared, &same, work, KEYS)?, http));
                 let few = load(bench, work, FEW_CONNECTIONS, &format!("{title}, few connections"));
                 shared.push(compared(work, http, sdk_turn(bench, &mut prepared, &few)?));
             }
         }
-        for (key, turns) in [(key, own), ("http.shared", shared)] {
+        for (key, turns) in [(key, own), ("http.shared", shared), ("http.keyed", keyed)] {
             let (values, notes): (Vec<_>, Vec<_>) = turns.into_iter().unzip();
             if !values.is_empty() {
                 bench.figures.set(key, median(values), notes.join("; "));
@@ -86,11 +92,11 @@ fn sdk_turn(bench: &mut Workbench, prepared: &mut Prepared, load: &Load) -> Resu
     Ok(Turn { rate: measured.rate(), p50_ms: measured.number("/latency_ms/p50") })
 }
 
-fn compared(work: Work, http: Turn, sdk: Turn) -> (f64, String) {
+fn compared(work: Work, http: Turn, other: Turn) -> (f64, String) {
     if work == IDLE {
-        (http.p50_ms - sdk.p50_ms, format!("{:.2} beside {:.2} ms", http.p50_ms, sdk.p50_ms))
+        (http.p50_ms - other.p50_ms, format!("{:.2} beside {:.2} ms", http.p50_ms, other.p50_ms))
     } else {
-        (100.0 * http.rate / sdk.rate, format!("{:.0} of {:.0}/s", http.rate, sdk.rate))
+        (100.0 * http.rate / other.rate, format!("{:.0} of {:.0}/s", http.rate, other.rate))
     }
 }
 
@@ -118,7 +124,13 @@ impl Gateway {
     }
 
     /// Fails unless the books show at least the payments that `wrk` got replies for.
-    fn load(&self, prepared: &Prepared, load: &Load, (size, at_once): Work) -> Result<Turn> {
+    fn load(
+        &self,
+        prepared: &Prepared,
+        load: &Load,
+        (size, at_once): Work,
+        by: &str,
+    ) -> Result<Turn> {
         let script = prepared.cluster.directory().join("http.lua");
         fs::write(&script, include_str!("http.lua"))?;
         let before = money_of_users(prepared)?;
@@ -127,7 +139,7 @@ impl Gateway {
         wrk.args(["--duration", &load.seconds.to_string(), "--script"]).arg(script);
         wrk.args([&self.url, "--", &self.key]);
         let output = command::read(
-            wrk.args([load.accounts, load.merchants, size].map(|it| it.to_string())),
+            wrk.args([load.accounts, load.merchants, size].map(|it| it.to_string())).arg(by),
         )?;
         let result: Value = serde_json::from_str(output.trim().lines().last().unwrap_or_default())?;
         let number = |name| result[name].as_f64().unwrap_or(f64::NAN);

@@ -48,7 +48,10 @@ const STEPS: [Step; 26] = [
     Step { skipped: capacity::without_limits, ..long(&["add"], capacity::add_chain) },
     Step {
         skipped: http::without_wrk,
-        ..long(&["http.batch", "http.single", "http.shared", "http.idle"], http::measure)
+        ..long(
+            &["http.batch", "http.single", "http.shared", "http.keyed", "http.idle"],
+            http::measure,
+        )
     },
     long(&["chains.1"], |bench| capacity::chains(bench, "chains.1", 1)),
     long(&["chains.2"], |bench| capacity::chains(bench, "chains.2", 2)),
