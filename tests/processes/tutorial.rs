@@ -1,6 +1,5 @@
 //! The commands of docs/TUTORIAL.md work in their order, and print what the page shows.
 
-use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
@@ -8,6 +7,7 @@ use tributary_testing::needs;
 
 use crate::cluster::{Cluster, program, scratch, shown, text};
 use crate::data::tests_folder;
+use crate::http::start_gateway;
 use crate::readme::examples;
 
 /// Where the reader's gateway listens. That of the test takes a free port.
@@ -32,13 +32,9 @@ struct Gateway {
 
 impl Gateway {
     fn start(folder: &Path, command: &str) -> Self {
-        let mut shell = shell(folder, &format!("exec {command} --listen 127.0.0.1:0"));
-        let mut process = shell.stderr(Stdio::piped()).spawn().expect("bash starts");
-        let log = BufReader::new(process.stderr.take().expect("a pipe"));
-        let mut log = log.lines().map_while(Result::ok);
-        let url = log.find_map(|line| Some(line.split_once("listening at ")?.1.to_owned()));
-        std::thread::spawn(|| log.for_each(|line| eprintln!("{line}")));
-        Self { process, url: url.expect("the gateway starts") }
+        let serve = shell(folder, &format!("exec {command} --listen 127.0.0.1:0"));
+        let (process, url) = start_gateway(serve);
+        Self { process, url }
     }
 }
 
