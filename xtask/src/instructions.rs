@@ -50,17 +50,14 @@ pub fn run(options: &Options) -> Result<()> {
         return Ok(());
     }
     if !options.built {
-        // The features of the whole workspace avoid a second build.
-        let build = ["build", "--release", "--locked", "--workspace", "--bins"];
-        command::run(command::cargo(build).args(["--example", "execution"]))?;
+        scripts::build_programs(&["--example", "execution"])?;
     }
     let text = fs::read_to_string(command::root().join(STORED)).context(STORED)?;
     let stored: Table = text.parse().context(STORED)?;
     let example = target_dir()?.join("release/examples/execution");
     let mut found = count_part(&stored, "ledger", |case| count(&example, case))?;
 
-    let tributary = options.program.as_ref().map(std::path::absolute).transpose()?;
-    let tributary = tributary.map_or_else(scripts::built_program, Ok)?;
+    let tributary = scripts::program_or_last_built(options.program.as_deref())?;
     let folder = env::temp_dir().join(format!("tributary-instructions-{}", std::process::id()));
     fs::create_dir(&folder).with_context(|| format!("creating {}", folder.display()))?;
     let of_gateway = gateway::Counted::start(&tributary, &folder)

@@ -31,12 +31,20 @@ pub const NPM_INSTALL: [&str; 5] =
 
 /// Without a given `tributary`, it builds one.
 pub fn program_or_built(given: Option<&Path>) -> Result<PathBuf> {
-    if let Some(path) = given {
-        return Ok(std::path::absolute(path)?);
+    if given.is_none() {
+        setup::prepare_build()?;
+        build_programs(&[])?;
     }
-    setup::prepare_build()?;
-    run(&mut command::cargo(["build", "--release", "--locked", "--workspace", "--bins"]))?;
-    built_program()
+    program_or_last_built(given)
+}
+
+/// Builds all programs and `more` targets. The features of the whole workspace avoid a second build.
+pub fn build_programs(more: &[&str]) -> Result<()> {
+    run(command::cargo(["build", "--release", "--locked", "--workspace", "--bins"]).args(more))
+}
+
+pub fn program_or_last_built(given: Option<&Path>) -> Result<PathBuf> {
+    given.map_or_else(built_program, |path| Ok(std::path::absolute(path)?))
 }
 
 pub fn built_program() -> Result<PathBuf> {
