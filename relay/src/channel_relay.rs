@@ -5,6 +5,7 @@
 //! meanwhile, so a busy channel needs few, large deliveries.
 
 use std::convert::Infallible;
+use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use tributary_types::ChainId;
 use tributary_wire::node::{NodeReply, NodeRequest};
 use tributary_wire::query::{AnswerValue, Query};
 
-use crate::chain_client::ChainClient;
+use crate::chain_client::{ChainClient, Failure};
 use crate::destination::{DeliveryResult, PendingDelivery};
 use crate::health::ChannelHealth;
 
@@ -53,8 +54,8 @@ impl ChannelRelay {
         // The channels start at different replicas, so that every replica is asked.
         let mut turn = usize::from(self.destination.chain().get());
         loop {
-            let Err(reason) = self.deliver_until_error(&mut turn, &mut backoff).await;
-            self.health.failed(&reason);
+            let Err(failure) = self.deliver_until_error(&mut turn, &mut backoff).await;
+            self.health.record(&failure);
             turn = turn.wrapping_add(1);
             pause(&mut backoff).await;
         }
@@ -66,7 +67,7 @@ impl ChannelRelay {
         &mut self,
         source_turn: &mut usize,
         backoff: &mut Backoff,
-    ) -> Result<Infallible, String> {
+    ) -> Result<Infallible, Failure> {
         let mut destination_turn = *source_turn;
         let mut cursor = self.read_cursor(Some(destination_turn)).await?;
         let mut leader_checked = Instant::now();
@@ -84,7 +85,7 @@ impl ChannelRelay {
                     destination_turn = destination_turn.wrapping_add(1);
                     match self.read_cursor(Some(destination_turn)).await {
                         Ok(current) => cursor = current,
-                        Err(reason) => self.health.failed(&reason),
+                        Err(failure) => self.health.record(&failure),
                     }
                     leader_checked = Instant::now();
                     continue;
@@ -93,7 +94,7 @@ impl ChannelRelay {
             if cursor.is_behind(&delivery) {
                 cursor = self.read_cursor(None).await?;
             }
-            match self.verifier.verify(&delivery).map_err(|error| error.to_string())? {
+            match self.verifier.verify(&delivery).map_err(unusable)? {
                 Verdict::Certified => {}
                 Verdict::UnknownValidators => self.health.unverified(),
             }
@@ -107,7 +108,7 @@ impl ChannelRelay {
                 }
             }
             if !cursor.is_new(&delivery) {
-                return Err("the source sent only what the destination already has".to_owned());
+                return Err(unusable("the source sent only what the destination already has"));
             }
             let received = self.deliver(delivery.clone()).await?;
             cursor = cursor.after(&delivery, received);
@@ -119,7 +120,7 @@ impl ChannelRelay {
 
     /// Asks the destination chain which messages it has. With `turn`, that replica is asked first,
     /// and then the leader that it names. Otherwise the last known leader is asked first.
-    async fn read_cursor(&self, turn: Option<usize>) -> Result<Cursor, String> {
+    async fn read_cursor(&self, turn: Option<usize>) -> Result<Cursor, Failure> {
         let source = self.source.chain();
         let chain = self.destination.chain();
         let query = if self.is_source_added { Query::AllChannels } else { Query::Channels };
@@ -128,22 +129,22 @@ impl ChannelRelay {
             Some(turn) => self.destination.seek_leader(turn, &request).await,
             None => self.destination.ask_leader(&request).await,
         };
-        let channels = match reply.map_err(|error| error.to_string())? {
+        let channels = match reply? {
             NodeReply::Answer(answer) => match answer.value {
                 AnswerValue::Channels(channels) => channels,
-                _ => return Err(format!("chain {chain} sent a reply of the wrong type")),
+                _ => return Err(wrong_type(chain)),
             },
-            _ => return Err(format!("chain {chain} sent a reply of the wrong type")),
+            _ => return Err(wrong_type(chain)),
         };
         let cursor = cursor_of(&channels, source)
-            .ok_or_else(|| format!("chain {chain} has no channel with chain {source}"))?;
+            .ok_or_else(|| unusable(format!("chain {chain} has no channel with chain {source}")))?;
         self.health.destination_answered(cursor);
         Ok(cursor)
     }
 
     /// Asks a replica of the source chain for everything after `cursor`. `None` if nothing was sent
     /// within [`OUTGOING_WAIT_MS`].
-    async fn outgoing(&self, cursor: Cursor, turn: usize) -> Result<Option<Delivery>, String> {
+    async fn outgoing(&self, cursor: Cursor, turn: usize) -> Result<Option<Delivery>, Failure> {
         let request = NodeRequest::Outgoing {
             chain: self.source.chain(),
             peer: self.destination.chain(),
@@ -152,22 +153,30 @@ impl ChannelRelay {
             wait_ms: OUTGOING_WAIT_MS,
         };
         let reply = self.source.ask_one(turn, &request, OUTGOING_WAIT_MS).await;
-        match reply.map_err(|error| error.to_string())? {
+        match reply? {
             NodeReply::Outgoing(found) => {
                 self.health.source_answered();
                 Ok(found.map(|delivery| delivery.0))
             }
-            _ => Err(format!("chain {} sent a reply of the wrong type", self.source.chain())),
+            _ => Err(wrong_type(self.source.chain())),
         }
     }
 
     async fn deliver(&self, delivery: Delivery) -> DeliveryResult {
         let (result_sender, result) = oneshot::channel();
-        let ended = || "the task that delivers to the destination has ended".to_owned();
+        let ended = || unusable("the task that delivers to the destination has ended");
         let pending = PendingDelivery { delivery, result_sender };
         self.delivery_queue.send(pending).await.map_err(|_| ended())?;
         result.await.map_err(|_| ended())?
     }
+}
+
+fn unusable(reason: impl Display) -> Failure {
+    Failure::Unusable(reason.to_string())
+}
+
+fn wrong_type(chain: ChainId) -> Failure {
+    unusable(format!("chain {chain} sent a reply of the wrong type"))
 }
 
 fn cursor_of(channels: &[ChannelStatus], source: ChainId) -> Option<Cursor> {
