@@ -96,7 +96,23 @@ impl Rows {
         assert_eq!(cells.len(), self.columns.len(), "one cell per column");
         self.rows.push(cells.into_iter().map(Into::into).collect());
     }
+
+    /// Adds a row of cells in any order. A column without a cell stays empty.
+    pub fn push_named(&mut self, cells: impl IntoIterator<Item = NamedCell>) {
+        let mut row: Vec<Cell> = self.columns.iter().map(|_| "".into()).collect();
+        for (column, cell) in cells {
+            row[self.index_of(column)] = cell;
+        }
+        self.rows.push(row);
+    }
+
+    fn index_of(&self, column: &str) -> usize {
+        self.columns.iter().position(|it| *it == column).expect("it is a column")
+    }
 }
+
+/// A cell with the name of its column.
+pub type NamedCell = (&'static str, Cell);
 
 /// The column `movement`. A table also tells captures and splits from other payments.
 pub fn movement_cell(words: PaymentWords, format: Format) -> Cell {
@@ -130,8 +146,7 @@ pub fn print(format: Format, rows: &Rows, json: &impl Serialize) -> anyhow::Resu
 }
 
 fn table(rows: &Rows) -> Table {
-    let index_of = |name| rows.columns.iter().position(|it| it == name).expect("it is a column");
-    let indexes: Vec<usize> = rows.table_columns.iter().map(index_of).collect();
+    let indexes: Vec<usize> = rows.table_columns.iter().map(|it| rows.index_of(it)).collect();
     let mut table = Table::new();
     table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(rows.table_columns.iter().map(|column| {

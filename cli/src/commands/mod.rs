@@ -7,6 +7,7 @@ pub mod merchant;
 pub mod merchants;
 pub mod pay;
 pub mod payment;
+mod payment_cells;
 pub mod registry;
 pub mod rules;
 pub mod shape;

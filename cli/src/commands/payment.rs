@@ -16,11 +16,11 @@ use tributary_reports::{PaymentWords, party_word};
 
 use super::pay::related::HoldFacts;
 use super::verify::{Proof, write};
-use super::{currency, if_known, word};
+use super::{currency, if_known, payment_cells};
 use crate::connect::connect_within;
 use crate::exit::{OutcomeUnknown, is_denied, is_unanswered, tell};
 use crate::names::HurriedLabels;
-use crate::output::{Extended, Format, Rows, cells, print};
+use crate::output::{Extended, Format, Rows, print};
 use crate::times::{iso, parse_timeout};
 
 const COLUMNS: &[&str] = &[
@@ -51,6 +51,8 @@ const COLUMNS: &[&str] = &[
     "void_of",
     "released",
 ];
+/// Those of [`HoldFacts::cells`].
+const HOLD_COLUMNS: [&str; 5] = ["is_open", "remaining", "until", "void_of", "released"];
 const IN_TABLE: &[&str] =
     &["verdict", "outcome", "amount", "payer", "payee", "reference", "time", "chain", "position"];
 
@@ -194,32 +196,27 @@ async fn show(
         "payee_type": payee_type,
     });
     hold.add_to(&mut more);
-    let mut cells = cells![
-        report.id.to_string(),
-        describe(&report.verdict),
-        at.map(|at| at.receipt.code.as_str()),
-        at.map(|at| at.chain.to_string()),
-        at.map(|at| at.position.height().to_string()),
-        at.map(|at| at.position.index().to_string()),
-        at.map(|at| at.time.to_string()),
-        time,
-        position,
-        payment.map(|payment| word(payment.kind)),
-        payment.map(|payment| client.money(payment.amount, payment.asset)),
-        currency,
-        payer,
-        payee,
-        payment.map(|payment| payment.reference.to_string()),
-        shown_type,
-        belongs_to.map(|id| id.to_string()),
-        refunded.clone(),
-        movement,
-        payer_type,
-        payee_type,
+    let mut cells = vec![
+        ("id", report.id.to_string().into()),
+        ("verdict", describe(&report.verdict).into()),
+        ("outcome", at.map(|at| at.receipt.code.as_str()).into()),
+        ("chain", at.map(|at| at.chain.to_string()).into()),
+        ("height", at.map(|at| at.position.height().to_string()).into()),
+        ("index", at.map(|at| at.position.index().to_string()).into()),
+        // A hold and a void have a currency, but no payment.
+        ("currency", currency.into()),
+        ("refunded", refunded.clone().into()),
+        ("payer_type", payer_type.into()),
+        ("payee_type", payee_type.into()),
     ];
-    cells.extend(hold.cells());
+    if let (Some(payment), Some(payer), Some(payee)) = (&payment, &payer, &payee) {
+        cells.extend(payment_cells::of_payment(client, payment, payer, payee));
+    }
+    cells.extend(at.into_iter().flat_map(|at| payment_cells::of_place(at.time, at.position)));
+    cells.extend(words.into_iter().flat_map(|words| payment_cells::of_words(words, format)));
+    cells.extend(HOLD_COLUMNS.into_iter().zip(hold.cells()));
     let mut rows = Rows::new(COLUMNS).in_table(IN_TABLE);
-    rows.push(cells);
+    rows.push_named(cells);
     print(format, &rows, &Extended { first: report, more })?;
     if let Some((name, id)) = shown_type.zip(belongs_to) {
         tell(&format!("It is a {name} that belongs to {id}."));

@@ -9,9 +9,9 @@ use tributary_client::{AccountId, ChainId, Client, HistoryEntry};
 use tributary_reports::{PaymentWords, PresentPayment};
 
 use super::manage::{self, AccountChange};
-use super::{currency, if_known, word};
+use super::{currency, if_known, payment_cells, word};
 use crate::names::{Found, HurriedLabels, Name, display, find_customer};
-use crate::output::{Extended, Format, Rows, cells, movement_cell, print, print_line};
+use crate::output::{Extended, Format, Rows, print, print_line};
 use crate::times::{Period, iso};
 
 const COLUMNS: &[&str] = &[
@@ -148,26 +148,17 @@ async fn history(
             "movement": words.movement,
             "outcome": outcome,
         });
-        let cells = cells![
-            position,
-            entry.time.to_string(),
-            word(payment.kind),
-            own_or_id(payment.debit),
-            own_or_id(payment.credit),
-            client.money(payment.amount, payment.asset),
-            outcome.as_str(),
-            payment.id.to_string(),
-            currency(client, payment.asset),
-            time,
-            payer,
-            payee,
-            payment.reference.to_string(),
-            words.type_field,
-            words.belongs_to.map(|id| id.to_string()),
-            movement_cell(words, format),
-        ];
         if row.is_some() {
-            rows.push(cells);
+            let mut cells = vec![
+                ("id", payment.id.to_string().into()),
+                ("debit", own_or_id(payment.debit).into()),
+                ("credit", own_or_id(payment.credit).into()),
+                ("outcome", outcome.as_str().into()),
+            ];
+            cells.extend(payment_cells::of_payment(client, &payment, &payer, &payee));
+            cells.extend(payment_cells::of_place(entry.time, entry.position));
+            cells.extend(payment_cells::of_words(words, format));
+            rows.push_named(cells);
         }
         documents.push(Extended { first: entry, more });
     }
