@@ -60,8 +60,22 @@ impl Chain {
     pub(super) fn parties(&self, payment: &Payment) -> Result<(Holder, Holder), Refused> {
         let payer = self.holder(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
         let payee = self.holder(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
-        check_parties(payment.asset, &payer, &payee)?;
+        self.check_parties(payment, Some(&payer), Some(&payee))?;
         Ok((payer, payee))
+    }
+
+    /// Every rule about who may pay whom. A side is `None` if it is on another chain.
+    pub(super) fn check_parties(
+        &self,
+        payment: &Payment,
+        payer: Option<&Holder>,
+        payee: Option<&Holder>,
+    ) -> Result<(), Refused> {
+        if payer.iter().chain(&payee).any(|side| side.asset != payment.asset) {
+            return Err(OutcomeCode::AssetMismatch.into());
+        }
+        payer.map_or(Ok(()), check_pays)?;
+        payee.map_or(Ok(()), check_is_paid)
     }
 
     /// Commits a payment that has passed all checks.
@@ -152,16 +166,7 @@ pub(super) fn check_shape(payment: &Payment, is_hf: bool) -> Result<(), Refused>
     if runs_on_hf == is_hf { Ok(()) } else { Err(OutcomeCode::WrongChain.into()) }
 }
 
-/// Checks the asset and status of both sides.
-pub(super) fn check_parties(asset: AssetId, payer: &Holder, payee: &Holder) -> Result<(), Refused> {
-    if payer.asset != asset || payee.asset != asset {
-        return Err(OutcomeCode::AssetMismatch.into());
-    }
-    check_pays(payer)?;
-    check_is_paid(payee)
-}
-
-pub(super) fn check_pays(payer: &Holder) -> Result<(), Refused> {
+fn check_pays(payer: &Holder) -> Result<(), Refused> {
     match payer.status {
         AccountStatus::Frozen => Err(OutcomeCode::DebitAccountFrozen.into()),
         AccountStatus::Closed if !payer.pays_when_closed => {
@@ -171,7 +176,7 @@ pub(super) fn check_pays(payer: &Holder) -> Result<(), Refused> {
     }
 }
 
-pub(super) fn check_is_paid(payee: &Holder) -> Result<(), Refused> {
+fn check_is_paid(payee: &Holder) -> Result<(), Refused> {
     match payee.status {
         AccountStatus::Open => Ok(()),
         AccountStatus::Frozen => Err(OutcomeCode::CreditAccountFrozen.into()),

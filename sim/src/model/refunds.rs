@@ -7,7 +7,7 @@ use tributary_types::{AccountId, Amount, OutcomeCode, Receipt};
 
 use super::chain::{Chain, NO_ENTRY, Refused, moved};
 use super::holder::{Proxy, Request};
-use super::payments::{check_available, check_parties};
+use super::payments::check_available;
 use super::rules::{Version, WAITING_OF_CHAIN_MAX};
 
 impl Chain {
@@ -105,7 +105,7 @@ impl Chain {
     fn check_refund(&self, payment: &Payment) -> Result<(), Refused> {
         let payee = self.holder(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
         let payer = self.holder(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
-        check_parties(payment.asset, &payer, &payee)?;
+        self.check_parties(payment, Some(&payer), Some(&payee))?;
         if payee.room < payment.amount.get() {
             return Err(OutcomeCode::AmountOverflow.into());
         }

@@ -6,7 +6,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{ChainId, OutcomeCode, Position, Receipt};
 
 use super::chain::{Chain, NO_ENTRY, Refused, SignedPayment, moved};
-use super::payments::{check_available, check_is_paid, check_pays, check_shape};
+use super::payments::{check_available, check_shape};
 use super::rules::{TOTAL_MAX, UNANSWERED_MAX};
 
 impl Chain {
@@ -18,10 +18,7 @@ impl Chain {
     ) -> Result<Receipt, Refused> {
         let payment = &signed.payment;
         let payer = self.holder(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
-        if payer.asset != payment.asset {
-            return Err(OutcomeCode::AssetMismatch.into());
-        }
-        check_pays(&payer)?;
+        self.check_parties(payment, Some(&payer), None)?;
         self.check_owner(&payer, signed)?;
         let amount = payment.amount.get();
         check_available(&payer, amount)?;
@@ -88,10 +85,7 @@ impl Chain {
         self.check_home(payment.credit)?;
         self.check_asset(payment.asset)?;
         let payee = self.holder(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
-        if payee.asset != payment.asset {
-            return Err(OutcomeCode::AssetMismatch.into());
-        }
-        check_is_paid(&payee)?;
+        self.check_parties(payment, None, Some(&payee))?;
         let amount = payment.amount.get();
         if payee.room < amount {
             return Err(OutcomeCode::AmountOverflow.into());
