@@ -8,7 +8,7 @@ use tributary_chain::operation::OpenAccount;
 use tributary_chain::placement::{PlaceAccount, without_slot};
 use tributary_chain::{Action, Operation};
 use tributary_transport::Backoff;
-use tributary_types::{AccountId, AccountName, AssetId, OutcomeCode, PublicKey};
+use tributary_types::{AccountId, AccountName, AssetId, OutcomeCode, PublicKey, Receipt};
 
 use crate::pay::reasons::reason;
 use crate::{Admin, ItemError, ItemResult, OperationError, operation};
@@ -64,29 +64,44 @@ impl Admin<'_> {
     /// Like [`Admin::operate`]. An opening that a rule concerns is replaced by its further steps.
     pub(crate) async fn operate_and_place(self, operations: &mut [Operation]) -> Vec<ItemResult> {
         let (deadline, mut backoff) = (Instant::now() + self.client.deadline(), Backoff::new());
-        let mut results = self.operate(operations).await;
+        let (mut results, mut open) = self.take_steps(operations).await;
         for attempts in 1.. {
-            let steps = operations.iter().zip(&results).enumerate();
-            let (places, next): (Vec<_>, Vec<_>) = steps
-                .filter_map(|(place, (last, result))| {
-                    Some((place, operation(next_step(&last.action, result)?)))
-                })
-                .unzip();
+            let (places, next): (Vec<_>, Vec<_>) = open.into_iter().unzip();
             if next.is_empty() {
                 break;
             }
-            if places.iter().zip(&next).all(|(place, it)| operations[*place].action == it.action) {
+            if places.iter().zip(&next).all(|(place, it)| operations[*place].action == *it) {
                 backoff.wait(0, deadline).await;
             }
-            let answers = match Instant::now() < deadline {
-                true => self.operate(&next).await,
-                false => vec![Err(unfinished(attempts)); next.len()],
+            let next: Vec<_> = next.into_iter().map(operation).collect();
+            let (answers, further) = match Instant::now() < deadline {
+                true => self.take_steps(&next).await,
+                false => (vec![Err(unfinished(attempts)); next.len()], Vec::new()),
             };
+            open = further.into_iter().map(|(index, action)| (places[index], action)).collect();
             for ((place, step), answer) in places.into_iter().zip(next).zip(answers) {
                 (operations[place], results[place]) = (step, answer);
             }
         }
         results
+    }
+
+    /// Returns the result of each step, and the next step of each opening that has one, by index.
+    async fn take_steps(self, steps: &[Operation]) -> (Vec<ItemResult>, Vec<(usize, Action)>) {
+        let (results, in_doubt) = self.operate_with_doubts(steps).await;
+        let next = steps.iter().zip(&results).enumerate().filter_map(|(index, (step, result))| {
+            let next = match result {
+                Ok(outcome) => next_step(&step.action, &outcome.receipt)?,
+                // After a lost reply, that refusal comes without its receipt: repeat the step.
+                Err(_) if in_doubt.contains(&(index, OutcomeCode::WrongChain)) => {
+                    step.action.opening().map(|_| step.action.clone())?
+                }
+                Err(_) => return None,
+            };
+            Some((index, next))
+        });
+        let next = next.collect();
+        (results, next)
     }
 }
 
@@ -95,18 +110,8 @@ fn unfinished(attempts: u32) -> ItemError {
     ItemError::Unanswered { attempts, last, may_have_executed: true }
 }
 
-fn next_step(last: &Action, result: &ItemResult) -> Option<Action> {
-    let open = last.opening()?.clone();
-    let receipt = match result {
-        Ok(outcome) if outcome.receipt.code == OutcomeCode::WrongChain => outcome.receipt,
-        // After a lost reply, that refusal comes without its receipt.
-        Err(ItemError::Unanswered { last: error, .. })
-            if error.ends_with(OutcomeCode::WrongChain.as_str()) =>
-        {
-            return Some(last.clone());
-        }
-        _ => return None,
-    };
+fn next_step(last: &Action, receipt: &Receipt) -> Option<Action> {
+    let open = last.opening().filter(|_| receipt.code == OutcomeCode::WrongChain)?.clone();
     let placed = AccountId::from_u128(receipt.detail.get()).ok();
     let placed = placed.filter(|id| without_slot(*id) == without_slot(open.account));
     Some(Action::PlaceAccount(match (last, placed) {

@@ -8,7 +8,8 @@ use tributary_chain::operation::{
     FloatPolicy, OpenAccount, OpenMerchant, RegistryChange, SetStatus,
 };
 use tributary_chain::{AccountStatus, Action, Operation};
-use tributary_types::{AccountClass, AccountId, AccountName, AssetId, PublicKey};
+use tributary_decisions::sdk::undecided::Undecided;
+use tributary_types::{AccountClass, AccountId, AccountName, AssetId, OutcomeCode, PublicKey};
 use tributary_wire::router::{Outcome, REQUEST_OPERATIONS_MAX, RouterRequest};
 use tributary_wire::{Canonical, encode};
 
@@ -50,12 +51,22 @@ impl Admin<'_> {
     /// takes care of both, for one operation.
     #[must_use = "each result can be a refusal"]
     pub async fn operate(self, operations: &[Operation]) -> Vec<ItemResult> {
+        self.operate_with_doubts(operations).await.0
+    }
+
+    /// Like [`Admin::operate`], and also returns [`Undecided::refused_in_doubt`].
+    pub(super) async fn operate_with_doubts(
+        self,
+        operations: &[Operation],
+    ) -> (Vec<ItemResult>, Vec<(usize, OutcomeCode)>) {
         let times = operations.iter().map(|operation| operation.id.time()).collect();
-        let results = self.client.submit_rounds(times, Some(REQUEST_OPERATIONS_MAX), |round| {
+        let request = |round: &[usize]| {
             let chosen = round.iter().map(|index| operations[*index].clone());
             encode(&RouterRequest::Operate(Canonical(chosen.collect()))).into()
-        });
-        let results = results.await;
+        };
+        let finish = |items: Undecided| (items.refused_in_doubt().to_vec(), items.finish());
+        let (in_doubt, results) =
+            self.client.submit_rounds(times, Some(REQUEST_OPERATIONS_MAX), request, finish).await;
         for (operation, result) in operations.iter().zip(&results) {
             if let Action::Register(RegistryChange::Asset(asset)) = &operation.action
                 && result.as_ref().is_ok_and(|outcome| outcome.receipt.code.is_committed())
@@ -63,7 +74,7 @@ impl Admin<'_> {
                 self.client.known_assets().add(asset);
             }
         }
-        results
+        (results, in_doubt)
     }
 
     /// The operation that opens a user account by name. If it has an `owner`, every debit needs a

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use tributary_chain::batch::BATCH_PAYMENTS_MAX;
 use tributary_chain::{Batch, SealedBatch};
+use tributary_decisions::sdk::undecided::Undecided;
 use tributary_routing::{RouteError, route};
 use tributary_types::{OutcomeCode, PaymentId, SigningKey, TimeMs};
 use tributary_wire::router::{Outcome, RouterRequest};
@@ -14,6 +15,7 @@ use crate::{Client, ItemResult, PaymentDraft};
 /// How long a refused batch waits for the new route table.
 const SHAPE_WAIT: std::time::Duration = std::time::Duration::from_secs(1);
 
+/// # Batches that the caller signs
 impl Client {
     /// Groups payments by the chain that executes them, and signs them in batches for
     /// [`Client::submit_batch`]. The payments of one chain keep their order.
@@ -57,7 +59,8 @@ impl Client {
     #[must_use = "each result can be a refusal"]
     pub async fn submit_batch(&self, batch: &Batch) -> Vec<ItemResult> {
         let request = encode_batch(batch);
-        let results = self.submit_rounds(times_in(batch), None, |_| request.clone()).await;
+        let results =
+            self.submit_rounds(times_in(batch), None, |_| request.clone(), Undecided::finish).await;
         let is_moved = |it: &Outcome| it.receipt.code == OutcomeCode::Moved;
         if self.retries() && results.iter().flatten().any(is_moved) {
             // For the next batches. If this fails, they are refused as `moved` and it is tried again.

@@ -30,6 +30,7 @@ use tributary_wire::{BatchOutcomes, Canonical, encode};
 use crate::connect::routers::Attempt;
 use crate::{Client, Submittable, wall_clock};
 
+/// # Pay: many requests
 impl Client {
     /// Submits many requests. Returns one result per request, in order. **`Ok` does not mean
     /// paid**: it has a receipt, which can be a refusal. [`Client::conclude`] turns a result into
@@ -72,29 +73,35 @@ impl Client {
         let times = requests.iter().map(|it| it.parts().0.id.time()).collect();
         let fitting = requests.iter().map_while(|it| it.parts().1).map(fitting_in_a_round).min();
         let encoded = |round: &[usize]| encode_round(requests, round);
-        self.submit_rounds(times, Some(fitting.unwrap_or(REQUEST_PAYMENTS_MAX)), encoded)
+        self.submit_rounds(
+            times,
+            Some(fitting.unwrap_or(REQUEST_PAYMENTS_MAX)),
+            encoded,
+            Undecided::finish,
+        )
     }
 
     /// Submits rounds until every item is decided or the deadline has passed. `times` has the time
     /// in each item's id. A round has at most `round_items_max` items; `None` means that it always
-    /// has all. `request` encodes the request for the items with these indexes.
-    pub(crate) async fn submit_rounds(
+    /// has all. `request` encodes the request for the items with these indexes. `finish` makes the result.
+    pub(crate) async fn submit_rounds<T>(
         &self,
         times: Vec<TimeMs>,
         round_items_max: Option<usize>,
         request: impl Fn(&[usize]) -> Bytes,
-    ) -> Vec<ItemResult> {
+        finish: impl FnOnce(Undecided) -> T,
+    ) -> T {
         let deadline = Instant::now() + self.deadline();
         let mut items = Undecided::new(times);
         let mut backoff = Backoff::new();
         loop {
             let round = items.poll_round(round_items_max);
             if round.is_empty() || Instant::now() >= deadline {
-                return items.finish();
+                return finish(items);
             }
             let attempt = self.routers().ask(request(&round), deadline).await;
             match record_attempt(&mut items, &round, attempt) {
-                _ if !self.retries() => return items.finish(),
+                _ if !self.retries() => return finish(items),
                 Some(wait_ms) => backoff.wait(wait_ms, deadline).await,
                 None => backoff.reset(),
             }

@@ -1,17 +1,18 @@
 //! A request reaches the router in its own form, whichever call submits it.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::terms::PaymentTerms;
 use tributary_client::{
-    Amount, Hash, ItemError, Key, Outcome, OutcomeCode, PaymentDraft, Receipt, Request, SigningKey,
-    Status, Terms, is_remembered,
+    Amount, Hash, ItemError, Key, NewUser, Outcome, OutcomeCode, PaymentDraft, Receipt, Request,
+    SigningKey, Status, Terms, is_remembered,
 };
 use tributary_wire::Canonical;
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 
-use crate::router::{Setup, committed};
+use crate::router::{ASSET, Setup, committed};
 use crate::submit::draft;
 
 fn plain(drafts: &[PaymentDraft]) -> RouterRequest {
@@ -113,5 +114,26 @@ fn a_receipt_alone_says_refused_only_if_the_chain_remembers_the_refusal() {
         let is_final_refusal = code.is_refused() && is_remembered(code);
         assert_eq!(Status::of(code) == Status::Refused, is_final_refusal, "{code}");
         assert_eq!(Status::of(code) == Status::Paid, code == OutcomeCode::Committed, "{code}");
+    }
+}
+
+#[tokio::test]
+async fn an_opening_is_repeated_only_if_the_refusal_after_a_lost_reply_is_wrong_chain() {
+    for (code, is_opened) in [(OutcomeCode::WrongChain, true), (OutcomeCode::UnknownKey, false)] {
+        let receipt = Receipt::refused(code, Amount::ZERO);
+        let answers = [
+            Err(RouterError::OutcomeUnknown("no leader".to_owned())),
+            Ok(Outcome { receipt, ..committed().unwrap() }),
+            committed(),
+        ];
+        let (setup, asked) = (Setup::new(), AtomicUsize::new(0));
+        let (listener, router) = setup.router(move |_| {
+            let answer = answers[asked.fetch_add(1, Ordering::Relaxed)].clone();
+            Some(RouterReply::Outcomes(vec![answer]))
+        });
+        let client = setup.client(&[&listener]).await;
+        let user = NewUser::new("ann".parse().unwrap(), ASSET);
+        assert_eq!(client.admin().open_users(&[user]).await[0].is_ok(), is_opened);
+        assert_eq!(router.asked().len(), if is_opened { 3 } else { 2 });
     }
 }

@@ -18,7 +18,8 @@ use tributary_wire::router::{Outcome, RouterError};
 
 /// How long to wait for a chain whose clock is behind, in ms.
 const CLOCK_RETRY_MS: u64 = 200;
-/// The last error of an item that a router had no capacity for. Programs compare this text.
+/// The last error of an item that a router had no capacity for. Released programs compare this text
+/// and name every field of [`ItemError::Unanswered`], so the cause has no field of its own.
 const OVERLOADED: &str = "overloaded";
 
 /// A submission brought no outcome.
@@ -85,6 +86,8 @@ pub struct Undecided {
     items: Vec<Item>,
     /// All items before this index are decided.
     first_open: usize,
+    /// See [`Undecided::refused_in_doubt`].
+    refused_in_doubt: Vec<(usize, OutcomeCode)>,
 }
 
 #[derive(Debug, Clone)]
@@ -119,7 +122,7 @@ impl Undecided {
     #[must_use]
     pub fn new(times: Vec<TimeMs>) -> Self {
         let open = Item::Open { attempts: 0, last: None, may_have_executed: false, fallback: None };
-        Self { items: vec![open; times.len()], times, first_open: 0 }
+        Self { items: vec![open; times.len()], times, first_open: 0, refused_in_doubt: Vec::new() }
     }
 
     /// The items of the next round: the first `limit` undecided ones. Without a limit, these are
@@ -161,6 +164,9 @@ impl Undecided {
                 }
                 Ok(outcome) => {
                     let decided = self.result_of(*index, outcome);
+                    if decided.is_err() {
+                        self.refused_in_doubt.push((*index, outcome.receipt.code));
+                    }
                     self.items[*index] = Item::Decided(decided);
                 }
                 Err(error) => wait_ms = wait_ms.max(self.record_error(*index, error)),
@@ -178,6 +184,13 @@ impl Undecided {
         for index in round {
             self.leave_open(*index, text.clone(), unknown);
         }
+    }
+
+    /// The items that end as [`ItemError::Unanswered`] although their last attempt was refused,
+    /// because an earlier one may have executed. Each comes with the code of that refusal.
+    #[must_use]
+    pub fn refused_in_doubt(&self) -> &[(usize, OutcomeCode)] {
+        &self.refused_in_doubt
     }
 
     /// The result of every item. Undecided ones are [`ItemError::Unanswered`].
