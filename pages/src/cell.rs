@@ -2,7 +2,7 @@
 
 use maud::{Markup, Render, html};
 use tributary_client::{
-    AccountId, BlockHeight, ChainId, Money, Payment, PaymentId, TimeMs, csv_cell,
+    AccountId, BlockHeight, ChainId, Money, Payment, PaymentId, TimeMs, csv_cell, with_commas,
 };
 use tributary_reports::times::iso;
 
@@ -122,10 +122,7 @@ pub fn number(number: u64) -> Cell {
 }
 
 pub fn grouped(number: u64) -> String {
-    match number {
-        ..1_000 => number.to_string(),
-        _ => format!("{},{:03}", grouped(number / 1_000), number % 1_000),
-    }
+    with_commas(&number.to_string())
 }
 
 /// A count that a metric gives as a fraction.

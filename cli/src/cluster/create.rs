@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 use rand::RngExt as _;
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
 use tributary_client::{
-    AssetId, ChainId, ChainKind, ChainSpec, Genesis, Parameters, PublicKey, SigningKey, TimeMs,
+    AssetId, ChainId, ChainKind, ChainSpec, Genesis, Parameters, PublicKey, SigningKey,
 };
 use tributary_routing::RouteTable;
 use tributary_service::data_dir::{self, Origin};
@@ -105,10 +105,9 @@ fn genesis(
         Ok(AssetEntry { id: AssetId::new(number), code: code.parse()?, scale: 2 })
     });
     let interval = u64::try_from(arguments.settlement_interval.as_millis())?;
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH)?;
     let genesis = Genesis {
         cluster: LOCAL_CLUSTER_NAME.to_owned(),
-        created: TimeMs::new(u64::try_from(now.as_millis())?),
+        created: tributary_client::wall_clock(),
         chains,
         assets: assets.collect::<anyhow::Result<_>>()?,
         institutions: vec![InstitutionEntry {

@@ -46,27 +46,11 @@
 //! [`Client::connect`] connects to a router of the client's institution, and checks that the router
 //! belongs to the cluster of the genesis file. These calls are enough for a shop:
 //!
-//! | to pay | |
-//! | --- | --- |
-//! | [`Client::send`] | carries out one [`Request`]: a payment, refund, hold, capture, void or split |
-//! | [`Client::submit`] | submits many requests at once, and returns a receipt for each |
-//! | [`Client::status`] | tells what became of a request |
-//! | [`Client::refundable`] | finds a payment to refund |
-//! | [`Client::find_hold`] | finds a hold to capture or void |
+#![doc = include_str!("calls.md")]
 //!
-//! | to read | |
-//! | --- | --- |
-//! | [`Client::resolve_user`], [`Client::resolve_merchant`] | the account that has a name |
-//! | [`Client::find_asset`] | the asset that has a currency code |
-//! | [`Client::account`] | a customer's balance |
-//! | [`Client::merchant`] | a merchant's balance, what is available, and what is on its way |
-//! | [`Client::payment`] | a payment by its id |
-//! | [`Client::statement`] | a merchant's movements in a period, with the balance after each |
-//! | [`Client::events`] | what became of payments, oldest first, from a cursor on |
-//!
-//! [`Client::admin`] has the calls that open accounts and run the cluster. The other methods of
-//! [`Client`] are for gateways and tools: lists in pages, proofs, and batches that the caller
-//! signs. The certificate decides what a client may read and write: see [`Access`].
+//! [`Client::admin`] has the calls that open accounts and run the cluster. The page of [`Client`]
+//! groups its other methods by topic. The certificate decides what a client may read and write: see
+//! [`Access`].
 //!
 //! A cluster has user chains and one HF chain (high frequency). Each user account is on one user
 //! chain. A merchant's account is on the HF chain, and has a proxy on every user chain that takes
@@ -198,6 +182,8 @@ pub use read::account_statement::{AccountStatement, Movement, StatementError};
 pub use read::accounts::{HistoryPages, MerchantPages, MerchantReport};
 pub use read::csv_cell::csv_cell;
 pub use read::events::{EventCursor, EventFilter, EventPage};
+#[doc(hidden)]
+pub use read::money::with_commas;
 pub use read::money::{AmountText, AmountTextError, Money};
 pub use read::payable::PayableMerchant;
 pub use read::payment_list::{InvalidCursor, PaymentCursor, PaymentPage};

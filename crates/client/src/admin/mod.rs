@@ -37,6 +37,7 @@ pub struct Admin<'a> {
     client: &'a Client,
 }
 
+/// # Administration
 impl Client {
     /// The calls for administration. The client's certificate decides which of them succeed.
     #[must_use]

@@ -50,6 +50,7 @@ impl Access {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     /// Name, asset and status of a merchant of any institution; `None` if it does not exist.
     ///

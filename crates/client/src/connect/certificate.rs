@@ -7,6 +7,7 @@ use tributary_types::TimeMs;
 
 use crate::connect::client::Client;
 
+/// # Renewed certificates
 impl Client {
     /// When the first of the certificates in use ends: the client's own, or one above it.
     #[must_use]

@@ -30,6 +30,15 @@ const HF_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A client of one cluster, for one institution. Clones share the connections and can be used at
 /// the same time.
+///
+/// # The calls of a shop
+///
+/// After [`Client::connect`], these are enough to take payments and to reconcile them.
+///
+#[doc = include_str!("../calls.md")]
+///
+/// Opening accounts and running the cluster are apart, behind [`Client::admin`]. Below, all methods
+/// are grouped by topic.
 #[derive(Clone)]
 pub struct Client {
     shared: Arc<Shared>,
@@ -70,6 +79,7 @@ impl fmt::Debug for Client {
     }
 }
 
+/// # Connection and settings
 impl Client {
     /// Connects to the cluster of `config.genesis` through the first router that answers.
     ///
@@ -178,6 +188,7 @@ impl Client {
     /// harm to payments: the router uses the newest one, and a chain refuses a payment of a slot
     /// that it does not own as `moved`.
     #[must_use]
+    #[doc(hidden)]
     pub fn routes(&self) -> &RouteTable {
         &self.shared.routes
     }

@@ -52,6 +52,7 @@ impl KnownShape {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     /// Repeats `attempt` with a newer shape while a chain says that its shape is outdated.
     pub(crate) async fn following<T, E, F>(&self, attempt: impl Fn(Self) -> F) -> Result<T, E>

@@ -34,6 +34,7 @@ impl HoldReport {
     }
 }
 
+/// # Holds
 impl Client {
     /// The hold with this id. With its `customer`, only that one's chain is asked.
     ///
@@ -67,6 +68,7 @@ impl Client {
     ///
     /// # Errors
     /// [`LookupError`].
+    #[doc(hidden)]
     pub async fn hold_after(
         &self,
         hold: &Payment,
@@ -82,6 +84,7 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if its chain does not answer. Programs of release 0.1 refuse the request.
+    #[doc(hidden)]
     pub async fn longest_hold(&self, payer: AccountId) -> Result<Option<Duration>, AskError> {
         let answer =
             self.read_as(self.chain_of(payer), Query::Rules, "rules", |value| match value {

@@ -58,6 +58,7 @@ impl Key {
     }
 }
 
+/// # Idempotency keys
 impl Client {
     /// The payment that used this key first, and its latest outcome. `None` if the chain keeps
     /// neither the key nor its alias.
@@ -94,6 +95,7 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if a chain does not answer. Older programs refuse the request.
+    #[doc(hidden)]
     pub async fn kept_keys(
         &self,
         keys: &[(Key, AccountId, AccountId)],

@@ -22,7 +22,6 @@ const OTHER_PAYER_WAIT: Duration = Duration::from_secs(2);
 #[non_exhaustive]
 pub enum LookupError {
     /// The id is unknown, of another customer, or of another kind of payment.
-    /// [`Client::other_payer`] tells whether it is of another customer.
     #[error("{0} is not a customer's payment to a merchant, or a hold for one")]
     Unknown(PaymentId),
     /// It has this outcome instead of `committed`.
@@ -50,6 +49,7 @@ pub struct OtherPayer {
     pub payer: AccountId,
 }
 
+#[doc(hidden)]
 impl Client {
     /// Explains a [`LookupError::Unknown`] that comes from a wrong customer. `named` is the customer
     /// that the lookup was given. `None` if the error has another cause, or no chain tells one soon.

@@ -44,6 +44,7 @@ impl Refundable {
     }
 }
 
+/// # Refunds
 impl Client {
     /// Reads what a refund of this payment needs. With its `customer`, only that one's chain is asked.
     ///
@@ -70,6 +71,7 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if the chain does not answer.
+    #[doc(hidden)]
     pub async fn other_legs(&self, of: &Refundable) -> Result<Vec<Payment>, AskError> {
         let Some(split) = of.leg_of else { return Ok(Vec::new()) };
         let ids = (0..).take(SPLIT_LEGS_MAX).map(|number| split.leg(number));

@@ -14,6 +14,7 @@ use crate::connect::client::Client;
 use crate::errors::AskError;
 use crate::{Key, Request};
 
+/// # Pay: what became of a request
 impl Client {
     /// What became of exactly this request, whatever else was submitted under its id. It submits
     /// nothing.

@@ -19,6 +19,7 @@ use crate::{
 /// How often the chains are asked while an id has expired on some of them only.
 const EXPIRY_POLL: Duration = Duration::from_millis(50);
 
+/// # Pay: one request
 impl Client {
     /// Carries out one request. `Ok` means that it is done: paid, held or voided. The call takes at
     /// most the client's deadline.

@@ -8,6 +8,7 @@ use tributary_wire::router::Outcome;
 use crate::connect::client::Client;
 use crate::errors::AskError;
 
+#[doc(hidden)]
 impl Client {
     /// The amount that a void released. `void` and `outcome` have the id and the outcome of its
     /// [`Done`](crate::Done). A chain is asked only for a repetition.

@@ -85,12 +85,14 @@ struct History {
     newest_page: Vec<HistoryEntry>,
 }
 
+/// # Statements
 impl Client {
     /// The newest `count` movements of a merchant in a period of block time, newest first. They
     /// include those that are not settled yet.
     ///
     /// # Errors
     /// [`AskError`] if a chain does not answer.
+    #[doc(hidden)]
     pub async fn movements(
         &self,
         merchant: AccountId,

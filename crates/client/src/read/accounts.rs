@@ -23,6 +23,7 @@ pub struct MerchantReport {
     pub proxies: Vec<AsOf<ProxyView>>,
 }
 
+/// # Balances and histories
 impl Client {
     /// A user or issuer account; `None` if it does not exist.
     ///

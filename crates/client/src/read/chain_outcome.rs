@@ -25,6 +25,7 @@ pub(crate) fn withheld(id: PaymentId) -> AskError {
     AskError::Denied(format!("this certificate may not read what was submitted under id {id}"))
 }
 
+#[doc(hidden)]
 impl Client {
     /// Asks with the query that every release knows, and again if that leaves something open.
     pub(crate) async fn payment_on(

@@ -40,6 +40,7 @@ pub struct EventPage {
     pub has_more: bool,
 }
 
+/// # Events
 impl Client {
     /// Up to `count` events after a cursor. Each payment has one final event: committed, refused,
     /// held or voided. One that is pending can come before it. A payee gets no event of a payment that
@@ -94,6 +95,7 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if the HF chain does not answer.
+    #[doc(hidden)]
     pub async fn has_chain(&self, chain: ChainId) -> Result<bool, AskError> {
         if !self.chain_ids().contains(&chain) {
             self.learn_added_chains().await?;

@@ -33,20 +33,15 @@ impl Money {
     /// The number alone, without separators of thousands: `54023.18`.
     #[must_use]
     pub fn decimal(&self) -> String {
-        self.number("")
+        self.number(str::to_owned)
     }
 
-    fn number(&self, separator: &str) -> String {
+    fn number(&self, write_whole: fn(&str) -> String) -> String {
         let scale = self.asset.as_ref().map_or(0, |asset| usize::from(asset.scale));
         let digits = format!("{:0>1$}", self.minor.to_string().trim_start_matches('-'), scale + 1);
         let (whole, fraction) = digits.split_at(digits.len() - scale);
         let mut text = String::from(if self.minor.is_negative() { "-" } else { "" });
-        for (index, digit) in whole.char_indices() {
-            if index > 0 && (whole.len() - index).is_multiple_of(3) {
-                text.push_str(separator);
-            }
-            text.push(digit);
-        }
+        text.push_str(&write_whole(whole));
         if scale > 0 {
             text.extend([".", fraction]);
         }
@@ -54,15 +49,29 @@ impl Money {
     }
 }
 
+/// Puts a comma between the thousands of a row of digits: `54,023`.
+#[must_use]
+pub fn with_commas(digits: &str) -> String {
+    let mut text = String::new();
+    for (index, digit) in digits.char_indices() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
+}
+
 impl fmt::Display for Money {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&match &self.asset {
-            Ok(asset) => format!("{} {}", self.number(","), asset.code),
-            Err(number) => format!("{} minor units of asset {number}", self.number(",")),
+            Ok(asset) => format!("{} {}", self.number(with_commas), asset.code),
+            Err(number) => format!("{} minor units of asset {number}", self.number(with_commas)),
         })
     }
 }
 
+/// # Amounts as text
 impl Client {
     /// `minor` units of an asset, to show to people.
     #[must_use]

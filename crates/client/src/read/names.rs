@@ -17,16 +17,19 @@ use crate::connect::client::{AsOf, Client, PlacedAt};
 use crate::errors::{AskError, ResolveError};
 use crate::pay::id::wall_clock;
 
+/// # Names and ids of accounts
 impl Client {
     /// The usual id of a user account of this name. A placement rule of the cluster can give the
     /// account another one, which [`Admin::open_users`](crate::Admin::open_users) and [`Client::resolve_user`] return.
     #[must_use]
+    #[doc(hidden)]
     pub fn place_user(&self, name: &AccountName, asset: AssetId) -> AccountId {
         self.place(AccountClass::User, name, asset)
     }
 
     /// The id that a merchant of this name would get if it were opened now.
     #[must_use]
+    #[doc(hidden)]
     pub fn place_merchant(&self, name: &AccountName, asset: AssetId) -> AccountId {
         self.place(AccountClass::Hf, name, asset)
     }
@@ -34,6 +37,7 @@ impl Client {
     /// The institution's issuer account for an asset on one chain. Money enters and leaves an
     /// account through the one of [`Client::issuer_of`].
     #[must_use]
+    #[doc(hidden)]
     pub fn issuer(&self, asset: AssetId, chain: ChainId) -> AccountId {
         AccountId::issuer(self.institution(), asset, chain)
     }
@@ -54,6 +58,7 @@ impl Client {
 
     /// The chain that executes a payment, as far as the client knows.
     #[must_use]
+    #[doc(hidden)]
     pub fn chain_for(&self, payment: &crate::Payment) -> ChainId {
         self.chain_of(tributary_routing::routing_account(payment.debit, payment.credit))
     }
@@ -78,6 +83,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ResolveError::Unknown`] if there is neither.
+    #[doc(hidden)]
     pub async fn resolve_any(&self, name: &AccountName) -> Result<AccountId, ResolveError> {
         if matches!(self.access(), Access::Merchant(_)) {
             return self.resolve_merchant(name).await;
@@ -92,6 +98,7 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if the chain of either id does not answer.
+    #[doc(hidden)]
     pub async fn placed_account(
         &self,
         usual: AccountId,
@@ -104,12 +111,14 @@ impl Client {
 
     /// The usual ids of a name: a single one unless the client has placement rules of its own.
     #[must_use]
+    #[doc(hidden)]
     pub fn candidates(&self, class: AccountClass, name: &AccountName) -> Vec<AccountId> {
         self.candidates_at(self.institution(), class, name)
     }
 
     /// Like [`Client::candidates`], at any institution.
     #[must_use]
+    #[doc(hidden)]
     pub fn candidates_at(
         &self,
         institution: InstitutionId,

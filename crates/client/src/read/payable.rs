@@ -22,6 +22,7 @@ pub struct PayableMerchant {
     pub status: AccountStatus,
 }
 
+#[doc(hidden)]
 impl Client {
     /// A merchant's asset and status; `None` if it does not exist. The HF chain is asked first. If it
     /// is slow, the user chains answer for the merchants that the certificate may read.

@@ -56,6 +56,7 @@ struct Part {
     ahead: VecDeque<HistoryEntry>,
 }
 
+/// # Lists of payments
 impl Client {
     /// Up to `count` wanted payments of a user or merchant in a period of block time. For a further
     /// page, pass the cursor of the last one, and otherwise the same arguments.

@@ -33,6 +33,7 @@ impl HfChain {
     }
 }
 
+/// # Payments by id
 impl Client {
     /// The status of a payment or operation by its id: committed, refused, pending, never
     /// executed, or not seen yet. A hold or void reads as an operation: its report has no payment.
@@ -52,6 +53,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::payment`].
+    #[doc(hidden)]
     pub async fn payment_of(
         &self,
         id: PaymentId,

@@ -11,6 +11,7 @@ use tributary_wire::query::{AnswerValue, Query};
 use crate::connect::client::Client;
 use crate::errors::AskError;
 
+/// # Proofs
 impl Client {
     /// A proof of the outcome of a payment or operation, from the chain that decided it; `None` if
     /// no chain has an outcome.

@@ -39,6 +39,7 @@ impl KnownAssets {
     }
 }
 
+/// # Assets and institutions
 impl Client {
     /// The asset with this code, if the client knows it: it existed when the client connected, or
     /// the client has added or read it since. [`Client::find_asset`] also finds one that another
@@ -50,6 +51,7 @@ impl Client {
 
     /// Like [`Client::asset`], by the number that accounts and payments contain.
     #[must_use]
+    #[doc(hidden)]
     pub fn asset_by_id(&self, id: AssetId) -> Option<&AssetEntry> {
         self.known_assets().iter().find(|asset| asset.id == id)
     }

@@ -21,6 +21,7 @@ use crate::errors::ChannelWaitError;
 
 const POLL_INTERVAL_MS: u64 = 20;
 
+/// # Settlement
 impl Client {
     /// Waits until the merchants' totals on the HF chain include everything that is committed
     /// on the user chains at the time of the call.
