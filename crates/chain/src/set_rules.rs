@@ -58,6 +58,23 @@ impl Default for TermLimits {
     }
 }
 
+impl TermLimits {
+    /// The limits after the switch to version 8 of the rules, which raises each count that still has
+    /// its default. They hold a day's keys at 10,000 payments a second, and half a year's refunded
+    /// payments at 200 a second.
+    #[must_use]
+    pub fn raised(self) -> Self {
+        let usual = Self::default();
+        let raise = |own, usual, raised| if own == usual { raised } else { own };
+        Self {
+            keys_max: raise(self.keys_max, usual.keys_max, 1_000_000_000),
+            holds_max: raise(self.holds_max, usual.holds_max, 20_000_000),
+            refunded_max: raise(self.refunded_max, usual.refunded_max, 4_000_000_000),
+            ..self
+        }
+    }
+}
+
 impl Encode for SetRules {
     fn encode(&self, out: &mut Vec<u8>) {
         self.version.encode(out);

@@ -2,13 +2,18 @@
 //!
 //! It is read from counters that execution keeps anyway, and changes nothing.
 
+use std::collections::BTreeMap;
+
 use tributary_chain::ValidatorSet;
 use tributary_types::{ChainId, InstitutionId, TimeMs};
 
 use crate::collections::expiring::{Entry, ExpiringTable};
 use crate::ledger::{ChainState, Ledger};
-use crate::limits::{EXPIRED_PER_BLOCK_MAX, OUTBOX_REQUESTS_MAX, ROWS_MAX, UNANSWERED_MAX};
+use crate::limits::{
+    EXPIRED_PER_BLOCK_MAX, OUTBOX_REQUESTS_MAX, ROWS_MAX, SEALED_PAGES_MAX, UNANSWERED_MAX,
+};
 use crate::resharding::ANSWERS_OF_INSTITUTION_MAX;
+use crate::sealed::{LogId, PAGE_RECORDS_MAX};
 use crate::user::UserChain;
 use crate::validators::Validators;
 
@@ -31,6 +36,8 @@ pub struct TableFill {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Capacity {
     pub keys: Option<TableFill>,
+    /// Keys that are kept for more than three days. Before version 8 they are among `keys`.
+    pub references: Option<TableFill>,
     pub holds: Option<TableFill>,
     pub refunded: Option<TableFill>,
     /// Ids about which the former owners of slots were asked.
@@ -75,10 +82,17 @@ impl Ledger {
             Some((peer, Fill::of(core.channels.outbox(peer)?.len(), OUTBOX_REQUESTS_MAX)))
         });
         Capacity {
-            keys: limits.map(|it| self.table_fill(&terms.keys, it.keys_max, now)),
-            holds: of_users.map(|it| self.table_fill(&terms.holds.table, it.holds_max, now)),
-            refunded: of_users
-                .map(|it| self.table_fill(&terms.refunded, it.refunded_max, refund_cutoff)),
+            keys: limits.map(|it| self.log_fill(&terms.keys, LogId::Keys, it.keys_max, now)),
+            references: limits
+                .filter(|_| rules.version.has_sealed_pages)
+                .map(|it| self.log_fill(&terms.keys, LogId::References, it.keys_max, now)),
+            holds: of_users.map(|it| {
+                let fill = self.table_fill(&terms.holds.table, it.holds_max, now);
+                TableFill { all: Fill { max: core.holds_max() as u64, ..fill.all }, ..fill }
+            }),
+            refunded: of_users.map(|it| {
+                self.log_fill(&terms.refunded, LogId::Refunded, it.refunded_max, refund_cutoff)
+            }),
             moved_ids: (user.is_some() && rules.version.has_shape).then(|| {
                 self.table_fill(&core.shape.answers, ANSWERS_OF_INSTITUTION_MAX, oldest_id)
             }),
@@ -100,11 +114,41 @@ impl Ledger {
 
     /// Without the entries that one block removes because their time is `ended` or earlier.
     fn table_fill<E: Entry>(&self, table: &ExpiringTable<E>, max: u64, ended: TimeMs) -> TableFill {
-        let counts = table.counts_after(ended, EXPIRED_PER_BLOCK_MAX);
-        let fill = |id| (id, Fill { used: counts.get(&id).copied().unwrap_or(0), max });
+        let counts = table.counts_after(ended, EXPIRED_PER_BLOCK_MAX).into_iter();
+        self.fill(counts.map(|((id, _), count)| (id, count)), max, E::COUNT_MAX)
+    }
+
+    /// As [`Ledger::table_fill`] for the entries of one log, sealed or not.
+    fn log_fill<E: Entry>(
+        &self,
+        table: &ExpiringTable<E>,
+        log: LogId,
+        max: u64,
+        ended: TimeMs,
+    ) -> TableFill {
+        if !self.core.rules.version.has_sealed_pages {
+            return self.table_fill(table, max, ended);
+        }
+        let counts = table.counts_after(ended, EXPIRED_PER_BLOCK_MAX).into_iter();
+        let own = counts.filter(|((_, is_long), _)| *is_long == log.is_long());
+        let sealed = self.core.terms.sealed.log(log).counts_after(ended);
+        let counts = own.map(|((id, _), count)| (id, count)).chain(sealed);
+        self.fill(counts, max, SEALED_PAGES_MAX * PAGE_RECORDS_MAX)
+    }
+
+    /// An institution can have several counts.
+    fn fill(
+        &self,
+        counts: impl Iterator<Item = (InstitutionId, u64)>,
+        max: u64,
+        all_max: usize,
+    ) -> TableFill {
+        let mut sums = BTreeMap::<_, u64>::new();
+        counts.for_each(|(id, count)| *sums.entry(id).or_default() += count);
+        let fill = |id| (id, Fill { used: sums.get(&id).copied().unwrap_or(0), max });
         TableFill {
             institutions: self.registry().institutions().map(|entry| fill(entry.id)).collect(),
-            all: Fill { used: counts.values().sum(), max: E::COUNT_MAX as u64 },
+            all: Fill { used: sums.values().sum(), max: all_max as u64 },
         }
     }
 

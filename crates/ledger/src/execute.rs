@@ -1,7 +1,8 @@
 //! Executes blocks. Execution is a deterministic function of state and body.
 //!
 //! ```text
-//! time → expiries → deliveries → batches → end of block → new validators, rules → roots → header
+//! time → copy for a move → expiries → deliveries → batches → end of block → sealing
+//!      → new validators, rules → roots → header
 //! ```
 //!
 //! Execution cannot fail. The receipt of an item and the result of a delivery report their errors.
@@ -81,6 +82,7 @@ impl Ledger {
         );
         let body_outcomes = body.batches.iter().map(Batch::outcome_count).sum();
         let mut block = Block::new(self.header.height.next(), time, body_outcomes);
+        self.core.copy_pages(time);
         self.core.window.expire(time);
         self.core.expire_terms(time);
         self.core.expire_former_owners(time);
@@ -94,6 +96,8 @@ impl Ledger {
             ChainState::User(user) => user.end_block(&mut self.core, &mut block),
             ChainState::Hf(hf) => hf.end_block(&mut self.core, time),
         }
+        self.core.forget_reads();
+        self.core.seal(block.height);
         let mut validator_set = self.header.validator_set;
         if let Some(step) = &body.step {
             self.core.take_validator_step(step);

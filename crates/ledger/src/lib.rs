@@ -11,6 +11,7 @@
 //! | [`execute`] | the way of a block, and the checks that all payments and operations pass |
 //! | [`user`], [`hf`] | what each kind of chain does |
 //! | [`terms`] | keys, holds, refunds of payments, and splits |
+//! | [`sealed`] | how keys and refunded sums leave memory |
 //! | [`resharding`] | how chains join and slots move |
 //! | [`state`] | the parts of the state, with their roots, pages, restore and validation |
 //! | [`collections`] | the tables and queues of which those parts are built |
@@ -23,6 +24,7 @@ mod hf;
 mod user;
 
 mod resharding;
+pub mod sealed;
 mod terms;
 pub mod validators;
 

@@ -48,13 +48,26 @@ pub const CONTROL_BALANCE_MAX: u128 = 1 << 126;
 
 const _: () = assert!(2 * PROXY_TOTAL_MAX * (CHAINS_MAX as u128) <= TOTAL_MAX);
 
-/// Most keys of one chain, whatever the operator allows each institution. With this and the next
-/// two limits, these tables take at most 3.4 GB of a snapshot.
+/// Most keys in the table of one chain, whatever the operator allows each institution. With this and
+/// the next two limits, these tables take at most 3.4 GB of a snapshot.
 pub const KEYS_MAX: usize = 1 << 25;
-/// Most open holds of one chain.
+/// Most open holds of one chain before version 8 of the rules.
 pub const HOLDS_MAX: usize = 1 << 22;
-/// Most payments with refunds of one chain.
+/// Most payments with refunds in the table of one chain.
 pub const REFUNDED_MAX: usize = 1 << 23;
+/// Most open holds of one chain from version 8 on. Slots that arrive can bring as many again.
+pub const HOLDS_OF_CHAIN_MAX: usize = 1 << 25;
+/// From version 8 on, a key that is kept longer than this after the time of its payment's id is a
+/// reference. References have room of their own.
+pub const SHORT_KEY_MS_MAX: u64 = 3 * 24 * 3_600 * 1_000;
+/// A table seals entries once it has this many for one log. Small limits lower this threshold.
+pub const UNSEALED_MAX: usize = 1 << 18;
+/// One block seals no further page of a log after this many entries: more than it can add.
+pub const SEALED_PER_BLOCK_MAX: usize = 16_384;
+/// Most pages of one log. That is 17 billion entries in full pages.
+pub const SEALED_PAGES_MAX: usize = 1 << 22;
+/// Most pages of one log that one block drops.
+pub const SEALED_PAGES_DROPPED_PER_BLOCK_MAX: usize = 1_024;
 /// Most holds that one block releases by time. Further blocks follow, on an idle chain too.
 pub const HOLDS_RELEASED_PER_BLOCK_MAX: usize = 8_192;
 /// Most keys, and most refunded payments, that one block forgets: more than it can add.
@@ -64,7 +77,8 @@ pub const EXPIRED_PER_BLOCK_MAX: usize = 16_384;
 pub const MOVES_MAX: usize = 64;
 /// A group of slots has about this many accounts, holds, refunded payments and keys.
 pub const GROUP_ROWS_WANTED: u32 = 2_048;
-/// A single slot with more rows cannot move. With this, an outbox fits one page.
+/// Most rows that one block hands over. With this, an outbox fits one page. A slot with more accounts
+/// cannot move. Before version 8 of the rules, its holds, refunded payments and keys count too.
 pub const GROUP_ROWS_MAX: usize = 49_152;
 /// Most hand-overs within one id window that a chain remembers before it takes another.
 pub const FORMER_OWNERS_MAX: usize = 4_096;

@@ -11,12 +11,15 @@
 //!
 //! At every moment an account is live on the giver ([`give`]), in the channel, or live on the
 //! receiver ([`take`]). Nothing undoes a hand-over. Each table whose rows go with the accounts says
-//! how ([`slot_rows`]). Ids stay where they were used: the receiver asks about each id that is old
+//! how ([`slot_rows`]), and what would not fit is sent ahead ([`copy`]).
+//!
+//! Ids stay where they were used: the receiver asks about each id that is old
 //! enough to have been used before ([`former_owners`], [`ownership`]).
 //!
 //! [`placement`] rules choose the slots of new accounts.
 
 mod accounts;
+mod copy;
 mod former_owners;
 mod give;
 mod joining;
@@ -32,10 +35,11 @@ mod take;
 
 use tributary_types::{AccountClass, AccountId, ChainId};
 
+pub(crate) use self::copy::Giving;
 pub(crate) use self::former_owners::{ANSWERS_OF_INSTITUTION_MAX, NewQuestions};
 pub(crate) use self::message::{ShapeMessage, TransferMoved};
 pub(crate) use self::ownership::Item;
-pub(crate) use self::slot_rows::{OnMove, SlotRow, of_payers};
+pub(crate) use self::slot_rows::{OnMove, ROWS_COUNTED_MAX, SlotRow, of_payers};
 pub(crate) use self::state::{ShapeHashes, ShapeState};
 
 use crate::ledger::{ChainState, Ledger};

@@ -55,6 +55,9 @@ pub(crate) struct RulesVersion {
     pub(crate) has_key_aliases: bool,
     /// A user cannot be closed while a refund or payout to it waits for the merchant's money.
     pub(crate) keeps_refunded_users_open: bool,
+    /// Keys and refunded sums leave their tables in sealed pages, and are copied ahead of a move.
+    /// References have room of their own, and the limits are higher.
+    pub(crate) has_sealed_pages: bool,
 }
 
 impl RulesVersion {
@@ -74,6 +77,7 @@ impl RulesVersion {
             has_shape: version >= 7,
             has_key_aliases: version >= RULES_WITH_KEY_ALIASES,
             keeps_refunded_users_open: version >= 8,
+            has_sealed_pages: version >= 8,
         }
     }
 }

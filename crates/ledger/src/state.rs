@@ -76,7 +76,7 @@ impl Core {
             registry: Hashed::new(Registry::of(&genesis.assets, &genesis.institutions)?),
             accounts: Table::new(index_key),
             channels: Channels::new(chain, inboxes),
-            terms: TermsState::default(),
+            terms: TermsState::new(index_key),
             shape: ShapeState::new(
                 genesis.added_chain(chain).is_some(),
                 rules.first_validators.clone(),

@@ -7,11 +7,13 @@
 //! The key comes first, so that it answers also for an id that has left the window.
 
 mod holds;
+mod issuer_keys;
 mod keys;
 mod refunds;
 mod splits;
 mod state;
 
+use tributary_chain::Batch;
 use tributary_chain::terms::{Purpose, Terms};
 use tributary_types::{OutcomeCode, PaymentKind, Receipt};
 
@@ -27,6 +29,8 @@ use crate::execute::payment::PaymentContext;
 use crate::ledger::{ChainState, Ledger};
 use crate::refusal::Refusal;
 use crate::resharding::Item;
+use crate::sealed::Read;
+use crate::state::Core;
 use crate::state::id_window::Fingerprint;
 
 impl Ledger {
@@ -56,13 +60,13 @@ impl Ledger {
             if self.core.shape.has_moves() {
                 self.core.check_slot(item.account)?;
             }
-            if let Some(answer) = self.core.answer_by_key(key, terms, context) {
+            if let Some(answer) = self.core.answer_by_key(key, terms, context, block.time) {
                 return answer;
             }
         }
         let execute = |this: &mut Self, block: &mut Block| {
-            if let Some(key) = terms.key {
-                this.core.check_new_key(key, context.institution)?;
+            if let Some((key, kept)) = terms.key.zip(key) {
+                this.core.check_new_key(key, &kept)?;
             }
             let result = this.run_purpose(block, context, &terms.purpose, fingerprint, is_proved);
             let receipt = result.unwrap_or_else(Receipt::from);
@@ -132,5 +136,23 @@ impl Ledger {
             return Err(OutcomeCode::Unauthorized.into());
         }
         context.check_amount(&self.core)
+    }
+}
+
+impl Core {
+    /// Adds every read of sealed pages that the payments of a batch can need.
+    pub(crate) fn add_reads_of(&self, batch: &Batch, reads: &mut Vec<Read>) {
+        for entry in &batch.terms {
+            let payment = batch.payments.get(entry.payment as usize).map(|it| it.parse());
+            let Some(Ok(payment)) = payment else { continue };
+            let (institution, debit, credit) = (batch.institution, payment.debit, payment.credit);
+            for hash in entry.terms.key.iter().flat_map(|key| [Some(key.hash), key.alias]).flatten()
+            {
+                self.add_reads_of_key(&KeyScope { institution, debit, credit, hash }, reads);
+            }
+            if let Purpose::Refund(refund) = &entry.terms.purpose {
+                self.add_reads_of_refund(&refund.original, reads);
+            }
+        }
     }
 }

@@ -56,6 +56,11 @@ limits! {
     KEYS "keys": "keys", "payments with a new key",
         "Raise the limit with `tributary rules set --keys-max N`";
     ALL_KEYS "all_keys": "keys of all institutions", "payments with a new key", SPREAD;
+    REFERENCES "references": "keys that are kept for more than three days",
+        "new such keys, as of an import",
+        "Raise the limit with `tributary rules set --keys-max N`";
+    ALL_REFERENCES "all_references": "keys of all institutions that are kept for more than three days",
+        "new such keys, as of an import", SPREAD;
     HOLDS "holds": "open holds", "new holds",
         "Raise the limit with `tributary rules set --holds-max N`";
     ALL_HOLDS "all_holds": "open holds of all institutions", "new holds", SPREAD;
@@ -172,6 +177,4 @@ mod tests {
 
     #[test]
     fn no_two_limits_share_a_name() {
-        assert!(Limit::ALL.iter().all(|limit| Limit::named(limit.name) == Some(*limit)));
-    }
-}
+        assert!(Limit::ALL.iter().all(|limit| Limit::nam

@@ -59,6 +59,7 @@ fn limits(capacity: Capacity) -> Vec<LimitUse> {
     // Without `..`: a new limit of the ledger must get its row in the table.
     let Capacity {
         keys,
+        references,
         holds,
         refunded,
         moved_ids,
@@ -72,6 +73,7 @@ fn limits(capacity: Capacity) -> Vec<LimitUse> {
     let mut all = Vec::new();
     for (table, of_one, of_all) in [
         (keys, Limit::KEYS, Limit::ALL_KEYS),
+        (references, Limit::REFERENCES, Limit::ALL_REFERENCES),
         (holds, Limit::HOLDS, Limit::ALL_HOLDS),
         (refunded, Limit::REFUNDED, Limit::ALL_REFUNDED),
         (moved_ids, Limit::MOVED_IDS, Limit::ALL_MOVED_IDS),

@@ -25,12 +25,17 @@ pub(crate) trait Entry: Encode + Decode + Copy {
     /// Most entries of all institutions together. Those of one hand-over may come on top.
     const COUNT_MAX: usize;
 
-    /// This and the other two properties never change.
+    /// This and the other properties never change.
     fn key(&self) -> Self::Key;
     /// Entries expire in the order of this time.
     fn time(&self) -> TimeMs;
     /// The institution whose room the entry takes.
     fn institution(&self) -> InstitutionId;
+
+    /// Whether it is kept for months. Such entries are counted apart.
+    fn is_long(&self) -> bool {
+        false
+    }
 }
 
 #[derive(Debug, Clone)]
@@ -47,14 +52,15 @@ struct Indexes<K> {
     by_key: BTreeMap<K, u32>,
     by_time: BTreeSet<(TimeMs, u32)>,
     free: BTreeSet<u32>,
-    /// Only institutions with entries.
-    counts: BTreeMap<InstitutionId, u64>,
+    /// By institution and [`Entry::is_long`]. None is zero.
+    counts: BTreeMap<(InstitutionId, bool), u64>,
+    long: usize,
 }
 
 impl<E: Entry> Default for ExpiringTable<E> {
     fn default() -> Self {
-        let (by_key, by_time, free, counts) = Default::default();
-        let indexes = Indexes { by_key, by_time, free, counts };
+        let (by_key, by_time, free, counts, long) = Default::default();
+        let indexes = Indexes { by_key, by_time, free, counts, long };
         let (rows, tree, touched_leaves, dirty_pages) = Default::default();
         Self { rows, indexes, tree, touched_leaves, dirty_pages }
     }
@@ -97,10 +103,23 @@ impl<E: Entry> ExpiringTable<E> {
         self.touched_leaves.len()
     }
 
+    /// The number of long entries, or of the others.
+    pub(crate) fn len_of(&self, is_long: bool) -> usize {
+        if is_long { self.indexes.long } else { self.len() - self.indexes.long }
+    }
+
+    /// The long entries of an institution, or its others.
+    pub(crate) fn count(&self, institution: InstitutionId, is_long: bool) -> u64 {
+        self.indexes.counts.get(&(institution, is_long)).copied().unwrap_or(0)
+    }
+
     /// Whether an institution that may have `limit` entries can add one.
     pub(crate) fn has_room(&self, institution: InstitutionId, limit: u64) -> bool {
-        let count = self.indexes.counts.get(&institution).copied().unwrap_or(0);
-        count < limit && self.len() < E::COUNT_MAX
+        self.count(institution, false) + self.count(institution, true) < limit && !self.is_full()
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.len() >= E::COUNT_MAX
     }
 
     /// The caller must have checked that the key is new and that there is room.
@@ -112,13 +131,15 @@ impl<E: Entry> ExpiringTable<E> {
     pub(crate) fn remove(&mut self, key: E::Key) -> Option<E> {
         let number = self.indexes.by_key.remove(&key)?;
         let entry = self.row_mut(number).take()?;
-        let Indexes { by_time, free, counts, .. } = &mut self.indexes;
+        let Indexes { by_time, free, counts, long, .. } = &mut self.indexes;
         by_time.remove(&(entry.time(), number));
         free.insert(number);
-        match counts.get_mut(&entry.institution()) {
+        let room = (entry.institution(), entry.is_long());
+        match counts.get_mut(&room) {
             Some(count @ 2..) => *count -= 1,
-            _ => drop(counts.remove(&entry.institution())),
+            _ => drop(counts.remove(&room)),
         }
+        *long -= usize::from(room.1);
         Some(entry)
     }
 
@@ -135,16 +156,16 @@ impl<E: Entry> ExpiringTable<E> {
         }
     }
 
-    /// The entries of each institution that [`ExpiringTable::expire`] would leave.
+    /// The entries that [`ExpiringTable::expire`] would leave, by institution and [`Entry::is_long`].
     pub(crate) fn counts_after(
         &self,
         through: TimeMs,
         limit: usize,
-    ) -> BTreeMap<InstitutionId, u64> {
+    ) -> BTreeMap<(InstitutionId, bool), u64> {
         let mut counts = self.indexes.counts.clone();
         let due = self.indexes.by_time.range(..=(through, u32::MAX)).take(limit);
         for entry in due.filter_map(|(_, row)| self.rows[*row as usize].as_ref()) {
-            counts.entry(entry.institution()).and_modify(|count| *count -= 1);
+            counts.entry((entry.institution(), entry.is_long())).and_modify(|count| *count -= 1);
         }
         counts
     }
@@ -162,7 +183,8 @@ impl<E: Entry> ExpiringTable<E> {
     fn fill(&mut self, number: u32, entry: E) {
         self.indexes.by_key.insert(entry.key(), number);
         self.indexes.by_time.insert((entry.time(), number));
-        *self.indexes.counts.entry(entry.institution()).or_default() += 1;
+        *self.indexes.counts.entry((entry.institution(), entry.is_long())).or_default() += 1;
+        self.indexes.long += usize::from(entry.is_long());
         *self.row_mut(number) = Some(entry);
     }
 

@@ -4,6 +4,9 @@ use std::fmt;
 
 use tributary_types::{Domain, SigningKey};
 
+/// The mark of [`IndexKey::colliding`].
+const COLLIDING: u64 = 0;
+
 /// A key to hash ids. The layout of an index never influences a result, so every replica can have
 /// another key. Clients choose the ids of their payments, so the key of a replica that serves
 /// clients must be secret.
@@ -27,6 +30,20 @@ impl IndexKey {
         let [a, b, c, d] = std::array::from_fn(|place| u64::from_le_bytes(words[place]));
         // Factors must be odd.
         Self([a, b | 1, c, d | 1])
+    }
+
+    /// A key for tests, under which the index of sealed pages has only 16 different hashes.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn colliding(self) -> Self {
+        let [a, b, _, d] = self.0;
+        Self([a, b, COLLIDING, d])
+    }
+
+    /// Hashes the key of a sealed record.
+    pub(crate) fn hash_record(self, (first, second): (u128, u128)) -> u64 {
+        let hash = self.hash(second ^ u128::from(self.hash(first)));
+        if self.0[2] == COLLIDING { hash % 16 } else { hash }
     }
 
     /// Hashes a 128-bit id. Each round multiplies 64-bit numbers and folds the halves of the

@@ -9,7 +9,9 @@ use tributary_types::BlockHeight;
 
 use crate::execute::block::Block;
 use crate::ledger::Ledger;
+use crate::sealed::LogId;
 use crate::state::Core;
+use crate::state::rules::RulesState;
 
 /// The rules of a chain, and how much of its room all institutions together use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,14 +32,14 @@ impl Ledger {
     #[must_use]
     pub fn rules(&self) -> RulesView {
         let (rules, terms) = (&self.core.rules, &self.core.terms);
-        let state = rules.state.get();
+        let (state, sealed) = (rules.state.get(), |id| terms.sealed.log(id).records());
         RulesView {
             version: state.version,
             since: state.since,
             limits: rules.version.has_terms.then_some(state.limits),
-            keys: terms.keys.len() as u64,
+            keys: terms.keys.len() as u64 + sealed(LogId::Keys) + sealed(LogId::References),
             holds: terms.holds.table.len() as u64,
-            refunded: terms.refunded.len() as u64,
+            refunded: terms.refunded.len() as u64 + sealed(LogId::Refunded),
         }
     }
 
@@ -63,7 +65,18 @@ impl Core {
             if set.version > state.version {
                 (state.version, state.since) = (set.version, block.height);
             }
+            let had_sealed_pages = self.rules.version.has_sealed_pages;
             self.rules.set_state(state);
+            if self.rules.version.has_sealed_pages && !had_sealed_pages {
+                self.begin_sealing(block);
+            }
         }
+    }
+
+    fn begin_sealing(&mut self, block: &Block) {
+        let state = *self.rules.state.get();
+        self.rules.set_state(RulesState { limits: state.limits.raised(), ..state });
+        self.find_issuer_keys();
+        self.continue_leaving(block);
     }
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use tributary_chain::AccountStatus;
-use tributary_types::{AccountClass, Amount, AssetId, ChainId, Position, Slot, SlotRange};
+use tributary_types::{AccountClass, Amount, AssetId, ChainId, Position, Slot, SlotRange, TimeMs};
 
 use super::{ShapeMessage, SlotRow};
 use crate::limits::{GROUP_ROWS_MAX, ROWS_MAX};
@@ -56,7 +56,7 @@ impl SlotRow for Account {
         core.accounts.rows().len() + GROUP_ROWS_MAX < ROWS_MAX
     }
 
-    fn take(core: &mut Core, group: &Group, rows: Vec<Self>) -> Result<(), RuleBroken> {
+    fn take(core: &mut Core, group: &Group, rows: Vec<Self>, _: TimeMs) -> Result<(), RuleBroken> {
         let is_possible = |row: &Account| {
             group.slots.has_user(row.id)
                 && core.accounts.get(row.id).is_none_or(Account::has_left)

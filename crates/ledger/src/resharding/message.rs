@@ -38,6 +38,9 @@ pub(crate) enum ShapeMessage {
     Refunded(Vec<RefundedPayment>),
     Keys(Vec<KeptKey>),
     HandOver(HandOver),
+    /// The receiver's answer to `Keys` without keys: the number of the group, and the further holds
+    /// that it can take. It has room for as many rows as at first.
+    Room((u64, u64)),
 
     // Between user chains.
     IdQuestions(Vec<IdQuestion>),
@@ -68,6 +71,7 @@ canonical_enum!(ShapeMessage, "shape message", {
     17 => TransferMoved(TransferMoved),
     18 => Placement(PlacementEntry),
     19 => NewValidators(u64),
+    20 => Room((u64, u64)),
 });
 
 /// All rows are sent. The receiver owns the group's slots up to `last`.

@@ -25,10 +25,18 @@ impl UserChain {
             return self.receive_order(core, block, message);
         }
         match message {
-            ShapeMessage::Accounts(rows) => core.take_rows(source, rows),
-            ShapeMessage::Holds(rows) => core.take_rows(source, rows),
-            ShapeMessage::Refunded(rows) => core.take_rows(source, rows),
-            ShapeMessage::Keys(rows) => core.take_rows(source, rows),
+            ShapeMessage::Accounts(rows) => core.take_rows(source, rows, block.time),
+            ShapeMessage::Holds(rows) => core.take_rows(source, rows, block.time),
+            ShapeMessage::Refunded(rows) => core.take_rows(source, rows, block.time),
+            ShapeMessage::Keys(rows) if rows.is_empty() && core.rules.version.has_sealed_pages => {
+                core.take_request_for_room(source)
+            }
+            ShapeMessage::Room((number, holds)) if core.rules.version.has_sealed_pages => {
+                core.take_room(source, number, holds);
+                Ok(())
+            }
+            ShapeMessage::Room(_) => Err(RuleBroken("malformed message about the shape")),
+            ShapeMessage::Keys(rows) => core.take_rows(source, rows, block.time),
             ShapeMessage::HandOver(hand_over) => {
                 core.take_slots(source, hand_over, block.time)?;
                 self.follow_slots(core, block);
@@ -74,7 +82,7 @@ impl UserChain {
             }
             ShapeMessage::Give((group, routes)) if group.giver == own => {
                 if self.agrees(core, block, group, &routes)? {
-                    core.begin_leaving(group, block.time);
+                    core.begin_leaving(group, block);
                 }
             }
             _ => return Err(RuleBroken("message that the HF chain never sends to this chain")),
@@ -106,6 +114,7 @@ impl UserChain {
             && routes.misplaced(&[group.slots]).eq([(group.giver, group.slots)])
             && core.rules.user_chains.contains(&group.slots.chain)
             && core.shape.slots.get().leaving.is_none()
+            && core.giving().is_none()
             && core.channels.can_send_reply(core.rules.hf_chain);
         if !is_possible {
             return Err(RuleBroken("step that cannot be carried out"));

@@ -4,9 +4,10 @@
 use std::ops::RangeInclusive;
 
 use tributary_chain::shape::SHAPE_MESSAGE_BYTES_MAX;
-use tributary_types::SlotRange;
+use tributary_types::{ChainId, SlotRange, TimeMs};
 
 use super::ShapeMessage;
+use crate::limits::GROUP_ROWS_MAX;
 use crate::refusal::RuleBroken;
 use crate::shape::Group;
 use crate::state::Core;
@@ -14,6 +15,8 @@ use crate::state::Core;
 const ROW_BYTES_MAX: usize = 100;
 pub(super) const ROWS_PER_MESSAGE: usize = 3_072;
 const _: () = assert!(ROWS_PER_MESSAGE * ROW_BYTES_MAX < SHAPE_MESSAGE_BYTES_MAX);
+/// So many rows do not fit a hand-over, so it is needless to count further ones.
+pub(crate) const ROWS_COUNTED_MAX: usize = GROUP_ROWS_MAX + 1;
 
 /// A row that belongs to the slot of a user. It takes at most [`ROW_BYTES_MAX`] in a message.
 pub(crate) trait SlotRow: Clone {
@@ -21,7 +24,7 @@ pub(crate) trait SlotRow: Clone {
     const TURN: u8;
     const MESSAGE: fn(Vec<Self>) -> ShapeMessage;
 
-    /// The number of rows in these slots.
+    /// The number of rows in these slots. It may end at [`ROWS_COUNTED_MAX`].
     fn count(core: &Core, slots: SlotRange) -> usize;
 
     /// Removes the rows of these slots on the giver. Returns what it must send.
@@ -31,7 +34,12 @@ pub(crate) trait SlotRow: Clone {
     fn has_room(core: &Core) -> bool;
 
     /// Checks and adds the rows of one message on the receiver, which expects this group.
-    fn take(core: &mut Core, group: &Group, rows: Vec<Self>) -> Result<(), RuleBroken>;
+    fn take(
+        core: &mut Core,
+        group: &Group,
+        rows: Vec<Self>,
+        time: TimeMs,
+    ) -> Result<(), RuleBroken>;
 }
 
 /// What becomes of a part of the state when a slot moves.
@@ -45,7 +53,7 @@ pub(crate) enum OnMove {
 /// The functions of one kind of [`SlotRow`].
 #[derive(Clone, Copy)]
 pub(crate) struct MovingTable {
-    turn: u8,
+    pub(super) turn: u8,
     pub(super) count: fn(&Core, SlotRange) -> usize,
     pub(super) send: fn(&mut Core, SlotRange),
     pub(super) has_room: fn(&Core) -> bool,
@@ -54,9 +62,8 @@ pub(crate) struct MovingTable {
 impl OnMove {
     pub(crate) fn rows<R: SlotRow>() -> Self {
         let send = |core: &mut Core, slots: SlotRange| {
-            for rows in R::give(core, slots).chunks(ROWS_PER_MESSAGE) {
-                core.channels.send(slots.chain, R::MESSAGE(rows.to_vec()).into());
-            }
+            let rows = R::give(core, slots);
+            send_rows(core, slots.chain, &rows);
         };
         Self::Moves(MovingTable { turn: R::TURN, count: R::count, send, has_room: R::has_room })
     }
@@ -72,6 +79,12 @@ impl Core {
         });
         tables.sort_by_key(|table| table.turn);
         tables
+    }
+}
+
+pub(super) fn send_rows<R: SlotRow>(core: &mut Core, receiver: ChainId, rows: &[R]) {
+    for rows in rows.chunks(ROWS_PER_MESSAGE) {
+        core.channels.send(receiver, R::MESSAGE(rows.to_vec()).into());
     }
 }
 

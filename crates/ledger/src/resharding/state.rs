@@ -256,7 +256,8 @@ impl Core {
     /// The block time from which an empty block starts or ends a step.
     pub(crate) fn shape_due(&self) -> Option<TimeMs> {
         let leaving = self.shape.slots.get().leaving.map(|(_, until)| until);
-        leaving.or_else(|| self.next_group().map(|(order, _)| order.not_before))
+        let next_step = || self.next_group().map(|(order, _)| order.not_before);
+        leaving.or_else(|| self.giving_due()).or_else(next_step)
     }
 
     pub(crate) fn shape_page(&self) -> ShapePage {

@@ -34,9 +34,17 @@ impl Core {
         &mut self,
         source: ChainId,
         rows: Vec<R>,
+        time: TimeMs,
     ) -> Result<(), RuleBroken> {
         let group = self.expected_from(source)?;
-        R::take(self, &group, rows)
+        R::take(self, &group, rows, time)
+    }
+
+    /// The giver has used up the room that this chain has confirmed.
+    pub(super) fn take_request_for_room(&mut self, source: ChainId) -> Result<(), RuleBroken> {
+        let group = self.expected_from(source)?;
+        self.offer_room(&group);
+        Ok(())
     }
 
     pub(super) fn take_slots(

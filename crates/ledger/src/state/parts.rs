@@ -14,14 +14,15 @@ mod tables;
 
 use std::borrow::Cow;
 
-use self::singles::{RulesPart, ShapePart, Small};
+use self::singles::{RulesPart, ShapePart, Single, Small};
 use self::tables::{Entries, Rows};
 use crate::hf::HfChain;
 use crate::ledger::{ChainState, Ledger};
 use crate::resharding::OnMove::{self, Stays};
+use crate::sealed::{Directory, Records};
 use crate::state::Core;
 use crate::state::account::Account;
-use crate::state::id_window::IdPage;
+use crate::state::page::PageBytes;
 use crate::state::roots::Root;
 use crate::terms::{Hold, Holds, KeptKey, RefundedPayment, TermsState};
 use crate::user::UserChain;
@@ -60,7 +61,7 @@ pub(crate) trait Part {
     }
 
     /// A page that shares the part's memory, and so need not be encoded now.
-    fn shared_page(&self, _number: u32) -> Option<IdPage> {
+    fn shared_page(&self, _number: u32) -> Option<PageBytes> {
         None
     }
 }
@@ -88,8 +89,9 @@ impl Core {
         // The registry shares its page with the progress of settlement, below.
         let Self { index_key: _, rules: _, registry: _, accounts, window, channels, terms, shape } =
             self;
-        let TermsState { keys, holds: Holds { table: holds, payers: _ }, refunded, pending } =
+        let TermsState { keys, holds, refunded, pending, sealed, giving, issuer_keys_until } =
             terms;
+        let Holds { table: holds, payers: _ } = holds;
 
         let accounts = &mut Rows(accounts, |root, tree| root.parts.accounts = tree);
         visit(section::ACCOUNTS, accounts, OnMove::rows::<Account>());
@@ -105,6 +107,15 @@ impl Core {
         }
         if version.has_shape {
             visit(section::ID_ANSWERS, &mut Entries::in_shape(&mut shape.answers), Stays);
+        }
+        if version.has_sealed_pages {
+            visit(section::GIVING, &mut Single(giving), Stays);
+            visit(section::ISSUER_KEYS, &mut Single(issuer_keys_until), Stays);
+            // The records of a slot are copied ahead of its move.
+            for (offset, log) in (0..).zip(&mut sealed.logs) {
+                visit(section::SEALED_DIRECTORY + offset, &mut Directory(log), Stays);
+                visit(section::SEALED_PAGES + offset, &mut Records(log), Stays);
+            }
         }
     }
 }
@@ -178,4 +189,11 @@ pub(crate) mod section {
     pub(crate) const SHAPE: u8 = 15;
     /// By row number.
     pub(crate) const ID_ANSWERS: u8 = 16;
+    /// This section and the next: one page, from version 8 of the rules on.
+    pub(crate) const GIVING: u8 = 17;
+    pub(crate) const ISSUER_KEYS: u8 = 18;
+    /// This section and the next two: the directory of each log of sealed pages.
+    pub(crate) const SEALED_DIRECTORY: u8 = 19;
+    /// This section and the next two: the pages of each log.
+    pub(crate) const SEALED_PAGES: u8 = 22;
 }

@@ -62,11 +62,14 @@ impl Ledger {
         header: Header,
         pages: &[Page],
     ) -> Result<Self, RestoreError> {
-        Self::restore_keyed(genesis, chain, header, pages, IndexKey::FIXED)
+        let ledger = Self::restore_keyed(genesis, chain, header, pages, IndexKey::FIXED)?;
+        let missing = ledger.missing_sealed().next().map(|page| page.id.page_key());
+        let (height, reason) = (ledger.header.height, "it is missing".to_owned());
+        missing.map_or(Ok(ledger), |key| Err(RestoreError::Page { key, height, reason }))
     }
 
     /// As [`Ledger::restore`], with a secret key for the hash indexes. For replicas that serve
-    /// clients.
+    /// clients. Sealed pages may be left out: see [`Ledger::has_missing_sealed`].
     ///
     /// # Errors
     /// [`RestoreError`].
@@ -156,6 +159,7 @@ fn restore(
         let key = PageKey { section: section::HOLDS, number: 0 };
         return Err((key, "a hold is not covered by its payer's balance".to_owned()));
     }
+    core.terms.sealed.logs.iter_mut().for_each(|log| log.restored_at(header.height));
     if let ChainState::User(user) = &mut chain_state {
         user.derive_lists();
     }

@@ -65,7 +65,9 @@ impl Rules {
         let added = genesis.added_chain(chain).map(|added| added.id);
         let users = genesis.chains.iter().filter(|other| other.kind == ChainKind::User);
         let version = added.map_or(genesis.parameters.rules, |_| RULES_OF_ADDED_CHAIN);
-        let (since, limits, refund_floor) = Default::default();
+        let (since, usual, refund_floor): (_, TermLimits, _) = Default::default();
+        let properties = RulesVersion::of(version, genesis.parameters.rules);
+        let limits = if properties.has_sealed_pages { usual.raised() } else { usual };
         Ok(Self {
             cluster: genesis.hash(),
             chain,
@@ -80,7 +82,7 @@ impl Rules {
             routes_hash: genesis.routes.hash(),
             parameters: genesis.parameters,
             state: Hashed::new(RulesState { version, since, limits, refund_floor }),
-            version: RulesVersion::of(version, genesis.parameters.rules),
+            version: properties,
         })
     }
 

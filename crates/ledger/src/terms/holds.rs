@@ -3,12 +3,14 @@
 //! Held money stays in the payer's balance, but only a capture can spend it. So a hold, its void
 //! and its expiry move no money. A capture is an ordinary payment in books and histories.
 
+mod moving;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use tributary_types::{
-    AccountId, Amount, AssetId, InstitutionId, Link, OutcomeCode, PaymentId, Receipt, SlotRange,
-    TimeMs, canonical,
+    AccountId, Amount, AssetId, InstitutionId, Link, OutcomeCode, PaymentId, Receipt, TimeMs,
+    canonical,
 };
 
 use crate::balance::Balance;
@@ -16,10 +18,8 @@ use crate::collections::expiring::{Entry, ExpiringTable};
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
-use crate::limits::{GROUP_ROWS_MAX, HOLDS_MAX, HOLDS_RELEASED_PER_BLOCK_MAX};
-use crate::refusal::{Refusal, RuleBroken};
-use crate::resharding::{ShapeMessage, SlotRow, of_payers};
-use crate::shape::Group;
+use crate::limits::{HOLDS_MAX, HOLDS_OF_CHAIN_MAX, HOLDS_RELEASED_PER_BLOCK_MAX};
+use crate::refusal::Refusal;
 use crate::state::Core;
 use crate::user::UserChain;
 
@@ -75,7 +75,7 @@ pub(crate) struct Payers {
 impl Entry for Hold {
     /// Payer and id. Payers from different chains may have used the same id.
     type Key = (u128, u128);
-    const COUNT_MAX: usize = HOLDS_MAX;
+    const COUNT_MAX: usize = 2 * HOLDS_OF_CHAIN_MAX;
 
     fn key(&self) -> Self::Key {
         (self.payer.get(), self.id.get())
@@ -136,7 +136,9 @@ impl UserChain {
             core.find_parties(payment, context.row_hints, &core.accounts, &self.proxies)?;
         context.check_owner(core.accounts.row(payer), core)?;
         core.debits_after(payer, payment.amount)?;
-        if !core.terms.holds.table.has_room(context.institution, limits.holds_max) {
+        let table = &core.terms.holds.table;
+        if !table.has_room(context.institution, limits.holds_max) || table.len() >= core.holds_max()
+        {
             return Err(OutcomeCode::LimitReached.into());
         }
         let hold = Hold {
@@ -215,6 +217,11 @@ impl Core {
         }
     }
 
+    /// Most holds of all institutions together.
+    pub(crate) const fn holds_max(&self) -> usize {
+        if self.rules.version.has_sealed_pages { HOLDS_OF_CHAIN_MAX } else { HOLDS_MAX }
+    }
+
     /// Adds a hold from another chain. `false` if it exists or is not covered.
     fn adopt_hold(&mut self, hold: Hold) -> bool {
         let Holds { table, payers } = &self.terms.holds;
@@ -238,7 +245,7 @@ impl Core {
 
     fn derived_payers(&self) -> Option<Payers> {
         let mut payers = Payers::default();
-        for hold in self.terms.holds.table.iter() {
+        for hold in self.terms.holds.table.iter().filter(|hold| !self.is_detached(hold)) {
             payers.add(self.covering_payer(&payers, hold)?, hold);
         }
         Some(payers)
@@ -275,41 +282,16 @@ impl Core {
     /// Ends the reservation of `amount`, which must not exceed the rest of the hold.
     fn release(&mut self, hold: Hold, amount: Amount) {
         let payer = self.accounts.find(hold.payer).expect("accounts are never removed");
+        let is_detached = self.is_detached(&hold);
         let Holds { table, payers } = &mut self.terms.holds;
-        payers.set_held(payer, payers.held(payer) - amount.get());
+        if !is_detached {
+            payers.set_held(payer, payers.held(payer) - amount.get());
+        }
         if amount == hold.remaining {
             table.remove(hold.key());
         } else if let Some(open) = table.get_mut(hold.key()) {
             open.remaining = Amount::new(hold.remaining.get() - amount.get());
         }
-    }
-}
-
-impl SlotRow for Hold {
-    const TURN: u8 = 1;
-    const MESSAGE: fn(Vec<Self>) -> ShapeMessage = ShapeMessage::Holds;
-
-    fn count(core: &Core, slots: SlotRange) -> usize {
-        core.terms.holds.table.range(of_payers(slots)).count()
-    }
-
-    fn give(core: &mut Core, slots: SlotRange) -> Vec<Self> {
-        let holds: Vec<_> = core.terms.holds.table.range(of_payers(slots)).copied().collect();
-        holds.iter().for_each(|hold| core.release(*hold, hold.remaining));
-        holds
-    }
-
-    fn has_room(core: &Core) -> bool {
-        core.terms.holds.table.can_take(GROUP_ROWS_MAX)
-    }
-
-    fn take(core: &mut Core, group: &Group, rows: Vec<Self>) -> Result<(), RuleBroken> {
-        if core.terms.holds.table.can_take(rows.len())
-            && rows.iter().all(|hold| group.slots.has_user(hold.payer) && core.adopt_hold(*hold))
-        {
-            return Ok(());
-        }
-        Err(RuleBroken("hold that cannot be in the group"))
     }
 }
 

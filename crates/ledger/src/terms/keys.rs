@@ -9,17 +9,18 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::terms::{CallerKey, Terms};
 use tributary_routing::routing_account;
 use tributary_types::{
-    AccountClass, AccountId, ChainId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId,
-    Position, Receipt, Slot, SlotRange, TimeMs, canonical,
+    AccountClass, AccountId, Domain, Hash, InstitutionId, OutcomeCode, PaymentId, Position,
+    Receipt, Slot, SlotRange, TimeMs, canonical,
 };
 
 use crate::collections::expiring::Entry;
 use crate::execute::block::Block;
 use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
-use crate::limits::{GROUP_ROWS_MAX, KEYS_MAX};
+use crate::limits::{GROUP_ROWS_MAX, KEYS_MAX, SHORT_KEY_MS_MAX};
 use crate::refusal::{Refusal, RuleBroken};
-use crate::resharding::{ShapeMessage, SlotRow};
+use crate::resharding::{ROWS_COUNTED_MAX, ShapeMessage, SlotRow};
+use crate::sealed::{LogId, Read, Record, RecordKey, Search};
 use crate::shape::Group;
 use crate::state::Core;
 
@@ -74,6 +75,29 @@ impl Entry for KeptKey {
     fn institution(&self) -> InstitutionId {
         self.institution
     }
+
+    fn is_long(&self) -> bool {
+        self.until > self.id.time().plus_ms(SHORT_KEY_MS_MAX)
+    }
+}
+
+impl Record for KeptKey {
+    fn record_key(tag: u128) -> RecordKey {
+        (tag, 0)
+    }
+
+    fn table_key(key: RecordKey) -> u128 {
+        key.0
+    }
+
+    fn keys_of(slots: SlotRange) -> (RecordKey, RecordKey) {
+        let (first, last) = tags(slots.first.get(), slots.last.get()).into_inner();
+        ((first, 0), (last, 0))
+    }
+
+    fn slot_of(key: RecordKey) -> Option<Slot> {
+        Slot::new((key.0 >> 112) as u16)
+    }
 }
 
 impl KeyScope {
@@ -108,7 +132,12 @@ impl KeptKey {
         self.content == content.short()
     }
 
-    const fn slot_field(&self) -> u16 {
+    /// `None` after the highest tag.
+    pub(crate) const fn tag_after(&self) -> Option<u128> {
+        self.tag.checked_add(1)
+    }
+
+    pub(super) const fn slot_field(&self) -> u16 {
         (self.tag >> 112) as u16
     }
 
@@ -122,13 +151,45 @@ impl KeptKey {
 }
 
 impl Ledger {
+    /// # Panics
+    /// If the host has released sealed pages that may have the key. It must use [`Ledger::search_key`].
     #[must_use]
     pub fn kept_key(&self, scope: &KeyScope) -> Option<KeptKey> {
-        self.core.terms.keys.get(self.core.tag_of(scope)).copied()
+        self.core.terms.sealed.finish(&self.search_key(scope))
+    }
+
+    /// # Panics
+    /// If the ledger [has missing pages](Ledger::has_missing_sealed).
+    #[must_use]
+    pub fn search_key(&self, scope: &KeyScope) -> Search<KeptKey> {
+        self.core.search_key(self.core.tag_of(scope), scope.institution, self.header.time)
     }
 }
 
 impl Core {
+    fn search_key(&self, tag: u128, institution: InstitutionId, time: TimeMs) -> Search<KeptKey> {
+        let in_table = self.terms.keys.get(tag).copied();
+        self.terms.sealed.search(in_table, self.logs_with_keys(institution), tag, time)
+    }
+
+    fn find_key(&self, tag: u128, institution: InstitutionId, time: TimeMs) -> Option<KeptKey> {
+        self.terms.sealed.finish(&self.search_key(tag, institution, time))
+    }
+
+    /// Whatever the table has now, since that entry may expire before the payment's turn.
+    pub(super) fn add_reads_of_key(&self, scope: &KeyScope, reads: &mut Vec<Read>) {
+        let key = KeptKey::record_key(scope.tag(true));
+        for id in self.logs_with_keys(scope.institution) {
+            self.terms.sealed.log(id).add_reads(key, reads);
+        }
+    }
+
+    /// So one institution's references cost no other a read.
+    fn logs_with_keys(&self, institution: InstitutionId) -> impl Iterator<Item = LogId> {
+        let has_keys = move |id: &LogId| self.terms.sealed.log(*id).count(institution) > 0;
+        [LogId::Keys, LogId::References].into_iter().filter(has_keys)
+    }
+
     /// An issuer's key from before version 7 of the rules keeps its tag.
     fn tag_of(&self, scope: &KeyScope) -> u128 {
         let is_old = scope.debit.class() == AccountClass::Issuer
@@ -146,12 +207,14 @@ impl Core {
         own: &KeptKey,
         terms: &Terms,
         context: &PaymentContext<'_>,
+        time: TimeMs,
     ) -> Option<Result<Receipt, Refusal>> {
-        if let Some(first) = self.terms.keys.get(own.tag) {
+        if let Some(first) = self.find_key(own.tag, own.institution, time) {
             return Some(first.answer_to(own.content));
         }
         let alias = terms.key?.alias?;
-        let first = self.terms.keys.get(self.tag_of(&KeyScope::of(context, alias)))?;
+        let first =
+            self.find_key(self.tag_of(&KeyScope::of(context, alias)), own.institution, time)?;
         Some(first.answer_to(terms.content_under(Some(alias), context.record).short()))
     }
 
@@ -177,19 +240,27 @@ impl Core {
         }
     }
 
-    pub(super) fn check_new_key(
-        &self,
-        key: CallerKey,
-        institution: InstitutionId,
-    ) -> Result<(), Refusal> {
+    pub(super) fn check_new_key(&self, key: CallerKey, kept: &KeptKey) -> Result<(), Refusal> {
         let limits = self.rules.limits();
         if key.keep_ms > limits.key_ms_max {
             return Err(Refusal::too_long(limits.key_ms_max));
         }
-        if !self.terms.keys.has_room(institution, limits.keys_max) {
+        if !self.has_room_for_key(kept, limits.keys_max) {
             return Err(OutcomeCode::TooManyKeys.into());
         }
         Ok(())
+    }
+
+    fn has_room_for_key(&self, key: &KeptKey, limit: u64) -> bool {
+        let (table, institution) = (&self.terms.keys, key.institution);
+        if !self.rules.version.has_sealed_pages {
+            return table.has_room(institution, limit);
+        }
+        let id = if key.is_long() { LogId::References } else { LogId::Keys };
+        let log = self.terms.sealed.log(id);
+        table.count(institution, id.is_long()) + log.count(institution) < limit
+            && log.has_room()
+            && !table.is_full()
     }
 }
 
@@ -197,17 +268,27 @@ impl SlotRow for KeptKey {
     const TURN: u8 = 3;
     const MESSAGE: fn(Vec<Self>) -> ShapeMessage = ShapeMessage::Keys;
 
-    /// Without the copies of [`Core::old_issuer_keys`].
+    /// Without [`Core::issuer_keys_to_send`].
     fn count(core: &Core, slots: SlotRange) -> usize {
-        core.terms.keys.range(tags(slots.first.get(), slots.last.get())).count()
+        let (issuer_keys, is_copied) = (core.issuer_keys(), core.terms.giving.get().is_some());
+        let keys = core.terms.keys.range(tags(slots.first.get(), slots.last.get()));
+        keys.filter(|key| !is_copied || !issuer_keys.may_have(key)).take(ROWS_COUNTED_MAX).count()
     }
 
     fn give(core: &mut Core, slots: SlotRange) -> Vec<Self> {
+        let (issuer_keys, is_copied) = (core.issuer_keys(), core.terms.giving.get().is_some());
         let mut keys = core.terms.keys.take_range(tags(slots.first.get(), slots.last.get()));
-        let copies: Vec<_> = core.old_issuer_keys(slots).copied().collect();
-        let issuers = core.rules.genesis_routes.user_chains();
-        for key in keys.iter().filter(|key| issuers.contains(&ChainId::new(key.slot_field()))) {
-            core.terms.keys.insert(*key);
+        let staying: Vec<_> =
+            keys.iter().filter(|key| issuer_keys.may_have(key)).copied().collect();
+        let mut copies = Vec::<Self>::new();
+        if is_copied {
+            keys.retain(|key| !issuer_keys.may_have(key));
+        } else {
+            copies.extend(core.issuer_keys_to_send(slots));
+        }
+        staying.into_iter().for_each(|key| core.terms.keys.insert(key));
+        if is_copied {
+            copies.extend(core.issuer_keys_to_send(slots));
         }
         keys.extend(copies);
         keys
@@ -217,7 +298,12 @@ impl SlotRow for KeptKey {
         core.terms.keys.can_take(GROUP_ROWS_MAX)
     }
 
-    fn take(core: &mut Core, group: &Group, rows: Vec<Self>) -> Result<(), RuleBroken> {
+    fn take(
+        core: &mut Core,
+        group: &Group,
+        rows: Vec<Self>,
+        time: TimeMs,
+    ) -> Result<(), RuleBroken> {
         let (slots, table) = (group.slots, &mut core.terms.keys);
         let is_in = |key: &Self| Slot::new(key.slot_field()).is_some_and(|it| slots.contains(it));
         let issuers = core.rules.issuer_fields(slots);
@@ -225,28 +311,21 @@ impl SlotRow for KeptKey {
         if !table.can_take(rows.len()) || !rows.iter().all(is_possible) {
             return Err(RuleBroken("key that cannot be in the group"));
         }
-        for mut key in rows {
-            // A copy must not replace the key that it was made of.
-            if is_in(&key) || table.get(key.key()).is_none() {
-                key.position = Position::NONE;
+        let may_be_sealed = core.rules.version.has_sealed_pages;
+        for key in &rows {
+            // A copy must not replace the key that it was made of, nor hide a later one.
+            let is_useful = table.get(key.key()).is_none() && (!may_be_sealed || key.until > time);
+            if is_in(key) || is_useful {
                 table.remove(key.key());
-                table.insert(key);
+                table.insert(Self { position: Position::NONE, ..*key });
             }
         }
+        core.note_issuer_keys(&rows);
         Ok(())
     }
 }
 
-impl Core {
-    /// An issuer's key of version 6 does not tell its user, and looks like a key of one certain slot.
-    /// So the keys of that slot stay when it leaves, and every group takes copies.
-    pub(crate) fn old_issuer_keys(&self, slots: SlotRange) -> impl Iterator<Item = &KeptKey> {
-        let fields = self.rules.issuer_fields(slots).into_iter();
-        fields.flat_map(|field| self.terms.keys.range(tags(field, field)))
-    }
-}
-
 /// The tags of the keys whose slot fields are `first` to `last`.
-fn tags(first: u16, last: u16) -> RangeInclusive<u128> {
+pub(super) fn tags(first: u16, last: u16) -> RangeInclusive<u128> {
     u128::from(first) << 112..=u128::from(last) << 112 | u128::MAX >> 16
 }

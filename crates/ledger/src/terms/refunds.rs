@@ -11,7 +11,7 @@ use tributary_chain::terms::{PaymentTerms, ProvedPayment, Purpose, RefundTerms};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, InstitutionId, Link, OutcomeCode, PaymentId, PaymentKind, Receipt,
-    SignatureCheck, SlotRange, TimeMs, canonical,
+    SignatureCheck, Slot, SlotRange, TimeMs, canonical,
 };
 
 use crate::collections::expiring::Entry;
@@ -22,7 +22,8 @@ use crate::ledger::Ledger;
 use crate::limits::{GROUP_ROWS_MAX, REFUNDED_MAX};
 use crate::outcome::{Subject, outcome_leaf, receipts_root};
 use crate::refusal::{Refusal, RuleBroken};
-use crate::resharding::{ShapeMessage, SlotRow, of_payers};
+use crate::resharding::{ROWS_COUNTED_MAX, ShapeMessage, SlotRow, of_payers};
+use crate::sealed::{LogId, Read, Record, RecordKey, Search};
 use crate::shape::Group;
 use crate::state::Core;
 use crate::user::UserChain;
@@ -63,6 +64,28 @@ impl Entry for RefundedPayment {
     fn institution(&self) -> InstitutionId {
         self.merchant.institution()
     }
+
+    fn is_long(&self) -> bool {
+        true
+    }
+}
+
+impl Record for RefundedPayment {
+    fn record_key(key: RecordKey) -> RecordKey {
+        key
+    }
+
+    fn table_key(key: RecordKey) -> RecordKey {
+        key
+    }
+
+    fn keys_of(slots: SlotRange) -> (RecordKey, RecordKey) {
+        of_payers(slots).into_inner()
+    }
+
+    fn slot_of(key: RecordKey) -> Option<Slot> {
+        AccountId::from_u128(key.0).ok()?.slot()
+    }
 }
 
 impl UserChain {
@@ -82,9 +105,9 @@ impl UserChain {
         if paid <= core.refund_cutoff(block.time, |slots| slots.has_user(original.debit)) {
             return Err(OutcomeCode::RefundPeriodOver.into());
         }
-        let (id, table) = (original.id, &core.terms.refunded);
-        let key = (original.debit.get(), id.get());
-        let known = table.get(key).map(|entry| entry.refunded);
+        let (id, key) = (original.id, (original.debit.get(), original.id.get()));
+        let search = core.search_refunded(original.debit, id, block.time);
+        let known = core.terms.sealed.finish(&search).map(|entry| entry.refunded);
         let before = known.unwrap_or_default();
         if terms.refunded_before.is_some_and(|stated| stated != before) {
             return Err(Refusal { code: OutcomeCode::RefundedTotalDiffers, detail: before });
@@ -93,7 +116,8 @@ impl UserChain {
         if refund.amount > rest {
             return Err(Refusal { code: OutcomeCode::RefundExceedsPayment, detail: rest });
         }
-        if known.is_none() && !table.has_room(context.institution, core.rules.limits().refunded_max)
+        if known.is_none() && !core.has_room_for_refunded(context.institution)
+            || core.terms.refunded.is_full() && core.terms.refunded.get(key).is_none()
         {
             return Err(OutcomeCode::LimitReached.into());
         }
@@ -119,7 +143,31 @@ fn refundable(proved: &ProvedPayment, refund: &Payment) -> Option<Payment> {
 }
 
 impl Core {
-    /// A waiting refund has failed.
+    fn search_refunded(
+        &self,
+        payer: AccountId,
+        payment: PaymentId,
+        time: TimeMs,
+    ) -> Search<RefundedPayment> {
+        let (key, logs) = ((payer.get(), payment.get()), [LogId::Refunded].into_iter());
+        let cutoff = self.expired_through(LogId::Refunded, time);
+        self.terms.sealed.search(self.terms.refunded.get(key).copied(), logs, key, cutoff)
+    }
+
+    pub(super) fn add_reads_of_refund(&self, proved: &ProvedPayment, reads: &mut Vec<Read>) {
+        if let Ok(original) = proved.record.parse() {
+            let key = (original.debit.get(), original.id.get());
+            self.terms.sealed.log(LogId::Refunded).add_reads(key, reads);
+        }
+    }
+
+    fn has_room_for_refunded(&self, institution: InstitutionId) -> bool {
+        let log = self.terms.sealed.log(LogId::Refunded);
+        let limit = self.rules.limits().refunded_max.saturating_sub(log.count(institution));
+        self.terms.refunded.has_room(institution, limit) && log.has_room()
+    }
+
+    /// A waiting refund has failed. Its sum was not sealed meanwhile.
     pub(super) fn free_refund(&mut self, original: PaymentId, refund: &Payment) {
         if let Some(entry) = self.terms.refunded.get_mut((refund.credit.get(), original.get())) {
             entry.refunded = entry.refunded.checked_sub(refund.amount).unwrap_or_default();
@@ -132,7 +180,7 @@ impl SlotRow for RefundedPayment {
     const MESSAGE: fn(Vec<Self>) -> ShapeMessage = ShapeMessage::Refunded;
 
     fn count(core: &Core, slots: SlotRange) -> usize {
-        core.terms.refunded.range(of_payers(slots)).count()
+        core.terms.refunded.range(of_payers(slots)).take(ROWS_COUNTED_MAX).count()
     }
 
     fn give(core: &mut Core, slots: SlotRange) -> Vec<Self> {
@@ -143,7 +191,7 @@ impl SlotRow for RefundedPayment {
         core.terms.refunded.can_take(GROUP_ROWS_MAX)
     }
 
-    fn take(core: &mut Core, group: &Group, rows: Vec<Self>) -> Result<(), RuleBroken> {
+    fn take(core: &mut Core, group: &Group, rows: Vec<Self>, _: TimeMs) -> Result<(), RuleBroken> {
         let table = &mut core.terms.refunded;
         if !table.can_take(rows.len()) || !rows.iter().all(|row| group.slots.has_user(row.payer)) {
             return Err(RuleBroken("refunded payment that cannot be in the group"));
@@ -158,9 +206,19 @@ impl SlotRow for RefundedPayment {
 
 impl Ledger {
     /// `None` if the payment has no refunds, or is older than the refund period.
+    ///
+    /// # Panics
+    /// If the host has released sealed pages of sums. It must use [`Ledger::search_refunded`].
     #[must_use]
     pub fn refunded(&self, payer: AccountId, payment: PaymentId) -> Option<RefundedPayment> {
-        self.core.terms.refunded.get((payer.get(), payment.get())).copied()
+        self.core.terms.sealed.finish(&self.search_refunded(payer, payment))
+    }
+
+    /// # Panics
+    /// If the ledger [has missing pages](Ledger::has_missing_sealed).
+    #[must_use]
+    pub fn search_refunded(&self, payer: AccountId, payment: PaymentId) -> Search<RefundedPayment> {
+        self.core.search_refunded(payer, payment, self.header.time)
     }
 
     /// For each entry: whether it is a refund whose proof holds. All signatures are verified

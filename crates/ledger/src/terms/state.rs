@@ -6,17 +6,27 @@ use tributary_types::{InstitutionId, Link, PaymentId, PaymentRecord, Receipt, Ti
 use super::holds::Holds;
 use super::{KeptKey, RefundedPayment};
 use crate::collections::expiring::{Entry, ExpiringTable};
+use crate::collections::hashed::Hashed;
+use crate::collections::index_key::IndexKey;
 use crate::execute::block::Block;
 use crate::limits::{EXPIRED_PER_BLOCK_MAX, ROWS_MAX};
 use crate::refusal::is_remembered;
+use crate::resharding::Giving;
+use crate::sealed::Sealed;
 use crate::state::Core;
 
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(crate) struct TermsState {
     pub(crate) keys: ExpiringTable<KeptKey>,
     pub(crate) holds: Holds,
     pub(crate) refunded: ExpiringTable<RefundedPayment>,
     pub(crate) pending: ExpiringTable<PendingTerms>,
+    /// This and the next two fields change only from version 8 of the rules on.
+    pub(crate) sealed: Sealed,
+    /// The group of slots that this chain is about to hand over.
+    pub(crate) giving: Hashed<Option<Giving>>,
+    /// No [old key of an issuer](super::issuer_keys) is kept beyond this time.
+    pub(crate) issuer_keys_until: Hashed<TimeMs>,
 }
 
 /// What the final outcome of a pending payment must update.
@@ -25,7 +35,7 @@ pub(crate) struct PendingTerms {
     id: PaymentId,
     /// A [`KeptKey::tag`].
     key: Option<u128>,
-    refund_of: Option<PaymentId>,
+    pub(crate) refund_of: Option<PaymentId>,
 }
 
 canonical!(PendingTerms { id: PaymentId, key: Option<u128>, refund_of: Option<PaymentId> });
@@ -49,6 +59,12 @@ impl Entry for PendingTerms {
 }
 
 impl TermsState {
+    pub(crate) fn new(key: IndexKey) -> Self {
+        let (keys, holds, refunded, pending) = Default::default();
+        let (giving, issuer_keys_until) = (Hashed::new(None), Hashed::new(TimeMs::default()));
+        Self { keys, holds, refunded, pending, sealed: Sealed::new(key), giving, issuer_keys_until }
+    }
+
     /// Keeps the key of a payment that was executed, and what its final outcome must update.
     pub(super) fn remember(&mut self, id: PaymentId, key: Option<KeptKey>, receipt: &Receipt) {
         if let Some(key) = key.filter(|_| is_remembered(receipt.code)) {
@@ -65,8 +81,9 @@ impl TermsState {
 
     /// Number of leaves that the next state root must hash.
     pub(crate) const fn touched(&self) -> usize {
-        // The queues of pending payments keep `pending` small.
-        let Self { keys, holds, refunded, pending: _ } = self;
+        // The queues of pending payments keep `pending` small. A page is hashed when it is sealed.
+        let Self { keys, holds, refunded, pending: _, sealed: _, giving: _, issuer_keys_until: _ } =
+            self;
         keys.touched() + holds.table.touched() + refunded.touched()
     }
 }
@@ -74,11 +91,20 @@ impl TermsState {
 impl Core {
     /// Runs at the start of every block, so released money is available in it.
     pub(crate) fn expire_terms(&mut self, time: TimeMs) {
-        // Holds follow below. Pending terms end with their payment.
-        let TermsState { keys, refunded, holds: _, pending: _ } = &mut self.terms;
+        // Sealed pages and holds follow below. Pending terms end with their payment.
+        let TermsState {
+            keys,
+            refunded,
+            holds: _,
+            pending: _,
+            sealed: _,
+            giving: _,
+            issuer_keys_until: _,
+        } = &mut self.terms;
         keys.expire(time, EXPIRED_PER_BLOCK_MAX);
         let cutoff = self.rules.state.get().refund_cutoff(time);
         refunded.expire(cutoff, EXPIRED_PER_BLOCK_MAX);
+        self.expire_sealed(time);
         self.release_due_holds(time);
     }
 

@@ -4,6 +4,7 @@
 //! certified deliveries pass between chains.
 
 mod carriage;
+mod disk;
 mod verbs;
 
 use std::collections::BTreeMap;
@@ -14,8 +15,8 @@ use tributary_chain::operation::{FloatPolicy, InstitutionEntry};
 use tributary_chain::succession::ValidatorStep;
 use tributary_chain::{Action, Batch, Body, Certificate, ClockReport, Delivery, Header, Operation};
 use tributary_ledger::{
-    BlockResult, BooksSummary, ChainSpec, Genesis, Ledger, OutcomeProof, Page, PageKey, Parameters,
-    check_books,
+    BlockResult, BooksSummary, ChainSpec, Genesis, IndexKey, Ledger, OutcomeProof, Page, PageKey,
+    Parameters, check_books,
 };
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
@@ -23,6 +24,8 @@ use tributary_types::{
     AccountClass, AccountId, Amount, AssetId, ChainId, Encode, Hash, InstitutionId, PaymentId,
     PaymentKind, PaymentRecord, Reference, SigningKey, Slot, TimeMs,
 };
+
+use self::disk::DiskReplica;
 
 pub const GBP: AssetId = AssetId::new(1);
 pub const EUR: AssetId = AssetId::new(2);
@@ -54,6 +57,10 @@ pub struct World {
     pub now: TimeMs,
     /// How far the clocks of a chain are ahead of that.
     pub ahead_ms: BTreeMap<ChainId, u64>,
+    /// Second replicas, which execute every block too.
+    pub disks: BTreeMap<ChainId, DiskReplica>,
+    /// A test of a large state validates it only at chosen points.
+    pub validates_blocks: bool,
     next_id: u64,
 }
 
@@ -133,6 +140,8 @@ impl World {
             pages: BTreeMap::new(),
             now: CREATED,
             ahead_ms: BTreeMap::new(),
+            disks: BTreeMap::new(),
+            validates_blocks: true,
             next_id: 0,
         }
     }
@@ -279,13 +288,30 @@ impl World {
         let body: Body = decode_exact(&bytes).unwrap();
         let ledger = self.ledgers.get_mut(&chain).unwrap();
         let executed = ledger.execute(&body, Body::root_of_bytes(&bytes));
-        ledger.validate().unwrap();
+        if self.validates_blocks {
+            ledger.validate().unwrap();
+        }
+        if let Some(replica) = self.disks.get_mut(&chain) {
+            assert_eq!(
+                replica.execute(&self.genesis, &body, Body::root_of_bytes(&bytes)),
+                executed
+            );
+        }
         assert_eq!(executed.outcomes.receipts.len(), {
             body.batches.iter().map(Batch::outcome_count).sum::<usize>()
         });
         self.last.insert(chain, executed.clone());
         self.bodies.entry(chain).or_default().push(bytes);
         executed
+    }
+
+    /// Gives each chain a [`DiskReplica`], which restarts about every `restart_blocks` blocks.
+    pub fn add_disk_replicas(&mut self, key: IndexKey, restart_blocks: u64) {
+        for (chain, ledger) in &self.ledgers {
+            self.disks
+                .entry(*chain)
+                .or_insert_with(|| DiskReplica::of(ledger, key, restart_blocks));
+        }
     }
 
     /// Executes all blocks of a chain again. Returns the hash of the last header.

@@ -2,6 +2,7 @@
 
 mod ids;
 mod joining;
+mod large;
 mod liars;
 mod moves;
 mod placement;

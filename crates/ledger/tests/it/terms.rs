@@ -6,6 +6,7 @@ mod closing;
 mod holds;
 mod keys;
 mod refunds;
+mod sealed;
 mod splits;
 mod upgrade;
 

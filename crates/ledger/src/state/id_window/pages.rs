@@ -10,6 +10,7 @@ use super::entry::Entry;
 use super::packed::{CHUNK_ENTRIES, FullChunk, SPAN_MS_MAX};
 use super::{BUCKETS, IdWindow};
 use crate::limits::ID_WINDOW_MS_MAX;
+use crate::state::page::PageBytes;
 use crate::state::parts::{InvalidPage, Pages, Part};
 use crate::state::roots::Root;
 
@@ -44,10 +45,10 @@ impl Part for IdWindow {
     }
 
     /// The page, if its chunk is full.
-    fn shared_page(&self, page: u32) -> Option<IdPage> {
+    fn shared_page(&self, page: u32) -> Option<PageBytes> {
         let (bucket, slice) = self.slice(page)?;
         let chunk = self.buckets.get(&bucket)?.entries.full_chunk(slice)?;
-        Some(IdPage { bucket, chunk })
+        Some(PageBytes::of_ids(IdPage { bucket, chunk }))
     }
 
     /// Appends the canonical bytes of a page whose chunk is not full. Appends nothing if the page

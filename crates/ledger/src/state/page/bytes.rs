@@ -64,6 +64,14 @@ impl PageBytes {
         }
     }
 
+    /// The bytes. They are not copied.
+    pub(crate) fn to_shared(&self) -> Bytes {
+        match &self.0 {
+            Form::Encoded(bytes) => bytes.clone(),
+            Form::Ids(_) => self.to_bytes().into_owned().into(),
+        }
+    }
+
     /// Appends the bytes as an encoded list.
     pub(crate) fn encode_list(&self, out: &mut Vec<u8>) {
         match &self.0 {

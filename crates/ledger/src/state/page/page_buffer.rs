@@ -9,7 +9,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 
 use super::{Page, PageBytes, PageKey};
-use crate::state::id_window::IdPage;
 
 /// The allocator itself reuses smaller buffers.
 const SPARE_BYTES_MIN: usize = 1 << 20;
@@ -27,7 +26,7 @@ pub(super) struct PageBuffer {
 
 enum Form {
     Encoded(Range<usize>),
-    Ids(IdPage),
+    Shared(PageBytes),
 }
 
 impl PageBuffer {
@@ -45,9 +44,9 @@ impl PageBuffer {
         self.pages.push((key, Form::Encoded(start..bytes.len())));
     }
 
-    /// Adds a page of ids that is encoded when it is read.
-    pub(super) fn share(&mut self, key: PageKey, page: IdPage) {
-        self.pages.push((key, Form::Ids(page)));
+    /// Adds a page that shares the memory of the ledger.
+    pub(super) fn share(&mut self, key: PageKey, page: PageBytes) {
+        self.pages.push((key, Form::Shared(page)));
     }
 
     /// All pages, in the order in which they were added.
@@ -56,7 +55,7 @@ impl PageBuffer {
         let pages = self.pages.into_iter().map(|(key, form)| {
             let bytes = match form {
                 Form::Encoded(range) => bytes.slice(range).into(),
-                Form::Ids(page) => PageBytes::of_ids(page),
+                Form::Shared(page) => page,
             };
             Page { key, bytes }
         });

@@ -47,6 +47,36 @@ impl<T: Encode + Decode> Part for Small<'_, T> {
     }
 }
 
+/// A small value whose hash is the next in [`Root::terms`].
+pub(super) struct Single<'a, T>(pub(super) &'a mut Hashed<T>);
+
+impl<T: Encode + Decode> Part for Single<'_, T> {
+    fn commit(&mut self, root: &mut Root) {
+        self.0.commit().encode(&mut root.terms);
+    }
+
+    fn pages(&self) -> Vec<u32> {
+        page_if(true)
+    }
+
+    fn take_dirty_pages(&mut self) -> Vec<u32> {
+        page_if(self.0.take_dirty())
+    }
+
+    fn encode_page(&self, _number: u32, out: &mut Vec<u8>) {
+        self.0.get().encode(out);
+    }
+
+    fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
+        *self.0 = Hashed::new(decode_single(&pages)?);
+        Ok(())
+    }
+
+    fn is_consistent(&self) -> bool {
+        self.0.is_consistent()
+    }
+}
+
 /// Before version 6 the rules follow from the genesis and have no page.
 pub(super) struct RulesPart<'a>(pub(super) &'a mut Rules);
 

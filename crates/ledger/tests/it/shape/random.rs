@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use tributary_chain::set_rules::TermLimits;
+use tributary_ledger::IndexKey;
 use tributary_types::{Domain, PaymentId};
 
 use super::*;
@@ -56,6 +58,16 @@ impl Run {
         let parameters = Parameters { id_window_back_ms: WINDOW_MS, ..Parameters::default() };
         let mut world = World::upgraded(2, parameters);
         let shop = world.open_merchant("shop", float(u128::from(seed % 2) * 50, 0));
+        // A third of the runs has tiny sealed pages. An added chain keeps version 7 in them.
+        if seed % 3 == 2 {
+            let limits =
+                TermLimits { keys_max: 1_000, refunded_max: 1_000, ..TermLimits::default() };
+            for chain in world.chains() {
+                let set = SetRules { chain, version: 8, limits: Some(limits) };
+                assert_eq!(world.act(chain, Action::SetRules(set)), Committed);
+            }
+            world.add_disk_replicas(IndexKey::FIXED.colliding(), 50);
+        }
         let users = SLOTS.map(|slot| user(0, slot)).to_vec();
         for account in &users {
             let chain = world.genesis.routes.chain_of(account.slot().unwrap());
@@ -210,10 +222,21 @@ impl Run {
         }
     }
 
+    /// A giver needs further blocks for its copy, and to learn that its receiver has it.
+    fn make_due_blocks(&mut self) {
+        if let Some(step) = self.world.shape().step {
+            let (giver, receiver) = (step.group.giver, step.group.slots.chain);
+            self.world.carry(receiver, giver).unwrap();
+            self.record_late(giver);
+            while self.carry_one() {}
+        }
+    }
+
     /// Everything ends, and the balances are those of the outcomes.
     fn finish(&mut self) {
         for _ in 0..40 {
             while self.carry_one() {}
+            self.make_due_blocks();
             let Some(open) = self.world.shape().moves.pop() else { break };
             self.world.advance(3_000);
             self.world.order(ShapeChange::ResumeMove(open.number));

@@ -83,6 +83,6 @@ fn the_header_after_aliases_never_changes() {
     let hash = scene.world.tick(ONE).header.hash(&scene.world.genesis.hash());
     assert_eq!(
         hash.to_string(),
-        "b8e664f0706b09f16300cde1b2b1999db3e17380cdaf0432b92582296da3dfad"
+        "a0795a1305dd7bd72c9d1a3aa3d4e434204ddc03766a71477291f9bc28bba154"
     );
 }
