@@ -177,4 +177,6 @@ mod tests {
 
     #[test]
     fn no_two_limits_share_a_name() {
-        assert!(Limit::ALL.iter().all(|limit| Limit::nam
+        assert!(Limit::ALL.iter().all(|limit| Limit::named(limit.name) == Some(*limit)));
+    }
+}
