@@ -1,6 +1,6 @@
 //! `cargo xtask test`: runs everything that CI runs.
 //!
-//! A failed gate stops only the gates that need it. No file of the checkout changes. The output ends
+//! A failed gate stops only the gates that need it. Some gates run beside the later ones. No file of the checkout changes. The output ends
 //! with the time of each gate, what was left out, all failures and, in the last line, the number of
 //! tests.
 
@@ -9,6 +9,7 @@ mod rust;
 
 use std::fmt;
 use std::process::ExitCode;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -43,6 +44,8 @@ struct Gate {
     name: &'static str,
     /// An earlier gate without which this one cannot run.
     needs: Option<&'static str>,
+    /// Whether the later gates begin without waiting for it. None of them can need it.
+    is_beside: bool,
     run: fn(&mut Run) -> Result<()>,
 }
 
@@ -84,36 +87,43 @@ fn chosen<'a>(gates: &'a [Gate], names: &[String]) -> Vec<&'a Gate> {
 }
 
 fn run_gates(gates: &[&Gate], names: &[String], is_ci: bool) -> Report {
-    let mut report = Report::default();
-    for gate in gates {
-        let name = gate.name;
-        if let Some(needed) = gate.needs.filter(|needed| report.unpassed.contains(needed)) {
-            report.tally.skip(format!("{name}: it needs the gate `{needed}`"));
-            report.unpassed.push(name);
-            continue;
+    let (mut report, start) = (Report::default(), Instant::now());
+    thread::scope(|scope| {
+        let mut beside = Vec::new();
+        for gate in gates {
+            let name = gate.name;
+            if let Some(needed) = gate.needs.filter(|needed| report.unpassed.contains(needed)) {
+                report.tally.skip(format!("{name}: it needs the gate `{needed}`"));
+                report.unpassed.push(name);
+            } else if gate.is_beside {
+                println!("\n=== {name}, beside the next gates");
+                beside.push((name, scope.spawn(move || run_gate(gate, names, is_ci))));
+            } else {
+                println!("\n=== {name}");
+                report.add(name, run_gate(gate, names, is_ci));
+            }
         }
-        println!("\n=== {name}");
-        let (start, mut run) = (Instant::now(), Run { names, tally: Tally::default() });
-        let (outcome, mut tally) = ((gate.run)(&mut run), run.tally);
-        let outcome = outcome.and_then(|()| {
-            ensure!(!is_ci || tally.skipped == 0, "CI skips no test");
-            Ok(())
-        });
-        report.times.push((name, start.elapsed()));
-        if let Err(error) = outcome {
-            // A gate that fails without a failed test counts as one.
-            tally.failed = tally.failed.max(1);
-            tally.failures.insert(0, format!("{error:#}"));
+        for (name, thread) in beside {
+            report.add(name, thread.join().unwrap_or_else(|it| std::panic::resume_unwind(it)));
         }
-        if tally.failed > 0 {
-            report.unpassed.push(name);
-        }
-        for line in tally.failures.iter_mut().chain(&mut tally.omissions) {
-            *line = format!("{name}: {line}");
-        }
-        report.tally.add(tally);
-    }
+    });
+    report.times.push(("in all", start.elapsed()));
     report
+}
+
+fn run_gate(gate: &Gate, names: &[String], is_ci: bool) -> (Tally, Duration) {
+    let (start, mut run) = (Instant::now(), Run { names, tally: Tally::default() });
+    let (outcome, mut tally) = ((gate.run)(&mut run), run.tally);
+    let outcome = outcome.and_then(|()| {
+        ensure!(!is_ci || tally.skipped == 0, "CI skips no test");
+        Ok(())
+    });
+    if let Err(error) = outcome {
+        // A gate that fails without a failed test counts as one.
+        tally.failed = tally.failed.max(1);
+        tally.failures.insert(0, format!("{error:#}"));
+    }
+    (tally, start.elapsed())
 }
 
 /// The changed and new files.
@@ -137,10 +147,22 @@ struct Report {
     tally: Tally,
 }
 
+impl Report {
+    fn add(&mut self, gate: &'static str, (mut tally, time): (Tally, Duration)) {
+        self.times.push((gate, time));
+        if tally.failed > 0 {
+            self.unpassed.push(gate);
+        }
+        for line in tally.failures.iter_mut().chain(&mut tally.omissions) {
+            *line = format!("{gate}: {line}");
+        }
+        self.tally.add(tally);
+    }
+}
+
 impl fmt::Display for Report {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let total = ("in all", self.times.iter().map(|(_, time)| *time).sum());
-        for (name, time) in self.times.iter().chain([&total]) {
+        for (name, time) in &self.times {
             writeln!(formatter, "{:>7.1} s  {name}", time.as_secs_f64())?;
         }
         for omission in &self.tally.omissions {
@@ -161,6 +183,7 @@ impl fmt::Display for Report {
 mod tests {
     use anyhow::bail;
 
+    use super::gates::{beside, gate};
     use super::*;
 
     fn passes_two(Run { tally, .. }: &mut Run) -> Result<()> {
@@ -188,11 +211,11 @@ mod tests {
     #[test]
     fn a_failed_gate_stops_only_those_that_need_it_and_all_failures_are_named() {
         let gates = [
-            Gate { name: "build", needs: None, run: |_| bail!("no compiler") },
-            Gate { name: "link", needs: Some("build"), run: passes_two },
-            Gate { name: "run", needs: Some("link"), run: passes_two },
-            Gate { name: "pages", needs: None, run: fails_two },
-            Gate { name: "docs", needs: None, run: passes_two },
+            gate("build", None, |_| bail!("no compiler")),
+            gate("link", Some("build"), passes_two),
+            gate("run", Some("link"), passes_two),
+            gate("pages", None, fails_two),
+            gate("docs", None, passes_two),
         ];
         let expected = "left out in link: it needs the gate `build`\n\
             left out in run: it needs the gate `link`\n\
@@ -205,8 +228,24 @@ mod tests {
     }
 
     #[test]
+    fn a_gate_runs_beside_later_ones_and_its_failure_counts() {
+        static BOTH_RUN: std::sync::Barrier = std::sync::Barrier::new(2);
+        let gates = [
+            beside(gate("lints", None, |run| {
+                BOTH_RUN.wait();
+                fails_two(run)
+            })),
+            gate("tests", None, |run| {
+                BOTH_RUN.wait();
+                passes_two(run)
+            }),
+        ];
+        assert!(ending(&gates, false).ends_with("--only lints\n2 passed, 2 failed, 0 skipped"));
+    }
+
+    #[test]
     fn a_skipped_test_fails_in_ci_only() {
-        let gates = [Gate { name: "pages", needs: None, run: skips }];
+        let gates = [gate("pages", None, skips)];
         let expected = "left out in pages: there is no browser\n0 passed, 0 failed, 1 skipped";
         assert_eq!(ending(&gates, false), expected);
         assert!(ending(&gates, true).ends_with("0 passed, 1 failed, 1 skipped"));
@@ -226,7 +265,8 @@ mod tests {
     #[test]
     fn a_gate_needs_only_an_earlier_one() {
         for (index, gate) in GATES.iter().enumerate() {
-            let is_earlier = |needed| GATES[..index].iter().any(|earlier| earlier.name == needed);
+            let ended = || GATES[..index].iter().filter(|earlier| !earlier.is_beside);
+            let is_earlier = |needed| ended().any(|earlier| earlier.name == needed);
             assert!(gate.needs.is_none_or(is_earlier), "{}", gate.name);
         }
     }

@@ -20,35 +20,39 @@ pub const GATES: [Gate; 17] = [
     gate("tidy", None, |_| tidy::run()),
     gate("quick-tests", SETUP, |run| rust::first(run.names, &mut run.tally)),
     gate("tools", None, |_| install_tools()),
-    gate("lints", SETUP, |_| {
+    beside(gate("lints", SETUP, |_| {
         let lints = ["--all-targets", "--keep-going", "--", "-D", "warnings"];
-        command::run(workspace(&["clippy"]).args(lints))
-    }),
+        command::run(rust::check("clippy")?.args(lints))
+    })),
+    beside(gate("docs", SETUP, |_| {
+        command::run(rust::check("doc")?.arg("--no-deps").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))
+    })),
     gate("licences", None, |_| deny::check_tree()),
     gate("advisories", None, |run| deny::check_advisories(&mut run.tally)),
     gate("programs", SETUP, |_| {
         command::run(workspace_tests(&["build"]).args(["--bins", "--example", "released-*"]))
     }),
     gate("tests", PROGRAMS, |run| rust::rest(run.names, &mut run.tally)),
+    beside(gate("package", PROGRAMS, |_| package::check())),
     gate("doc-tests", PROGRAMS, |run| {
         run.tally.run(Runner::Cargo, workspace(&["test"]).args(["--doc", "--no-fail-fast"]))
     }),
     gate("sdks", PROGRAMS, |run| sdks::gate(&mut run.tally)),
     gate("pages", PROGRAMS, |run| pages::gate(&mut run.tally)),
-    gate("package", PROGRAMS, |_| package::check()),
     gate("instructions", PROGRAMS, |_| instructions::run(&instructions::Options::default())),
-    gate("docs", SETUP, |_| {
-        command::run(workspace(&["doc"]).arg("--no-deps").env("RUSTDOCFLAGS", RUSTDOC_FLAGS))
-    }),
     gate("readme", PROGRAMS, |_| readme::run()),
 ];
 
-const fn gate(
+pub(super) const fn gate(
     name: &'static str,
     needs: Option<&'static str>,
     run: fn(&mut Run) -> Result<()>,
 ) -> Gate {
-    Gate { name, needs, run }
+    Gate { name, needs, is_beside: false, run }
+}
+
+pub(super) const fn beside(gate: Gate) -> Gate {
+    Gate { is_beside: true, ..gate }
 }
 
 /// The documentation of a module may link to private items, because people also read it in the

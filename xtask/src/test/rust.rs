@@ -8,25 +8,26 @@ use anyhow::{Context, Result};
 
 use crate::command;
 use crate::tally::{Runner, Tally};
+use crate::tidy::layers::{SIMULATOR, pure_crates};
 
-/// The crates without files, sockets and clocks. All their tests are quick, and the golden hashes
-/// are among them.
-const PURE: [&str; 7] = [
-    "tributary-types",
-    "tributary-chain",
-    "tributary-routing",
-    "tributary-ledger",
-    "tributary-replica",
-    "tributary-wire",
-    "tributary-decisions",
-];
-const SIMULATOR: &str = "tributary-sim";
 /// The simulator's quick tests have this in their names.
 const QUICK_SIMULATIONS: &str = "quick::";
 
 /// A call of cargo on the whole workspace. All gates use the same profile.
 pub fn workspace(subcommand: &[&str]) -> Command {
-    let mut cargo = command::cargo(subcommand);
+    of_workspace(command::cargo(subcommand))
+}
+
+/// The same, for a check that compiles nothing to run. It gets only the time that tests leave. Its
+/// target directory is its own, because cargo would otherwise wait for it.
+pub fn check(subcommand: &str) -> Result<Command> {
+    let mut nice = command::program("nice");
+    nice.args(["-n", "19"]).arg(command::cargo_path()).args([subcommand, "--quiet"]);
+    nice.env("CARGO_TARGET_DIR", command::target_dir()?.join("checks"));
+    Ok(of_workspace(nice))
+}
+
+fn of_workspace(mut cargo: Command) -> Command {
     cargo.args(["--release", "--locked", "--workspace"]);
     // See `tests/build.rs`.
     if command::root().join("../shared/releases").is_dir() {
@@ -51,7 +52,8 @@ pub fn quick(names: &[String], tally: &mut Tally) -> Result<()> {
         cargo.args(packages.iter().map(|package| format!("--package={package}")));
         cargo
     };
-    let both = [&PURE[..], &[SIMULATOR]].concat();
+    let pure = pure_crates();
+    let both = [&pure[..], &[SIMULATOR]].concat();
     if has_nextest() {
         let mut nextest = cargo(&["nextest", "run", "--cargo-profile=quick"], &both);
         if names.is_empty() {
@@ -64,7 +66,7 @@ pub fn quick(names: &[String], tally: &mut Tally) -> Result<()> {
         return run(Runner::Cargo, test(&both).arg("--").args(names), tally);
     }
     command::all([
-        run(Runner::Cargo, &mut test(&PURE), tally),
+        run(Runner::Cargo, &mut test(&pure), tally),
         run(Runner::Cargo, test(&[SIMULATOR]).arg(QUICK_SIMULATIONS), tally),
     ])
 }
@@ -99,7 +101,8 @@ pub fn rest(names: &[String], tally: &mut Tally) -> Result<()> {
 }
 
 fn quick_filter() -> String {
-    let pure = PURE.map(|package| format!("package(={package})")).join(" | ");
+    let pure: Vec<_> = pure_crates().iter().map(|name| format!("package(={name})")).collect();
+    let pure = pure.join(" | ");
     format!("{pure} | (package(={SIMULATOR}) & test({QUICK_SIMULATIONS}))")
 }
 

@@ -46,7 +46,7 @@ const SERVICES: u8 = 7;
 
 /// The simulator has the layer of a service, but may use only the pure layers. Whatever it finds is
 /// then in code that every other host runs too.
-const SIMULATOR: &str = "tributary-sim";
+pub const SIMULATOR: &str = "tributary-sim";
 const PURE_MAX: u8 = 3;
 /// The only pure crate above [`PURE_MAX`].
 const DECISIONS: &str = "tributary-decisions";
@@ -57,6 +57,14 @@ const FILES: &str = "tributary-files";
 const TEST_DATA: &str = "tributary-testing";
 /// Programs that only test: they may contain [`TEST_DATA`].
 const TEST_PROGRAMS: [&str; 2] = [SIMULATOR, "tributary-fuzz"];
+
+/// The crates without files, sockets and clocks. All their tests are quick, and the golden hashes
+/// are among them.
+#[must_use]
+pub fn pure_crates() -> Vec<&'static str> {
+    let low = LAYERS.iter().filter(|(_, layer)| *layer <= PURE_MAX).map(|(name, _)| *name);
+    low.filter(|name| ![FILES, TEST_DATA].contains(name)).chain([DECISIONS]).collect()
+}
 
 pub fn check(repository: &Repository) -> Vec<Finding> {
     let layers = BTreeMap::from(LAYERS);

@@ -14,7 +14,7 @@ mod functions;
 mod hashes;
 mod heads;
 mod heavy;
-mod layers;
+pub mod layers;
 mod leftovers;
 mod links;
 mod manifests;
