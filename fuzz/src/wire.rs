@@ -249,6 +249,11 @@ fn queries() -> Vec<Query> {
         Query::Events { account: Some(account), from: EventsFrom::Now, limit: 5 },
         Query::Blocks { from: BlocksFrom::Newest, rows: WantedRows::Of(account), limit: 5 },
         Query::VoidedHolds(vec![tributary_types::Position::NONE]),
+        Query::StuckSlots(tributary_types::SlotRange {
+            first: tributary_types::Slot::new(0).expect("a slot"),
+            last: tributary_types::Slot::new(99).expect("a slot"),
+            chain: tributary_types::ChainId::new(1),
+        }),
         Query::Keys(vec![tributary_ledger::KeyScope {
             institution: account.institution(),
             debit: account,

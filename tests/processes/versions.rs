@@ -10,6 +10,7 @@
 //! | [`stored`], [`stored_second`] | today's programs open the stored clusters |
 //! | [`files`] | they open API keys, webhooks, names and journals |
 //! | [`rules`] | the rules are upgraded once all replicas are |
+//! | [`large_slot`] | a slot that an old import has filled moves after the upgrade |
 //! | [`sdk`] | the programs for the old Rust SDKs compile and work |
 //! | [`shop`] | the shop for the old HTTP API works |
 
@@ -21,6 +22,7 @@ mod terms;
 
 mod clients;
 mod files;
+mod large_slot;
 mod rolling;
 mod rules;
 mod sdk;

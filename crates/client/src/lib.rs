@@ -214,7 +214,8 @@ pub use tributary_ledger::proof::{
 };
 pub use tributary_ledger::rules_version::RULES_MAX;
 pub use tributary_ledger::shape::{
-    AddedChain, ChainStatus, Group, Joining, Move, Obstacle, Phase, ShapeView, Step,
+    AddedChain, ChainStatus, Group, Joining, Move, Obstacle, Phase, ShapeView, Step, StuckCause,
+    StuckSlot, StuckSlots,
 };
 pub use tributary_ledger::validators::{Validators, ValidatorsView};
 pub use tributary_ledger::{

@@ -114,6 +114,13 @@ impl Reader {
                 }
                 true
             }
+            AnswerValue::StuckSlots(stuck) => {
+                // An id shows nothing: its payment is read by the reader's own rights.
+                for slot in &mut stuck.slots {
+                    slot.account.take_if(|account| !self.covers(*account));
+                }
+                true
+            }
             AnswerValue::Hold(Some(hold)) => either(hold.payer, hold.merchant),
             AnswerValue::Refunded(Some(payment)) => either(payment.payer, payment.merchant),
             AnswerValue::Payment(None)

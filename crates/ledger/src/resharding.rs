@@ -31,6 +31,7 @@ mod receive;
 mod slot_rows;
 mod state;
 mod steps;
+mod stuck;
 mod take;
 
 use tributary_types::{AccountClass, AccountId, ChainId};

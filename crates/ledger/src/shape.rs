@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use tributary_chain::ValidatorSet;
 use tributary_routing::RouteTable;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader};
-use tributary_types::{ChainId, Slot, SlotRange, TimeMs, canonical};
+use tributary_types::{AccountId, ChainId, PaymentId, Slot, SlotRange, TimeMs, canonical};
 
 /// An enum without fields, encoded as one byte.
 macro_rules! byte_enum {
@@ -201,4 +201,34 @@ pub struct ShapeView {
     pub merchants: u64,
     pub moves: Vec<Move>,
     pub step: Option<Step>,
+}
+
+/// One page of the slots that cannot leave a chain.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StuckSlots {
+    pub slots: Vec<StuckSlot>,
+    /// The first slot that was not looked at. `None` if all were.
+    pub next: Option<Slot>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StuckSlot {
+    pub slot: Slot,
+    pub cause: StuckCause,
+    /// The account that is the reason, if the chain knows it and the caller may read it.
+    pub account: Option<AccountId>,
+    /// If its keys are the reason: the payments of a few of them.
+    pub payments: Vec<PaymentId>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StuckCause {
+    /// Its accounts, holds, refunded payments and keys do not fit one hand-over. Version 8 of the rules
+    /// can move it.
+    Rows,
+    /// It has this many accounts, which do not fit one hand-over.
+    Accounts(u64),
+    /// An account has an open transfer to this chain, whose answers no longer count.
+    FrozenPeer(ChainId),
 }

@@ -132,8 +132,10 @@ const fn of_obstacle(obstacle: Obstacle) -> &'static str {
     match obstacle {
         Obstacle::PendingPayments => "open transfers or refunds of some slots",
         Obstacle::Channel => "a full or frozen channel between the two chains: see `chain list`",
-        Obstacle::SlotTooLarge => "an abort once the rest has moved: a slot is too large to move",
-        Obstacle::Full => "room on the receiving chain",
+        Obstacle::SlotTooLarge => {
+            "`rules upgrade` or an abort, once the rest has moved: a slot is too large to move"
+        }
+        Obstacle::Full => "room on the receiving chain, or `rules upgrade` if its rules are older",
         Obstacle::NewAsset => "a new asset to reach both chains",
         Obstacle::Contradiction => "an abort: the chains disagree about their slots",
     }

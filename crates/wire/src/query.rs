@@ -6,7 +6,7 @@ use std::slice;
 use serde::{Deserialize, Serialize};
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
 use tributary_ledger::proof::{BlockProof, OutcomeProof, RoutesProof, ShapeProof, StateProof};
-use tributary_ledger::shape::ShapeView;
+use tributary_ledger::shape::{ShapeView, StuckSlots};
 use tributary_ledger::{
     AccountHolds, AccountView, BooksReport, ChannelStatus, Hold, KeptKey, KeyScope, MerchantView,
     ProxyView, RefundedPayment, RulesView, SettlementStatus, ValidatorsView,
@@ -14,7 +14,7 @@ use tributary_ledger::{
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, AccountName, AssetId, BlockHeight, ChainId, InstitutionId, PaymentId, Position,
-    Receipt, TimeMs,
+    Receipt, SlotRange, TimeMs,
 };
 
 use crate::blocks::{BlockView, BlocksFrom, WantedRows};
@@ -122,6 +122,8 @@ pub enum Query {
     Keys(Vec<KeyScope>),
     /// For each of at most [`PAGE_ENTRIES_MAX`] outcomes, the hold that it voids or tried to void.
     VoidedHolds(Vec<Position>),
+    /// Those of these slots that the chain cannot hand over.
+    StuckSlots(SlotRange),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -191,6 +193,7 @@ impl Query {
             | Self::ProveOutcome(_)
             | Self::Merchants { .. }
             | Self::Blocks { .. }
+            | Self::StuckSlots(_)
             | Self::VoidedHolds(_) => (Concerned, Asked),
             Self::Books | Self::Settlement => (Readers::All, Chains::All),
             Self::Status
@@ -270,6 +273,7 @@ pub enum AnswerValue {
     Keys(Vec<Option<KeptKey>>),
     /// In the order of the query. `None` where there is no void that the caller may read.
     VoidedHolds(Vec<Option<PaymentId>>),
+    StuckSlots(StuckSlots),
 }
 
 /// One page of events.

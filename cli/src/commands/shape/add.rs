@@ -61,7 +61,7 @@ pub async fn run(
         tell(&format!("Chain {id} would join. Validators: {count}."));
         let plan = || Wanted::Share(id).plan(&shape, &client.genesis().routes, &Drains::read(root));
         let ranges = arguments.take_share.then(plan).transpose()?;
-        return moves::show_plan(&shape, &ranges.unwrap_or_default(), format);
+        return moves::show_plan(client, root, &shape, &ranges.unwrap_or_default(), format).await;
     }
     let keys = match &local {
         Some(local) => {

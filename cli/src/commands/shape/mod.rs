@@ -8,6 +8,7 @@ mod moves;
 mod operations;
 mod orders;
 mod placement;
+mod stuck;
 mod validators;
 
 use std::path::{Path, PathBuf};

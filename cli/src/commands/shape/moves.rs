@@ -17,6 +17,7 @@ use tributary_routing::{RouteTable, plan};
 
 use super::drains::{Drains, Wish, emptied};
 use super::orders::{Options, check_rules, order, read, upgrade_added_chains, user_chains, watch};
+use super::stuck::{Stuck, why_never};
 use crate::commands::word;
 use crate::connect::CLOCK_OFFSET_MAX;
 use crate::exit::tell;
@@ -158,13 +159,16 @@ pub async fn run(
     let mut drains = Drains::read(root);
     let ranges = wanted.plan(&shape, &client.genesis().routes, &drains)?;
     check_clocks(client, &ranges).await?;
-    if options.dry_run {
-        return show_plan(&shape, &ranges, format);
-    }
     let future = future_table(&shape)?.with(&ranges)?;
     let changes = shape.routes.misplaced(future.user_ranges());
     let own = changes.filter(|(from, slots)| [*from, slots.chain].contains(&chain));
     let awaited: Vec<_> = own.map(|(_, slots)| slots).collect();
+    if options.dry_run {
+        return show_plan(client, root, &shape, &ranges, format).await;
+    }
+    if let Some(reasons) = Stuck::find(client, root, &shape, &ranges).await?.reasons() {
+        tell(&format!("warning: only the other slots will move.\n{reasons}"));
+    }
     if ranges.is_empty() {
         tell("No further slots need to move.");
     } else {
@@ -177,7 +181,7 @@ pub async fn run(
         order(client, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second })).await?;
     }
     if !options.no_wait {
-        wait_until_moved(client, &awaited).await?;
+        wait_until_moved(client, root, &awaited).await?;
         if matches!(wanted, Wanted::Drain { .. }) {
             wait_until_empty(client, chain).await?;
         }
@@ -204,16 +208,31 @@ async fn check_clocks(client: &Client, ranges: &[SlotRange]) -> Result<()> {
     Ok(())
 }
 
-async fn wait_until_moved(client: &Client, awaited: &[SlotRange]) -> Result<()> {
-    let mut rest = Vec::new();
+async fn wait_until_moved(client: &Client, root: &Path, awaited: &[SlotRange]) -> Result<()> {
+    // An obstacle from before this command may be gone by the next attempt.
+    let (mut rest, mut last_attempt, mut failure) = (Vec::new(), None, None);
     watch(async || {
         let shape = read(client).await?.value;
         rest = shape.routes.misplaced(awaited).map(|(_, slots)| slots).collect();
         let is_awaited = |slots: &SlotRange| rest.iter().any(|it| it.within(*slots).is_some());
         let open = shape.moves.iter().find(|open| open.ranges.iter().any(is_awaited));
-        Ok(open.map(|open| progress::of_move(&shape, open).to_string()))
+        let Some(open) = open else { return Ok(None) };
+        if last_attempt.replace(open.not_before).is_some_and(|last| last != open.not_before) {
+            match why_never(client, root, &shape, open, &rest).await {
+                Ok(reasons) => failure = reasons.map(|it| (open.number, it)),
+                // A chain that is away for a moment must not end the command.
+                Err(error) => tell(&format!("warning: cannot tell why it waits: {error:#}")),
+            }
+        }
+        Ok(failure.is_none().then(|| progress::of_move(&shape, open).to_string()))
     })
     .await?;
+    if let Some((number, reasons)) = failure {
+        bail!(
+            "move {number} cannot finish.\n{reasons}\nThe order stands, and goes on once that is \
+             mended. `operations abort {number}` ends it"
+        );
+    }
     ensure!(rest.is_empty(), "the move was aborted: `chain slots` shows where the slots are");
     Ok(())
 }
@@ -241,14 +260,25 @@ pub fn future_table(shape: &ShapeView) -> Result<RouteTable> {
     Ok(shape.routes.with(&ordered)?)
 }
 
-pub fn show_plan(shape: &ShapeView, ranges: &[SlotRange], format: Format) -> Result<()> {
+/// Fails after the plan if some of its slots cannot move.
+pub async fn show_plan(
+    client: &Client,
+    root: &Path,
+    shape: &ShapeView,
+    ranges: &[SlotRange],
+    format: Format,
+) -> Result<()> {
     let (mut rows, mut documents) = (Rows::new(&["slots", "count", "from", "to"]), Vec::new());
     for (from, slots) in shape.routes.misplaced(ranges) {
         let (text, count, to) = (slots.to_string(), slots.count(), slots.chain);
         documents.push(json!({ "slots": text, "count": count, "from": from, "to": to }));
         rows.push(vec![text, count.to_string(), from.to_string(), to.to_string()]);
     }
-    print(format, &rows, &documents)
+    print(format, &rows, &documents)?;
+    match Stuck::find(client, root, shape, ranges).await?.reasons() {
+        Some(reasons) => bail!("this order would not finish.\n{reasons}"),
+        None => Ok(()),
+    }
 }
 
 pub async fn show_slots(client: &Client, format: Format) -> Result<()> {

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use tributary_chain::Action;
 use tributary_chain::shape::ShapeChange;
 use tributary_ledger::ShapeProof;
-use tributary_ledger::shape::ShapeView;
+use tributary_ledger::shape::{ShapeView, StuckSlots};
+use tributary_types::{ChainId, SlotRange};
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::connect::shape::KnownShape;
@@ -35,6 +36,23 @@ impl Admin<'_> {
     /// [`OperationError`].
     pub async fn change_shape(self, change: ShapeChange) -> Result<(), OperationError> {
         self.commit_operation(operation(Action::ChangeShape(change))).await.map(drop)
+    }
+
+    /// One page of those slots that `giver` cannot hand over, however long an order waits.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer. Older programs refuse the request.
+    pub async fn stuck_slots(
+        self,
+        giver: ChainId,
+        slots: SlotRange,
+    ) -> Result<StuckSlots, AskError> {
+        let query = Query::StuckSlots(slots);
+        let answer = self.client.read_as(giver, query, "stuck slots", |value| match value {
+            AnswerValue::StuckSlots(stuck) => Some(stuck),
+            _ => None,
+        });
+        Ok(answer.await?.value)
     }
 
     /// The verified proof of the current chains and slots, which the client uses from then on. `None`

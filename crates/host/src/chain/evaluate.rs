@@ -114,6 +114,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         }
         Query::Books => AnswerValue::Books(Box::new(ledger.books())),
         Query::Shape => AnswerValue::Shape(ledger.shape().map(Box::new)),
+        Query::StuckSlots(slots) => AnswerValue::StuckSlots(ledger.stuck_slots(*slots)),
         Query::Validators => AnswerValue::Validators(Box::new(ledger.validators_view())),
         Query::Channels => {
             let all = ledger.channel_status().into_iter();

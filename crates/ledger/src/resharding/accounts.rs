@@ -94,6 +94,24 @@ impl Core {
         Some(count)
     }
 
+    /// The number of accounts in each of these slots, by slot. A small number may include accounts
+    /// that have left.
+    pub(super) fn accounts_by_slot(&self, slots: SlotRange) -> Vec<usize> {
+        let (index, rows) = (&self.shape.rows_by_slot, self.accounts.rows());
+        let mut counts = vec![0; Slot::COUNT.into()];
+        for slot in slots.slots().map(|slot| usize::from(slot.get())) {
+            let known = index.slots.get(slot).map_or(&[][..], Vec::as_slice);
+            let live = known.iter().filter(|number| !rows[**number as usize].has_left());
+            counts[slot] =
+                if known.len() > GROUP_ROWS_MAX / 2 { live.count() } else { known.len() };
+        }
+        let new = rows[index.indexed as usize..].iter().filter(|row| !row.has_left());
+        for row in new.filter(|row| slots.has_user(row.id)) {
+            counts[usize::from(row.id.slot_field())] += 1;
+        }
+        counts
+    }
+
     fn accounts_in(&self, slots: SlotRange) -> impl Iterator<Item = u32> {
         let places = usize::from(slots.first.get())..=usize::from(slots.last.get());
         let rows = self.shape.rows_by_slot.slots[places].iter().flatten().copied();

@@ -32,6 +32,8 @@ pub(super) const ROWS_PER_BLOCK: usize = 8_192;
 /// Rows are sent ahead while the outbox has at most this much, and room for so many messages.
 const OUTBOX_BYTES_MAX: usize = 1 << 20;
 const MESSAGES_PER_BLOCK_MAX: usize = 32;
+/// A frozen receiver acknowledges nothing. It gets the holds of its accounts while they fit a page.
+const OUTBOX_BYTES_FOR_FROZEN_MAX: usize = 12 << 20;
 /// The giver waits this long for an answer, from the acknowledgement of its question.
 const ANSWER_WAIT_MS: u64 = 3_000;
 
@@ -40,6 +42,9 @@ const ANSWER_WAIT_MS: u64 = 3_000;
 pub(crate) struct Giving {
     pub(super) group: Group,
     pub(crate) since: BlockHeight,
+    /// Nothing is sent before the group could leave once. So an obstacle that lasts does not make
+    /// the receiver keep one copy after the other.
+    pub(super) has_begun: bool,
     /// By log: the group's records in earlier pages are sent.
     next_pages: Vec<u64>,
     /// The [old keys of issuers](Core::old_issuer_keys) below this tag are sent. `None` after all.
@@ -64,6 +69,7 @@ pub(crate) struct Giving {
 canonical!(Giving {
     group: Group,
     since: BlockHeight,
+    has_begun: bool,
     next_pages: Vec<u64>,
     next_issuer_key: Option<u128>,
     room: u64,
@@ -90,6 +96,7 @@ impl Giving {
         Self {
             group,
             since,
+            has_begun: false,
             next_pages: vec![0; LogId::ALL.len()],
             next_issuer_key: Some(0),
             room: GROUP_ROWS_MAX as u64,
@@ -206,7 +213,8 @@ impl Core {
 
     /// The receiver's side. Without room it says nothing, as one of version 7 does.
     pub(super) fn offer_room(&mut self, group: &Group) {
-        let has_room = self.moving_tables().iter().all(|table| (table.has_room)(self));
+        let has_room = self.moving_tables().iter().all(|table| (table.has_room)(self))
+            && self.terms.sealed.logs.iter().all(Log::has_room);
         if has_room && self.channels.can_send_request(group.giver) {
             let holds = HOLDS_OF_CHAIN_MAX.saturating_sub(self.terms.holds.table.len()) as u64;
             self.channels.send(group.giver, ShapeMessage::Room((group.number, holds)).into());
@@ -243,11 +251,14 @@ impl Core {
     }
 
     pub(super) fn can_send(&self, giving: &Giving) -> bool {
-        self.channels.has_room(giving.receiver(), MESSAGES_PER_BLOCK_MAX, OUTBOX_BYTES_MAX)
+        let is_last_chance = giving.left.is_some() && self.is_given_up(giving.receiver());
+        let bytes_max = if is_last_chance { OUTBOX_BYTES_FOR_FROZEN_MAX } else { OUTBOX_BYTES_MAX };
+        self.channels.has_room(giving.receiver(), MESSAGES_PER_BLOCK_MAX, bytes_max)
     }
 
     fn can_copy(&self, giving: &Giving) -> bool {
-        giving.is_copying() && giving.room >= PAGE_RECORDS_MAX as u64 && self.can_send(giving)
+        let has_room = giving.room >= PAGE_RECORDS_MAX as u64;
+        giving.has_begun && giving.is_copying() && has_room && self.can_send(giving)
     }
 
     fn next_pages(&self, giving: &Giving) -> PagesToCopy {

@@ -15,7 +15,7 @@ use super::message::HandOver;
 use super::slot_rows::{MovingTable, ROWS_PER_MESSAGE, SlotRow, send_rows};
 use crate::execute::block::Block;
 use crate::limits::{FORMER_OWNERS_MAX, GROUP_ROWS_MAX};
-use crate::sealed::PAGE_RECORDS_MAX;
+use crate::sealed::{Log, PAGE_RECORDS_MAX};
 use crate::shape::{Group, Obstacle};
 use crate::state::Core;
 use crate::state::account::Account;
@@ -98,7 +98,11 @@ impl UserChain {
         if Account::count(core, group.slots) > GROUP_ROWS_MAX {
             return Err(Obstacle::SlotTooLarge);
         }
-        let is_ready = core.continue_copy(time) && core.prepare_rest(block)?;
+        let has_begun = self.begin_copy(core, time)?;
+        if !has_begun && leaving.is_some() && self.has_pending(group.slots) {
+            return Ok(());
+        }
+        let is_ready = core.continue_copy(time) && has_begun && core.prepare_rest(block)?;
         let is_pausing = core.giving().and_then(|it| it.wait_until).is_some_and(|it| time < it);
         let can_send = core.giving().is_some_and(|it| core.can_send(it));
         if !is_ready || is_pausing || !can_send && last_sent > 0 {
@@ -125,6 +129,35 @@ impl UserChain {
         Ok(())
     }
 
+    /// Returns whether the copy has begun. Before that, the group must have been without pending
+    /// payments once, and the receiver must have room for its holds.
+    fn begin_copy(&self, core: &mut Core, time: TimeMs) -> Result<bool, Obstacle> {
+        let Some(&Giving { group, has_begun: false, room_for_holds, .. }) = core.giving() else {
+            return Ok(true);
+        };
+        if let Some((_, until)) = core.shape.slots.get().leaving
+            && self.has_pending(group.slots)
+        {
+            return if time < until { Ok(false) } else { Err(Obstacle::PendingPayments) };
+        }
+        let rows = Account::count(core, group.slots) + Hold::count(core, group.slots);
+        match room_for_holds {
+            None if rows > GROUP_ROWS_MAX => {
+                core.ask_for_room();
+                return Ok(false);
+            }
+            Some(room) if core.has_more_holds(group.slots, room) => return Err(Obstacle::Full),
+            _ => core.change_giving(|giving| giving.has_begun = true),
+        }
+        Ok(true)
+    }
+
+    /// Whether a transfer or refund of these slots is not final.
+    fn has_pending(&self, slots: SlotRange) -> bool {
+        let refunded = self.waiting_payees.keys().copied();
+        self.transfers.payers().chain(refunded).any(|account| slots.has_user(account))
+    }
+
     /// Returns the last message and the number of accounts. After an error nothing is changed.
     fn hand_over(
         &self,
@@ -144,8 +177,7 @@ impl UserChain {
         {
             return Err(Obstacle::Channel);
         }
-        let refunded = self.waiting_payees.keys().copied();
-        if self.transfers.payers().chain(refunded).any(|account| slots.has_user(account)) {
+        if self.has_pending(slots) {
             return Err(Obstacle::PendingPayments);
         }
         core.shape.rows_by_slot.update(core.accounts.rows());
@@ -175,7 +207,7 @@ impl Core {
     pub(super) fn begin_leaving(&mut self, mut group: Group, block: &Block) {
         self.shape.rows_by_slot.update(self.accounts.rows());
         let (tables, all, mut rows) = (self.moving_tables(), group.slots, 0);
-        let fitting = all.slots().take_while(|slot| {
+        let fitting = all.slots().take(self.slots_per_copy()).take_while(|slot| {
             rows += self.rows_in(&tables, SlotRange { first: *slot, last: *slot, ..all });
             rows <= group.rows_wanted as usize
         });
@@ -184,6 +216,15 @@ impl Core {
         if self.rules.version.has_sealed_pages {
             self.continue_leaving(block);
         }
+    }
+
+    /// The sealed records of so many average slots fill half of the room that any receiver confirms.
+    fn slots_per_copy(&self) -> usize {
+        let own = self.rules.routes.user_ranges().iter().filter(|it| it.chain == self.rules.chain);
+        let slots: u64 = own.map(|range| u64::from(range.count())).sum();
+        let records: u64 = self.terms.sealed.logs.iter().map(Log::records).sum();
+        let fitting = (slots * GROUP_ROWS_MAX as u64 / 2).checked_div(records);
+        fitting.and_then(|count| usize::try_from(count).ok()).unwrap_or(usize::MAX)
     }
 
     /// A group that is leaving follows the rules of version 8 from this block on.

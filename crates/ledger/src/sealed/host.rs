@@ -2,7 +2,7 @@
 //! and shows them again after a restore.
 
 use tributary_chain::Body;
-use tributary_types::{BlockHeight, TimeMs};
+use tributary_types::{AccountId, BlockHeight, TimeMs};
 
 use super::{Found, Log, LogId, Read, SealedError, SealedId, SealedInfo, SealedPage};
 use crate::ledger::Ledger;
@@ -123,6 +123,12 @@ impl Ledger {
         if id.log.is_long() {
             self.core.terms.sealed.log_mut(id.log).missing.remove(&id.number);
         }
+    }
+
+    /// The time up to which a query takes records for expired. Those of an account that has left are
+    /// all outdated.
+    pub(crate) fn time_for_sealed(&self, account: AccountId, time: TimeMs) -> TimeMs {
+        if self.is_elsewhere(account) { TimeMs::new(u64::MAX) } else { time }
     }
 
     /// The memory of the index, and of the pages that are not released.

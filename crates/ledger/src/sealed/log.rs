@@ -19,7 +19,7 @@ pub(crate) struct Log {
     pub(super) id: LogId,
     pub(super) head: Hashed<Head>,
     /// A slot that has left, with the number of the next page at that time. Its records in earlier
-    /// pages no longer count. Ascending by slot.
+    /// pages are not copied again. Ascending by slot.
     pub(super) floors: Hashed<Vec<(Slot, u64)>>,
     /// By number.
     pub(super) pages: BTreeMap<u64, PageEntry>,
@@ -137,7 +137,7 @@ impl Log {
         due.into_iter().for_each(|number| self.drop_page(number));
     }
 
-    /// These slots have left. The records that they have so far no longer count.
+    /// These slots have left. A later move does not copy the records that they have so far.
     pub(crate) fn forget(&mut self, slots: SlotRange) {
         let Some((&oldest, _)) = self.pages.first_key_value() else { return };
         let next = self.next_page();
@@ -147,7 +147,7 @@ impl Log {
         floors.sort_unstable();
     }
 
-    /// The first page in which the records of a slot count.
+    /// The first page from which the records of a slot are copied.
     pub(crate) fn floor(&self, slot: Option<Slot>) -> u64 {
         let floors = self.floors.get();
         let place = floors.binary_search_by_key(&slot, |(slot, _)| Some(*slot));

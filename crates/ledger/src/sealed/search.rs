@@ -1,7 +1,8 @@
 //! Finds an entry in sealed pages, with reads of the host for those on its disk.
 //!
 //! Of all records with the key, the one with the latest time is chosen, and of several such the one
-//! in the newest page. It counts unless it has expired, or its slot has left since.
+//! in the newest page. It counts unless it has expired. A slot that returns brings its entries
+//! again, so what stayed of it here is never newer than those.
 
 use tributary_types::TimeMs;
 
@@ -77,8 +78,6 @@ pub struct Search<E> {
     reads: Vec<Read>,
     /// What was found in memory.
     hits: Vec<Hit<E>>,
-    /// By log: the first page in which the key's slot counts.
-    floors: [u64; 3],
     expired_through: TimeMs,
     entries: fn(&Read, &Found) -> Result<Vec<E>, SealedError>,
     time: fn(&E) -> TimeMs,
@@ -113,11 +112,8 @@ impl<E: Copy> Search<E> {
             hits.extend((self.entries)(read, found)?.into_iter().map(hit));
         }
         let best = hits.into_iter().max_by_key(|hit| ((self.time)(&hit.entry), hit.log, hit.page));
-        let counts = |hit: &Hit<E>| {
-            (self.time)(&hit.entry) > self.expired_through
-                && hit.page >= self.floors[hit.log as usize]
-        };
-        Ok(self.in_table.or(best.filter(counts).map(|hit| hit.entry)))
+        let best = best.map(|hit| hit.entry).filter(|it| (self.time)(it) > self.expired_through);
+        Ok(self.in_table.or(best))
     }
 }
 
@@ -130,18 +126,14 @@ impl Sealed {
         key: E::Key,
         expired_through: TimeMs,
     ) -> Search<E> {
-        let (reads, hits, floors) = Default::default();
+        let (reads, hits) = Default::default();
         let (entries, time) = (Read::entries::<E>, E::time);
-        let mut search = Search { in_table, reads, hits, floors, expired_through, entries, time };
+        let mut search = Search { in_table, reads, hits, expired_through, entries, time };
         let key = E::record_key(key);
         for id in logs.filter(|_| in_table.is_none()) {
             let log = self.log(id);
-            let (resident, reads) = (search.hits.len(), search.reads.len());
             log.find_resident(key, &mut search.hits);
             log.add_reads(key, &mut search.reads);
-            if (resident, reads) != (search.hits.len(), search.reads.len()) {
-                search.floors[id as usize] = log.floor(E::slot_of(key));
-            }
         }
         search
     }

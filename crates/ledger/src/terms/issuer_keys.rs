@@ -54,19 +54,28 @@ impl Core {
         slots: SlotRange,
         first: u128,
     ) -> impl Iterator<Item = &KeptKey> {
-        let mut fields = self.rules.issuer_fields(slots);
-        if self.rules.version.has_sealed_pages {
-            fields.extend(self.all_fields().range(slots.first.get()..=slots.last.get()));
-        }
-        let until = self.issuer_keys_until();
-        self.keys_in(fields, first).filter(move |key| key.until <= until)
+        self.kept_in(&self.rules.issuer_fields(slots) | &self.own_fields(slots), first)
     }
 
     /// Those that the hand-over sends, because they were not sent ahead of it in their present form.
     pub(crate) fn issuer_keys_to_send(&self, slots: SlotRange) -> impl Iterator<Item = &KeptKey> {
         let since = self.terms.giving.get().as_ref().map(|giving| giving.since);
-        let keys = self.old_issuer_keys(slots, 0);
+        // Since then, only the keys of the group's own slots can have changed.
+        let fields = match since {
+            Some(_) => self.own_fields(slots),
+            None => self.rules.issuer_fields(slots),
+        };
+        let keys = self.kept_in(fields, 0);
         keys.filter(move |key| since.is_none_or(|since| key.position.height() >= since))
+    }
+
+    fn own_fields(&self, slots: SlotRange) -> BTreeSet<u16> {
+        self.all_fields().range(slots.first.get()..=slots.last.get()).copied().collect()
+    }
+
+    fn kept_in(&self, fields: BTreeSet<u16>, first: u128) -> impl Iterator<Item = &KeptKey> {
+        let until = self.issuer_keys_until();
+        self.keys_in(fields, first).filter(move |key| key.until <= until)
     }
 
     fn issuer_keys_until(&self) -> TimeMs {

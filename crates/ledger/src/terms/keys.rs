@@ -162,7 +162,8 @@ impl Ledger {
     /// If the ledger [has missing pages](Ledger::has_missing_sealed).
     #[must_use]
     pub fn search_key(&self, scope: &KeyScope) -> Search<KeptKey> {
-        self.core.search_key(self.core.tag_of(scope), scope.institution, self.header.time)
+        let time = self.time_for_sealed(scope.routing_account(), self.header.time);
+        self.core.search_key(self.core.tag_of(scope), scope.institution, time)
     }
 }
 
@@ -182,6 +183,11 @@ impl Core {
         for id in self.logs_with_keys(scope.institution) {
             self.terms.sealed.log(id).add_reads(key, reads);
         }
+    }
+
+    /// Those of the table.
+    pub(crate) fn keys_of(&self, slots: SlotRange) -> impl Iterator<Item = &KeptKey> {
+        self.terms.keys.range(tags(slots.first.get(), slots.last.get()))
     }
 
     /// So one institution's references cost no other a read.
@@ -271,24 +277,20 @@ impl SlotRow for KeptKey {
     /// Without [`Core::issuer_keys_to_send`].
     fn count(core: &Core, slots: SlotRange) -> usize {
         let (issuer_keys, is_copied) = (core.issuer_keys(), core.terms.giving.get().is_some());
-        let keys = core.terms.keys.range(tags(slots.first.get(), slots.last.get()));
+        let keys = core.keys_of(slots);
         keys.filter(|key| !is_copied || !issuer_keys.may_have(key)).take(ROWS_COUNTED_MAX).count()
     }
 
     fn give(core: &mut Core, slots: SlotRange) -> Vec<Self> {
         let (issuer_keys, is_copied) = (core.issuer_keys(), core.terms.giving.get().is_some());
-        let mut keys = core.terms.keys.take_range(tags(slots.first.get(), slots.last.get()));
-        let staying: Vec<_> =
-            keys.iter().filter(|key| issuer_keys.may_have(key)).copied().collect();
-        let mut copies = Vec::<Self>::new();
-        if is_copied {
-            keys.retain(|key| !issuer_keys.may_have(key));
-        } else {
-            copies.extend(core.issuer_keys_to_send(slots));
+        let own = core.keys_of(slots).filter(|key| !is_copied || !issuer_keys.may_have(key));
+        let mut keys: Vec<_> = own.copied().collect();
+        for key in &keys {
+            core.terms.keys.remove(key.tag);
         }
-        staying.into_iter().for_each(|key| core.terms.keys.insert(key));
-        if is_copied {
-            copies.extend(core.issuer_keys_to_send(slots));
+        let copies: Vec<_> = core.issuer_keys_to_send(slots).copied().collect();
+        for key in keys.iter().filter(|key| issuer_keys.may_have(key)) {
+            core.terms.keys.insert(*key);
         }
         keys.extend(copies);
         keys
@@ -315,7 +317,10 @@ impl SlotRow for KeptKey {
         for key in &rows {
             // A copy must not replace the key that it was made of, nor hide a later one.
             let is_useful = table.get(key.key()).is_none() && (!may_be_sealed || key.until > time);
-            if is_in(key) || is_useful {
+            // The logs are copied one after the other, so a key can follow its own next use.
+            let is_outdated =
+                may_be_sealed && table.get(key.key()).is_some_and(|known| known.until > key.until);
+            if is_in(key) && !is_outdated || is_useful {
                 table.remove(key.key());
                 table.insert(Self { position: Position::NONE, ..*key });
             }

@@ -106,7 +106,11 @@ impl UserChain {
             return Err(OutcomeCode::RefundPeriodOver.into());
         }
         let (id, key) = (original.id, (original.debit.get(), original.id.get()));
-        let search = core.search_refunded(original.debit, id, block.time);
+        let search = core.search_refunded(
+            original.debit,
+            id,
+            core.expired_through(LogId::Refunded, block.time),
+        );
         let known = core.terms.sealed.finish(&search).map(|entry| entry.refunded);
         let before = known.unwrap_or_default();
         if terms.refunded_before.is_some_and(|stated| stated != before) {
@@ -116,8 +120,8 @@ impl UserChain {
         if refund.amount > rest {
             return Err(Refusal { code: OutcomeCode::RefundExceedsPayment, detail: rest });
         }
-        if known.is_none() && !core.has_room_for_refunded(context.institution)
-            || core.terms.refunded.is_full() && core.terms.refunded.get(key).is_none()
+        if core.terms.refunded.get(key).is_none()
+            && !core.has_room_for_refunded(context.institution, known.is_some())
         {
             return Err(OutcomeCode::LimitReached.into());
         }
@@ -147,10 +151,9 @@ impl Core {
         &self,
         payer: AccountId,
         payment: PaymentId,
-        time: TimeMs,
+        cutoff: TimeMs,
     ) -> Search<RefundedPayment> {
         let (key, logs) = ((payer.get(), payment.get()), [LogId::Refunded].into_iter());
-        let cutoff = self.expired_through(LogId::Refunded, time);
         self.terms.sealed.search(self.terms.refunded.get(key).copied(), logs, key, cutoff)
     }
 
@@ -161,9 +164,11 @@ impl Core {
         }
     }
 
-    fn has_room_for_refunded(&self, institution: InstitutionId) -> bool {
+    /// A further refund of a sealed sum makes a further record. Those may take the room again.
+    fn has_room_for_refunded(&self, institution: InstitutionId, is_sealed: bool) -> bool {
         let log = self.terms.sealed.log(LogId::Refunded);
-        let limit = self.rules.limits().refunded_max.saturating_sub(log.count(institution));
+        let limit = self.rules.limits().refunded_max.saturating_mul(1 + u64::from(is_sealed));
+        let limit = limit.saturating_sub(log.count(institution));
         self.terms.refunded.has_room(institution, limit) && log.has_room()
     }
 
@@ -218,7 +223,8 @@ impl Ledger {
     /// If the ledger [has missing pages](Ledger::has_missing_sealed).
     #[must_use]
     pub fn search_refunded(&self, payer: AccountId, payment: PaymentId) -> Search<RefundedPayment> {
-        self.core.search_refunded(payer, payment, self.header.time)
+        let cutoff = self.core.refund_cutoff(self.header.time, |slots| slots.has_user(payer));
+        self.core.search_refunded(payer, payment, self.time_for_sealed(payer, cutoff))
     }
 
     /// For each entry: whether it is a refund whose proof holds. All signatures are verified

@@ -80,6 +80,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("AnswerValue", "Events", NEW_REPLY),
     ("Query", "VoidedHolds", "a new request: if it is refused, a void's event names no hold"),
     ("AnswerValue", "VoidedHolds", NEW_REPLY),
+    ("Query", "StuckSlots", "a new request: if it is refused, no slot is known to be stuck"),
+    ("AnswerValue", "StuckSlots", NEW_REPLY),
     ("AnswerValue", "ShapeProof", NEW_REPLY),
     ("AnswerValue", "Withheld", "answers the new request `Outcome` only"),
     ("NodeError", "RefusedFor", BY_HANDSHAKE),

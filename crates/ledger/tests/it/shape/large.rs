@@ -4,6 +4,7 @@ use tributary_chain::set_rules::TermLimits;
 use tributary_ledger::IndexKey;
 use tributary_ledger::limits::GROUP_ROWS_MAX;
 use tributary_ledger::sealed::LogId;
+use tributary_ledger::shape::{StuckCause, StuckSlot, StuckSlots};
 
 use super::*;
 
@@ -125,6 +126,14 @@ impl Scene {
         assert_eq!(receipts.iter().filter(|it| it.code == Committed && it.replay).count(), count);
     }
 
+    /// The customer's slot must be the only one that cannot leave chain one.
+    fn stuck(&self) -> StuckSlot {
+        let StuckSlots { mut slots, next } =
+            self.world.ledger(ONE).stuck_slots(slots(0, 8_191, TWO));
+        assert_eq!((slots.len(), Some(slots[0].slot), next), (1, self.walk_in.slot(), None));
+        slots.remove(0)
+    }
+
     fn obstacle(&self) -> Option<Obstacle> {
         self.world.shape().moves.first().and_then(|order| order.obstacle)
     }
@@ -136,7 +145,10 @@ fn references_from_before_the_switch_move_while_further_ones_come() {
     scene.pay_all(ONE, (0..MANY).map(reference));
     scene.order(TWO);
     scene.until(|scene| scene.obstacle() == Some(Obstacle::SlotTooLarge));
+    let stuck = scene.stuck();
+    assert_eq!((stuck.cause, stuck.account, stuck.payments.len()), (StuckCause::Rows, None, 5));
     scene.switch(&[HF, ONE, TWO]);
+    assert_eq!(scene.world.ledger(ONE).stuck_slots(slots(0, 8_191, TWO)), StuckSlots::default());
     let mut count = MANY;
     scene.until(|scene| {
         let receipts = scene.pay_all(ONE, (count..count + 50).map(reference));
@@ -201,6 +213,7 @@ fn a_slot_that_returns_brings_its_latest_sums_and_no_old_records_again() {
 fn many_holds_follow_their_payer_and_may_end_on_the_way() {
     let mut scene = Scene::new(7, SLOT);
     scene.pay_all(ONE, (0..MANY).map(|_| hold(DAY_MS)));
+    assert_eq!(scene.stuck().account, Some(scene.walk_in));
     scene.switch(&[HF, ONE, TWO]);
     scene.pay_all(ONE, (0..10).map(|_| hold(20_000)));
     scene.order(TWO);
@@ -245,4 +258,38 @@ fn keys_in_the_slot_of_old_issuer_keys_move_too() {
     scene.finish();
     scene.assert_replays(TWO, MANY);
     assert!(count > 3 && scene.pay_all(TWO, (0..count).map(day)).iter().all(|it| it.replay));
+}
+
+#[test]
+fn a_slot_with_too_many_accounts_is_declined_and_named() {
+    let mut scene = Scene::new(8, SLOT);
+    scene.world.open_all(ONE, &Vec::from_iter((1..=GROUP_ROWS_MAX).map(|it| user(it, SLOT))));
+    let cause = StuckCause::Accounts(GROUP_ROWS_MAX as u64 + 1);
+    assert_eq!(scene.stuck().cause, cause);
+    scene.order(TWO);
+    scene.until(|scene| scene.obstacle() == Some(Obstacle::SlotTooLarge));
+    assert_eq!((scene.stuck().cause, scene.world.ledger(TWO).rules().keys), (cause, 0));
+}
+
+#[test]
+fn nothing_is_copied_while_a_transfer_of_the_slot_stays_open() {
+    let mut scene = Scene::new(7, SLOT);
+    scene.set_limits(TermLimits { keys_max: 1_000, ..TermLimits::default() });
+    scene.switch(&[HF, ONE, TWO]);
+    scene.pay_all(ONE, (0..100).map(reference));
+    let payee = scene.world.open("bob", TWO, 0);
+    scene.order(TWO);
+    scene.world.carry_each(&[(HF, TWO), (TWO, HF)]);
+    scene.world.pay(ONE, PaymentKind::Transfer, scene.walk_in, payee, 1);
+    let sent = |scene: &Scene| scene.world.ledger(ONE).channel_status()[0].sent;
+    let before = sent(&scene);
+    scene.world.carry_each(&[(HF, ONE)]);
+    for _ in 0..3 {
+        scene.world.advance(200);
+        scene.world.tick(ONE);
+    }
+    scene.world.carry_each(&[(ONE, HF)]);
+    assert_eq!((scene.obstacle(), sent(&scene)), (Some(Obstacle::PendingPayments), before));
+    scene.finish();
+    scene.assert_replays(TWO, 100);
 }

@@ -242,3 +242,15 @@ fn keys_and_times_are_found_in_the_bytes_of_records() {
     assert_eq!((bytes.len(), log.time_of(&bytes)), (log.record_bytes(), sum.paid));
     assert_eq!(log.key_of(&bytes), (sum.payer.get(), sum.id.get()));
 }
+
+#[test]
+fn further_refunds_of_sealed_sums_take_at_most_the_room_again() {
+    let mut scene = Scene::with_small_pages();
+    scene.upgrade_to(8);
+    scene.limit(|it| it.refunded_max = 30);
+    let paid: Vec<_> = (0..30).map(|_| scene.paid(100)).collect();
+    let refunds = paid.iter().cycle().take(600);
+    let mut codes = refunds.map(|paid| scene.give_back(1, terms(refund_of(paid, None))).code);
+    assert_eq!(codes.find(|code| *code != Committed), Some(LimitReached));
+    assert_eq!(scene.world.ledger(ONE).rules().refunded, 60);
+}
