@@ -179,16 +179,17 @@ pub use pay::refunds::Refundable;
 pub use pay::request::{Request, Submittable};
 pub use pay::status::{Done, PayError, Status};
 pub use read::account_statement::{AccountStatement, Movement, StatementError};
-pub use read::accounts::{HistoryPages, MerchantPages, MerchantReport};
+pub use read::accounts::{MerchantPages, MerchantReport};
 pub use read::csv_cell::csv_cell;
 pub use read::events::{EventCursor, EventFilter, EventPage};
+pub use read::history::HistoryPages;
 #[doc(hidden)]
 pub use read::money::with_commas;
 pub use read::money::{AmountText, AmountTextError, Money};
 pub use read::payable::PayableMerchant;
 pub use read::payment_list::{InvalidCursor, PaymentCursor, PaymentPage};
 pub use read::proofs::{verify_balance, verify_outcome};
-pub use read::totals::{MerchantFunds, MerchantTotals, MovementKind, MovementSums, Unsettled};
+pub use read::totals::{MerchantFunds, MerchantTotals, MovementSums, Unsettled};
 pub use tributary_decisions::sdk::undecided::{ItemError, ItemResult};
 pub use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, Verdict};
 
@@ -232,5 +233,6 @@ pub use tributary_types::{
 pub use tributary_wire::blocks::{
     BlockView, BlocksFrom, PAGE_BLOCKS_MAX, StatementView, WantedRows,
 };
+pub use tributary_wire::history::MovementKind;
 pub use tributary_wire::query::{HistoryEntry, MerchantProfile, PaymentFound, ReplicaStatus};
 pub use tributary_wire::router::{Outcome, SentBatch};

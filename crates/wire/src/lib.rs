@@ -14,6 +14,7 @@ mod batch_outcomes;
 pub mod blocks;
 pub mod canonical;
 mod growing_buffer;
+pub mod history;
 pub mod node;
 mod outcomes;
 pub mod peer;

@@ -1,6 +1,7 @@
 //! Reading: accounts, merchants, payments, statements, events and proofs.
 
 pub(crate) mod accounts;
+pub(crate) mod history;
 pub(crate) mod names;
 pub(crate) mod payments;
 
