@@ -248,6 +248,14 @@ fn queries() -> Vec<Query> {
         Query::MerchantProfiles { from: 0 },
         Query::Events { account: Some(account), from: EventsFrom::Now, limit: 5 },
         Query::Blocks { from: BlocksFrom::Newest, rows: WantedRows::Of(account), limit: 5 },
+        Query::HistoryWithin {
+            account,
+            since: tributary_types::TimeMs::new(1),
+            end: tributary_wire::history::HistoryEnd::Block(tributary_types::BlockHeight::new(2)),
+            limit: 5,
+        },
+        Query::Totals { merchant: account, times: vec![<_>::default()], last: <_>::default() },
+        Query::AccountIds(vec![account]),
         Query::VoidedHolds(vec![tributary_types::Position::NONE]),
         Query::StuckSlots(tributary_types::SlotRange {
             first: tributary_types::Slot::new(0).expect("a slot"),

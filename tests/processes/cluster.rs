@@ -1,5 +1,7 @@
 //! A cluster under test, driven through the command line and the SDK.
 
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Once;
@@ -9,6 +11,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 use tributary_client::{Client, ClientConfig, wall_clock};
+use tributary_service::Topology;
 use tributary_testing::needs;
 
 /// Options of a cluster that starts quickly.
@@ -236,6 +239,19 @@ impl Cluster {
         });
     }
 
+    /// Waits until every node has marked all blocks that it had at some moment since its start.
+    pub fn wait_until_marked(&self) {
+        for node in Topology::load(&self.path.join("topology.toml")).expect("a topology").nodes {
+            wait_until(&format!("{} has marked its blocks", node.name), READY_WAIT, || {
+                let metrics = metrics(node.http);
+                let of_chains = metrics
+                    .lines()
+                    .filter(|it| it.starts_with("tributary_archive_unmarked_blocks{"));
+                of_chains.filter(|it| it.ends_with(" 0")).count() == node.replicas.len()
+            });
+        }
+    }
+
     /// The process that leads a chain now.
     pub fn leader(&self, chain: u64) -> Option<String> {
         let status = self.status();
@@ -288,4 +304,15 @@ pub fn scratch() -> tempfile::TempDir {
 /// Path as text.
 pub fn shown(path: &Path) -> &str {
     path.to_str().expect("temporary paths are UTF-8")
+}
+
+/// What a process measures, as text.
+pub fn metrics(http: SocketAddr) -> String {
+    let mut said = String::new();
+    let asked = TcpStream::connect(http).and_then(|mut stream| {
+        stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
+        stream.read_to_string(&mut said)
+    });
+    asked.expect("a ready process tells its metrics");
+    said
 }

@@ -10,7 +10,9 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use tributary_client::{Amount, Key, PaymentDraft, RULES_MAX, Request, SigningKey, Verdict};
+use tributary_client::{
+    AccountId, Amount, Client, Key, PaymentDraft, RULES_MAX, Request, SigningKey, TimeMs, Verdict,
+};
 use tributary_service::Topology;
 
 use crate::cluster::{Cluster, SMALL, program, scratch, shown, text, wait_until};
@@ -96,6 +98,22 @@ async fn clients_from_before_follow_a_new_chain_and_its_new_address() {
     third.prove_balance(ann).await.unwrap().unwrap().verify(payer.genesis()).unwrap();
     payer.wait_until_settled().await.unwrap();
     assert_eq!(payer.settled_merchant(shop).await.unwrap().unwrap().value.received.get(), 15);
+    check_each_past(&payer, ann, shop).await;
+}
+
+/// A customer that has moved, and its merchant, have the right entries before each of their times.
+async fn check_each_past(client: &Client, customer: AccountId, merchant: AccountId) {
+    let since = |time| TimeMs::new(1)..time;
+    let read = async |end| client.account_history(customer, &since(end), 99).await.expect("read");
+    let all = read(TimeMs::new(u64::MAX)).await;
+    assert!(all.iter().any(|it| it.0 != all[0].0), "entries on two chains");
+    for end in all.iter().map(|(_, entry)| entry.time) {
+        let earlier = Vec::from_iter(all.iter().filter(|it| it.1.time < end).cloned());
+        assert_eq!(read(end).await, earlier);
+        let paid = earlier.iter().map(|it| it.1.payment).filter(|it| it.credit == merchant);
+        let statement = client.statement(merchant, since(end)).await.expect("a statement");
+        assert_eq!(statement.closing, paid.map(|it| it.amount.into()).sum());
+    }
 }
 
 #[test]

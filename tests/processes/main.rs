@@ -25,6 +25,7 @@ mod institutions;
 mod kills;
 mod loadtest;
 mod operations;
+mod past;
 mod proofs;
 mod readme;
 mod revocation;

@@ -178,6 +178,9 @@ fn check_cluster(cluster: &Cluster, rules: u64) {
     cluster.says("hold payer upgraded 1", 0, &[]);
     cluster.run(&["merchants", "--settled"]);
     cluster.run(&["books"]);
+    // A statement fails unless the totals of the marks agree with its movements and the balance.
+    cluster.wait_until_marked();
+    cluster.run(&["statement", "upgraded"]);
 }
 
 /// Leaves a key, a hold that is captured in part, and a split that is refunded in part.

@@ -233,6 +233,6 @@ pub use tributary_types::{
 pub use tributary_wire::blocks::{
     BlockView, BlocksFrom, PAGE_BLOCKS_MAX, StatementView, WantedRows,
 };
-pub use tributary_wire::history::MovementKind;
+pub use tributary_wire::history::{HistoryTotals, MovementKind};
 pub use tributary_wire::query::{HistoryEntry, MerchantProfile, PaymentFound, ReplicaStatus};
 pub use tributary_wire::router::{Outcome, SentBatch};

@@ -64,6 +64,10 @@ impl Reader {
         match query.info().readers {
             Readers::OfAccount(account) if self.covers(account) => Ok(()),
             Readers::OfAccount(account) => Err(format!("account {account}")),
+            Readers::OfAccounts(all) => match all.iter().find(|it| !self.covers(**it)) {
+                Some(account) => Err(format!("account {account}")),
+                None => Ok(()),
+            },
             Readers::OfKeys(scopes) => {
                 let mut owners = scopes.iter().map(|scope| scope.institution);
                 match owners.find(|owner| !self.covers_institution(Some(*owner))) {
@@ -133,6 +137,8 @@ impl Reader {
             | AnswerValue::Merchant(_)
             | AnswerValue::Merchants(_)
             | AnswerValue::History(_)
+            | AnswerValue::Totals(_)
+            | AnswerValue::AccountIds(_)
             | AnswerValue::Books(_)
             | AnswerValue::Channels(_)
             | AnswerValue::Settlement(_)
@@ -218,6 +224,8 @@ mod tests {
             (Query::Keys(vec![key]), "yy--yy", "y----y"),
             (Query::Keys(vec![key, foreign_key]), "yy--yy", "-----y"),
             (Query::Proxy(merchant), "yyy-yy", "y-y--y"),
+            (Query::Totals { merchant, times: vec![], last: <_>::default() }, "yyy-yy", "y-y--y"),
+            (Query::AccountIds(vec![merchant, payer]), "yy--yy", "y----y"),
             (Query::Channels, "yyyyyy", "yyyyyy"),
         ] {
             let under = |rules| allowed(|reader| reader.under_rules(rules).check(&query).is_ok());

@@ -47,6 +47,15 @@ pub mod fuzzing {
     pub use crate::archive::verify::{ChainRules, stored};
 }
 
+/// The readers of an archive, for measurements in simulated time. It may change at any time.
+#[doc(hidden)]
+pub mod reading {
+    pub use crate::archive::blocks::BlockReader;
+    pub use crate::archive::marks::Marks;
+    pub use crate::archive::marks::marker::Marker;
+    pub use crate::archive::marks::seek::History;
+}
+
 pub use checked::Checked;
 pub use config::NodeConfig;
 pub use error::{HostError, StartError};

@@ -36,6 +36,7 @@ pub const HELP: &[(&str, &str)] = &[
     ("tributary_checkpoint_bytes", "Size of what the last checkpoint wrote."),
     ("tributary_archive_missing_blocks", "Blocks known to be missing in the archive."),
     ("tributary_archive_fetched_blocks_total", "Blocks fetched from other replicas."),
+    ("tributary_archive_unmarked_blocks", "Blocks without marks: reads of their time can be slow."),
     ("tributary_owner_signatures_total", "Signatures of owners that were verified or remembered."),
     ("tributary_overloaded_total", "Requests answered overloaded. Chain all: refused unread."),
     ("tributary_refused_total", "Requests and messages that were refused."),
@@ -115,6 +116,12 @@ pub fn checkpointed(checkpoint: &Checkpoint, elapsed: Duration) {
     let bytes: usize = checkpoint.pages.iter().map(|page| page.bytes.len()).sum();
     histogram!("tributary_checkpoint_seconds", "chain" => label.clone()).record(elapsed);
     gauge!("tributary_checkpoint_bytes", "chain" => label).set(as_f64(bytes));
+}
+
+/// Sets how many blocks of a chain are not marked yet.
+pub fn unmarked_blocks(chain: ChainId, blocks: u64) {
+    gauge!("tributary_archive_unmarked_blocks", "chain" => chain.to_string())
+        .set(u64_as_f64(blocks));
 }
 
 /// Metrics of one chain's backfill.

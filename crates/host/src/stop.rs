@@ -1,6 +1,9 @@
 //! How the process tells its threads to end.
 
 use std::sync::atomic::{AtomicU8, Ordering};
+use std::time::{Duration, Instant};
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What the threads are to do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -25,6 +28,17 @@ impl Stop {
             1 => StopState::Stopping,
             _ => StopState::Killed,
         }
+    }
+
+    /// Sleeps for this time, or until the node stops. Returns whether it still runs.
+    #[must_use]
+    pub fn pause(&self, time: Duration) -> bool {
+        let end = Instant::now() + time;
+        while self.state() == StopState::Running {
+            let Some(left) = end.checked_duration_since(Instant::now()) else { return true };
+            std::thread::sleep(left.min(CHECK_INTERVAL));
+        }
+        false
     }
 
     /// Begins an orderly stop.

@@ -3,7 +3,7 @@
 //! ```text
 //! data_dir/log/      the raft log of all chains (raft-engine)
 //! data_dir/database/ checkpoints and archive of all chains (RocksDB, files of
-//!                    pages and bodies)
+//!                    pages and bodies), and the marks of histories
 //! ```
 
 use std::collections::BTreeMap;
@@ -19,6 +19,7 @@ use tributary_service::data_dir;
 use tributary_storage::{Database, DatabaseLimits, LogLimits, LogMaintainer, RaftEngineLog};
 use tributary_types::ChainId;
 
+use crate::archive::marks::Marks;
 use crate::error::StartError;
 use crate::log::SharedLog;
 use crate::measure;
@@ -36,6 +37,8 @@ pub struct Storage {
     pub checkpoints: Box<dyn CheckpointStore>,
     /// For the archive's thread and all readers.
     pub blocks: Arc<dyn BlockStore>,
+    /// For the thread that makes them, and all readers.
+    pub marks: Arc<Marks>,
     /// For the thread that moves old blocks.
     pub database: Database,
     data_dir: PathBuf,
@@ -57,6 +60,7 @@ impl Storage {
             log: Arc::new(SharedLog::new(Box::new(log))),
             checkpoints: Box::new(database.checkpoints()),
             blocks: Arc::new(database.blocks()),
+            marks: Arc::new(Marks::new(database.marks())),
             database,
             data_dir: data_dir.to_owned(),
         })

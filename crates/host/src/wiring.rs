@@ -8,6 +8,7 @@
 //! | `archive` | writes of blocks and certificates | until the last chain thread ends |
 //! | `checkpoints` | checkpoints | until the archive's thread ends |
 //! | `maintenance` | purging of log files | until the stores have ended |
+//! | `marks` | the marks of accounts' histories | until stop |
 //! | `old-blocks` | moving them to another disk, if the configuration names one | until stop |
 //! | `signatures-N` | the cache of verified signatures, together | until the process ends |
 //! | runtime workers | connections, admission, long polls, one backfill per chain | until the last reply is sent |
@@ -25,7 +26,6 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tributary_chain::Header;
 use tributary_ledger::SignatureVerifier;
-use tributary_replica::store::BlockStore;
 use tributary_replica::{Replica, ReplicaConfig};
 use tributary_service::limits::Limit;
 use tributary_service::observe::{Observer, PAGE_THREADS};
@@ -38,6 +38,7 @@ use tributary_types::ChainId;
 use crate::archive::backfill::{Backfill, BackfillContext};
 use crate::archive::blocks::BlockReader;
 use crate::archive::checkpoints;
+use crate::archive::marks::background::Background;
 use crate::archive::missing::MissingBlocks;
 use crate::archive::verify::{ChainRules, ValidatorSets};
 use crate::archive::{self, ArchiveJob};
@@ -85,7 +86,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let (stop, refusals) = (Arc::new(Stop::default()), Arc::new(Refusals::default()));
     let mut common = SharedParts {
         checked: &checked,
-        blocks: &storage.blocks,
+        storage: &storage,
         follower: TopologyFollower::new(links, checked.cluster.topology.clone()),
         log: Arc::clone(&storage.log),
         log_jobs: log_sender,
@@ -134,7 +135,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
         endpoint: Some(endpoint),
         runtime: Some(runtime),
     };
-    start_old_blocks(&mut host, &supervisor, &checked, &storage)?;
+    start_upkeep(&mut host, &supervisor, &checked, &storage, &wired)?;
     start_stores(&mut host, &supervisor, storage, (log_jobs, archive_jobs), space_wanted)?;
     start_chains(&mut host, &supervisor, replicas, wired)?;
     Ok(host)
@@ -204,7 +205,7 @@ fn open(checked: &Checked) -> Result<(Storage, RevocationFile), StartError> {
 /// What the chains of a node share.
 struct SharedParts<'a> {
     checked: &'a Checked,
-    blocks: &'a Arc<dyn BlockStore>,
+    storage: &'a Storage,
     follower: TopologyFollower,
     log: Arc<SharedLog>,
     log_jobs: Sender<LogJob>,
@@ -233,7 +234,7 @@ impl SharedParts<'_> {
         let (space_sender, space_wanted) = bounded(1);
         let (certified_sender, certified) = watch::channel(None);
         let published = Arc::new(Published::default());
-        let blocks = Arc::clone(self.blocks);
+        let blocks = Arc::clone(&self.storage.blocks);
         let reader = Arc::new(BlockReader::new(place.chain, blocks, limits.cached_payments_max));
         let missing = Arc::new(MissingBlocks::default());
         let network = self.follower.dial(place, peer_sender.clone());
@@ -261,6 +262,7 @@ impl SharedParts<'_> {
             published,
             certified,
             reader,
+            marks: Arc::clone(&self.storage.marks),
             missing,
         };
         let queues = Queues { completions, peers, requests, space_wanted };
@@ -348,12 +350,17 @@ fn start_backfills(
     }
 }
 
-fn start_old_blocks(
+/// Starts the threads that work on stored blocks.
+fn start_upkeep(
     host: &mut Host,
     supervisor: &Supervisor,
     checked: &Checked,
     storage: &Storage,
+    wired: &[WiredChain],
 ) -> Result<(), StartError> {
+    let marking = Background::new(&storage.marks, wired.iter().map(|it| &it.handle));
+    let stop = Arc::clone(&host.stop);
+    host.stores.push(supervisor.thread("marks", move || marking.run(&stop))?);
     if let Some(settings) = checked.config.old_blocks.clone() {
         let (name, database) = (checked.node.name.clone(), storage.database.clone());
         let stop = Arc::clone(&host.stop);

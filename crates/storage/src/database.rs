@@ -38,12 +38,14 @@ use crate::directory::{FORMAT_FILE, LockedDirectory};
 use crate::family::Family;
 use crate::fault::{corrupt, io_fault, rocksdb_fault, rocksdb_read_fault};
 use crate::keys::{chain_end, chain_start};
+use crate::marks::MarkStore;
 use crate::page_files::PageFiles;
 use crate::values;
 
 const ENGINE_DIRECTORY: &str = "rocksdb";
 const PAGES_DIRECTORY: &str = "pages";
 const BODIES_DIRECTORY: &str = "bodies";
+const MARKS_DIRECTORY: &str = "marks";
 /// RocksDB's pointer to its current manifest. It exists in every complete database.
 const CURRENT_FILE: &str = "CURRENT";
 /// The format of column families, keys, values and files that this code reads and writes. Formats 1
@@ -129,6 +131,12 @@ impl Database {
     #[must_use]
     pub fn blocks(&self) -> RocksBlocks {
         RocksBlocks::new(self.clone())
+    }
+
+    /// The store of marks beside it, closed.
+    #[must_use]
+    pub fn marks(&self) -> MarkStore {
+        MarkStore::new(self.shared.directory.path().join(MARKS_DIRECTORY))
     }
 
     /// The files with bodies of blocks.
@@ -290,7 +298,7 @@ fn check_complete(directory: &Path, engine: &Path) -> Result<(), StorageFault> {
     Ok(())
 }
 
-fn options(limits: DatabaseLimits) -> Options {
+pub(crate) fn options(limits: DatabaseLimits) -> Options {
     let mut options = Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);

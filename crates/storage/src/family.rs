@@ -63,15 +63,8 @@ impl Family {
 
     /// The options for RocksDB.
     pub(crate) fn options(self, cache: &Cache) -> Result<Options, rocksdb::Error> {
-        let mut table = BlockBasedOptions::default();
-        table.set_block_cache(cache);
-        // RocksDB's default is CRC-32C, which a portable build computes without the processor's
-        // instructions for it.
-        table.set_checksum_type(ChecksumType::XXH3);
-        table.set_cache_index_and_filter_blocks(true);
         let mut options = Options::default();
-        options.set_block_based_table_factory(&table);
-        options.set_compression_type(DBCompressionType::Lz4);
+        table_options(&mut options, cache);
         if self == Self::Blocks {
             // Do not enable garbage collection of blobs: in RocksDB 11.8.1, a compaction that
             // writes blobs but no table fails (facebook/rocksdb#14897).
@@ -83,4 +76,16 @@ impl Family {
         }
         Ok(options)
     }
+}
+
+/// Sets the format of RocksDB's files, and their cache.
+pub(crate) fn table_options(options: &mut Options, cache: &Cache) {
+    let mut table = BlockBasedOptions::default();
+    table.set_block_cache(cache);
+    // RocksDB's default is CRC-32C, which a portable build computes without the processor's
+    // instructions for it.
+    table.set_checksum_type(ChecksumType::XXH3);
+    table.set_cache_index_and_filter_blocks(true);
+    options.set_block_based_table_factory(&table);
+    options.set_compression_type(DBCompressionType::Lz4);
 }

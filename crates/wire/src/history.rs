@@ -1,7 +1,34 @@
-//! The kinds of entries in an account's history.
+//! Reads of an account's history that begin in the past, and the totals of a merchant's history.
 
+use serde::{Deserialize, Serialize};
 use tributary_types::payment::Payment;
-use tributary_types::{Link, OutcomeCode, PaymentKind};
+use tributary_types::{
+    AccountClass, AccountId, BlockHeight, Link, OutcomeCode, PaymentKind, Position, Receipt, TimeMs,
+};
+
+/// Most times in one [`Query::Totals`](crate::query::Query::Totals).
+pub const TOTALS_TIMES_MAX: usize = 128;
+
+/// # Errors
+/// What is wrong with a read of totals.
+pub fn check_totals(merchant: AccountId, times: &[TimeMs]) -> Result<(), String> {
+    if merchant.class() != AccountClass::Hf {
+        return Err(format!("{merchant} is no merchant, so it has no totals"));
+    }
+    if times.len() > TOTALS_TIMES_MAX || !times.is_sorted() {
+        return Err(format!("a read of totals has at most {TOTALS_TIMES_MAX} times, ascending"));
+    }
+    Ok(())
+}
+
+/// A page of a history has the entries before this.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HistoryEnd {
+    Entry(Position),
+    /// Block time.
+    Time(TimeMs),
+    Block(BlockHeight),
+}
 
 /// What a payment does with money. [`PaymentKind`] is only what its sender declared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,5 +61,56 @@ impl MovementKind {
             (PaymentKind::Issue, _) => Self::Deposit,
             (PaymentKind::Transfer, _) => Self::Transfer,
         }
+    }
+}
+
+/// The totals of entries in a merchant's history on one chain. Sums are in minor units. None can
+/// exceed the ledger's own totals, which have 128 bits too. Nodes store this form in their marks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct HistoryTotals {
+    pub entry_count: u64,
+    /// The number of those entries that are payments of customers.
+    pub payment_count: u64,
+    pub payments: u128,
+    pub refunds: u128,
+    pub payouts: u128,
+    pub withdrawals: u128,
+    pub deposits: u128,
+    pub transfers_in: u128,
+    pub transfers_out: u128,
+}
+
+impl HistoryTotals {
+    /// Counts an entry of the merchant's history.
+    pub fn add(&mut self, merchant: AccountId, payment: &Payment, receipt: &Receipt) {
+        let kind = MovementKind::of(payment, receipt.code, receipt.link());
+        let sum = match kind {
+            MovementKind::Payment => &mut self.payments,
+            MovementKind::Refund => &mut self.refunds,
+            MovementKind::Payout => &mut self.payouts,
+            MovementKind::Withdrawal => &mut self.withdrawals,
+            MovementKind::Deposit => &mut self.deposits,
+            MovementKind::Transfer if payment.debit == merchant => &mut self.transfers_out,
+            MovementKind::Transfer => &mut self.transfers_in,
+        };
+        *sum = sum.saturating_add(payment.amount.get());
+        self.entry_count += 1;
+        self.payment_count += u64::from(kind == MovementKind::Payment);
+    }
+
+    /// These totals without a part of their entries. `None` if that is no part of them.
+    #[must_use]
+    pub fn without(&self, part: &Self) -> Option<Self> {
+        Some(Self {
+            entry_count: self.entry_count.checked_sub(part.entry_count)?,
+            payment_count: self.payment_count.checked_sub(part.payment_count)?,
+            payments: self.payments.checked_sub(part.payments)?,
+            refunds: self.refunds.checked_sub(part.refunds)?,
+            payouts: self.payouts.checked_sub(part.payouts)?,
+            withdrawals: self.withdrawals.checked_sub(part.withdrawals)?,
+            deposits: self.deposits.checked_sub(part.deposits)?,
+            transfers_in: self.transfers_in.checked_sub(part.transfers_in)?,
+            transfers_out: self.transfers_out.checked_sub(part.transfers_out)?,
+        })
     }
 }

@@ -18,6 +18,7 @@ use tributary_types::{
 };
 
 use crate::blocks::{BlockView, BlocksFrom, WantedRows};
+use crate::history::{HistoryEnd, HistoryTotals};
 
 /// Most entries of one page of a list.
 pub const PAGE_ENTRIES_MAX: u32 = 1_000;
@@ -124,6 +125,25 @@ pub enum Query {
     VoidedHolds(Vec<Position>),
     /// Those of these slots that the chain cannot hand over.
     StuckSlots(SlotRange),
+    /// As [`Query::History`], for a period. If the node cannot find the period's end at once, the
+    /// page begins with later entries.
+    HistoryWithin {
+        account: AccountId,
+        /// The page ends with the first entry before this block time.
+        since: TimeMs,
+        end: HistoryEnd,
+        limit: u32,
+    },
+    /// For each time, the totals of a merchant's entries before it.
+    Totals {
+        merchant: AccountId,
+        /// Ascending, and at most [`TOTALS_TIMES_MAX`](crate::history::TOTALS_TIMES_MAX).
+        times: Vec<TimeMs>,
+        /// Later blocks do not count.
+        last: BlockHeight,
+    },
+    /// Which of at most [`PAGE_ENTRIES_MAX`] users of one chain exist.
+    AccountIds(Vec<AccountId>),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -148,6 +168,8 @@ pub enum Readers<'a> {
     All,
     /// Callers that may read this account.
     OfAccount(AccountId),
+    /// Callers that may read each of these accounts.
+    OfAccounts(&'a [AccountId]),
     /// The institution that these keys belong to, and auditors.
     OfKeys(&'a [KeyScope]),
     /// Every caller may ask, and gets only the part of the answer that concerns it.
@@ -163,6 +185,8 @@ pub enum Chains<'a> {
     All,
     /// The chain that has this account now. A chain that the account has left refuses.
     HomeOf(AccountId),
+    /// The same for each of these accounts.
+    HomeOfAll(&'a [AccountId]),
     /// The same for the account that this key moves with.
     HomeOfKey(&'a KeyScope),
     /// The same for each of these keys.
@@ -173,15 +197,18 @@ impl Query {
     /// The table of all reads. It has no wildcard, so a new read does not compile without its row.
     #[must_use]
     pub const fn info(&self) -> QueryInfo<'_> {
-        use Chains::{Asked, HomeOf, HomeOfKey, HomeOfKeys};
-        use Readers::{Concerned, OfAccount, OfKeys};
+        use Chains::{Asked, HomeOf, HomeOfAll, HomeOfKey, HomeOfKeys};
+        use Readers::{Concerned, OfAccount, OfAccounts, OfKeys};
         let (readers, chains) = match self {
             Self::Account(account) | Self::ProveAccount(account) | Self::Holds { account, .. } => {
                 (OfAccount(*account), HomeOf(*account))
             }
             Self::Proxy(account)
             | Self::History { account, .. }
+            | Self::HistoryWithin { account, .. }
+            | Self::Totals { merchant: account, .. }
             | Self::Events { account: Some(account), .. } => (OfAccount(*account), Chains::All),
+            Self::AccountIds(all) => (OfAccounts(all.as_slice()), HomeOfAll(all.as_slice())),
             Self::Merchant(account) => (OfAccount(*account), Asked),
             Self::Key(scope) => (OfKeys(slice::from_ref(scope)), HomeOfKey(scope)),
             Self::Keys(scopes) => (OfKeys(scopes.as_slice()), HomeOfKeys(scopes.as_slice())),
@@ -241,6 +268,7 @@ pub enum AnswerValue {
     Merchant(Option<MerchantView>),
     Merchants(Vec<MerchantView>),
     Payment(Option<PaymentFound>),
+    /// Also to [`Query::HistoryWithin`].
     History(Vec<HistoryEntry>),
     Books(Box<BooksReport>),
     Channels(Vec<ChannelStatus>),
@@ -274,6 +302,11 @@ pub enum AnswerValue {
     /// In the order of the query. `None` where there is no void that the caller may read.
     VoidedHolds(Vec<Option<PaymentId>>),
     StuckSlots(StuckSlots),
+    /// In the order of the query. `None` if the node has not marked these blocks yet.
+    Totals(Option<Vec<HistoryTotals>>),
+    /// In the order of the query: the same id, `None`, or the id that a placement rule gave the
+    /// account instead. The chain of that id tells whether it exists.
+    AccountIds(Vec<Option<AccountId>>),
 }
 
 /// One page of events.

@@ -56,6 +56,9 @@ async fn rules_place_new_accounts_and_every_name_keeps_its_account() {
     }
     cluster.says("chain drain 1", 0, &[]);
     cluster.says("accounts open bob --asset GBP", 0, &["3.00"]);
+    let names = users.iter().map(|user| user.name).chain([name("nobody")]);
+    let found = client.resolve_users(&names.collect::<Vec<_>>()).await.unwrap();
+    assert_eq!(found, Vec::from_iter(first.iter().copied().map(Some).chain([None])));
     assert_eq!([slot("ann").await, slot("bob").await, slot("cat").await], [ann, 7, 9]);
     assert_eq!(open(&users).await, first);
     cluster.says("books", 0, &["3 chains balance"]);

@@ -14,8 +14,6 @@
 //! ```
 
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -24,7 +22,7 @@ use nix::sys::signal::Signal;
 use tributary_service::Topology;
 
 use super::release::{FIRST, Programs, Release};
-use crate::cluster::{Cluster, scratch, wait_until};
+use crate::cluster::{Cluster, metrics, scratch, wait_until};
 
 /// Each has a program of its own in the first release.
 const ROLES: [&str; 4] = ["shard-node", "hf-aggregator", "router", "relay"];
@@ -226,15 +224,4 @@ esac
         let program = fs::read_link(format!("/proc/{pid}/exe")).expect("the process runs");
         program.parent() == Some(self.today.folder())
     }
-}
-
-/// What a process measures, as text.
-fn metrics(http: SocketAddr) -> String {
-    let mut said = String::new();
-    let asked = TcpStream::connect(http).and_then(|mut stream| {
-        stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
-        stream.read_to_string(&mut said)
-    });
-    asked.expect("a ready process tells its metrics");
-    said
 }

@@ -5,9 +5,13 @@
 //! includes each user chain up to the block of its last settlement, so payments that arrive
 //! meanwhile change nothing.
 //!
-//! Histories link from new to old, but a statement begins with the opening balance. So each history
-//! is read twice: backwards for the balances, keeping only where each page starts, and then page by
-//! page forwards. Memory holds two pages for each chain, however long the statement is.
+//! Each chain tells the merchant's totals before both ends of the period. They give the sums, and
+//! with that balance the opening and closing balances. Where a chain cannot tell them, its entries
+//! are added up from the newest on.
+//!
+//! Histories link from new to old, but a statement begins with its oldest movement. So the period is
+//! read twice: backwards, keeping only where each page starts, and then page by page forwards. Memory
+//! holds two pages for each chain, however long the statement is.
 
 use std::ops::Range;
 
@@ -18,6 +22,7 @@ use tributary_wire::query::HistoryEntry;
 
 use crate::connect::client::{AsOf, Client};
 use crate::errors::{AskError, ChannelWaitError};
+use crate::read::history::HistoryPages;
 use crate::read::totals::{MerchantTotals, MovementSums};
 
 /// A payment to or from a merchant.
@@ -77,12 +82,23 @@ struct History {
     /// The last block that the balance includes.
     settled: BlockHeight,
     period: Range<TimeMs>,
+    /// Whether the period has entries whose pages are not known yet.
+    is_unread: bool,
     /// The page being returned. Like all lists here, it has the oldest entry last.
     page: Vec<HistoryEntry>,
     /// For each later page: the entry after it, and its length.
     later_pages: Vec<(Position, usize)>,
     /// The newest page. It cannot be read again, because new payments move its start.
     newest_page: Vec<HistoryEntry>,
+}
+
+/// What the merchant's balance includes of one chain.
+struct Settled {
+    chain: ChainId,
+    height: BlockHeight,
+    time: TimeMs,
+    /// The sum of the chain's movements up to that block.
+    sum: Balance,
 }
 
 /// # Statements
@@ -115,7 +131,8 @@ impl Client {
     }
 
     /// The statement of a merchant for a period of block time. It first waits until everything that
-    /// is committed by now is settled. Its cost grows with the movements since the period's start.
+    /// is committed by now is settled. It reads no movement of the period before
+    /// [`AccountStatement::next`] does, unless a node is too old or has not marked its blocks yet.
     ///
     /// # Errors
     /// [`StatementError`].
@@ -127,8 +144,7 @@ impl Client {
         self.wait_until_settled().await?;
         let found = self.settled_merchant(merchant).await?;
         let found = found.ok_or(StatementError::UnknownMerchant(merchant))?;
-        let proxies = found.value.chains.iter().map(|proxy| (proxy.chain, proxy.as_of_height));
-        let chains: Vec<_> = proxies.chain([(found.chain, found.height)]).collect();
+        let chains = Settled::all(&found);
         let mut statement = AccountStatement {
             opening: Balance::ZERO,
             closing: found.value.balance,
@@ -141,8 +157,9 @@ impl Client {
             balance: Balance::ZERO,
         };
         let mut has_earlier = false;
-        for (chain, settled) in chains {
-            has_earlier |= statement.read_backwards(chain, settled, &period).await?;
+        let period = period.start..period.end.max(period.start);
+        for settled in chains {
+            has_earlier |= statement.add_chain(settled, &period).await?;
         }
         statement.totals = statement.sums.totals();
         statement.opening = statement.closing.minus(statement.totals.sum());
@@ -179,45 +196,104 @@ impl AccountStatement {
 
     /// Adds one chain to the sums, and takes its movements after the period out of the closing
     /// balance. Returns whether it has movements before the period.
-    async fn read_backwards(
+    async fn add_chain(
         &mut self,
-        chain: ChainId,
-        settled: BlockHeight,
+        settled: Settled,
         period: &Range<TimeMs>,
-    ) -> Result<bool, AskError> {
-        let merchant = self.merchant.value.account;
-        let (page, later_pages, newest_page) = Default::default();
-        let mut history =
-            History { chain, settled, period: period.clone(), page, later_pages, newest_page };
-        let mut pages = self.client.history(chain, merchant);
-        let (mut after, mut has_earlier) = (None, false);
-        while !has_earlier && let Some(page) = pages.next().await? {
-            let count_before = self.count;
-            for entry in page.iter().filter(|entry| entry.position.height() <= settled) {
-                if entry.time < period.start {
-                    has_earlier = true;
-                } else if entry.time < period.end {
+    ) -> Result<bool, StatementError> {
+        let (merchant, ends) = (self.merchant.value.account, [period.start, period.end]);
+        let mut history = History::new(&settled, period);
+        let totals = self.client.totals_up_to(settled.chain, merchant, &ends, settled.height);
+        let has_earlier = if let Some(AsOf { value: totals, .. }) = totals.await? {
+            let within = totals[1].without(&totals[0]);
+            let within = within.ok_or(AskError::OtherAnswer { asked: "totals that grow" })?;
+            let later = settled.sum.minus(MovementSums::default().plus(&totals[1]).totals().sum());
+            if settled.time < period.end && !later.is_zero() {
+                return Err(StatementError::Inconsistent(later));
+            }
+            self.sums = self.sums.plus(&within);
+            self.count += within.entry_count;
+            self.closing = self.closing.minus(later);
+            history.is_unread = within.entry_count > 0;
+            totals[0].entry_count > 0
+        } else {
+            let since = period.start..TimeMs::new(u64::MAX);
+            let pages = self.client.history(settled.chain, merchant).within(&since);
+            let count = |entry: &HistoryEntry| {
+                if entry.time < period.end {
                     self.sums.add(merchant, entry);
                     self.count += 1;
                 } else {
-                    let later = Movement::of(merchant, chain, entry.clone());
+                    let later = Movement::of(merchant, settled.chain, entry.clone());
                     self.closing = self.closing.minus(later.change);
                 }
-            }
-            match std::mem::replace(&mut after, page.last().map(|entry| entry.position)) {
-                _ if self.count == count_before => {}
-                Some(after) => history.later_pages.push((after, page.len())),
-                None => history.newest_page = page,
-            }
-        }
+            };
+            history.read_backwards(pages, count).await?
+        };
         self.histories.push(history);
         Ok(has_earlier)
     }
 }
 
+impl Settled {
+    fn all(merchant: &AsOf<MerchantView>) -> Vec<Self> {
+        let AsOf { chain, height, time, .. } = *merchant;
+        let totals = MerchantTotals::of(&merchant.value);
+        let own = Self { chain, height, time, sum: totals.paid_in.minus(totals.paid_out) };
+        let proxies = merchant.value.chains.iter().map(|proxy| Self {
+            chain: proxy.chain,
+            height: proxy.as_of_height,
+            time: proxy.as_of_time,
+            sum: Balance::of(proxy.counters.received, proxy.counters.refunded),
+        });
+        proxies.chain([own]).collect()
+    }
+}
+
 impl History {
+    fn new(settled: &Settled, period: &Range<TimeMs>) -> Self {
+        let (chain, settled, period) = (settled.chain, settled.height, period.clone());
+        let (is_unread, page, later_pages, newest_page) = Default::default();
+        Self { chain, settled, period, is_unread, page, later_pages, newest_page }
+    }
+
+    /// Notes the pages of the period, and visits the settled entries since its start. Returns
+    /// whether there are earlier ones.
+    async fn read_backwards(
+        &mut self,
+        mut pages: HistoryPages,
+        mut visit: impl FnMut(&HistoryEntry),
+    ) -> Result<bool, AskError> {
+        // An earlier attempt may have failed half way.
+        self.later_pages.clear();
+        self.newest_page.clear();
+        let (mut after, mut has_earlier) = (None, false);
+        while !has_earlier && let Some(page) = pages.next().await? {
+            let mut is_wanted = false;
+            for entry in page.iter().filter(|entry| entry.position.height() <= self.settled) {
+                if entry.time < self.period.start {
+                    has_earlier = true;
+                } else {
+                    is_wanted |= entry.time < self.period.end;
+                    visit(entry);
+                }
+            }
+            match std::mem::replace(&mut after, page.last().map(|entry| entry.position)) {
+                _ if !is_wanted => {}
+                Some(after) => self.later_pages.push((after, page.len())),
+                None => self.newest_page = page,
+            }
+        }
+        Ok(has_earlier)
+    }
+
     /// Reads the next page if the present one is used up.
     async fn fill(&mut self, client: &Client, merchant: AccountId) -> Result<(), AskError> {
+        if self.is_unread {
+            let pages = client.history(self.chain, merchant).within(&self.period);
+            self.read_backwards(pages, |_| {}).await?;
+            self.is_unread = false;
+        }
         if !self.page.is_empty() {
             return Ok(());
         }

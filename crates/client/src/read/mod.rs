@@ -3,6 +3,7 @@
 pub(crate) mod accounts;
 pub(crate) mod history;
 pub(crate) mod names;
+pub(crate) mod names_together;
 pub(crate) mod payments;
 
 // Reconciliation.

@@ -149,7 +149,7 @@ impl Client {
         Ok(None)
     }
 
-    async fn existing(&self, account: AccountId) -> Result<Option<AccountId>, AskError> {
+    pub(super) async fn existing(&self, account: AccountId) -> Result<Option<AccountId>, AskError> {
         Ok(match account.class() {
             AccountClass::Hf => self.payable_merchant(account).await?.map(|_| account),
             _ => self.placed_account(account).await?.map(|found| found.value.account),

@@ -10,6 +10,7 @@ use std::str::FromStr;
 
 use thiserror::Error;
 use tributary_types::{AccountClass, AccountId, BlockHeight, ChainId, Position, TimeMs};
+use tributary_wire::history::HistoryEnd;
 use tributary_wire::query::{HistoryEntry, PAGE_ENTRIES_MAX};
 
 use crate::connect::client::Client;
@@ -39,10 +40,10 @@ pub struct PaymentCursor(Vec<(ChainId, Start)>);
 #[error("this is no cursor of this list")]
 pub struct InvalidCursor;
 
-/// Chains read only from their newest entry, or before a known one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Start {
-    /// No entry of the chain was returned yet, and this is the first.
+    /// No entry of the chain was returned yet, and this is the first. It is the account's last in
+    /// its block.
     At(Position),
     Before(Position),
 }
@@ -59,7 +60,8 @@ struct Part {
 /// # Lists of payments
 impl Client {
     /// Up to `count` wanted payments of a user or merchant in a period of block time. For a further
-    /// page, pass the cursor of the last one, and otherwise the same arguments.
+    /// page, pass the cursor of the last one, and otherwise the same arguments. The search begins at
+    /// the end of the period, however long ago that is.
     ///
     /// # Errors
     /// [`AskError`] if a chain does not answer, or refuses a cursor of another account.
@@ -73,7 +75,7 @@ impl Client {
     ) -> Result<PaymentPage, AskError> {
         self.following(|client| async move {
             let first_read = u32::try_from(count).unwrap_or(u32::MAX).saturating_add(1);
-            let mut parts = client.open_parts(account, cursor, first_read).await?;
+            let mut parts = client.open_parts(account, cursor, period, first_read).await?;
             let (mut entries, mut skipped) = (Vec::new(), 0);
             loop {
                 parts.retain(|part| part.ahead.front().is_some_and(|it| it.time >= period.start));
@@ -96,6 +98,7 @@ impl Client {
         &self,
         account: AccountId,
         cursor: Option<&PaymentCursor>,
+        period: &Range<TimeMs>,
         limit: u32,
     ) -> Result<Vec<Part>, AskError> {
         let starts: Vec<_> = match (cursor, account.class()) {
@@ -105,15 +108,18 @@ impl Client {
         };
         let mut parts = Vec::new();
         for (chain, start) in starts {
-            let mut pages = self.history(chain, account);
-            if let Some(Start::Before(position)) = start {
-                pages = pages.before(position);
+            let pages = self.history(chain, account);
+            let mut pages = match start {
+                None => pages,
+                Some(Start::At(first)) => pages.ending(HistoryEnd::Block(first.height().next())),
+                Some(Start::Before(position)) => pages.before(position),
             }
+            .within(period);
             let (mut ahead, mut limit) = (VecDeque::new(), limit);
             while ahead.is_empty()
                 && let Some(page) = pages.page(limit).await?
             {
-                let is_later = |it: &HistoryEntry| matches!(start, Some(Start::At(first)) if it.position > first);
+                let is_later = |it: &HistoryEntry| matches!(start, Some(Start::At(first)) if it.position.height() > first.height());
                 ahead.extend(page.into_iter().filter(|it| !is_later(it)));
                 limit = PAGE_ENTRIES_MAX;
             }

@@ -3,8 +3,8 @@
 
 use serde::Serialize;
 use tributary_ledger::{Balance, MerchantView, ProxyView};
-use tributary_types::AccountId;
-use tributary_wire::history::MovementKind;
+use tributary_types::{AccountId, Amount};
+use tributary_wire::history::HistoryTotals;
 use tributary_wire::query::HistoryEntry;
 
 use crate::{AsOf, MerchantReport};
@@ -94,17 +94,22 @@ pub struct MovementSums {
 impl MovementSums {
     /// Counts an entry of the merchant's history.
     pub fn add(&mut self, merchant: AccountId, entry: &HistoryEntry) {
-        let HistoryEntry { payment, receipt, .. } = entry;
-        let sum = match MovementKind::of(payment, receipt.code, receipt.link()) {
-            MovementKind::Payment => &mut self.payments,
-            MovementKind::Refund => &mut self.refunds,
-            MovementKind::Payout => &mut self.payouts,
-            MovementKind::Withdrawal => &mut self.withdrawals,
-            MovementKind::Deposit => &mut self.deposits,
-            MovementKind::Transfer if payment.debit == merchant => &mut self.transfers_out,
-            MovementKind::Transfer => &mut self.transfers_in,
-        };
-        *sum = sum.plus(payment.amount.into());
+        let mut one = HistoryTotals::default();
+        one.add(merchant, &entry.payment, &entry.receipt);
+        *self = self.plus(&one);
+    }
+
+    pub(crate) fn plus(self, more: &HistoryTotals) -> Self {
+        let plus = |sum: Balance, more| sum.plus(Amount::new(more).into());
+        Self {
+            payments: plus(self.payments, more.payments),
+            refunds: plus(self.refunds, more.refunds),
+            payouts: plus(self.payouts, more.payouts),
+            withdrawals: plus(self.withdrawals, more.withdrawals),
+            deposits: plus(self.deposits, more.deposits),
+            transfers_in: plus(self.transfers_in, more.transfers_in),
+            transfers_out: plus(self.transfers_out, more.transfers_out),
+        }
     }
 
     /// The same money in the four totals that the chains keep.

@@ -153,6 +153,33 @@ async fn a_name_that_no_chain_knows_is_unknown() {
 }
 
 #[tokio::test]
+async fn many_names_take_a_read_for_each_chain_and_page_or_one_each_at_an_old_router() {
+    let exists = |id: &AccountId| !id.get().is_multiple_of(3);
+    let setup = Setup::new();
+    let (listener, router) = setup.router(move |request| match read(request) {
+        (chain, Query::AccountIds(ids)) => {
+            let found = ids.iter().map(|id| Some(*id).filter(exists));
+            answer(chain, 1, AnswerValue::AccountIds(found.collect()))
+        }
+        other => panic!("{other:?}"),
+    });
+    let client = setup.client(&[&listener]).await;
+    let names: Vec<AccountName> = (0..3_000).map(|it| format!("c{it}").parse().unwrap()).collect();
+    let expected = names.iter().map(|name| Some(client.place_user(name, ASSET)).filter(exists));
+    assert_eq!(client.resolve_users(&names).await.unwrap(), expected.collect::<Vec<_>>());
+    assert_eq!(router.asked().len(), 2 * USER_CHAINS.len());
+
+    let (listener, router) = setup.router(|request| match read(request) {
+        (chain, Query::Account(_)) => answer(chain, 1, AnswerValue::Account(None)),
+        _ => Some(RouterReply::Error(RouterError::Refused("malformed message".to_owned()))),
+    });
+    let client = setup.client(&[&listener]).await;
+    assert_eq!(client.resolve_users(&names[..200]).await.unwrap(), [None; 200]);
+    let singly = router.asked().into_iter().filter(|it| matches!(read(it).1, Query::Account(_)));
+    assert_eq!(singly.count(), 200);
+}
+
+#[tokio::test]
 async fn merchants_come_in_pages() {
     let setup = Setup::new();
     let total = PAGE_ENTRIES_MAX + 5;

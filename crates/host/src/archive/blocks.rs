@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::{Range, RangeInclusive};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tributary_chain::{Certificate, Header};
@@ -23,12 +24,15 @@ pub struct BlockReader {
     waiting: Mutex<Waiting>,
     cache: Mutex<BlockCache>,
     id_times: Mutex<KnownTimes>,
+    decoded: AtomicU64,
 }
 
 #[derive(Default)]
 struct Waiting {
     blocks: BTreeMap<BlockHeight, Arc<ExecutedBlock>>,
     certificates: BTreeMap<BlockHeight, (Header, Certificate)>,
+    /// Outcomes of all blocks that have waited here.
+    outcomes: u64,
 }
 
 impl std::fmt::Debug for BlockReader {
@@ -41,7 +45,8 @@ impl BlockReader {
     #[must_use]
     pub fn new(chain: ChainId, store: Arc<dyn BlockStore>, cached_payments_max: usize) -> Self {
         let cache = Mutex::new(BlockCache::new(cached_payments_max));
-        Self { chain, store, waiting: Mutex::default(), cache, id_times: Mutex::default() }
+        let (waiting, id_times, decoded) = Default::default();
+        Self { chain, store, waiting, cache, id_times, decoded }
     }
 
     #[must_use]
@@ -51,7 +56,14 @@ impl BlockReader {
 
     /// Makes an executed block readable before it is stored.
     pub fn block_is_executed(&self, block: Arc<ExecutedBlock>) {
-        self.waiting().blocks.insert(block.header.height, block);
+        let mut waiting = self.waiting();
+        waiting.outcomes += block.outcomes.len() as u64;
+        waiting.blocks.insert(block.header.height, block);
+    }
+
+    /// The number of outcomes that were executed since the process began.
+    pub fn executed(&self) -> u64 {
+        self.waiting().outcomes
     }
 
     /// Makes a certificate readable before it is stored.
@@ -86,8 +98,14 @@ impl BlockReader {
         }
         let Some(stored) = self.stored(height)? else { return Ok(None) };
         let block = Arc::new(Block::decode(&stored)?);
+        self.decoded.fetch_add(1, Ordering::Relaxed);
         lock(&self.cache).put(block.clone());
         Ok(Some(block))
+    }
+
+    /// How often [`BlockReader::block`] had to read a block that was not cached.
+    pub fn decoded(&self) -> u64 {
+        self.decoded.load(Ordering::Relaxed)
     }
 
     /// The block at a height, not decoded. It bypasses the cache: this is for scans that read many

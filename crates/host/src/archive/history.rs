@@ -6,7 +6,7 @@ use thiserror::Error;
 use tributary_chain::certificate::DESCENDANTS_MAX;
 use tributary_ledger::outcome::Subject;
 use tributary_replica::store::StorageFault;
-use tributary_types::{AccountId, BlockHeight, ChainId, Position};
+use tributary_types::{AccountId, BlockHeight, ChainId, Position, TimeMs};
 use tributary_wire::query::HistoryEntry;
 
 use crate::archive::block::{Block, previous_entry};
@@ -44,11 +44,13 @@ pub fn block(reader: &BlockReader, height: BlockHeight) -> Result<Arc<Block>, Re
     reader.block(height)?.ok_or(ReadError::Missing { chain, height })
 }
 
-/// Up to `limit` entries, from `newest` on. `newest` is an entry or [`Position::NONE`].
+/// Up to `limit` entries, from `newest` on. `newest` is an entry or [`Position::NONE`]. The page
+/// ends with the first entry before `since`.
 pub fn page(
     reader: &BlockReader,
     account: &AccountId,
     newest: Position,
+    since: TimeMs,
     limit: usize,
 ) -> Result<Vec<HistoryEntry>, ReadError> {
     let mut entries = Vec::new();
@@ -62,8 +64,8 @@ pub fn page(
             }
         }
         let (entry, previous) = entry(reader, account, next)?;
+        next = if entry.time < since { Position::NONE } else { previous };
         entries.push(entry);
-        next = previous;
     }
     Ok(entries)
 }
@@ -80,7 +82,8 @@ pub fn before(
     entry(reader, account, position).map(|(_, previous)| previous)
 }
 
-fn entry(
+/// The entry at a position, and the position of the one before it.
+pub(super) fn entry(
     reader: &BlockReader,
     account: &AccountId,
     position: Position,
@@ -113,7 +116,7 @@ fn leads_back(block: &Block, position: Position, previous: Position) -> bool {
 mod tests {
     use tributary_ledger::outcome::BlockOutcomes;
     use tributary_types::codec::decode_exact;
-    use tributary_types::{AccountClass, Encode as _, PaymentId, TimeMs};
+    use tributary_types::{AccountClass, Encode as _, PaymentId};
 
     use super::*;
     use crate::archive::block::samples::{account, committed, replica_with, stored_block};
@@ -137,7 +140,7 @@ mod tests {
 
     fn positions(links: [Position; 3], newest: Position) -> Result<Vec<Position>, ReadError> {
         let payer = account(AccountClass::User, "payer");
-        let entries = page(&reader(links), &payer, newest, 10)?;
+        let entries = page(&reader(links), &payer, newest, TimeMs::new(0), 10)?;
         Ok(entries.into_iter().map(|entry| entry.position).collect())
     }
 

@@ -6,7 +6,7 @@
 //!
 //! Readers see a block as soon as it is executed: [`blocks::BlockReader`] holds it until it is
 //! stored. [`backfill`] fetches the blocks that a replica never executed because a snapshot took it
-//! past them.
+//! past them. [`marks`] let a read of an account's history begin in the past.
 
 pub mod backfill;
 pub mod block;
@@ -18,6 +18,7 @@ pub mod events;
 pub mod gaps;
 pub mod history;
 pub mod id_times;
+pub mod marks;
 pub mod missing;
 pub mod old_blocks;
 pub mod search;

@@ -9,10 +9,9 @@ use serde::{Deserialize, Serialize};
 use tributary_storage::Database;
 use tributary_transport::Outage;
 
-use crate::stop::{Stop, StopState};
+use crate::stop::Stop;
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(60);
-const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 
 /// The section `[old_blocks]` of a node's configuration.
@@ -51,7 +50,7 @@ impl OldBlocks {
                     }
                 }
             }
-            if !pause(ROUND_INTERVAL, stop) {
+            if !stop.pause(ROUND_INTERVAL) {
                 return Ok(());
             }
         }
@@ -64,7 +63,7 @@ impl OldBlocks {
         let before = SystemTime::now().checked_sub(DAY * self.after_days);
         let mut began = Instant::now();
         let mut go_on = || {
-            let runs = pause(began.elapsed(), stop);
+            let runs = stop.pause(began.elapsed());
             began = Instant::now();
             runs
         };
@@ -72,14 +71,4 @@ impl OldBlocks {
             database.move_old_bodies(&to, before.unwrap_or(SystemTime::UNIX_EPOCH), &mut go_on);
         moved.map_err(|fault| fault.to_string())
     }
-}
-
-/// Returns whether the node still runs.
-fn pause(time: Duration, stop: &Stop) -> bool {
-    let end = Instant::now() + time;
-    while stop.state() == StopState::Running {
-        let Some(left) = end.checked_duration_since(Instant::now()) else { return true };
-        std::thread::sleep(left.min(STOP_CHECK_INTERVAL));
-    }
-    false
 }

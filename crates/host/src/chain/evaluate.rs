@@ -78,6 +78,10 @@ fn check_home(ledger: &Ledger, read: &StateRead) -> Result<(), NodeError> {
         Chains::HomeOfKeys(scopes) => {
             return scopes.iter().try_for_each(|scope| is_here(scope.routing_account()));
         }
+        Chains::HomeOfAll(all) if all.len() > PAGE_ENTRIES_MAX as usize => {
+            return Err(NodeError::Refused(format!("a read has at most {PAGE_ENTRIES_MAX} ids")));
+        }
+        Chains::HomeOfAll(all) => return all.iter().copied().try_for_each(is_here),
         Chains::HomeOfKey(scope) => scope.routing_account(),
         Chains::HomeOf(account) => account,
     };
@@ -98,6 +102,10 @@ fn merchants(ledger: &Ledger, reader: Reader, from: u32, limit: u32) -> Vec<Merc
 fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
     Ok(match query {
         Query::Account(id) => AnswerValue::Account(ledger.account(id)),
+        Query::AccountIds(all) => {
+            let own = |id: &_| ledger.account(id).map(|_| *id).or_else(|| ledger.placed_id(*id));
+            AnswerValue::AccountIds(all.iter().map(own).collect())
+        }
         Query::Proxy(id) => AnswerValue::Proxy(ledger.proxy(id)),
         Query::Merchant(id) => AnswerValue::Merchant(ledger.merchant(id)),
         Query::MerchantProfile(id) => AnswerValue::MerchantProfiles(
@@ -140,6 +148,8 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProveOutcome(_)
         | Query::Payment(_)
         | Query::History { .. }
+        | Query::HistoryWithin { .. }
+        | Query::Totals { .. }
         | Query::Events { .. }
         | Query::ProveAccount(_)
         | Query::ProvePayment(_)

@@ -16,6 +16,7 @@ use super::input::{
 use super::published::{CertifiedView, Published};
 use super::shared_chain::{Input, SharedChain};
 use crate::archive::blocks::BlockReader;
+use crate::archive::marks::Marks;
 use crate::archive::missing::MissingBlocks;
 use crate::measure;
 
@@ -40,6 +41,7 @@ pub struct ChainHandle {
     /// The newest certified header.
     pub certified: watch::Receiver<Option<Arc<CertifiedView>>>,
     pub reader: Arc<BlockReader>,
+    pub marks: Arc<Marks>,
     /// Takes requests for blocks that the archive lacks.
     pub missing: Arc<MissingBlocks>,
 }

@@ -9,6 +9,7 @@ pub mod blocks;
 pub mod deliver;
 pub mod duplicates;
 pub mod first_release;
+pub mod history;
 pub mod outgoing;
 pub mod payment;
 pub mod prove;

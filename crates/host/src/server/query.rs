@@ -3,15 +3,14 @@
 
 use tributary_decisions::rights::Reader;
 use tributary_ledger::rules_version::RULES_MAX;
-use tributary_types::AccountId;
-use tributary_types::Position;
+use tributary_types::{Position, TimeMs};
 use tributary_wire::RefusalCause;
+use tributary_wire::history::HistoryEnd;
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query, ReplicaStatus};
 
 use super::archive_reads::ArchiveReads;
-use super::{first_release, payment, prove};
-use crate::archive::history::{self, ReadError};
+use super::{first_release, history, payment, prove};
 use crate::archive::search::IdWindow;
 use crate::archive::{events, views, voids};
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
@@ -86,7 +85,14 @@ impl Queries {
                 (as_of, AnswerValue::Payment(found))
             }
             Query::History { account, before, limit } => {
-                self.history(chain, account, before, limit).await?
+                let period = (TimeMs::new(0), before.map(HistoryEnd::Entry));
+                history::page(self, chain, account, period, limit).await?
+            }
+            Query::HistoryWithin { account, since, end, limit } => {
+                history::page(self, chain, account, (since, Some(end)), limit).await?
+            }
+            Query::Totals { merchant, times, last } => {
+                history::totals(self, chain, merchant, times, last).await?
             }
             Query::Events { account, from, limit } => {
                 let as_of = newest(chain, query).await?;
@@ -130,33 +136,6 @@ impl Queries {
             voids::holds(&blocks, reader, &positions, last, &|| wanted.is_wanted())
         });
         Ok((as_of, AnswerValue::VoidedHolds(holds.await?)))
-    }
-
-    async fn history(
-        &self,
-        chain: &ChainHandle,
-        account: AccountId,
-        before: Option<Position>,
-        limit: u32,
-    ) -> Result<(AsOf, AnswerValue), NodeError> {
-        let (as_of, last) = match chain.read_state(StateRead::LastEntry(account)).await? {
-            (as_of, Found::LastEntry(last)) => (as_of, last),
-            _ => return Err(wrong_reply_kind()),
-        };
-        if let Some(position) = before.filter(|before| before.height() > as_of.height) {
-            let error = ReadError::NotAnEntry { position, account };
-            return Err(NodeError::Refused(error.to_string()));
-        }
-        let limit = usize::try_from(limit.min(PAGE_ENTRIES_MAX)).unwrap_or(usize::MAX);
-        let reader = chain.reader.clone();
-        let entries = self.archive.run(chain, move |_| {
-            let newest = match before {
-                Some(entry) => history::before(&reader, &account, entry)?,
-                None => last,
-            };
-            history::page(&reader, &account, newest, limit)
-        });
-        Ok((as_of, AnswerValue::History(entries.await?)))
     }
 }
 
