@@ -41,12 +41,16 @@ pub async fn page(visit: Visit) -> Outcome {
     let takings = visit.site.takings.of(id);
     let mut takings = takings.lock().await;
     let last: Vec<_> = float.proxies.iter().map(|it| (it.chain, it.value.last)).collect();
-    let is_complete = takings.update(&visit.client, id, &last, now).await.is_ok_and(|it| it);
+    let periods = periods(now, visit.zone_ms);
+    let starts = periods.iter().flat_map(|it| (0..it.bars).map(|bar| it.start + bar * it.bar_ms));
+    let times = starts.filter(|time| *time <= now.get()).collect();
+    let is_complete = takings.update(&visit.client, id, &last, (times, now)).await;
+    let is_complete = is_complete.is_ok_and(|it| it);
 
     let content = html! {
         (float.alerts(&shop))
         section.hero aria-label="Balance" { (balance) p #on-its-way { (float.on_its_way(&shop)) } }
-        (picture(&shop, &takings, now, is_complete))
+        (picture(&shop, &takings, &periods, is_complete))
         p.quiet.small { @if !is_complete { "Some payments are not in these sums yet. Each update adds more." } }
         section {
             div.heading { h2 { "Newest payments" } a href={ (shop.url()) "/payments" } { "All payments" } }
@@ -69,8 +73,8 @@ fn funds(shop: &Shop<'_>) -> Markup {
     }
 }
 
-fn picture(shop: &Shop<'_>, takings: &Takings, now: TimeMs, is_complete: bool) -> Markup {
-    let (visit, periods) = (shop.visit, periods(now, shop.visit.zone_ms));
+fn picture(shop: &Shop<'_>, takings: &Takings, periods: &[Period; 4], is_complete: bool) -> Markup {
+    let visit = shop.visit;
     let wanted = visit.text("period");
     let is_new = takings.sum(0..periods[0].start).payments == 0;
     let usual = &periods[if is_new { 0 } else { 1 }];
@@ -94,7 +98,7 @@ fn picture(shop: &Shop<'_>, takings: &Takings, now: TimeMs, is_complete: bool) -
     let highest = shop.money(takings.sum(start_of(highest)..start_of(highest + 1)).received);
     html! { section.takings {
         h2 { "Received" }
-        nav.periods aria-label="Period" { @for period in &periods {
+        nav.periods aria-label="Period" { @for period in periods {
             @let sum = takings.sum(period.start..u64::MAX);
             a href=(visit.with("period", period.key)) aria-current=[(period.key == chosen.key).then_some("true")] {
                 span.label { (period.name) @if !is_complete { ", at least" } }

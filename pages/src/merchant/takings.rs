@@ -1,8 +1,10 @@
-//! What a merchant has received over time. No chain keeps such sums, so the gateway adds them up
-//! from the history, newest first, and remembers them. Each view of a page adds what is missing, for
-//! a limited time.
+//! What a merchant has received over time: the differences of the totals that the chains tell.
+//!
+//! A node cannot tell them if it is too old, or has not marked its blocks yet. The gateway then adds
+//! up the history, newest first, and remembers the sums. Each view of a page adds what is missing,
+//! for a limited time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,7 +12,8 @@ use std::time::{Duration, Instant};
 use dashmap::DashMap;
 use tokio::sync::Mutex;
 use tributary_client::{
-    AccountClass, AccountId, AskError, Balance, ChainId, Client, HistoryEntry, Position, TimeMs,
+    AccountClass, AccountId, Amount, AskError, Balance, ChainId, Client, HistoryEntry, Position,
+    TimeMs,
 };
 use tributary_reports::times::DAY_MS;
 
@@ -33,6 +36,10 @@ pub struct AllTakings(DashMap<AccountId, Arc<Mutex<Takings>>>);
 
 #[derive(Default)]
 pub struct Takings {
+    /// The totals before each time of the last view, if all chains told them.
+    before: Option<BTreeMap<u64, Sum>>,
+    /// Those totals of each chain that can no longer change.
+    told: BTreeMap<ChainId, BTreeMap<u64, Sum>>,
     /// By the start of the minute or quarter.
     sums: BTreeMap<u64, Sum>,
     chains: BTreeMap<ChainId, Read>,
@@ -62,8 +69,53 @@ impl AllTakings {
 }
 
 impl Takings {
-    /// `newest` has the last entry of each user chain. Returns whether all up to those is counted.
+    /// `newest` has the last entry of each user chain. `times` are those up to `now` at which a sum
+    /// will begin or end. Returns whether all up to those entries is counted.
     pub async fn update(
+        &mut self,
+        client: &Client,
+        merchant: AccountId,
+        newest: &[(ChainId, Position)],
+        (times, now): (BTreeSet<u64>, TimeMs),
+    ) -> Result<bool, AskError> {
+        self.before = None;
+        let mut before: BTreeMap<_, _> =
+            times.into_iter().chain([0, u64::MAX]).map(|time| (time, Sum::default())).collect();
+        for &(chain, _) in newest.iter().filter(|(_, last)| !last.is_none()) {
+            if !self.add_totals(client, (merchant, chain), &mut before).await? {
+                return self.add_up(client, merchant, newest, now).await;
+            }
+        }
+        self.before = Some(before);
+        self.sums.clear();
+        self.chains.clear();
+        Ok(true)
+    }
+
+    /// Adds one chain's totals before each time. Returns whether the chain told them.
+    async fn add_totals(
+        &mut self,
+        client: &Client,
+        (merchant, chain): (AccountId, ChainId),
+        before: &mut BTreeMap<u64, Sum>,
+    ) -> Result<bool, AskError> {
+        let told = self.told.entry(chain).or_default();
+        told.retain(|time, _| before.contains_key(time));
+        let asked = before.keys().filter(|time| !told.contains_key(time));
+        let asked: Vec<_> = asked.copied().map(TimeMs::new).collect();
+        let Some(answer) = client.history_totals(chain, merchant, &asked).await? else {
+            return Ok(false);
+        };
+        for (time, totals) in asked.iter().zip(&answer.value) {
+            let received = Amount::new(totals.payments).into();
+            told.insert(time.get(), Sum { received, payments: totals.payment_count });
+        }
+        before.iter_mut().for_each(|(time, sum)| *sum = sum.plus(told[time]));
+        told.retain(|time, _| *time <= answer.time.get());
+        Ok(true)
+    }
+
+    async fn add_up(
         &mut self,
         client: &Client,
         merchant: AccountId,
@@ -90,6 +142,12 @@ impl Takings {
     }
 
     pub fn sum(&self, period: Range<u64>) -> Sum {
+        if let Some(before) = &self.before {
+            let at = |time| before.range(time..).next().map(|(_, sum)| *sum).unwrap_or_default();
+            let (start, end) = (at(period.start), at(period.end));
+            let payments = end.payments.saturating_sub(start.payments);
+            return Sum { received: end.received.minus(start.received), payments };
+        }
         self.sums.range(period).fold(Sum::default(), |all, (_, it)| all.plus(*it))
     }
 
@@ -147,7 +205,7 @@ impl Sum {
 #[cfg(test)]
 mod tests {
     use tributary_client::{
-        Amount, AssetId, BlockHeight, InstitutionId, OutcomeCode, PaymentDraft, Receipt, Slot,
+        AssetId, BlockHeight, InstitutionId, OutcomeCode, PaymentDraft, Receipt, Slot,
     };
 
     use super::*;
