@@ -3,6 +3,7 @@
 //! A customer and a merchant can have the same name. So the field decides which one is meant, never
 //! which one exists: otherwise a new customer could get the payments of a merchant.
 
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use tributary_client::{
@@ -11,7 +12,6 @@ use tributary_client::{
 
 use crate::caller::{Caller, not_its_merchant};
 use crate::catalogue::Code;
-use crate::limits::NAMES_MAX;
 use crate::problem::Problem;
 
 /// A name at the gateway's institution, or the id of an account of any.
@@ -73,20 +73,40 @@ impl Caller {
             }
             Account::Name(name) => name,
         };
-        if let Some(known) = self.api.ids.get(&(class, name)) {
-            return Ok(*known);
+        if let Some(known) = self.api.names.known.get(class, &name) {
+            return Ok(known);
         }
-        match Box::pin(resolve(self.client(), class, name)).await {
+        let found = Box::pin(self.find(class, name)).await?;
+        found.ok_or_else(|| Code::UnknownAccount.because(format!("no {what} is named {name}")))
+    }
+
+    async fn find(
+        &self,
+        class: AccountClass,
+        name: AccountName,
+    ) -> Result<Option<AccountId>, AskError> {
+        if class != AccountClass::Hf {
+            return self.api.names.find_customer(self.client(), name).await;
+        }
+        match self.client().resolve_merchant(&name).await {
             Ok(id) => {
-                if self.api.ids.len() >= NAMES_MAX {
-                    self.api.ids.clear();
-                }
-                self.api.ids.insert((class, name), id);
-                Ok(id)
+                self.api.names.known.insert(name, id);
+                Ok(Some(id))
             }
-            Err(ResolveError::Ask(error)) => Err(error.into()),
-            Err(_) => Err(Code::UnknownAccount.because(format!("no {what} is named {name}"))),
+            Err(ResolveError::Ask(error)) => Err(error),
+            Err(_) => Ok(None),
         }
+    }
+
+    /// Looks up together those of many customers that the gateway does not know.
+    pub async fn learn_customers(
+        &self,
+        names: impl Iterator<Item = AccountName>,
+    ) -> Result<(), Problem> {
+        let is_new = |name: &_| self.api.names.known.get(AccountClass::User, name).is_none();
+        let names = Vec::from_iter(names.filter(is_new).collect::<BTreeSet<_>>());
+        self.api.names.find_customers(&self.client(), &names).await?;
+        Ok(())
     }
 
     pub async fn asset(&self, code: AssetCode) -> Result<AssetId, Problem> {
@@ -110,17 +130,6 @@ pub async fn currency(client: &Client, asset: AssetId) -> Result<AssetCode, AskE
         .await?
         .ok_or(AskError::OtherAnswer { asked: "the assets" })?
         .code)
-}
-
-async fn resolve(
-    client: Client,
-    class: AccountClass,
-    name: AccountName,
-) -> Result<AccountId, ResolveError> {
-    match class {
-        AccountClass::Hf => client.resolve_merchant(&name).await,
-        _ => client.resolve_user(&name).await,
-    }
 }
 
 /// An account that a path names and that does not exist is not found.

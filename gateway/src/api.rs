@@ -5,15 +5,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use axum::http::HeaderMap;
-use dashmap::DashMap;
 use tokio::sync::watch;
-use tributary_client::{AccountClass, AccountId, AccountName, Client};
+use tributary_client::Client;
 
 use crate::api_keys::{ApiKeys, UsedKey};
 use crate::catalogue::Code;
 use crate::chain_watch::ChainWatch;
 use crate::event::Newest;
 use crate::join::Joiner;
+use crate::names::Names;
 use crate::problem::Problem;
 use crate::room::Room;
 use crate::sessions::Sessions;
@@ -24,8 +24,7 @@ pub struct Api {
     pub client: Client,
     pub keys: ApiKeys,
     pub sessions: Sessions,
-    /// The id of a name never changes.
-    pub(crate) ids: DashMap<(AccountClass, AccountName), AccountId>,
+    pub(crate) names: Arc<Names>,
     /// Hashes of the ids and idempotency keys of single requests under way.
     pub(crate) running: Mutex<HashSet<blake3::Hash>>,
     pub(crate) plain: Joiner,
@@ -39,12 +38,12 @@ pub struct Api {
 
 impl Api {
     pub(crate) fn new(client: Client, settings: &GatewaySettings) -> anyhow::Result<Arc<Self>> {
-        let (ids, running, plain, keyed, newest, is_stopping) = Default::default();
+        let (names, running, plain, keyed, newest, is_stopping) = Default::default();
         Ok(Arc::new(Self {
             client,
             keys: ApiKeys::new(&settings.api_keys),
             sessions: Sessions::new(settings.https.is_some()),
-            ids,
+            names,
             running,
             plain,
             keyed,

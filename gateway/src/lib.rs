@@ -35,6 +35,7 @@ mod wording;
 
 mod accounts;
 mod join;
+mod names;
 mod parties;
 mod routes;
 mod stream_start;

@@ -48,8 +48,10 @@ pub const PAGE_ENTRIES_DEFAULT: usize = 100;
 pub const PAGE_ENTRIES_MAX: usize = 1_000;
 /// Reads of one batch that are under way at once.
 pub const READS_AT_ONCE_MAX: usize = 128;
-/// Names whose ids are remembered. One more makes the gateway forget all.
+/// Names whose ids are remembered, in 48 bytes each. One more replaces one that was not used lately.
 pub const NAMES_MAX: usize = 3_000_000;
+/// While other names are being looked up, a missing name waits this long for more.
+pub const NAME_JOIN_TIME: Duration = Duration::from_millis(5);
 
 /// Streams of events, and statements, that are being sent.
 pub const LONG_REPLIES_MAX: usize = 2_048;

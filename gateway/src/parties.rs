@@ -1,7 +1,7 @@
 //! What the names of payer and payee mean: the payment's kind decides, or else the type sent.
 
 use serde::{Deserialize, Serialize};
-use tributary_client::{AccountClass, AccountId, PaymentKind};
+use tributary_client::{AccountClass, AccountId, AccountName, PaymentKind};
 use utoipa::ToSchema;
 
 use crate::accounts::Account;
@@ -129,6 +129,12 @@ impl Party {
     pub fn is_merchant(self) -> bool {
         self.sent_type == Some(AccountType::Merchant)
             || matches!(self.account, Some(Account::Id(id)) if id.class() == AccountClass::Hf)
+    }
+
+    /// Its name, if that stands for a customer.
+    pub fn customer_name(self, kind: Kind) -> Option<AccountName> {
+        let Some(Account::Name(name)) = self.account else { return None };
+        matches!(self.wanted_type(kind), Ok(None | Some(AccountType::Customer))).then_some(name)
     }
 
     /// `None` stands for the issuer.

@@ -125,15 +125,29 @@ async fn prepare(
     };
     // Mostly the gateway knows all names, and then nothing needs to wait.
     let known = payments.iter().map_while(|it| it.prepare(caller).now_or_never().map(&mut add));
-    let rest: Vec<_> =
-        payments[known.count()..].iter().map(|it| Box::pin(it.prepare(caller))).collect();
-    let rest = stream::iter(rest).buffered(READS_AT_ONCE_MAX).collect::<Vec<_>>();
-    let rest = timeout_at(caller.deadline(), rest).await;
-    rest.map_err(|late| unanswered(Code::NoAnswer, &late))?.into_iter().for_each(add);
+    let rest = &payments[known.count()..];
+    if !rest.is_empty() {
+        let rest = timeout_at(caller.deadline(), Box::pin(look_up(rest, caller))).await;
+        rest.map_err(|late| unanswered(Code::NoAnswer, &late))??.into_iter().for_each(add);
+    }
     match problems.iter().position(|(_, problem)| problem.0.kind.status >= 500) {
         Some(index) => Err(problems.swap_remove(index).1),
         None => Ok((submissions, problems)),
     }
+}
+
+async fn look_up(
+    payments: &[NewPayment],
+    caller: &Caller,
+) -> Result<Vec<Result<Submission, Problem>>, Problem> {
+    let names: Vec<_> = payments.iter().flat_map(|it| it.customer_names(caller)).collect();
+    match caller.learn_customers(names.into_iter()).await {
+        Err(problem) if problem.0.kind.status >= 500 => return Err(problem),
+        // After a refusal, each payment asks again and gets a problem of its own.
+        _ => {}
+    }
+    let all: Vec<_> = payments.iter().map(|it| Box::pin(it.prepare(caller))).collect();
+    Ok(stream::iter(all).buffered(READS_AT_ONCE_MAX).collect().await)
 }
 
 /// Counts as under way until the caller has read it.

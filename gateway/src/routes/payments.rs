@@ -6,8 +6,8 @@ use axum::http::Request;
 use axum::response::{IntoResponse as _, Response};
 use serde::Deserialize;
 use tributary_client::{
-    AccountId, Amount, AssetCode, AssetId, PaymentDraft, PaymentId, Reference, new_payment_id,
-    reference_of,
+    AccountId, AccountName, Amount, AssetCode, AssetId, PaymentDraft, PaymentId, Reference,
+    new_payment_id, reference_of,
 };
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
@@ -154,6 +154,14 @@ impl NewPayment {
             Some(signature) => submission.signed(Some(**signature)),
             None => Ok(submission),
         }
+    }
+
+    /// The customers that it names, if the caller may make it.
+    pub fn customer_names(&self, caller: &Caller) -> impl Iterator<Item = AccountName> + use<> {
+        let (payer, payee) = self.parties();
+        let is_allowed = caller.require(scope(self.kind, payer)).is_ok();
+        let names = [payer, payee].map(|it| it.customer_name(self.kind).filter(|_| is_allowed));
+        names.into_iter().flatten()
     }
 
     fn parties(&self) -> (Party, Party) {
