@@ -111,11 +111,7 @@ impl Reader {
                 _ => self.covers_institution(submitter),
             },
             AnswerValue::Events(events) => {
-                for HistoryEntry { payment, receipt, .. } in &mut events.entries {
-                    if self.would_learn_balance(payment, receipt) {
-                        receipt.detail = Amount::ZERO;
-                    }
-                }
+                events.entries.iter_mut().for_each(|entry| self.hide_balance(entry));
                 true
             }
             AnswerValue::StuckSlots(stuck) => {
@@ -165,6 +161,12 @@ impl Reader {
 
     fn covers_institution(self, institution: Option<InstitutionId>) -> bool {
         self == Self::Unrestricted || Some(self) == institution.map(Self::Institution)
+    }
+
+    fn hide_balance(self, HistoryEntry { payment, receipt, .. }: &mut HistoryEntry) {
+        if self.would_learn_balance(payment, receipt) {
+            receipt.detail = Amount::ZERO;
+        }
     }
 
     fn would_learn_balance(self, payment: &Payment, receipt: &Receipt) -> bool {
