@@ -91,18 +91,7 @@ impl Reader {
     ) -> Option<AnswerValue> {
         let either = |one, other| self.covers(one) || self.covers(other);
         let is_readable = match &mut value {
-            AnswerValue::Payment(Some(PaymentFound {
-                payment: Some(payment),
-                receipt,
-                position,
-                ..
-            })) => {
-                if self.would_learn_balance(payment, receipt) {
-                    *receipt = Receipt::repeating(receipt.code, *position);
-                }
-                either(payment.debit, payment.credit) || self.covers_institution(submitter)
-            }
-            AnswerValue::Payment(Some(_)) => self.covers_institution(submitter),
+            AnswerValue::Payment(Some(found)) => self.narrow_found(found, submitter),
             AnswerValue::OutcomeProof(Some(proof)) => match &proof.subject {
                 OutcomeSubject::Payment(record) if let Ok(payment) = record.parse() => {
                     (either(payment.debit, payment.credit) || self.covers_institution(submitter))
@@ -157,6 +146,17 @@ impl Reader {
             | AnswerValue::Withheld => true,
         };
         is_readable.then_some(value)
+    }
+
+    /// Returns whether this reader may see the outcome at all.
+    fn narrow_found(self, found: &mut PaymentFound, submitter: Option<InstitutionId>) -> bool {
+        let Some(payment) = &found.payment else { return self.covers_institution(submitter) };
+        if self.would_learn_balance(payment, &found.receipt) {
+            found.receipt = Receipt::repeating(found.receipt.code, found.position);
+        }
+        self.covers(payment.debit)
+            || self.covers(payment.credit)
+            || self.covers_institution(submitter)
     }
 
     fn covers_institution(self, institution: Option<InstitutionId>) -> bool {
