@@ -7,6 +7,8 @@
 //! count ([`TreeCommitment`]). Leaves and inner nodes are hashed in different [`Domain`]s, so a
 //! leaf cannot be presented as an inner node, or the other way round.
 
+mod level;
+
 use std::sync::LazyLock;
 
 use prefetch_index::prefetch_index;
@@ -14,20 +16,18 @@ use serde::{Deserialize, Serialize};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::{Domain, Hash, canonical};
 
+use self::level::Level;
+
 /// Most levels of a path: trees of up to 2^32 leaves.
 pub const PATH_LENGTH_MAX: usize = 32;
 
-/// Number of nodes that are hashed together. Meanwhile the next ones are prefetched.
-const CHUNK_NODES: usize = 64;
 /// A leaf is prefetched this many leaves before it is changed.
 const LEAVES_AHEAD: usize = 16;
 
 static EMPTY: LazyLock<Hash> = LazyLock::new(|| Domain::Empty.hash(&[]));
 
 fn parent(left: &Hash, right: &Hash) -> Hash {
-    let mut pair = Pair::of(left);
-    pair.set(1, right);
-    Domain::Node.hash(&pair.0)
+    Domain::Node.hash(Hash::bytes_of(&[*left, *right]))
 }
 
 /// Root and number of leaves of a tree.
@@ -120,26 +120,13 @@ pub struct DenseTree {
     touched: Vec<u32>,
 }
 
-/// The nodes of one level, in pairs of siblings.
-#[derive(Debug, Clone, Default)]
-struct Level {
-    pairs: Vec<Pair>,
-    len: usize,
-}
-
-/// Two siblings in one cache line. Their bytes are the input of the parent's hash. If there is no
-/// right sibling, the empty hash takes its place.
-#[derive(Debug, Clone, Copy)]
-#[repr(align(64))]
-struct Pair([u8; 64]);
-
 impl DenseTree {
     /// A committed tree with these leaves.
     #[must_use]
     pub fn from_leaves(leaves: Vec<Hash>) -> Self {
         let mut levels = vec![Level::of(&leaves)];
-        while levels[levels.len() - 1].len > 1 {
-            let below = levels[levels.len() - 1].pairs.iter().map(|pair| &pair.0);
+        while levels[levels.len() - 1].len() > 1 {
+            let below = levels[levels.len() - 1].pairs().iter();
             levels.push(Level::of(&Domain::Node.hash_many(below)));
         }
         Self { levels, touched: Vec::new() }
@@ -148,7 +135,7 @@ impl DenseTree {
     /// The number of leaves.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.levels.first().map_or(0, |leaves| leaves.len)
+        self.levels.first().map_or(0, Level::len)
     }
 
     /// Whether there are no leaves.
@@ -176,7 +163,7 @@ impl DenseTree {
     /// If there is no leaf `index`.
     pub fn set(&mut self, index: u32, leaf: Hash) {
         assert!((index as usize) < self.len(), "the tree has no leaf {index}");
-        self.levels[0].set(index, &leaf);
+        self.levels[0].nodes_mut()[index as usize] = *leaf.as_bytes();
         self.touched.push(index);
     }
 
@@ -185,12 +172,14 @@ impl DenseTree {
     /// # Panics
     /// If one of the indices has no leaf.
     pub fn set_each(&mut self, indices: &[u32], leaves: &[Hash]) {
+        let nodes = self.levels.first_mut().map(Level::nodes_mut).unwrap_or_default();
         for ((place, index), leaf) in indices.iter().enumerate().zip(leaves) {
             if let Some(next) = indices.get(place + LEAVES_AHEAD) {
-                self.levels[0].prefetch(*next);
+                prefetch_index(&*nodes, *next as usize);
             }
-            self.set(*index, *leaf);
+            nodes[*index as usize] = *leaf.as_bytes();
         }
+        self.touched.extend_from_slice(&indices[..indices.len().min(leaves.len())]);
     }
 
     /// Recomputes each node above the changed leaves once.
@@ -199,13 +188,13 @@ impl DenseTree {
         touched.sort_unstable();
         touched.dedup();
         let mut level = 0;
-        while !self.levels.is_empty() && self.levels[level].len > 1 {
+        while !self.levels.is_empty() && self.levels[level].len() > 1 {
             if self.levels.len() == level + 1 {
                 self.levels.push(Level::default());
             }
             let (lower, upper) = self.levels.split_at_mut(level + 1);
             let (below, above) = (&lower[level], &mut upper[0]);
-            while above.len < below.pairs.len() {
+            while above.len() < below.pairs().len() {
                 above.push(&EMPTY);
             }
             for index in &mut touched {
@@ -241,74 +230,6 @@ impl DenseTree {
             position >>= 1;
         }
         Some(MerklePath { index: u64::from(index), siblings })
-    }
-}
-
-impl Level {
-    fn of(nodes: &[Hash]) -> Self {
-        let pairs = nodes.chunks(2).map(|siblings| {
-            let mut pair = Pair::of(&siblings[0]);
-            if let Some(right) = siblings.get(1) {
-                pair.set(1, right);
-            }
-            pair
-        });
-        Self { pairs: pairs.collect(), len: nodes.len() }
-    }
-
-    fn push(&mut self, node: &Hash) {
-        match self.pairs.last_mut() {
-            Some(pair) if self.len % 2 == 1 => pair.set(1, node),
-            _ => self.pairs.push(Pair::of(node)),
-        }
-        self.len += 1;
-    }
-
-    /// Sets these nodes to the hashes of the pairs below them. `nodes` must be ascending.
-    fn rehash(&mut self, nodes: &[u32], below: &Self) {
-        let mut chunks = nodes.chunks(CHUNK_NODES).peekable();
-        while let Some(chunk) = chunks.next() {
-            chunks.peek().into_iter().copied().flatten().for_each(|node| self.prefetch(*node));
-            let pairs = chunk.iter().map(|node| &below.pairs[*node as usize].0);
-            let mut nodes = chunk.iter();
-            Domain::Node.hash_each(pairs, |hash| {
-                if let Some(node) = nodes.next() {
-                    self.set(*node, &hash);
-                }
-            });
-        }
-    }
-
-    fn prefetch(&self, index: u32) {
-        prefetch_index(&self.pairs, index as usize / 2);
-    }
-
-    fn set(&mut self, index: u32, node: &Hash) {
-        self.pairs[index as usize / 2].set(index as usize % 2, node);
-    }
-
-    fn get(&self, index: usize) -> Option<Hash> {
-        (index < self.len).then(|| self.pairs[index / 2].get(index % 2))
-    }
-}
-
-impl Pair {
-    /// A left node without a sibling.
-    fn of(left: &Hash) -> Self {
-        let mut pair = Self([0; 64]);
-        pair.set(0, left);
-        pair.set(1, &EMPTY);
-        pair
-    }
-
-    fn set(&mut self, side: usize, node: &Hash) {
-        self.0[32 * side..32 * (side + 1)].copy_from_slice(node.as_bytes());
-    }
-
-    fn get(&self, side: usize) -> Hash {
-        let mut bytes = [0; 32];
-        bytes.copy_from_slice(&self.0[32 * side..32 * (side + 1)]);
-        Hash::from_bytes(bytes)
     }
 }
 
