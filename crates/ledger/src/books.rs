@@ -14,9 +14,12 @@ use tributary_chain::Message;
 use tributary_types::{AccountClass, Amount, AssetId, BlockHeight, ChainId, TimeMs};
 
 use crate::balance::Balance;
+use crate::collections::sums::{Booked, Holder, Totals};
 use crate::ledger::{ChainState, Ledger};
 use crate::resharding::ShapeMessage;
 use crate::state::account::Account;
+use crate::state::merchant::Merchant;
+use crate::state::proxy::Proxy;
 
 /// The books of one chain after one block.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,30 +93,14 @@ impl Ledger {
     pub fn books(&self) -> BooksReport {
         let assets = self.registry().assets().map(|asset| (asset.id, AssetBooks::new(asset.id)));
         let mut assets: BTreeMap<AssetId, AssetBooks> = assets.collect();
-        for account in self.core.accounts.rows().iter().filter(|row| row.is_live()) {
-            if let Some(books) = assets.get_mut(&account.asset) {
-                let class = account.id.class();
-                books.add(account.debits, account.credits, |books| books.of_class(class));
-            }
-        }
-        match &self.chain_state {
-            ChainState::User(user) => {
-                for proxy in user.proxies.rows() {
-                    let (Some(books), counters) = (assets.get_mut(&proxy.asset), &proxy.counters)
-                    else {
-                        continue;
-                    };
-                    books.add(counters.refunded, counters.received, |books| &mut books.proxies);
-                    books.add(counters.swept, counters.funded, |books| &mut books.proxies);
-                }
-            }
-            ChainState::Hf(hf) => {
-                for merchant in hf.merchants.rows() {
-                    if let Some(books) = assets.get_mut(&merchant.asset) {
-                        let (debits, credits) = (merchant.debits, merchant.credits);
-                        books.add(debits, credits, |books| &mut books.merchants);
-                    }
-                }
+        let merchants = match &self.chain_state {
+            ChainState::User(user) => user.proxies.sums(),
+            ChainState::Hf(hf) => hf.merchants.sums(),
+        };
+        let totals = self.core.accounts.sums().into_totals().chain(merchants.into_totals());
+        for ((asset, holder), totals) in totals {
+            if let Some(books) = assets.get_mut(&asset) {
+                books.add(holder, totals);
             }
         }
         BooksReport {
@@ -188,24 +175,43 @@ impl AssetBooks {
         }
     }
 
-    fn add(
-        &mut self,
-        debits: Amount,
-        credits: Amount,
-        holders: impl FnOnce(&mut Self) -> &mut Balance,
-    ) {
-        self.debits = self.debits.plus(debits.into());
-        self.credits = self.credits.plus(credits.into());
-        let sum = holders(self);
-        *sum = sum.plus(Balance::of(credits, debits));
+    fn add(&mut self, holder: Holder, Totals { debits, credits }: Totals) {
+        self.debits = self.debits.plus(debits);
+        self.credits = self.credits.plus(credits);
+        let held = match holder {
+            Holder::Users => &mut self.users,
+            Holder::Proxies => &mut self.proxies,
+            Holder::Merchants => &mut self.merchants,
+            Holder::Issuers => &mut self.issuers,
+            Holder::Control => &mut self.control,
+        };
+        *held = held.plus(credits).minus(debits);
     }
+}
 
-    const fn of_class(&mut self, class: AccountClass) -> &mut Balance {
-        match class {
-            AccountClass::User => &mut self.users,
-            AccountClass::Hf => &mut self.merchants,
-            AccountClass::Issuer => &mut self.issuers,
-            AccountClass::Control => &mut self.control,
+impl Booked for Account {
+    fn book(&self, mut add: impl FnMut((AssetId, Holder), Amount, Amount)) {
+        let holder = match self.id.class() {
+            AccountClass::User => Holder::Users,
+            AccountClass::Hf => Holder::Merchants,
+            AccountClass::Issuer => Holder::Issuers,
+            AccountClass::Control => Holder::Control,
+        };
+        if self.is_live() {
+            add((self.asset, holder), self.debits, self.credits);
         }
+    }
+}
+
+impl Booked for Proxy {
+    fn book(&self, mut add: impl FnMut((AssetId, Holder), Amount, Amount)) {
+        add((self.asset, Holder::Proxies), self.counters.refunded, self.counters.received);
+        add((self.asset, Holder::Proxies), self.counters.swept, self.counters.funded);
+    }
+}
+
+impl Booked for Merchant {
+    fn book(&self, mut add: impl FnMut((AssetId, Holder), Amount, Amount)) {
+        add((self.asset, Holder::Merchants), self.debits, self.credits);
     }
 }

@@ -14,3 +14,5 @@ pub(crate) mod index_key;
 pub(crate) mod leaves;
 pub(crate) mod number_set;
 pub mod row;
+pub(crate) mod sums;
+pub(crate) mod unsaved;

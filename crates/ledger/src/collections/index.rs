@@ -12,7 +12,11 @@
 //! same slot. With 60,000 such ids, each payment of a chain took 1.5 ms. So a replica hashes with a
 //! secret [`IndexKey`].
 
+mod growth;
+
 use prefetch_index::prefetch_index;
+
+pub(crate) use self::growth::Growth;
 
 use crate::collections::index_key::IndexKey;
 use crate::limits::ROWS_MAX;
@@ -52,18 +56,29 @@ const NARROW_BYTES: usize = 3;
 const WIDE_BYTES: usize = 4;
 /// Most bits for the row number in a narrow slot. This leaves six for the tag.
 const NARROW_ROW_BITS_MAX: u32 = 18;
-const _: () = assert!(row_bits(ROWS_MAX + ROWS_MAX / 2) <= 31, "a tag has at least one bit");
+const _: () = assert!(row_bits(ROWS_MAX / 8 * 15) <= 31, "a tag has at least one bit");
 
 impl Index {
     /// An index with capacity for `count` rows.
     pub(crate) fn with_capacity(count: usize, key: IndexKey) -> Self {
+        let mut index = Self::uncleared(count, key);
+        index.bytes.resize(index.byte_count(), u8::MAX);
+        index
+    }
+
+    /// An index whose memory is only reserved. The caller must fill it with empty slots.
+    fn uncleared(count: usize, key: IndexKey) -> Self {
         let capacity = count.max(CAPACITY_MIN);
         let slots = capacity + capacity.div_ceil(5);
         let row_bits = row_bits(capacity);
         let width = if row_bits <= NARROW_ROW_BITS_MAX { NARROW_BYTES } else { WIDE_BYTES };
         let end = slots * width;
-        let bytes = vec![u8::MAX; end + WIDE_BYTES - width];
+        let bytes = Vec::with_capacity(end + WIDE_BYTES - width);
         Self { key, bytes, slots, width, end, row_bits, capacity, len: 0 }
+    }
+
+    const fn byte_count(&self) -> usize {
+        self.end + WIDE_BYTES - self.width
     }
 
     pub(crate) const fn key(&self) -> IndexKey {

@@ -8,7 +8,7 @@ use prefetch_index::prefetch_index;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct NumberSet {
     bits: Vec<u64>,
-    /// One bit for each word of `bits`.
+    /// One bit for each word of `bits`. It stays set when `unmark` empties the word.
     words: Vec<u64>,
     len: usize,
 }
@@ -26,6 +26,24 @@ impl NumberSet {
         self.len += usize::from(*bits >> (number % 64) & 1 == 0);
         *bits |= 1 << (number % 64);
         self.words[word / 64] |= 1 << (word % 64);
+    }
+
+    pub(crate) fn unmark(&mut self, number: u32) {
+        if self.contains(number) {
+            self.bits[number as usize / 64] &= !(1 << (number % 64));
+            self.len -= 1;
+        }
+    }
+
+    pub(crate) fn contains(&self, number: u32) -> bool {
+        self.bits.get(number as usize / 64).is_some_and(|bits| bits >> (number % 64) & 1 == 1)
+    }
+
+    /// The numbers, ascending.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = u32> {
+        let words = (0..).step_by(64).zip(&self.words);
+        let words = words.flat_map(|(first, words)| ones(*words).map(move |word| first + word));
+        words.flat_map(|word| ones(self.bits[word as usize]).map(move |bit| word * 64 + bit))
     }
 
     /// Prefetches the word that `mark` changes for this number.
@@ -73,6 +91,7 @@ mod tests {
             for number in numbers.clone().chain(numbers) {
                 number_set.mark(number);
             }
+            assert!(number_set.iter().eq(expected.iter().copied()), "{count}");
             assert_eq!(number_set.take_sorted(), Vec::from_iter(expected), "{count}");
         }
     }

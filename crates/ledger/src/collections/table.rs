@@ -3,22 +3,26 @@
 //! A row never changes its number. [`Table::row_mut`] records which rows change. When a header
 //! needs a state root, [`Table::commit`] hashes each changed row once and updates the tree nodes
 //! above. So the cost depends on the changed rows, not on the size of the table.
+//!
+//! Nothing else reads all rows of a large table either. Its index grows in steps, it keeps the sums
+//! for the books up to date, and checkpoints get its changed rows as patches.
 
 mod row_hints;
 
 use tributary_chain::merkle::{DenseTree, MerklePath, TreeCommitment};
-use tributary_types::codec::encode_list;
 use tributary_types::{AccountId, Hash};
 
 pub(crate) use self::row_hints::{ROWS_AHEAD, SLOTS_AHEAD};
 
 use self::row_hints::RowHintIter;
-use crate::collections::index::Index;
+use crate::collections::index::{Growth, Index};
 use crate::collections::index_key::IndexKey;
 use crate::collections::leaves::Leaves;
 use crate::collections::number_set::NumberSet;
-use crate::collections::row::Row;
+use crate::collections::sums::{Booked, Sums};
+use crate::collections::unsaved::{Prepared, Unsaved};
 use crate::limits::ROWS_MAX;
+use crate::state::page::LARGE_TABLE_ROWS;
 
 /// This many leaves are hashed before they are written to the tree.
 const RUN_ROWS: usize = 8_192;
@@ -27,29 +31,33 @@ const RUN_ROWS: usize = 8_192;
 pub(crate) struct Table<R> {
     rows: Vec<R>,
     index: Index,
+    growth: Growth,
     tree: DenseTree,
     /// Rows changed since the last commit.
     touched: NumberSet,
-    /// Pages changed since the last call of `take_dirty_pages`.
-    dirty_pages: NumberSet,
+    unsaved: Unsaved,
+    /// In a large table, the sums of the rows that are not in `touched`.
+    untouched_sums: Option<Box<Sums>>,
 }
 
-impl<R: Row> Table<R> {
+impl<R: Booked> Table<R> {
     pub(crate) fn new(key: IndexKey) -> Self {
         Self {
             rows: Vec::new(),
             index: Index::with_capacity(0, key),
+            growth: Growth::default(),
             tree: DenseTree::default(),
             touched: NumberSet::default(),
-            dirty_pages: NumberSet::default(),
+            unsaved: Unsaved::new(R::ROWS_PER_PAGE),
+            untouched_sums: None,
         }
     }
 
     /// A committed table with these rows. `None` if two rows have the same id.
-    pub(crate) fn of(rows: Vec<R>, key: IndexKey) -> Option<Self> {
+    pub(crate) fn of(rows: Vec<R>, unsaved: Unsaved, key: IndexKey) -> Option<Self> {
         let mut leaves = Leaves::new(R::DOMAIN, rows.len());
         rows.iter().for_each(|row| leaves.push(|out| row.encode(out)));
-        let mut index = Index::with_capacity(rows.len(), key);
+        let mut index = Index::with_capacity(Growth::capacity_for(rows.len()), key);
         for (number, row) in rows.iter().enumerate() {
             let (id, number) = (row.id(), u32::try_from(number).ok()?);
             let hash = key.hash(id.get());
@@ -59,13 +67,7 @@ impl<R: Row> Table<R> {
             index.insert(hash, number, |other| key.hash(rows[other as usize].id().get()));
         }
         let tree = DenseTree::from_leaves(leaves.finish());
-        Some(Self {
-            rows,
-            index,
-            tree,
-            touched: NumberSet::default(),
-            dirty_pages: NumberSet::default(),
-        })
+        Some(Self { rows, index, tree, unsaved, ..Self::new(key) })
     }
 
     pub(crate) const fn key(&self) -> IndexKey {
@@ -112,8 +114,36 @@ impl<R: Row> Table<R> {
 
     /// A row, for changes.
     pub(crate) fn row_mut(&mut self, number: u32) -> &mut R {
+        if self.untouched_sums.is_some() {
+            self.take_from_sums(number);
+        }
         self.touched.mark(number);
         &mut self.rows[number as usize]
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn take_from_sums(&mut self, number: u32) {
+        if let Some(sums) = &mut self.untouched_sums
+            && !self.touched.contains(number)
+        {
+            sums.subtract(&self.rows[number as usize]);
+        }
+    }
+
+    /// The debits and credits of all rows.
+    pub(crate) fn sums(&self) -> Sums {
+        let Some(untouched) = &self.untouched_sums else { return Sums::of(&self.rows) };
+        let mut sums = Sums::clone(untouched);
+        self.touched.iter().for_each(|number| sums.add(self.row(number)));
+        sums
+    }
+
+    /// Keeps the sums from now on if the table has `large_rows`. It must be committed.
+    fn keep_sums(&mut self, large_rows: usize) {
+        if self.untouched_sums.is_none() && self.rows.len() >= large_rows {
+            self.untouched_sums = Some(Box::new(Sums::of(&self.rows)));
+        }
     }
 
     pub(crate) fn prefetch(&self, number: u32) {
@@ -139,8 +169,9 @@ impl<R: Row> Table<R> {
         let key = self.key();
         let hash = key.hash(row.id().get());
         self.rows.push(row);
-        let rows = &self.rows;
-        self.index.insert(hash, number, |other| key.hash(rows[other as usize].id().get()));
+        let hash_of = |other: u32| key.hash(self.rows[other as usize].id().get());
+        self.index.insert(hash, number, hash_of);
+        self.growth.step(&mut self.index, hash_of);
         self.tree.push(Hash::ZERO);
         self.touched.mark(number);
         number
@@ -163,10 +194,14 @@ impl<R: Row> Table<R> {
             for (place, number) in run.iter().enumerate() {
                 self.prefetch_ahead(run, place);
                 leaves.push(|out| self.row(*number).encode(out));
-                self.dirty_pages.mark(number / R::ROWS_PER_PAGE);
             }
             self.tree.set_each(run, &leaves.finish());
+            if let Some(sums) = &mut self.untouched_sums {
+                run.iter().for_each(|number| sums.add(&self.rows[*number as usize]));
+            }
         }
+        self.unsaved.mark(&touched);
+        self.keep_sums(LARGE_TABLE_ROWS);
         self.tree.commit()
     }
 
@@ -181,9 +216,19 @@ impl<R: Row> Table<R> {
         Some((self.row(number), self.tree.path(number)?))
     }
 
-    /// Pages changed since the last call, ascending.
+    /// Does work for the next checkpoint if the table has `large_rows`. It must be committed.
+    pub(crate) fn prepare_pages(&mut self, large_rows: usize) {
+        self.keep_sums(large_rows);
+        self.unsaved.prepare(&self.rows, large_rows);
+    }
+
+    /// Pages changed since the last call, ascending, except for the prepared ones.
     pub(crate) fn take_dirty_pages(&mut self) -> Vec<u32> {
-        self.dirty_pages.take_sorted()
+        self.unsaved.take_dirty_pages(&self.rows)
+    }
+
+    pub(crate) fn take_prepared_pages(&mut self) -> Prepared {
+        self.unsaved.take_prepared()
     }
 
     pub(crate) fn page_count(&self) -> u32 {
@@ -198,10 +243,6 @@ impl<R: Row> Table<R> {
 
     /// Appends the canonical bytes of a page. Appends nothing if the page does not exist.
     pub(crate) fn encode_page(&self, number: u32, out: &mut Vec<u8>) {
-        let start = number as usize * R::ROWS_PER_PAGE as usize;
-        let end = (start + R::ROWS_PER_PAGE as usize).min(self.rows.len());
-        if let Some(rows) = self.rows.get(start..end).filter(|rows| !rows.is_empty()) {
-            encode_list(rows, out);
-        }
+        self.unsaved.encode_page(&self.rows, number, out);
     }
 }

@@ -4,7 +4,7 @@ use tributary_chain::operation::{AccountStatus, Action, Target};
 use tributary_chain::set_rules::SETTABLE_VERSIONS;
 use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode};
 
-use crate::collections::row::Row;
+use crate::collections::sums::Booked;
 use crate::collections::table::Table;
 use crate::execute::movement::{check_hf_slot, check_user_slot};
 use crate::genesis::ChainKind;
@@ -88,7 +88,7 @@ fn check_account(
 ///
 /// # Errors
 /// `account_exists` if it exists with other properties; `limit_reached`.
-pub(crate) fn check_opening<R: Row>(
+pub(crate) fn check_opening<R: Booked>(
     table: &Table<R>,
     account: AccountId,
     is_same: impl FnOnce(&R) -> bool,

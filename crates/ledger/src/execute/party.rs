@@ -8,7 +8,7 @@ use tributary_chain::AccountStatus;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, AccountId, AssetId, OutcomeCode};
 
-use crate::collections::row::Row;
+use crate::collections::sums::Booked;
 use crate::collections::table::Table;
 use crate::execute::payment::RowHints;
 use crate::refusal::Refusal;
@@ -99,7 +99,7 @@ impl<R: PartyRow> Table<R> {
 }
 
 /// A row that can pay and be paid.
-pub(crate) trait PartyRow: Row {
+pub(crate) trait PartyRow: Booked {
     fn party(&self) -> Party;
 
     /// `false` if the row only reserves an id.

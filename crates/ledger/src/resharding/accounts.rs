@@ -14,7 +14,9 @@ use crate::shape::Group;
 use crate::state::Core;
 use crate::state::account::{Account, ControlTotals};
 
-/// The rows of user accounts. It is derived, and only when a group leaves.
+const ROWS_INDEXED_AT_ONCE_MAX: usize = 1 << 18;
+
+/// The rows of user accounts. It is derived: in a small table only when a group leaves.
 #[derive(Debug, Clone, Default)]
 pub(super) struct RowsBySlot {
     slots: Vec<Vec<u32>>,
@@ -84,6 +86,13 @@ impl SlotRow for Account {
 }
 
 impl Core {
+    /// Adds new accounts to [`RowsBySlot`] as they come, once there are too many to add all at once.
+    pub(crate) fn index_new_accounts(&mut self) {
+        if self.accounts.rows().len() >= ROWS_INDEXED_AT_ONCE_MAX {
+            self.shape.rows_by_slot.update(self.accounts.rows());
+        }
+    }
+
     /// Books the money of the accounts in these slots as owed to their receiver. Returns their
     /// number. `None` if the control accounts cannot take it.
     pub(super) fn book_leaving(&mut self, slots: SlotRange) -> Option<u32> {

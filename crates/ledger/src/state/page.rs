@@ -5,6 +5,9 @@
 //! marks changed pages, so a checkpoint writes only those. A snapshot has all pages. The certified
 //! header's `state_root` verifies them. If the header has none, a page of its own holds the root:
 //! see [`Ledger::restore`].
+//!
+//! Payments change nearly every page of a large table. So its checkpoints have the changed rows in
+//! further pages, called patches: see [`Ledger::prepare_checkpoint`].
 
 mod bytes;
 mod page_buffer;
@@ -22,6 +25,8 @@ use crate::ledger::Ledger;
 use crate::state::parts::{Part, section};
 
 pub const PAGE_BYTES_MAX: usize = 16 << 20;
+/// A table with this many rows is large: payments should not wait while all of them are read.
+pub const LARGE_TABLE_ROWS: usize = 1 << 20;
 
 /// Identifies a slice of a table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -67,6 +72,7 @@ impl Ledger {
     /// As [`Ledger::all_pages`], and marks all pages as unchanged for [`Ledger::take_dirty_pages`].
     pub fn take_all_pages(&mut self) -> Vec<Page> {
         self.keys(|part| part.take_dirty_pages());
+        self.take_prepared_pages();
         self.all_pages()
     }
 
@@ -75,7 +81,36 @@ impl Ledger {
     /// unchanged ones.
     pub fn take_dirty_pages(&mut self) -> Vec<Page> {
         let dirty = self.keys(|part| part.take_dirty_pages());
-        self.pages(&dirty)
+        let mut pages = self.pages(&dirty);
+        pages.append(&mut self.take_prepared_pages());
+        pages.sort_by_key(|page| page.key);
+        pages
+    }
+
+    /// Whether the rules are such that no replica can run release 0.1 or 0.2, or return to them. These
+    /// know neither patches nor streamed snapshots.
+    #[must_use]
+    pub const fn allows_patches(&self) -> bool {
+        self.core.rules.state.get().version >= 8
+    }
+
+    /// Does a small part of the work of [`Ledger::take_dirty_pages`] now. Call it after each block. From
+    /// then on, the tables with at least `large_rows` are saved as patches, if
+    /// [`Ledger::allows_patches`]. [`Ledger::restore`] reads those like other pages.
+    pub fn prepare_checkpoint(&mut self, large_rows: usize) {
+        if self.allows_patches() && self.header.has_state_root() {
+            self.each_part(|_, part, _| part.prepare_pages(large_rows));
+        }
+    }
+
+    fn take_prepared_pages(&mut self) -> Vec<Page> {
+        let mut pages = Vec::new();
+        self.each_part(|section, part, _| {
+            for (number, bytes) in part.take_prepared_pages() {
+                pages.push(Page { key: PageKey { section, number }, bytes: bytes.into() });
+            }
+        });
+        pages
     }
 
     /// The page numbers that `choose` gives for each part, by section.

@@ -16,6 +16,7 @@ use std::borrow::Cow;
 
 use self::singles::{RulesPart, ShapePart, Single, Small};
 use self::tables::{Entries, Rows};
+use crate::collections::unsaved::Prepared;
 use crate::hf::HfChain;
 use crate::ledger::{ChainState, Ledger};
 use crate::resharding::OnMove::{self, Stays};
@@ -54,6 +55,14 @@ pub(crate) trait Part {
 
     /// Whether the part's hashes and indexes match its content. The part must be committed.
     fn is_consistent(&self) -> bool;
+
+    /// Encodes pages for the next checkpoint, if the part has `large_rows`. It must be committed.
+    fn prepare_pages(&mut self, _large_rows: usize) {}
+
+    /// The changed pages that [`Part::take_dirty_pages`] has just left out, as they are encoded already.
+    fn take_prepared_pages(&mut self) -> Prepared {
+        Prepared::new()
+    }
 
     /// The approximate size of a page, if the part is large. It only saves allocations.
     fn page_bytes_estimate(&self) -> usize {

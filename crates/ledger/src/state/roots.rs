@@ -151,6 +151,7 @@ impl Ledger {
             parts.registry = self.core.shape.extend(parts.registry, shape, id_answers);
         }
         self.parts = parts;
+        self.core.index_new_accounts();
     }
 
     /// Whether some headers have no state root.

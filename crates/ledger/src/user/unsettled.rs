@@ -84,10 +84,21 @@ impl Unsettled {
 
     /// Adds the proxies opened since the last call to the ranking.
     fn rank_all(&mut self, proxies: &Table<Proxy>) {
-        let opened = (0..).zip(proxies.rows()).skip(self.by_rank.len());
-        self.by_rank.extend(opened.map(|(number, _)| number));
-        // The stable sort is fast for input that is mostly in order.
-        self.by_rank.sort_by_key(|number: &u32| proxies.row(*number).id);
+        let mut opened: Vec<u32> =
+            (0..).take(proxies.rows().len()).skip(self.by_rank.len()).collect();
+        opened.sort_unstable_by_key(|number| proxies.row(*number).id);
+        // Binary searches read few of the older rows, which are far apart in memory.
+        let (mut merged, mut older) = (Vec::with_capacity(proxies.rows().len()), &self.by_rank[..]);
+        for number in opened {
+            let id = proxies.row(number).id;
+            let (before, after) =
+                older.split_at(older.partition_point(|it| proxies.row(*it).id < id));
+            merged.extend_from_slice(before);
+            merged.push(number);
+            older = after;
+        }
+        merged.extend_from_slice(older);
+        self.by_rank = merged;
         self.ranks.resize(self.by_rank.len(), 0);
         for (rank, number) in (0..).zip(&self.by_rank) {
             self.ranks[*number as usize] = rank;

@@ -1,5 +1,9 @@
 //! A state is restored from the pages of a checkpoint or snapshot completely, or not at all.
 
+use std::collections::BTreeSet;
+
+use tributary_chain::Action;
+use tributary_chain::set_rules::SetRules;
 use tributary_ledger::{IndexKey, Ledger, Page, RestoreError};
 use tributary_types::{AccountId, BlockHeight, Hash, PaymentKind, PaymentRecord};
 
@@ -95,6 +99,35 @@ fn older_pages_with_the_changed_ones_are_the_newer_state() {
         }
     }
     world.books();
+}
+
+#[test]
+fn large_tables_are_saved_as_patches_from_version_8_on() {
+    let (mut world, alice) = busy();
+    let shop = world.merchant("shop");
+    for version in [7, 8] {
+        let mut patched = BTreeSet::new();
+        for chain in [ONE, TWO, HF] {
+            world.act(chain, Action::SetRules(SetRules { chain, version, limits: None }));
+        }
+        for round in 0..12 {
+            world.pay(ONE, PaymentKind::Payment, alice, shop, 10);
+            world.open(&format!("user{version}-{round}"), ONE, 5);
+            world.settle();
+            for chain in world.chains() {
+                assert!(world.tick(chain).header.has_state_root());
+                world.ledgers.get_mut(&chain).unwrap().prepare_checkpoint(1);
+                let keys = world.checkpoint(chain).into_iter().map(|page| page.key);
+                patched.extend(keys.filter(|key| key.section < 5 && key.number >= 1 << 31));
+                if round % 4 == 3 {
+                    world.restart(chain);
+                }
+            }
+            world.books();
+        }
+        let sections: BTreeSet<_> = patched.iter().map(|it| it.section).collect();
+        assert_eq!(Vec::from_iter(sections), if version == 8 { vec![2, 3, 4] } else { vec![] });
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use tributary_types::AccountId;
 
 use super::Table;
-use crate::collections::row::Row;
+use crate::collections::sums::Booked;
 
 /// How many payments or ids ahead of their use the index slots are prefetched.
 pub(crate) const SLOTS_AHEAD: usize = 32;
@@ -24,14 +24,14 @@ pub(crate) struct RowHintIter<'a, R, I> {
     rows: VecDeque<Option<u32>>,
 }
 
-impl<'a, R: Row, I: Iterator<Item = AccountId>> RowHintIter<'a, R, I> {
+impl<'a, R: Booked, I: Iterator<Item = AccountId>> RowHintIter<'a, R, I> {
     pub(crate) fn new(table: &'a Table<R>, ids: I) -> Self {
         let hashes = VecDeque::with_capacity(SLOTS_AHEAD - ROWS_AHEAD);
         Self { table, ids, hashes, rows: VecDeque::with_capacity(ROWS_AHEAD) }
     }
 }
 
-impl<R: Row, I: Iterator<Item = AccountId>> Iterator for RowHintIter<'_, R, I> {
+impl<R: Booked, I: Iterator<Item = AccountId>> Iterator for RowHintIter<'_, R, I> {
     type Item = Option<u32>;
     fn next(&mut self) -> Option<Option<u32>> {
         while self.rows.len() < ROWS_AHEAD {

@@ -1,12 +1,13 @@
 //! The two kinds of table as parts of the state. Their pages are slices of their rows.
 
 use tributary_chain::merkle::TreeCommitment;
-use tributary_types::codec::{Encode as _, Reader, decode_list};
+use tributary_types::codec::Encode as _;
 
 use super::{InvalidPage, Pages, Part};
 use crate::collections::expiring::{Entry, ExpiringTable};
-use crate::collections::row::Row;
+use crate::collections::sums::{Booked, Sums};
 use crate::collections::table::Table;
+use crate::collections::unsaved::{Prepared, Unsaved};
 use crate::state::roots::Root;
 
 /// Puts a table's tree at its place in the state root.
@@ -14,7 +15,7 @@ type Place = fn(&mut Root, TreeCommitment);
 
 pub(super) struct Rows<'a, R>(pub(super) &'a mut Table<R>, pub(super) Place);
 
-impl<R: Row + Clone> Part for Rows<'_, R> {
+impl<R: Booked + Clone> Part for Rows<'_, R> {
     fn commit(&mut self, root: &mut Root) {
         self.1(root, self.0.commit());
     }
@@ -31,26 +32,26 @@ impl<R: Row + Clone> Part for Rows<'_, R> {
         self.0.encode_page(number, out);
     }
 
-    /// All pages but the last must be full.
+    fn prepare_pages(&mut self, large_rows: usize) {
+        self.0.prepare_pages(large_rows);
+    }
+
+    fn take_prepared_pages(&mut self) -> Prepared {
+        self.0.take_prepared_pages()
+    }
+
     fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
-        let rows_per_page = R::ROWS_PER_PAGE as usize;
-        let mut rows: Vec<R> = Vec::new();
-        for (number, bytes) in pages {
-            if rows.len() != number as usize * rows_per_page {
-                return Err((number, format!("{} rows come before this page", rows.len())));
-            }
-            let mut reader = Reader::new(&bytes);
-            let decoded = decode_list(&mut reader, "rows", rows_per_page);
-            let decoded = decoded.and_then(|rows| reader.finish().map(|()| rows));
-            rows.append(&mut decoded.map_err(|error| (number, error.to_string()))?);
-        }
-        *self.0 = Table::of(rows, self.0.key()).ok_or((0, "a row exists twice".to_owned()))?;
+        let (rows, unsaved) = Unsaved::restore(R::ROWS_PER_PAGE, pages)?;
+        let table = Table::of(rows, unsaved, self.0.key());
+        *self.0 = table.ok_or((0, "a row exists twice".to_owned()))?;
         Ok(())
     }
 
     fn is_consistent(&self) -> bool {
-        let rebuilt = Table::of(self.0.rows().to_vec(), self.0.key());
+        let rows = self.0.rows();
+        let rebuilt = Table::of(rows.to_vec(), Unsaved::new(R::ROWS_PER_PAGE), self.0.key());
         rebuilt.is_some_and(|rebuilt| rebuilt.commitment() == self.0.commitment())
+            && self.0.sums().into_totals().eq(Sums::of(rows).into_totals())
     }
 
     fn page_bytes_estimate(&self) -> usize {
