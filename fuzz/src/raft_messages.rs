@@ -4,7 +4,7 @@ use tributary_chain::Certificate;
 use tributary_chain::certificate::Vote;
 use tributary_replica::{
     CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, HeaderVote, KnownMembers,
-    PeerMessage, RaftMessage, ShutdownNotice,
+    PeerMessage, RaftMessage, ReceivedPages, ShutdownNotice, SnapshotOffer, SnapshotProgress,
 };
 use tributary_types::codec::decode_exact;
 use tributary_types::{Encode, Hash};
@@ -19,6 +19,20 @@ const RAFT: u8 = 1;
 
 pub(crate) fn check(bytes: &[u8]) {
     one_encoding::<PeerMessage>(bytes);
+    check_stream(bytes);
+}
+
+/// The stream of a snapshot gives the same pages however it is cut, and they encode to it again.
+fn check_stream(stream: &[u8]) {
+    let [whole, cut] = [usize::MAX, 7].map(|part_bytes| {
+        let mut received = ReceivedPages::default();
+        stream.chunks(part_bytes).try_for_each(|part| received.push(part))?;
+        received.finish()
+    });
+    assert_eq!(whole, cut);
+    if let Ok(pages) = whole {
+        assert_eq!(pages.iter().flat_map(Encode::to_bytes).collect::<Vec<_>>(), stream);
+    }
 }
 
 pub(crate) fn samples() -> Vec<Vec<u8>> {
@@ -38,7 +52,9 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
     let reply = DiskRecoveryReply { since: clock.wall, status: None };
     let members = KnownMembers { revision: 2, members: vec![0, 2], joining: Some(3) };
     samples.push(PeerMessage::DiskRecoveryMembers((reply, members)).to_bytes());
-    samples.extend(snapshot());
+    samples.extend(snapshots().into_iter().flatten());
+    let progress = SnapshotProgress { index: 12, has_failed: false };
+    samples.push(PeerMessage::SnapshotProgress(progress).to_bytes());
     samples
 }
 
@@ -63,13 +79,16 @@ fn raft(kind: u8, with_entries: bool) -> Vec<u8> {
     bytes
 }
 
-/// A snapshot of the HF chain.
-fn snapshot() -> Option<Vec<u8>> {
+/// A snapshot of the HF chain: as one message, and as an offer with its stream.
+fn snapshots() -> Option<[Vec<u8>; 3]> {
     let message: RaftMessage = decode_exact(&raft(6, false)[1..]).ok()?;
     let mut ledger = WORLD.ledgers[&HF].clone();
     let header = ledger.header().clone();
     let certificate = Some(WORLD.certificate(&header));
     let pages = ledger.all_pages();
     let snapshot = tributary_replica::SnapshotMessage { raft: message, header, certificate, pages };
-    Some(PeerMessage::Snapshot(Box::new(snapshot)).to_bytes())
+    let stream = snapshot.pages.iter().flat_map(Encode::to_bytes).collect();
+    let tributary_replica::SnapshotMessage { raft, header, certificate, .. } = snapshot.clone();
+    let offer = PeerMessage::SnapshotOffer(Box::new(SnapshotOffer { raft, header, certificate }));
+    Some([PeerMessage::Snapshot(Box::new(snapshot)).to_bytes(), offer.to_bytes(), stream])
 }

@@ -247,6 +247,7 @@ impl Cluster {
             tick_ms: scenario.tick_ms,
             election_ticks: scenario.election_ticks,
             limits: scenario.limits,
+            streams_snapshots: true,
             ..ReplicaConfig::new(chain, validator, validator_key(chain, validator))
         }
     }

@@ -18,6 +18,7 @@ use crate::orders::Orders;
 use crate::prng::Prng;
 use crate::scenario::Scenario;
 use crate::schedule::Schedule;
+use crate::snapshots::KeptSnapshots;
 use crate::trace::{Note, Place, Trace};
 use crate::validators::Roster;
 
@@ -31,6 +32,7 @@ pub struct Context {
     pub trace: Trace,
     /// By node number. Disks survive the processes.
     pub disks: Vec<Disk>,
+    pub(crate) kept_snapshots: KeptSnapshots,
     pub orders: Orders,
     /// Empty in a run without upgrades.
     pub archive: Archive,
@@ -64,6 +66,7 @@ impl Context {
             network: Network::new(scenario.profile.network, root.fork("network")),
             trace: Trace::new(prints),
             disks: (0..cluster.node_count()).map(disk).collect(),
+            kept_snapshots: KeptSnapshots::new(),
             orders: Orders::default(),
             archive: Archive::default(),
             growth: Growth::default(),

@@ -198,6 +198,12 @@ impl Disk {
         }
     }
 
+    /// The pages of a chain's checkpoint.
+    #[must_use]
+    pub fn pages(&self, chain: ChainId) -> Vec<Page> {
+        self.chains.get(&chain).map(Stored::pages).unwrap_or_default()
+    }
+
     pub fn certified(&mut self, header: Header, certificate: Certificate) {
         let stored = self.chains.entry(header.chain).or_default();
         let height = header.height;
@@ -340,9 +346,13 @@ impl Stored {
     fn load_checkpoint(&self) -> Result<Option<Checkpoint>, Corrupt> {
         let Some(sealed) = &self.checkpoint else { return Ok(None) };
         let SavedState { index, term, header } = read(sealed, "checkpoint")?;
-        let pages =
-            self.pages.iter().map(|(key, bytes)| Page { key: *key, bytes: bytes.clone().into() });
-        Ok(Some(Checkpoint { index, term, header, pages: pages.collect() }))
+        Ok(Some(Checkpoint { index, term, header, pages: self.pages() }))
+    }
+
+    fn pages(&self) -> Vec<Page> {
+        let page =
+            |(key, bytes): (&PageKey, &Vec<u8>)| Page { key: *key, bytes: bytes.clone().into() };
+        self.pages.iter().map(page).collect()
     }
 
     fn load_log(&self) -> Result<LoadedLog, Corrupt> {

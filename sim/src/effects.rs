@@ -74,6 +74,8 @@ impl Node {
             }
             Effect::Send { to, message } => self.send(chain, to, message, context),
             Effect::SendSnapshot { to, message } => self.send_snapshot(chain, to, message, context),
+            Effect::KeepCheckpoint { index } => hosted.snapshots.to_keep = Some(index),
+            Effect::FetchSnapshot(task) => self.fetch_snapshot(*task, context),
             Effect::Reply { request, reply } => hosted.reply(place, request, reply, context),
             Effect::Executed(block) => {
                 hosted.capture();
@@ -162,6 +164,7 @@ impl Node {
         if complete {
             // The state may have been installed from a snapshot, and may be certified next.
             hosted.capture();
+            hosted.replica.take_replaced_ledger();
         }
         let log_last = hosted.replica.status().log_last;
         context.checks.checkpoint(&checkpoint, self.number, log_last);
@@ -177,7 +180,10 @@ impl Node {
         let from = hosted.validator;
         let home = context.cluster.home(chain, to);
         let message = liars::validators::message(hosted, message, context);
-        let names_sender = matches!(message, PeerMessage::Raft(_) | PeerMessage::Snapshot(_));
+        let names_sender = matches!(
+            message,
+            PeerMessage::Raft(_) | PeerMessage::Snapshot(_) | PeerMessage::SnapshotOffer(_)
+        );
         if let PeerMessage::Change(notice) = &message {
             context.checks.change_notice(chain, notice);
         }

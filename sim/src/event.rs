@@ -52,6 +52,12 @@ pub enum Event {
         to: u16,
         succeeded: bool,
     },
+    /// The next part of a streamed snapshot is due.
+    SnapshotPart {
+        node: u16,
+        life: u64,
+        chain: ChainId,
+    },
     /// A sync of the log ends.
     Synced {
         node: u16,
@@ -149,6 +155,7 @@ impl Event {
             }
             Self::Wake { node, life, .. }
             | Self::SnapshotSent { node, life, .. }
+            | Self::SnapshotPart { node, life, .. }
             | Self::Synced { node, life, .. }
             | Self::Saved { node, life }
             | Self::SaveBeforeStop { node, life } => Some((*node, Some(*life))),
@@ -165,6 +172,7 @@ impl Event {
                 (2, place(*node, chain.get()) | (bytes.len() as u64) << 32)
             }
             Self::SnapshotSent { node, chain, .. } => (3, place(*node, chain.get())),
+            Self::SnapshotPart { node, chain, .. } => (30, place(*node, chain.get())),
             Self::Synced { node, .. } => (4, place(*node, 0)),
             Self::Saved { node, .. } => (5, place(*node, 0)),
             Self::Start { node } => (6, place(*node, 0)),

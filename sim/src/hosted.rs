@@ -16,6 +16,7 @@ use tributary_replica::{Replica, RequestId};
 use tributary_types::{BlockHeight, ChainId, TimeMs};
 
 use crate::event::Answer;
+use crate::snapshots::Snapshots;
 use crate::trace::Place;
 
 /// Executed headers that are kept until they are certified.
@@ -28,6 +29,7 @@ pub struct HostedReplica {
     /// Its number among the chain's validators.
     pub validator: u16,
     pub replica: Replica,
+    pub(crate) snapshots: Snapshots,
     /// The caller of each open request.
     pub waiting: BTreeMap<RequestId, Caller>,
     /// When the replica was last told the time.
@@ -99,6 +101,7 @@ impl HostedReplica {
         let mut hosted = Self {
             chain,
             validator,
+            snapshots: Snapshots::default(),
             waiting: BTreeMap::new(),
             told_at_us: None,
             wake_at_us: 0,

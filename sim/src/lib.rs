@@ -30,6 +30,7 @@ pub mod node;
 mod effects;
 mod idle_reads;
 mod serve;
+mod snapshots;
 
 pub mod archive;
 pub mod client;

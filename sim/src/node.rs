@@ -186,6 +186,7 @@ impl Node {
         context.note(self.place(), 0, "ends", [self.life, self.saving.len() as u64]);
         self.life += 1;
         self.hosted.clear();
+        context.kept_snapshots.retain(|(node, _), _| *node != self.number);
         self.paused_until_us = 0;
         // The checkpoint may already have been replaced when the process ended.
         if let Some((chain, checkpoint, complete)) = self.saving.pop_front()
@@ -307,6 +308,7 @@ impl Node {
             [checkpoint.index, checkpoint.header.height.get()],
         );
         context.disk(self.number).save(chain, &checkpoint, complete);
+        self.keep_if_wanted(chain, checkpoint.index, context);
         if let Some(hosted) = self.hosted.get(&chain) {
             context.checks.saved(self.number, chain, hosted.replica.status().log_last);
         }

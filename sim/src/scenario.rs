@@ -244,5 +244,10 @@ fn limits(prng: &mut Prng) -> Limits {
         snapshot_install_ticks_max: u32::try_from(prng.between(20, 100)).unwrap_or(100),
         ..Limits::default()
     };
-    Limits { log_lag_bytes: 2 * limits.log_tail_bytes, ..limits }
+    Limits {
+        log_lag_bytes: 2 * limits.log_tail_bytes,
+        log_snapshot_bytes: 20_000,
+        large_table_rows: usize::try_from(prng.between(0, 40)).unwrap_or(0),
+        ..limits
+    }
 }

@@ -179,6 +179,7 @@ impl World {
             Event::SnapshotSent { chain, to, succeeded, .. } => {
                 node.snapshot_sent(chain, to, succeeded, context);
             }
+            Event::SnapshotPart { chain, .. } => node.snapshot_part(chain, context),
             Event::Synced { count, .. } => node.synced(count, context),
             Event::Saved { .. } => node.saved(context),
             Event::Call { from, call, chain, ask, .. } => {

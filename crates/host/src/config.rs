@@ -130,6 +130,9 @@ pub struct Limits {
     /// them. By default a quarter of `checkpoint_after_bytes`, and never more than that. A
     /// replica that was away for longer gets a snapshot.
     pub log_tail_bytes: Option<usize>,
+    /// Most bytes of entries that a chain's leader keeps, in memory and on disk, for a follower that
+    /// fetches a snapshot. If more arrive before that is installed, the follower needs another one.
+    pub log_snapshot_bytes: usize,
 }
 
 impl Default for Limits {
@@ -150,6 +153,7 @@ impl Default for Limits {
             checkpoint_after_bytes: None,
             checkpoint_after_blocks: replica.checkpoint_after_blocks,
             log_tail_bytes: None,
+            log_snapshot_bytes: replica.log_snapshot_bytes,
         }
     }
 }

@@ -33,6 +33,7 @@ mod measure;
 mod network;
 mod readiness;
 mod server;
+mod snapshots;
 mod status;
 mod stop;
 mod storage;

@@ -34,6 +34,8 @@ pub const HELP: &[(&str, &str)] = &[
     ("tributary_log_kept_by_chains", "Chains whose entries keep old log files in place."),
     ("tributary_checkpoint_seconds", "Saving a checkpoint."),
     ("tributary_checkpoint_bytes", "Size of what the last checkpoint wrote."),
+    ("tributary_snapshot_fetched_bytes_total", "Bytes of snapshots fetched from other replicas."),
+    ("tributary_snapshot_missing_bytes", "Bytes that the fetch of a snapshot still lacks."),
     ("tributary_archive_missing_blocks", "Blocks known to be missing in the archive."),
     ("tributary_archive_fetched_blocks_total", "Blocks fetched from other replicas."),
     ("tributary_archive_unmarked_blocks", "Blocks without marks: reads of their time can be slow."),
@@ -122,6 +124,34 @@ pub fn checkpointed(checkpoint: &Checkpoint, elapsed: Duration) {
 pub fn unmarked_blocks(chain: ChainId, blocks: u64) {
     gauge!("tributary_archive_unmarked_blocks", "chain" => chain.to_string())
         .set(u64_as_f64(blocks));
+}
+
+/// Metrics of one fetch of a snapshot.
+pub struct SnapshotMetrics {
+    fetched: Counter,
+    missing: Gauge,
+}
+
+impl SnapshotMetrics {
+    #[must_use]
+    pub fn new(chain: ChainId) -> Self {
+        let label = chain.to_string();
+        Self {
+            fetched: counter!("tributary_snapshot_fetched_bytes_total", "chain" => label.clone()),
+            missing: gauge!("tributary_snapshot_missing_bytes", "chain" => label),
+        }
+    }
+
+    pub fn fetched(&self, bytes: usize, missing: u64) {
+        self.fetched.increment(bytes as u64);
+        self.missing.set(u64_as_f64(missing));
+    }
+}
+
+impl Drop for SnapshotMetrics {
+    fn drop(&mut self) {
+        self.missing.set(0.0);
+    }
 }
 
 /// Metrics of one chain's backfill.

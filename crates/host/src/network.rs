@@ -1,22 +1,27 @@
 //! The way from a replica to the other replicas of its chain: consensus messages, and
-//! requests for blocks.
+//! requests for blocks and snapshots.
 //!
 //! Small messages are queued, and no thread waits for them. A message that finds no connection
 //! or a full queue is lost. The replica is then told that the peer is unreachable.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::pin::Pin;
 
 use bytes::Bytes;
 use crossbeam_channel::Sender;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
+use tokio::task::AbortHandle;
 use tributary_transport::PeerLink;
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::{ArchivedBlock, NodeReply, NodeRequest};
 
 use crate::archive::backfill::BlockSource;
 use crate::chain::Completion;
+use crate::snapshots::fetch::PartResult;
+
+const OTHER_REPLY: &str = "the reply belongs to another request";
 
 /// By validator. `None` if the topology no longer has this replica.
 pub type PeerLinks = Option<BTreeMap<u16, PeerLink>>;
@@ -73,13 +78,42 @@ impl PeerNetwork {
             .is_some_and(|link| link.send(frame).is_ok())
     }
 
-    /// Sends a frame on a stream of its own and reports the result.
-    pub fn send_large(&self, to: u16, frame: Vec<u8>, done: Sender<Completion>) {
+    /// Runs a task of this chain.
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
+        self.runtime.spawn(task).abort_handle()
+    }
+
+    /// Returns a function that asks a validator for the part of its snapshot at an offset.
+    pub fn snapshot_parts(
+        &self,
+        keeper: u16,
+        index: u64,
+    ) -> impl FnMut(u64) -> Pin<Box<dyn Future<Output = PartResult> + Send>> + Send + use<> {
+        let (chain, links) = (self.chain, self.links.clone());
+        move |offset| {
+            let link = links.borrow().as_ref().and_then(|links| links.get(&keeper)).cloned();
+            Box::pin(async move {
+                let link = link.ok_or_else(|| format!("the topology lacks validator {keeper}"))?;
+                match ask(&link, &NodeRequest::SnapshotPart { chain, index, offset }).await? {
+                    NodeReply::SnapshotPart(part) => Ok(part),
+                    _ => Err(OTHER_REPLY.to_owned()),
+                }
+            })
+        }
+    }
+
+    /// Encodes a frame on another thread, sends it on a stream of its own, and reports the result.
+    pub fn send_large(
+        &self,
+        to: u16,
+        encode: impl FnOnce() -> Vec<u8> + Send + 'static,
+        done: Sender<Completion>,
+    ) {
         let link = self.links.borrow().as_ref().and_then(|links| links.get(&to)).cloned();
         self.runtime.spawn(async move {
-            let sent = match link {
-                Some(link) => link.send_large(Bytes::from(frame)).await.is_ok(),
-                None => false,
+            let sent = match (link, tokio::task::spawn_blocking(encode).await) {
+                (Some(link), Ok(frame)) => link.send_large(Bytes::from(frame)).await.is_ok(),
+                _ => false,
             };
             let completion =
                 if sent { Completion::SnapshotSent(to) } else { Completion::SnapshotFailed(to) };
@@ -101,12 +135,18 @@ impl BlockSource for PeerArchive {
     ) -> Result<Vec<ArchivedBlock>, String> {
         let (to, from) = within.into_inner();
         let request = NodeRequest::Blocks { chain: self.chain, from, to };
-        let reply = self.link.request(tributary_wire::encode(&request)).await;
-        let reply = reply.map_err(|error| error.to_string())?;
-        match tributary_wire::decode(&reply).map_err(|error| error.to_string())? {
+        match ask(&self.link, &request).await? {
             NodeReply::Blocks(blocks) => Ok(blocks),
-            NodeReply::Error(error) => Err(error.to_string()),
-            _ => Err("the reply belongs to another request".to_owned()),
+            _ => Err(OTHER_REPLY.to_owned()),
         }
+    }
+}
+
+async fn ask(link: &PeerLink, request: &NodeRequest) -> Result<NodeReply, String> {
+    let reply = link.request(tributary_wire::encode(request)).await;
+    let reply = reply.map_err(|error| error.to_string())?;
+    match tributary_wire::decode(&reply).map_err(|error| error.to_string())? {
+        NodeReply::Error(error) => Err(error.to_string()),
+        reply => Ok(reply),
     }
 }

@@ -14,9 +14,11 @@ use std::time::Duration;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TrySendError};
 use tributary_chain::{Certificate, Header};
 use tributary_replica::Restored;
-use tributary_replica::store::{BlockStore, CheckpointStore, StorageFault};
+use tributary_replica::store::{BlockStore, CheckpointStore as _, StorageFault};
 use tributary_service::data_dir;
-use tributary_storage::{Database, DatabaseLimits, LogLimits, LogMaintainer, RaftEngineLog};
+use tributary_storage::{
+    Checkpoints, Database, DatabaseLimits, LogLimits, LogMaintainer, RaftEngineLog,
+};
 use tributary_types::ChainId;
 
 use crate::archive::marks::Marks;
@@ -34,7 +36,7 @@ pub struct Storage {
     /// For the maintenance thread.
     pub maintainer: LogMaintainer,
     /// For the thread of checkpoints.
-    pub checkpoints: Box<dyn CheckpointStore>,
+    pub checkpoints: Checkpoints,
     /// For the archive's thread and all readers.
     pub blocks: Arc<dyn BlockStore>,
     /// For the thread that makes them, and all readers.
@@ -58,7 +60,7 @@ impl Storage {
         Ok(Self {
             maintainer: log.maintainer(),
             log: Arc::new(SharedLog::new(Box::new(log))),
-            checkpoints: Box::new(database.checkpoints()),
+            checkpoints: database.checkpoints(),
             blocks: Arc::new(database.blocks()),
             marks: Arc::new(Marks::new(database.marks())),
             database,

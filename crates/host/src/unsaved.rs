@@ -28,6 +28,7 @@ impl Limits {
             checkpoint_after_blocks: self.checkpoint_after_blocks,
             log_tail_bytes: self.log_tail_bytes.unwrap_or(checkpoint_after_bytes / 4),
             log_lag_bytes: checkpoint_after_bytes,
+            log_snapshot_bytes: self.log_snapshot_bytes,
             ..alone
         }
     }

@@ -10,6 +10,7 @@
 //! | `maintenance` | purging of log files | until the stores have ended |
 //! | `marks` | the marks of accounts' histories | until stop |
 //! | `old-blocks` | moving them to another disk, if the configuration names one | until stop |
+//! | `snapshot-N` | the check of a fetched snapshot, or freeing the state that it replaces | until that is done |
 //! | `signatures-N` | the cache of verified signatures, together | until the process ends |
 //! | runtime workers | connections, admission, long polls, one backfill per chain | until the last reply is sent |
 //! | runtime's blocking threads | reads of the archive, writes of fetched blocks, HTTP pages | until the last reply is sent |
@@ -42,7 +43,7 @@ use crate::archive::marks::background::Background;
 use crate::archive::missing::MissingBlocks;
 use crate::archive::verify::{ChainRules, ValidatorSets};
 use crate::archive::{self, ArchiveJob};
-use crate::chain::{ChainDriver, ChainHandle, Outputs, Published, Queues};
+use crate::chain::{ChainDriver, ChainHandle, Outputs, Published, Queues, Snapshots};
 use crate::checked::Checked;
 use crate::cluster::HostedReplica;
 use crate::drain::Drain;
@@ -244,6 +245,7 @@ impl SharedParts<'_> {
             archive: self.archive.clone(),
             completed,
             network,
+            snapshots: Snapshots::default(),
             reader: Arc::clone(&reader),
             missing: Arc::clone(&missing),
             published: Arc::clone(&published),
@@ -264,6 +266,7 @@ impl SharedParts<'_> {
             reader,
             marks: Arc::clone(&self.storage.marks),
             missing,
+            snapshots: Arc::clone(&outputs.snapshots.kept),
         };
         let queues = Queues { completions, peers, requests, space_wanted };
         WiredChain { handle, space_wanted: space_sender, queues, outputs }
@@ -303,6 +306,7 @@ fn restore(
         let settings = ReplicaConfig {
             verifier,
             limits,
+            streams_snapshots: true,
             accept_unproved_snapshots: checked.config.accept_unproved_snapshots,
             ..ReplicaConfig::new(chain, hosted.place.validator, hosted.key.clone())
         };

@@ -35,6 +35,8 @@ pub(crate) struct Checkpoints {
     durable: u64,
     /// The log's files take too much space: no tail of the log is kept before the next checkpoint.
     space_wanted: bool,
+    /// The checkpoint that is being saved is that one.
+    saves_space: bool,
     /// A checkpoint is due after every block, because the replica is about to stop.
     every_block_wanted: bool,
 }
@@ -51,6 +53,7 @@ impl Checkpoints {
             has_base: restored.is_some(),
             durable: restored.unwrap_or(0),
             space_wanted: false,
+            saves_space: false,
             every_block_wanted: false,
         }
     }
@@ -83,7 +86,22 @@ impl Checkpoints {
         self.blocks = 0;
         self.bytes = 0;
         self.saving = Some(index);
+        self.saves_space |= std::mem::take(&mut self.space_wanted);
         !std::mem::replace(&mut self.has_base, true)
+    }
+
+    /// The next checkpoint must contain the whole state.
+    pub fn forget_base(&mut self) {
+        self.has_base = false;
+    }
+
+    pub fn is_saving(&self) -> bool {
+        self.saving.is_some()
+    }
+
+    /// Whether the last checkpoint that was begun at `index` is durable.
+    pub fn is_durable(&self, index: u64) -> bool {
+        self.saving.is_none_or(|saving| saving > index)
     }
 
     /// From now on, a checkpoint is due after every block.
@@ -107,7 +125,8 @@ impl Checkpoints {
         self.durable = self.durable.max(index);
         let is_last = self.is_complete();
         let Limits { log_tail_bytes: bytes, log_lag_bytes: lag_bytes, .. } = self.limits;
-        let tail = if self.space_wanted { Tail::default() } else { Tail { bytes, lag_bytes } };
+        let saves_space = std::mem::take(&mut self.saves_space) || self.space_wanted;
+        let tail = if saves_space { Tail::default() } else { Tail { bytes, lag_bytes } };
         self.space_wanted &= !is_last;
         tail
     }
@@ -210,5 +229,10 @@ mod tests {
         checkpoints.begin(1);
         assert_eq!(checkpoints.saved(1), Tail::default());
         assert!(!executed(&mut checkpoints, 1), "the space was freed");
+        checkpoints.want_space();
+        checkpoints.begin(2);
+        executed(&mut checkpoints, 1);
+        assert_eq!(checkpoints.saved(2), Tail::default());
+        assert!(!checkpoints.is_due(), "also under load, one checkpoint is enough");
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use thiserror::Error;
 use tributary_chain::{Certificate, Header};
+use tributary_ledger::page::LARGE_TABLE_ROWS;
 use tributary_ledger::{GenesisError, InlineVerifier, RestoreError, SignatureVerifier, Validators};
 use tributary_types::{BlockHeight, ChainId, PublicKey, SigningKey};
 
@@ -27,6 +28,9 @@ pub struct ReplicaConfig {
     /// The shortest election timeout. The longest is just below twice that.
     pub election_ticks: u32,
     pub limits: Limits,
+    /// Whether the host carries out [`KeepCheckpoint`](crate::Effect::KeepCheckpoint) and
+    /// [`FetchSnapshot`](crate::Effect::FetchSnapshot). It must be the same for all validators.
+    pub streams_snapshots: bool,
     /// Verifies signatures during execution. By default that happens on the replica's own thread.
     pub verifier: Arc<dyn SignatureVerifier>,
     /// Whether to install a state from a peer that no certificate proves. A dishonest validator can
@@ -61,7 +65,11 @@ pub struct Limits {
     /// Most bytes of entries before a checkpoint that a leader keeps for a connected follower that
     /// lacks them. A replica that does not lead keeps this many.
     pub log_lag_bytes: usize,
-    /// Ticks after which a snapshot without an answer counts as lost and is sent again.
+    /// The same for a follower that gets a streamed snapshot, until it has caught up.
+    pub log_snapshot_bytes: usize,
+    /// Checkpoints have only the changed rows of a table with at least this many rows.
+    pub large_table_rows: usize,
+    /// Ticks after which a snapshot without an answer or progress counts as lost and is sent again.
     pub snapshot_install_ticks_max: u32,
 }
 
@@ -79,6 +87,8 @@ impl Default for Limits {
             checkpoint_after_blocks: 65_536,
             log_tail_bytes: 16 << 20,
             log_lag_bytes: 64 << 20,
+            log_snapshot_bytes: 1 << 30,
+            large_table_rows: LARGE_TABLE_ROWS,
             snapshot_install_ticks_max: 600,
         }
     }
@@ -97,6 +107,7 @@ impl ReplicaConfig {
             heartbeat_ticks: 2,
             election_ticks: 13,
             limits: Limits::default(),
+            streams_snapshots: false,
             verifier: Arc::new(InlineVerifier),
             accept_unproved_snapshots: false,
         }

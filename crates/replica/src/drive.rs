@@ -119,6 +119,7 @@ impl Replica {
         }
         self.handover.role_changed(role.leads);
         self.snapshot_queue = SnapshotQueue::default();
+        self.forget_offers();
         self.send_clock_notice_soon();
     }
 
@@ -203,15 +204,21 @@ impl Replica {
         if !self.is_stopped() {
             self.snapshot_queue.set_due();
             self.answer_reads();
-            self.save_checkpoint_if_due();
+            self.ledger.prepare_checkpoint(self.config.limits.large_table_rows);
+            if !self.reserves_checkpoint() {
+                self.save_checkpoint_if_due();
+            }
         }
     }
 
-    /// Saves the executed state if that is due: the first time all of it, later only what changed.
     pub(crate) fn save_checkpoint_if_due(&mut self) {
-        if !self.checkpoints.is_due() {
-            return;
+        if self.checkpoints.is_due() {
+            self.save_checkpoint();
         }
+    }
+
+    /// Saves the executed state: the first time all of it, later only what changed.
+    pub(crate) fn save_checkpoint(&mut self) {
         let LogPosition { index, term } = self.engine.last_applied();
         let complete = self.checkpoints.begin(index);
         let ledger = &mut self.ledger;

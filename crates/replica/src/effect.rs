@@ -14,6 +14,7 @@ use tributary_types::{BlockHeight, DecodeError, Hash, PublicKey, Receipt, TimeMs
 
 use crate::peer::PeerMessage;
 use crate::store::{Checkpoint, LogWrite};
+use crate::stream::SnapshotFetch;
 
 /// Readings of the host's clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +49,11 @@ pub enum Effect {
         /// Always a [`PeerMessage::Snapshot`].
         message: PeerMessage,
     },
+    /// The next checkpoint, which has this index, is a snapshot. Serve its pages to the other
+    /// validators for as long as they fetch them, also after later checkpoints.
+    KeepCheckpoint { index: u64 },
+    /// Fetch and verify a snapshot, then call `handle_snapshot_fetched`. It replaces an earlier task.
+    FetchSnapshot(Box<SnapshotFetch>),
     /// The only answer to a request.
     Reply { request: RequestId, reply: Reply },
     /// A block was executed: for the archive, metrics and subscribers. After a restart, the blocks

@@ -16,6 +16,8 @@
 //! handle_read_to_prove(RequestId)               reads a state whose header has a state root
 //! handle_persisted(number: u64)                 answers Effect::Persist
 //! handle_checkpointed(index: u64)               answers Effect::SaveCheckpoint
+//! handle_checkpoint_damaged()                   a kept checkpoint cannot be read
+//! handle_snapshot_fetched(FetchedSnapshot)      answers Effect::FetchSnapshot
 //! handle_space_wanted()                         the log's files take too much space
 //! handle_snapshot_sent(to: u16)                 answers Effect::SendSnapshot
 //! handle_snapshot_failed(to: u16)               answers it too
@@ -47,6 +49,7 @@ mod pending;
 mod reads;
 mod recovery;
 mod snapshot;
+mod stream;
 mod validators;
 mod votes;
 
@@ -70,9 +73,11 @@ pub use health::Health;
 pub use lead::{ITEM_BYTES_MAX, RETRY_AFTER_MS};
 pub use peer::{
     CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, DiskRecoveryRequest, HeaderVote,
-    KnownMembers, PeerMessage, RaftStatus, ShutdownNotice, SnapshotMessage,
+    KnownMembers, PeerMessage, RaftStatus, ShutdownNotice, SnapshotMessage, SnapshotOffer,
+    SnapshotProgress,
 };
 pub use replica::Replica;
+pub use stream::{FetchedSnapshot, ReceivedPages, SnapshotFetch};
 pub use validators::CLOCK_INTERVAL_MS;
 
 /// The paths that released programs know.

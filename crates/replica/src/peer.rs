@@ -38,6 +38,10 @@ pub enum PeerMessage {
     Change(ChangeNotice),
     /// Replaces [`PeerMessage::DiskRecoveryReply`] once an operator has ordered such a change.
     DiskRecoveryMembers((DiskRecoveryReply, KnownMembers)),
+    /// Replaces [`PeerMessage::Snapshot`] from version 8 of the rules on.
+    SnapshotOffer(Box<SnapshotOffer>),
+    /// The answer to it, repeated while the follower works on the snapshot.
+    SnapshotProgress(SnapshotProgress),
 }
 canonical_enum!(PeerMessage, "peer message", {
     1 => Raft(RaftMessage),
@@ -50,6 +54,8 @@ canonical_enum!(PeerMessage, "peer message", {
     8 => DiskRecoveryReply(DiskRecoveryReply),
     9 => Change(ChangeNotice),
     10 => DiskRecoveryMembers((DiskRecoveryReply, KnownMembers)),
+    11 => SnapshotOffer(Box<SnapshotOffer>),
+    12 => SnapshotProgress(SnapshotProgress),
 });
 
 /// A validator stops. Until its next clock notice it takes over no leadership and does not vote.
@@ -183,6 +189,49 @@ impl Decode for Box<SnapshotMessage> {
     }
 }
 
+/// A [`SnapshotMessage`] without its pages, which the sender keeps on its disk.
+#[derive(Debug, Clone, PartialEq)]
+pub struct SnapshotOffer {
+    pub raft: RaftMessage,
+    pub header: Header,
+    pub certificate: Option<Certificate>,
+}
+
+impl SnapshotOffer {
+    /// The certificate without the sender's successions.
+    pub(crate) fn votes(&self) -> Option<Certificate> {
+        self.certificate.as_ref().map(|certificate| Certificate::new(certificate.votes.clone()))
+    }
+}
+
+impl Encode for Box<SnapshotOffer> {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.raft.encode(out);
+        self.header.encode(out);
+        self.certificate.encode(out);
+    }
+}
+
+impl Decode for Box<SnapshotOffer> {
+    const BYTES_MIN: usize = RaftMessage::BYTES_MIN + Header::BYTES_MIN + 1;
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self::new(SnapshotOffer {
+            raft: RaftMessage::decode(reader)?,
+            header: Header::decode(reader)?,
+            certificate: Option::decode(reader)?,
+        }))
+    }
+}
+
+/// The sender is fetching, verifying or saving an offered state, or has given that up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SnapshotProgress {
+    /// Raft index of the state.
+    pub index: u64,
+    pub has_failed: bool,
+}
+canonical!(SnapshotProgress { index: u64, has_failed: bool });
+
 #[cfg(test)]
 mod tests {
     use tributary_ledger::PageKey;
@@ -210,7 +259,7 @@ mod tests {
         Vote::sign(1, &SigningKey::from_seed([1; 32]), &header().hash(&Hash::ZERO))
     }
 
-    fn samples() -> [PeerMessage; 10] {
+    fn samples() -> [PeerMessage; 12] {
         let height = BlockHeight::new(2);
         let header_hash = header().hash(&Hash::ZERO);
         let page = Page { key: PageKey { section: 1, number: 2 }, bytes: vec![3; 100].into() };
@@ -224,6 +273,12 @@ mod tests {
             PeerMessage::Vote(HeaderVote { height, header_hash, vote: vote() }),
             PeerMessage::Clock(ClockNotice { wall: TimeMs::new(5), certified_through: height }),
             snapshot(None),
+            PeerMessage::SnapshotOffer(Box::new(SnapshotOffer {
+                raft: RaftMessage::sample_heartbeat(),
+                header: header(),
+                certificate: Some(Certificate::new(vec![vote()])),
+            })),
+            PeerMessage::SnapshotProgress(SnapshotProgress { index: 8, has_failed: true }),
             snapshot(Some(Certificate::new(vec![vote()]))),
             PeerMessage::Certified(CertifiedHeader {
                 header: header(),

@@ -52,6 +52,7 @@ use crate::pending::{InFlight, Pending};
 use crate::reads::Reads;
 use crate::recovery::{check_replay, recover_ledger};
 use crate::snapshot::{SnapshotQueue, VerifiedSnapshot};
+use crate::stream::Streams;
 use crate::votes::Votes;
 
 /// Most raft ticks in one call. Further ticks that are due follow in later calls. So a process that
@@ -80,6 +81,7 @@ pub struct Replica {
     pub(crate) verified_snapshot: Option<VerifiedSnapshot>,
     /// States that this leader has to send to followers.
     pub(crate) snapshot_queue: SnapshotQueue,
+    pub(crate) streams: Streams,
     /// Validators that reported a lost disk, with the monotonic time of their last report.
     pub(crate) lost_disks: BTreeMap<u16, u64>,
     /// The certified header at start; replay must reproduce it.
@@ -153,6 +155,7 @@ impl Replica {
             checkpoints: Checkpoints::new(config.limits, offset, saved),
             verified_snapshot: None,
             snapshot_queue: SnapshotQueue::default(),
+            streams: Streams::default(),
             lost_disks: BTreeMap::new(),
             certified_before,
             now: None,
@@ -220,6 +223,7 @@ impl Replica {
         self.ticked_at_ms += (ticks + skipped) * self.config.tick_ms;
         if ticks > 0 {
             self.plan_handover();
+            self.continue_streams();
         }
         self.effects.extend(self.engine.continue_disk_recovery(now, self.ledger.validators()));
         self.sign_if_idle(now);
@@ -240,14 +244,15 @@ impl Replica {
     pub fn handle_checkpointed(&mut self, index: u64) {
         if !self.is_stopped() {
             let tail = self.checkpoints.saved(index);
+            self.continue_offers();
             self.cut_log(index, tail);
         }
     }
 
     /// The log's files take too much space, and this chain's entries prevent their deletion. Saves
-    /// a checkpoint now and drops the whole log before it.
+    /// a checkpoint now and drops the whole log before it, unless a streamed snapshot needs that.
     pub fn handle_space_wanted(&mut self) {
-        if self.is_stopped() {
+        if self.is_stopped() || self.engine.keeps_log_for_snapshot() {
             return;
         }
         self.checkpoints.want_space();

@@ -15,16 +15,20 @@
 //! leader sends its current state without a proof. Two kinds of followers accept that: those with
 //! the setting for it, and those that know of as many lost disks as the validator set tolerates
 //! faults.
+//!
+//! The copy is a checkpoint on the leader's disk ([`crate::stream`]). Under rules that older releases
+//! can run, it is one in memory instead, and is sent as one message.
+
+mod checks;
 
 use std::collections::BTreeMap;
 
-use tributary_chain::{Certificate, Header, ValidatorSet};
+use tributary_chain::{Certificate, Header};
 use tributary_ledger::{IndexKey, Ledger, Page};
 
 use crate::effect::{Effect, Fatality, PeerError};
 use crate::engine::{LogPosition, RaftMessage};
-use crate::peer::{DISK_RECOVERY_INTERVAL_MS, PeerMessage, SnapshotMessage};
-use crate::recovery::check_replay;
+use crate::peer::{DISK_RECOVERY_INTERVAL_MS, PeerMessage, SnapshotMessage, SnapshotOffer};
 use crate::replica::Replica;
 use crate::store::Checkpoint;
 
@@ -70,7 +74,8 @@ struct WaitingFollower {
 struct State {
     position: LogPosition,
     header: Header,
-    pages: Vec<Page>,
+    /// `None` if the host keeps them in a checkpoint.
+    pages: Option<Vec<Page>>,
 }
 
 impl SnapshotQueue {
@@ -107,6 +112,7 @@ impl Replica {
     /// The engine asks for a snapshot for a follower.
     pub(crate) fn send_snapshot(&mut self, to: u16, announcement: RaftMessage) {
         if self.is_leader() {
+            self.begin_stream(to);
             let known = self.snapshot_queue.followers.get(&to);
             let since_ms = known.map_or(self.now_ms(), |follower| follower.since_ms);
             self.snapshot_queue
@@ -136,8 +142,9 @@ impl Replica {
         self.send_unproved_snapshots();
         if self.snapshot_queue.awaiting_certificate.is_none()
             && self.ledger.header().has_state_root()
+            && let Some(state) = self.state()
         {
-            self.snapshot_queue.awaiting_certificate = Some(self.state());
+            self.snapshot_queue.awaiting_certificate = Some(state);
             self.handle_certificate_wanted();
         }
     }
@@ -166,7 +173,7 @@ impl Replica {
             .awaiting_certificate
             .take_if(|kept| kept.header.height <= certified.height);
         let is_last = certified == *self.ledger.header() && certified.has_state_root();
-        is_last.then(|| (self.state(), certificate))
+        Some((is_last.then(|| self.state())??, certificate))
     }
 
     /// Sends the current state without a proof to the followers that may accept it, and to those
@@ -180,7 +187,7 @@ impl Replica {
         if followers.is_empty() {
             return;
         }
-        let state = self.state();
+        let Some(state) = self.state() else { return };
         for (to, announcement) in followers {
             self.send_state(to, announcement, &state, None);
             // The follower still waits for a state with a proof.
@@ -191,12 +198,14 @@ impl Replica {
         }
     }
 
-    fn state(&mut self) -> State {
-        State {
-            position: self.engine.last_applied(),
-            header: self.ledger.header().clone(),
-            pages: self.ledger.all_pages(),
-        }
+    /// `None` if the state cannot be copied now.
+    fn state(&mut self) -> Option<State> {
+        let pages = match self.streams_snapshots() {
+            true => self.keep_checkpoint().then_some(None)?,
+            false => Some(self.ledger.all_pages()),
+        };
+        let (position, header) = (self.engine.last_applied(), self.ledger.header().clone());
+        Some(State { position, header, pages })
     }
 
     /// Sends a state with its announcement. Without an answer the engine asks for a snapshot again.
@@ -208,13 +217,13 @@ impl Replica {
         certificate: Option<&Certificate>,
     ) {
         self.engine.announce_snapshot(to, &mut announcement, *position);
-        let message = PeerMessage::Snapshot(Box::new(SnapshotMessage {
-            raft: announcement,
-            header: header.clone(),
-            certificate: certificate.cloned(),
-            pages: pages.clone(),
-        }));
-        self.emit(Effect::SendSnapshot { to, message });
+        let (raft, header, certificate) = (announcement, header.clone(), certificate.cloned());
+        let Some(pages) = pages.clone() else {
+            let offer = SnapshotOffer { raft, header, certificate };
+            return self.offer_snapshot(to, offer, position.index);
+        };
+        let message = Box::new(SnapshotMessage { raft, header, certificate, pages });
+        self.emit(Effect::SendSnapshot { to, message: PeerMessage::Snapshot(message) });
     }
 
     /// Whether a snapshot between this replica and `other` may be a forgery.
@@ -242,30 +251,55 @@ impl Replica {
         from: u16,
         message: SnapshotMessage,
     ) -> Result<(), PeerError> {
-        let SnapshotMessage { raft: announcement, header, certificate, pages } = message;
-        let certificate = certificate.map(|certificate| Certificate::new(certificate.votes));
-        if !self.engine.admits_snapshot(from, &announcement)? {
-            return Ok(());
+        let SnapshotMessage { raft, header, certificate, pages } = message;
+        let offer = SnapshotOffer { raft, header, certificate };
+        let Some(position) = self.examine_offer(from, &offer)? else { return Ok(()) };
+        self.check_proof(from, &offer)?;
+        let (chain, key) = (self.config.chain, IndexKey::of_validator(&self.config.key));
+        let height = offer.header.height;
+        let ledger = Ledger::restore_keyed(&self.genesis, chain, offer.header.clone(), &pages, key)
+            .map_err(|error| PeerError::Snapshot { height, reason: error.to_string() })?;
+        self.take_verified(position, offer, ledger, pages)
+    }
+
+    /// The position of the offered state, if the engine wants it and its header is acceptable. The
+    /// engine answers the announcement of a state that it does not want.
+    pub(crate) fn examine_offer(
+        &mut self,
+        from: u16,
+        offer: &SnapshotOffer,
+    ) -> Result<Option<LogPosition>, PeerError> {
+        if !self.engine.admits_snapshot(from, &offer.raft)? {
+            return Ok(None);
         }
         // Execute first what was committed before this message.
         self.drive();
         if self.is_stopped() {
-            return Ok(());
+            return Ok(None);
         }
-        if let Some(position) = self.engine.wanted_snapshot(&announcement)? {
-            self.check_header(&header, certificate.as_ref())?;
-            self.check_proof(from, &header, certificate.as_ref())?;
-            let height = header.height;
-            let (chain, key) = (self.config.chain, IndexKey::of_validator(&self.config.key));
-            let ledger =
-                Ledger::restore_keyed(&self.genesis, chain, header.clone(), &pages, key)
-                    .map_err(|error| PeerError::Snapshot { height, reason: error.to_string() })?;
-            self.check_later_validators(&ledger, certificate.as_ref())?;
-            self.verified_snapshot =
-                Some(VerifiedSnapshot { position, header, certificate, ledger, pages });
+        let position = self.engine.wanted_snapshot(&offer.raft)?;
+        if position.is_some() {
+            self.check_header(&offer.header, offer.votes().as_ref())?;
+        } else {
+            self.engine.receive_snapshot(offer.raft.clone(), self.ledger.validators())?;
+            self.drive();
         }
-        let ledger = self.verified_snapshot.as_ref().map_or(&self.ledger, |it| &it.ledger);
-        let result = self.engine.receive_snapshot(announcement, ledger.validators());
+        Ok(position)
+    }
+
+    /// Passes the announcement of a state that matches its header to the engine.
+    pub(crate) fn take_verified(
+        &mut self,
+        position: LogPosition,
+        offer: SnapshotOffer,
+        ledger: Ledger,
+        pages: Vec<Page>,
+    ) -> Result<(), PeerError> {
+        let (certificate, header) = (offer.votes(), offer.header);
+        self.check_later_validators(&ledger, certificate.as_ref())?;
+        let result = self.engine.receive_snapshot(offer.raft, ledger.validators());
+        self.verified_snapshot =
+            Some(VerifiedSnapshot { position, header, certificate, ledger, pages });
         self.drive();
         self.verified_snapshot = None;
         result
@@ -283,7 +317,8 @@ impl Replica {
             return;
         };
         let VerifiedSnapshot { header, certificate, ledger, pages, .. } = verified_snapshot;
-        self.ledger = ledger;
+        let replaced = std::mem::replace(&mut self.ledger, ledger);
+        self.streams.replaced = self.config.streams_snapshots.then_some(replaced);
         self.follow_validators();
         if self.is_stopped() {
             return;
@@ -296,73 +331,5 @@ impl Replica {
         if let Some(certificate) = certificate {
             self.emit(Effect::Certified { header, certificate });
         }
-    }
-
-    /// Refuses a state without a proof if its sender may be dishonest.
-    fn check_proof(
-        &self,
-        from: u16,
-        header: &Header,
-        certificate: Option<&Certificate>,
-    ) -> Result<(), PeerError> {
-        let is_proved = certificate.is_some() && header.has_state_root();
-        if is_proved || self.config.accept_unproved_snapshots || !self.may_be_dishonest(from) {
-            return Ok(());
-        }
-        Err(PeerError::UnprovedSnapshot(header.height))
-    }
-
-    fn check_header(
-        &self,
-        header: &Header,
-        certificate: Option<&Certificate>,
-    ) -> Result<(), PeerError> {
-        let height = header.height;
-        let refused = |reason: String| Err(PeerError::Snapshot { height, reason });
-        let executed = self.ledger.header();
-        if height < executed.height {
-            return refused(format!("this replica has executed height {}", executed.height));
-        }
-        if height == executed.height && header != executed {
-            return refused("another header was executed at this height".to_owned());
-        }
-        if let Err(fatality) = check_replay(&self.cluster, header, self.certified_before.as_ref()) {
-            return refused(fatality.to_string());
-        }
-        match header.validator_set == executed.validator_set {
-            true => self.check_certificate(header, certificate, self.ledger.validator_set()),
-            false => Ok(()),
-        }
-    }
-
-    /// Only the restored state can show the signers of a header of a later set. Its successions, which
-    /// the ledger has verified, must continue those that this replica knows: otherwise validators
-    /// that have left could sign a state.
-    fn check_later_validators(
-        &self,
-        restored: &Ledger,
-        certificate: Option<&Certificate>,
-    ) -> Result<(), PeerError> {
-        let (known, found, header) =
-            (self.ledger.validators(), restored.validators(), restored.header());
-        if !found.successions.starts_with(&known.successions) || found.revision < known.revision {
-            let reason = "its validators do not follow those of this replica".to_owned();
-            return Err(PeerError::Snapshot { height: header.height, reason });
-        }
-        match found.set == known.set {
-            true => Ok(()),
-            false => self.check_certificate(header, certificate, &found.set),
-        }
-    }
-
-    fn check_certificate(
-        &self,
-        header: &Header,
-        certificate: Option<&Certificate>,
-        set: &ValidatorSet,
-    ) -> Result<(), PeerError> {
-        let verified = certificate.map_or(Ok(()), |it| it.verify(&self.cluster, header, set));
-        let height = header.height;
-        verified.map_err(|it| PeerError::Snapshot { height, reason: format!("certificate: {it}") })
     }
 }

@@ -39,6 +39,8 @@ impl Replica {
             PeerMessage::Vote(vote) => self.receive_vote(from, &vote)?,
             PeerMessage::Clock(notice) => self.receive_notice(from, notice),
             PeerMessage::Snapshot(message) => self.receive_snapshot(from, *message)?,
+            PeerMessage::SnapshotOffer(offer) => self.receive_offer(from, *offer)?,
+            PeerMessage::SnapshotProgress(progress) => self.receive_progress(from, progress),
             PeerMessage::ShutdownNotice(ShutdownNotice) => {
                 self.gone.insert(from);
             }
@@ -71,6 +73,7 @@ impl Replica {
             message,
             PeerMessage::Raft(_)
                 | PeerMessage::Snapshot(_)
+                | PeerMessage::SnapshotOffer(_)
                 | PeerMessage::DiskRecovery(_)
                 | PeerMessage::DiskRecoveryReply(_)
                 | PeerMessage::DiskRecoveryMembers(_)

@@ -4,9 +4,10 @@
 //! of blocks. Then one atomic flush of RocksDB replaces the record with its table of all pages, and
 //! makes every block durable that was put before ([`database`](crate::database)). So after a crash
 //! at any moment the disk has the old record or the new one, with all files that it refers to. The
-//! end of a `save` removes the files that no record refers to.
+//! end of a `save` removes the files that no record and no [`KeptCheckpoint`] refers to.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
 
 use rocksdb::WriteBatch;
 use tributary_ledger::{Page, PageKey};
@@ -18,6 +19,7 @@ use crate::body_files::{SyncedBodies, SyncedBodiesByChain};
 use crate::database::{Database, Scan, WriteAhead};
 use crate::family::Family;
 use crate::fault::{corrupt, undecodable};
+use crate::kept_checkpoint::KeptCheckpoint;
 use crate::keys::chain_start;
 use crate::page_files::PageFiles;
 use crate::page_table::{PagePlace, PageTable, Segment, segments_to_rewrite};
@@ -31,11 +33,24 @@ type Saved = (CheckpointRecord, PageTable);
 pub struct Checkpoints {
     database: Database,
     files: PageFiles,
+    kept: Vec<Weak<KeptCheckpoint>>,
 }
 
 impl Checkpoints {
     pub(crate) const fn new(database: Database, files: PageFiles) -> Self {
-        Self { database, files }
+        Self { database, files, kept: Vec::new() }
+    }
+
+    /// The chain's last checkpoint. Later saves through this value leave its files alone until it is
+    /// dropped.
+    ///
+    /// # Errors
+    /// [`StorageFault`].
+    pub fn keep(&mut self, chain: ChainId) -> Result<Arc<KeptCheckpoint>, StorageFault> {
+        let places = self.saved(chain)?.map(|(_, table)| table.pages).unwrap_or_default();
+        let kept = Arc::new(KeptCheckpoint::new(chain, self.files.clone(), places));
+        self.kept.push(Arc::downgrade(&kept));
+        Ok(kept)
     }
 
     fn saved(&self, chain: ChainId) -> Result<Option<Saved>, StorageFault> {
@@ -126,7 +141,9 @@ impl CheckpointStore for Checkpoints {
         let Checkpoint { index, term, ref header, .. } = *checkpoint;
         let record = CheckpointRecord { index, term, header: header.clone() };
         let table = PageTable { sequence, pages: live.into_values().collect() };
-        let wanted: BTreeSet<_> = table.pages.iter().map(PagePlace::segment).collect();
+        let mut wanted: BTreeSet<_> = table.pages.iter().map(PagePlace::segment).collect();
+        self.kept.retain(|kept| kept.strong_count() > 0);
+        wanted.extend(self.kept.iter().filter_map(Weak::upgrade).flat_map(|it| it.segments(chain)));
         let saved: Saved = (record, table);
         let next_body_file = self.database.bodies().sync_chain(chain, header.height)?;
         let mut batch = WriteBatch::default();

@@ -33,6 +33,7 @@ mod direct_io;
 mod directory;
 mod family;
 mod fault;
+mod kept_checkpoint;
 mod keys;
 mod marks;
 pub mod memory;
@@ -59,5 +60,6 @@ pub mod fuzzing {
 pub use archive::RocksBlocks;
 pub use checkpoints::Checkpoints;
 pub use database::{Database, DatabaseLimits};
+pub use kept_checkpoint::KeptCheckpoint;
 pub use log::{LogLimits, LogMaintainer, RaftEngineLog};
 pub use marks::{MarkStore, StoredMark};

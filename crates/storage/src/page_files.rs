@@ -97,9 +97,21 @@ impl PageFiles {
         chain: ChainId,
         places: impl Iterator<Item = PagePlace>,
     ) -> Result<Vec<Page>, StorageFault> {
+        let mut pages = Vec::new();
+        self.read_each(chain, places, |page| pages.push(page))?;
+        pages.sort_unstable_by_key(|page| page.key);
+        Ok(pages)
+    }
+
+    /// Reads and checks pages, ascending by segment and offset.
+    pub(crate) fn read_each(
+        &self,
+        chain: ChainId,
+        places: impl Iterator<Item = PagePlace>,
+        mut take: impl FnMut(Page),
+    ) -> Result<(), StorageFault> {
         let mut by_segment = BTreeMap::<Segment, Vec<PagePlace>>::new();
         places.for_each(|place| by_segment.entry(place.segment()).or_default().push(place));
-        let mut pages = Vec::new();
         for (segment, mut places) in by_segment {
             let path = self.path(chain, segment);
             places.sort_unstable_by_key(|place| place.offset);
@@ -114,11 +126,10 @@ impl PageFiles {
                 if checksum(&page_key(chain, place.key), bytes) != place.checksum {
                     return Err(corrupt(describe(chain, place.key), "checksum does not match"));
                 }
-                pages.push(Page { key: place.key, bytes: bytes.to_vec().into() });
+                take(Page { key: place.key, bytes: bytes.to_vec().into() });
             }
         }
-        pages.sort_unstable_by_key(|page| page.key);
-        Ok(pages)
+        Ok(())
     }
 
     pub(crate) fn remove(

@@ -18,6 +18,8 @@ pub const OUTGOING_WAIT_MS_MAX: u64 = 10_000;
 pub const BLOCKS_PER_REPLY_MAX: usize = 1_024;
 /// Most bytes of blocks in one [`NodeReply::Blocks`]. Only a single block may be larger.
 pub const BLOCKS_REPLY_BYTES_MAX: usize = 2 << 20;
+/// Most bytes of one [`SnapshotPart`].
+pub const SNAPSHOT_PART_BYTES_MAX: usize = 2 << 20;
 
 /// A request to a node.
 pub type NodeRequest = NodeRequestOf<Batch>;
@@ -73,6 +75,9 @@ pub enum NodeRequestOf<B> {
     Cluster,
     /// From nodes: tells the generation of the caller's data, or only asks for the stored one.
     Generation(Option<Generation>),
+    /// From nodes that host the chain: asks for the next bytes of a snapshot that the replica has
+    /// offered. `index` is its raft index.
+    SnapshotPart { chain: ChainId, index: u64, offset: u64 },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,6 +101,17 @@ pub enum NodeReply {
         /// The wall clock of the node that answers.
         clock: TimeMs,
     },
+    /// `None` if the node does not keep that snapshot.
+    SnapshotPart(Option<SnapshotPart>),
+}
+
+/// A part of a snapshot, which is the canonical bytes of its pages, one after the other.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SnapshotPart {
+    /// The size of the whole snapshot.
+    pub total_bytes: u64,
+    #[serde(with = "serde_bytes")]
+    pub bytes: Vec<u8>,
 }
 
 /// A number that grows while a node runs on the same data, signed by that node.

@@ -231,6 +231,7 @@ impl Handler for Node {
             | NodeRequest::MerchantQuery { chain, query, .. } => self.query(chain, &query),
             NodeRequest::Deliver { .. }
             | NodeRequest::Outgoing { .. }
+            | NodeRequest::SnapshotPart { .. }
             | NodeRequest::Cluster
             | NodeRequest::Generation(_)
             | NodeRequest::Blocks { .. } => {

@@ -65,7 +65,8 @@ impl Bounds {
         let limits = &self.limits;
         let length = (status.log_last + 1).saturating_sub(status.log_first);
         // The tail is limited in bytes, and its entries may be small.
-        let tail = limits.log_lag_bytes as u64 / 40;
+        let for_streams = if ledger.allows_patches() { limits.log_snapshot_bytes } else { 0 };
+        let tail = limits.log_lag_bytes.max(for_streams) as u64 / 40;
         let measured = [
             ("requests wait", status.pending_requests, limits.pending_requests_max),
             ("bytes wait", status.pending_bytes, limits.pending_bytes_max),

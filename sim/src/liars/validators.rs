@@ -65,7 +65,10 @@ pub fn message(hosted: &HostedReplica, honest: PeerMessage, context: &mut Contex
         PeerMessage::Vote(vote) if context.scenario.profile.liars.quorum && from > 0 => {
             PeerMessage::Vote(vote_of_a_quorum(chain, from, vote))
         }
-        PeerMessage::Vote(_) | PeerMessage::Certified(_) | PeerMessage::Snapshot(_) => {
+        PeerMessage::Vote(_)
+        | PeerMessage::Certified(_)
+        | PeerMessage::Snapshot(_)
+        | PeerMessage::SnapshotOffer(_) => {
             let executed = hosted.replica.ledger().header();
             match lies_now(from, executed, context) {
                 Some(liar) => lie(liar, honest, executed.clone(), context),
@@ -94,6 +97,13 @@ fn lie(from: Liar, honest: PeerMessage, executed: Header, context: &mut Context)
             (snapshot.header, snapshot.certificate) = (forged.header, Some(forged.certificate));
             context.trace.count("lie: a snapshot with an invalid certificate");
             PeerMessage::Snapshot(snapshot)
+        }
+        PeerMessage::SnapshotOffer(mut offer) => {
+            let (header, real) = (offer.header.clone(), offer.certificate.take());
+            let forged = forged_certificate(from, header, real, context);
+            (offer.header, offer.certificate) = (forged.header, Some(forged.certificate));
+            context.trace.count("lie: a snapshot with an invalid certificate");
+            PeerMessage::SnapshotOffer(offer)
         }
         _ => PeerMessage::Certified(forged_certificate(from, executed, None, context)),
     }

@@ -4,13 +4,16 @@
 //! time than the archive's queue holds. When that queue is full, the chain's thread waits and takes
 //! no inputs.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use crossbeam_channel::{Receiver, Sender};
-use tributary_replica::store::{Checkpoint, CheckpointStore, StorageFault};
+use tributary_replica::store::{Checkpoint, CheckpointStore as _, StorageFault};
+use tributary_storage::Checkpoints;
 
 use crate::chain::Completion;
 use crate::measure;
+use crate::snapshots::KeptSnapshots;
 
 /// A checkpoint to save. All blocks up to it are stored.
 #[derive(Debug)]
@@ -18,6 +21,8 @@ pub struct CheckpointJob {
     pub checkpoint: Checkpoint,
     /// Whether it has the whole state.
     pub complete: bool,
+    /// Keeps it as a snapshot.
+    pub keeper: Option<Arc<KeptSnapshots>>,
     /// Tells the chain when the checkpoint is durable.
     pub done: Sender<Completion>,
 }
@@ -26,13 +31,13 @@ pub struct CheckpointJob {
 ///
 /// # Errors
 /// The first [`StorageFault`].
-pub fn run(
-    mut store: Box<dyn CheckpointStore>,
-    jobs: &Receiver<CheckpointJob>,
-) -> Result<(), StorageFault> {
-    while let Ok(CheckpointJob { checkpoint, complete, done }) = jobs.recv() {
+pub fn run(mut store: Checkpoints, jobs: &Receiver<CheckpointJob>) -> Result<(), StorageFault> {
+    while let Ok(CheckpointJob { checkpoint, complete, keeper, done }) = jobs.recv() {
         let started = Instant::now();
         store.save(checkpoint.header.chain, &checkpoint, complete)?;
+        if let Some(keeper) = keeper {
+            keeper.insert(checkpoint.index, store.keep(checkpoint.header.chain)?);
+        }
         measure::checkpointed(&checkpoint, started.elapsed());
         if done.send(Completion::Checkpointed(checkpoint.index)).is_err() {
             tracing::debug!("a chain's thread ended before its checkpoint was saved");

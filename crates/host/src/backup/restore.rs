@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use tributary_chain::{Certificate, Header};
 use tributary_files::PUBLIC_MODE;
 use tributary_ledger::{Genesis, Ledger};
-use tributary_replica::store::{Checkpoint, StorageFault, StoredBlock};
+use tributary_replica::store::{Checkpoint, CheckpointStore as _, StorageFault, StoredBlock};
 use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_types::ChainId;
 

@@ -24,6 +24,7 @@ use super::input::{
 };
 use super::ledger_report::LedgerReporter;
 use super::published::{CertifiedView, Published};
+use super::snapshots::Snapshots;
 use crate::archive::ArchiveJob;
 use crate::archive::blocks::BlockReader;
 use crate::archive::missing::MissingBlocks;
@@ -70,6 +71,7 @@ pub struct Outputs {
     pub completed: Sender<Completion>,
     /// To other validators.
     pub network: PeerNetwork,
+    pub snapshots: Snapshots,
     /// To readers of blocks.
     pub reader: Arc<BlockReader>,
     /// To the backfill.
@@ -327,6 +329,7 @@ impl ChainDriver {
             }
             Completion::SnapshotSent(to) => self.replica.handle_snapshot_sent(to),
             Completion::SnapshotFailed(to) => self.replica.handle_snapshot_failed(to),
+            Completion::SnapshotFetched => self.take_fetched_snapshot(),
         }
     }
 

@@ -80,8 +80,15 @@ impl ChainDriver {
                 Ok(())
             }
             Effect::SendSnapshot { to, message } => {
-                let done = self.outputs.completed.clone();
-                self.outputs.network.send_large(to, self.frame(&message), done);
+                self.send_whole_snapshot(to, message);
+                Ok(())
+            }
+            Effect::KeepCheckpoint { .. } => {
+                self.outputs.snapshots.keeps_next = true;
+                Ok(())
+            }
+            Effect::FetchSnapshot(task) => {
+                self.fetch_snapshot(*task);
                 Ok(())
             }
             Effect::Reply { request, reply } => {
@@ -95,10 +102,13 @@ impl ChainDriver {
                     // This may be a received state, whose header may be certified next.
                     self.captures.capture(self.replica.ledger());
                     self.note_validators();
+                    self.free_replaced_state();
                     self.saving = Some((checkpoint.index, checkpoint.header.clone()));
                 }
                 let done = self.outputs.completed.clone();
-                self.archive(ArchiveJob::Checkpoint(CheckpointJob { checkpoint, complete, done }))
+                let keeper = self.outputs.snapshots.take_keeper();
+                let job = CheckpointJob { checkpoint, complete, keeper, done };
+                self.archive(ArchiveJob::Checkpoint(job))
             }
             Effect::LeaderChanged { leader, term } => {
                 self.note_leader(leader, term);

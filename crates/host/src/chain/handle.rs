@@ -19,6 +19,7 @@ use crate::archive::blocks::BlockReader;
 use crate::archive::marks::Marks;
 use crate::archive::missing::MissingBlocks;
 use crate::measure;
+use crate::snapshots::KeptSnapshots;
 
 pub const OVERLOADED_RETRY_MS: u64 = 20;
 
@@ -44,6 +45,7 @@ pub struct ChainHandle {
     pub marks: Arc<Marks>,
     /// Takes requests for blocks that the archive lacks.
     pub missing: Arc<MissingBlocks>,
+    pub snapshots: Arc<KeptSnapshots>,
 }
 
 impl ChainHandle {

@@ -31,6 +31,8 @@ pub enum Completion {
     SnapshotSent(u16),
     /// A snapshot did not reach this validator.
     SnapshotFailed(u16),
+    /// The fetch of a snapshot has its result.
+    SnapshotFetched,
 }
 
 /// An input from another validator of the chain.

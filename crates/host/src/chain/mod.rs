@@ -30,6 +30,7 @@ mod published;
 mod pulse;
 mod report;
 mod shared_chain;
+mod snapshots;
 
 pub use driver::{ChainDriver, Outputs, Queues};
 pub use handle::{ChainHandle, OVERLOADED_RETRY_MS};
@@ -38,3 +39,4 @@ pub use proof::ProofCapture;
 #[cfg(test)]
 pub use published::PublishedStatus;
 pub use published::{CertifiedView, Published};
+pub use snapshots::Snapshots;

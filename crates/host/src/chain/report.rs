@@ -24,6 +24,7 @@ impl ChainDriver {
         self.outputs.published.take_pulse(self.replica.health(), self.replica.status().commit, now);
         self.outputs.published.set_waiting_inputs(self.queues.requests.len());
         self.report_unplaced_validators();
+        self.inspect_snapshots(now);
     }
 
     /// The name of a validator's node.

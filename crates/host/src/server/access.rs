@@ -7,6 +7,7 @@
 //! | query | router, relay, node, auditor; [`Reader`] limits the answer |
 //! | merchant's query | router, for its own institution's merchants |
 //! | blocks | auditor; node, from rules 6 only one that hosts the chain |
+//! | part of a snapshot | node that hosts the chain |
 //! | cluster, generation | node |
 //! | peer frame | node, as the validator that the topology places there |
 
@@ -33,6 +34,7 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
             Role::Router(_) | Role::Relay | Role::Node | Role::Auditor,
         )
         | (NodeRequest::Blocks { .. }, Role::Node | Role::Auditor)
+        | (NodeRequest::SnapshotPart { .. }, Role::Node)
         | (NodeRequest::Cluster | NodeRequest::Generation(_), Role::Node) => Ok(()),
         (
             NodeRequest::MerchantQuery { merchant, .. }

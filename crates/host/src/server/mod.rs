@@ -153,6 +153,9 @@ impl Server {
                 let reader = merchant.map_or(access::reader(caller.role), Reader::Merchant);
                 self.query(caller, reader, chains, chain, query).await
             }
+            NodeRequest::SnapshotPart { chain, index, offset } => {
+                self.snapshot_part(caller, self.chain(chain)?, index, offset).await
+            }
             NodeRequest::Cluster => Ok(NodeReply::Cluster(self.cluster.hash)),
             NodeRequest::Generation(told) => {
                 let known = self.generations.note(&caller.name, told).await;
@@ -190,6 +193,21 @@ impl Server {
             _ => Some(self.waiter(caller, chain.chain)?),
         };
         Ok(NodeReply::Answer(Box::new(self.queries.answer(chain, reader, chains, query).await?)))
+    }
+
+    async fn snapshot_part(
+        &self,
+        caller: &Identity,
+        chain: &ChainHandle,
+        index: u64,
+        offset: u64,
+    ) -> Result<NodeReply, NodeError> {
+        if !access::hosts(&self.topology.borrow(), caller, chain.chain) {
+            return Err(query::denied(caller, "the state of a chain that it does not host"));
+        }
+        let kept = Arc::clone(&chain.snapshots);
+        let part = self.queries.archive.run(chain, move |_| Ok(kept.read(index, offset)?));
+        Ok(NodeReply::SnapshotPart(part.await?))
     }
 
     fn chain(&self, chain: ChainId) -> Result<&ChainHandle, NodeError> {

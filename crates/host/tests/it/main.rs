@@ -12,4 +12,5 @@ mod payments;
 mod reads;
 mod refusals;
 mod restarts;
+mod snapshots;
 mod starts;

@@ -16,6 +16,7 @@
 //! replaces each draw by a computed timeout ([`super::election`]) before the next tick reads it. So
 //! one seed reproduces the run of a whole cluster.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
@@ -48,6 +49,7 @@ pub(super) struct EngineConfig {
     pub(super) election_ticks: u32,
     pub(super) heartbeat_ticks: u32,
     pub(super) snapshot_install_ticks_max: u32,
+    pub(super) log_snapshot_bytes: usize,
     pub(super) work_bytes_max: u64,
     /// Raft index up to which the restored state has executed the log.
     pub(super) applied: u64,
@@ -62,6 +64,7 @@ impl EngineConfig {
             election_ticks: config.election_ticks,
             heartbeat_ticks: config.heartbeat_ticks,
             snapshot_install_ticks_max: config.limits.snapshot_install_ticks_max,
+            log_snapshot_bytes: config.limits.log_snapshot_bytes,
             work_bytes_max: config.limits.work_bytes_max,
             applied,
         }
@@ -82,6 +85,8 @@ pub(crate) struct Engine {
     saved_hard_state: HardState,
     pub(super) sent_snapshots: SentSnapshots,
     pub(super) silent_ticks: SilentTicks,
+    /// Raft ids of the followers that get a streamed snapshot, or catch up after one.
+    pub(super) streamed_to: BTreeSet<u64>,
     pub(super) offers: Offers,
     /// Set until this node has recovered what it had promised before its disk was lost.
     pub(super) disk_recovery: Option<DiskRecovery>,
@@ -131,6 +136,7 @@ impl Engine {
             saved_hard_state: hard_state,
             sent_snapshots: SentSnapshots::default(),
             silent_ticks: SilentTicks::default(),
+            streamed_to: BTreeSet::new(),
             offers: Offers::default(),
             disk_recovery: recovering_lost_disk.then(DiskRecovery::default),
         };

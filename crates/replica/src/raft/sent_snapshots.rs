@@ -37,7 +37,12 @@ impl Engine {
         }
     }
 
-    /// A snapshot has left this node. The receiver answers through raft.
+    /// Whether this node has taken a snapshot that is not durable yet.
+    pub fn is_installing(&self) -> bool {
+        self.unpersisted.is_installing()
+    }
+
+    /// A snapshot has left this node, or its receiver reports progress. That one answers through raft.
     pub fn snapshot_sent(&mut self, to: u16) {
         self.sent_snapshots.0.insert(raft_id(to), 0);
     }

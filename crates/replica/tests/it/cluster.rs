@@ -8,9 +8,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::{Batch, Delivery};
-use tributary_ledger::Genesis;
+use tributary_ledger::{Genesis, Page};
 use tributary_replica::store::Checkpoint;
-use tributary_replica::{Fatality, Replica, ReplicaConfig, Reply, RequestId, StartError};
+use tributary_replica::{
+    Fatality, Replica, ReplicaConfig, Reply, RequestId, SnapshotFetch, StartError,
+};
 use tributary_types::{BlockHeight, Hash, TimeMs};
 
 use crate::disk::Disk;
@@ -30,6 +32,7 @@ pub enum Event {
     Synced { number: u64 },
     Saved { checkpoint: Box<Checkpoint>, complete: bool },
     SnapshotLeft { to: u16, arrived: bool },
+    Fetched(Box<SnapshotFetch>),
 }
 
 pub struct Node {
@@ -37,6 +40,8 @@ pub struct Node {
     pub config: ReplicaConfig,
     pub genesis: Genesis,
     pub disk: Disk,
+    /// The index of the checkpoint that is to be kept as a snapshot.
+    pub to_keep: Option<u64>,
     /// Counts starts and crashes. Events from before the last one are dropped.
     pub life: u64,
     pub wall_skew_ms: i64,
@@ -59,6 +64,12 @@ pub struct Cluster {
     pub next_request: u64,
     /// The last snapshot sent to each validator, as bytes.
     pub snapshots: BTreeMap<u16, Vec<u8>>,
+    /// The pages of kept checkpoints, by validator and index.
+    pub kept: BTreeMap<(u16, u64), Vec<Page>>,
+    /// How long the fetch of a streamed snapshot takes.
+    pub fetch_ms: u64,
+    pub fetches: u32,
+    pub refused_fetches: u32,
     /// If set, records every sent message: from, to, bytes.
     pub tap: Option<Vec<(u16, u16, Vec<u8>)>>,
     /// A running hash over all events.
@@ -71,7 +82,10 @@ impl Cluster {
     }
 
     pub fn with_configs(configs: Vec<ReplicaConfig>, seed: u64) -> Self {
-        let genesis = genesis(u16::try_from(configs.len()).unwrap());
+        Self::with_genesis(genesis(u16::try_from(configs.len()).unwrap()), configs, seed)
+    }
+
+    pub fn with_genesis(genesis: Genesis, configs: Vec<ReplicaConfig>, seed: u64) -> Self {
         let mut cluster = Self {
             genesis,
             network: Network { delay_ms_max: 5, loss_permille: 0 },
@@ -85,6 +99,10 @@ impl Cluster {
             agreed: BTreeMap::new(),
             next_request: 0,
             snapshots: BTreeMap::new(),
+            kept: BTreeMap::new(),
+            fetch_ms: 20,
+            fetches: 0,
+            refused_fetches: 0,
             tap: None,
             trace: 0,
         };
@@ -100,6 +118,7 @@ impl Cluster {
             config,
             genesis: self.genesis.clone(),
             disk: Disk::default(),
+            to_keep: None,
             life: 0,
             wall_skew_ms: 0,
             fatality: None,
@@ -177,6 +196,7 @@ impl Cluster {
         node.replica = None;
         node.life += 1;
         node.disk.crash(kept);
+        self.kept.retain(|(keeper, _), _| *keeper != validator);
     }
 
     pub fn crash(&mut self, validator: u16) {

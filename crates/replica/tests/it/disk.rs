@@ -78,6 +78,13 @@ impl Disk {
         }
     }
 
+    /// Loses the last byte of the oldest patch of accounts.
+    pub fn damage_a_patch(&mut self) {
+        let patches = PageKey { section: 2, number: 1 << 31 }..PageKey { section: 3, number: 0 };
+        let (_, page) = self.pages.range_mut(patches).next().unwrap();
+        page.bytes = page.bytes.to_bytes()[..page.bytes.len() - 1].to_vec().into();
+    }
+
     pub fn log_length(&self) -> usize {
         self.entries.len()
     }

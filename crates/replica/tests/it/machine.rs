@@ -60,7 +60,20 @@ impl Cluster {
             Event::Saved { checkpoint, complete } => {
                 let index = checkpoint.index;
                 self.node(validator).disk.save(*checkpoint, complete);
+                if self.node(validator).to_keep.take_if(|wanted| *wanted == index).is_some() {
+                    let pages = self.disk(validator).restored().checkpoint.unwrap().pages;
+                    self.kept.insert((validator, index), pages);
+                }
                 self.act(validator, |replica| replica.handle_checkpointed(index));
+            }
+            Event::Fetched(task) => {
+                let fetched = match self.kept.get(&(task.from, task.index)) {
+                    Some(pages) => task.verify(pages.clone()),
+                    None => task.fail("it is not kept".to_owned()),
+                };
+                let mut result = Ok(());
+                self.act(validator, |replica| result = replica.handle_snapshot_fetched(fetched));
+                self.refused_fetches += u32::from(result.is_err());
             }
             Event::SnapshotLeft { to, arrived } => self.act(validator, |replica| {
                 if arrived {
@@ -88,6 +101,11 @@ impl Cluster {
                     self.snapshots.insert(to, message.to_bytes());
                     self.send(validator, to, &message);
                     self.after(SNAPSHOT_MS, validator, Event::SnapshotLeft { to, arrived });
+                }
+                Effect::KeepCheckpoint { index } => self.node(validator).to_keep = Some(index),
+                Effect::FetchSnapshot(task) => {
+                    self.fetches += 1;
+                    self.after(self.fetch_ms, validator, Event::Fetched(task));
                 }
                 Effect::Reply { request, reply } => {
                     self.note(request.0);

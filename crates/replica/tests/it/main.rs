@@ -19,3 +19,4 @@ mod leading;
 mod membership;
 mod recovery;
 mod snapshots;
+mod streams;

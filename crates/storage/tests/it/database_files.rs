@@ -54,6 +54,35 @@ fn read_all(directory: &Path) -> Result<Everything, StorageFault> {
 }
 
 #[test]
+fn a_kept_checkpoint_is_read_in_any_parts_until_it_is_dropped() {
+    let directory = tempfile::tempdir().unwrap();
+    let database = Database::open(directory.path(), DatabaseLimits::default()).unwrap();
+    let mut checkpoints = database.checkpoints();
+    let [first, second, third] = [0, 1, 2].map(|at| page(1, at, &bytes(at.into(), 3_000)));
+    let older = vec![page(1, 0, b"replaced"), second.clone(), third.clone()];
+    checkpoints.save(chain(1), &checkpoint(1, 1, older), true).unwrap();
+    checkpoints.save(chain(1), &checkpoint(1, 2, vec![first.clone()]), false).unwrap();
+    let kept = checkpoints.keep(chain(1)).unwrap();
+    let mut replace =
+        |at| checkpoints.save(chain(1), &checkpoint(1, at, vec![page(1, 0, b"x")]), true);
+    replace(3).unwrap();
+    let stream =
+        [second, third, first].map(|page| tributary_types::Encode::to_bytes(&page)).concat();
+    assert_eq!(kept.bytes(), stream.len() as u64);
+    for length in [1_000, 3_009, 4_000, 100_000] {
+        let parts = (0..kept.bytes()).step_by(length).map(|at| kept.read(at, length).unwrap());
+        assert!(parts.eq(stream.chunks(length)), "{length}");
+    }
+    assert!(kept.read(u64::MAX, 1).unwrap().is_empty());
+    assert_eq!(page_files(directory.path()).len(), 3);
+    flip(&directory.path().join("pages/1/1-2"), 5);
+    assert!(is_corrupt(&kept.read(0, 100_000).unwrap_err()));
+    drop(kept);
+    replace(4).unwrap();
+    assert_eq!(page_files(directory.path()).len(), 1);
+}
+
+#[test]
 fn old_blocks_move_to_another_directory_and_are_still_found() {
     let (directory, cheap) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     filled(directory.path());

@@ -54,6 +54,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("NodeRequest", "MerchantQuery", NEW_REQUEST),
     ("NodeRequest", "Generation", "not sent to a peer whose handshake is of the release"),
     ("NodeReply", "Generation", NEW_REPLY),
+    ("NodeRequest", "SnapshotPart", "sent only to a node that has offered a streamed snapshot"),
+    ("NodeReply", "SnapshotPart", NEW_REPLY),
     ("Query", "MerchantProfile", "a new request: if it is refused, the merchant is read"),
     ("Query", "MerchantProfiles", "a new request: if it is refused, the merchants are read"),
     ("AnswerValue", "MerchantProfiles", NEW_REPLY),

@@ -1,0 +1,126 @@
+//! Fetches a snapshot from the node that keeps it, part by part, and verifies it on a thread of its
+//! own. After a lost connection or an error it goes on where it was.
+
+use std::time::Duration;
+
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout_at};
+use tributary_ledger::Page;
+use tributary_replica::{FetchedSnapshot, ReceivedPages, SnapshotFetch};
+use tributary_wire::node::SnapshotPart;
+
+use crate::measure::SnapshotMetrics;
+
+/// The fetch fails if no part comes for this long.
+const STALL_MAX: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// The part from an offset on; `None` if the snapshot is not kept.
+pub type PartResult = Result<Option<SnapshotPart>, String>;
+
+/// `request` asks the keeper for the part at an offset.
+pub async fn run<F: Future<Output = PartResult>>(
+    task: SnapshotFetch,
+    request: impl FnMut(u64) -> F,
+) -> FetchedSnapshot {
+    let (chain, height, began) = (task.header.chain, task.header.height, Instant::now());
+    tracing::info!(%chain, %height, "fetching a snapshot");
+    let pages = match pages(request, STALL_MAX, &SnapshotMetrics::new(chain)).await {
+        Ok(pages) => pages,
+        Err(reason) => return task.fail(reason),
+    };
+    let bytes: usize = pages.iter().map(|page| page.bytes.len()).sum();
+    let seconds = began.elapsed().as_secs();
+    tracing::info!(%chain, %height, bytes, seconds, "the snapshot is fetched; verifying it");
+    let ((sender, verified), own_task) = (oneshot::channel(), task.clone());
+    // Not one of the runtime's blocking threads: those are few, and a stop would wait for it.
+    let thread = std::thread::Builder::new().name(format!("snapshot-{chain}"));
+    match thread.spawn(move || drop(sender.send(own_task.verify(pages)))) {
+        Ok(_) => verified.await.unwrap_or_else(|_| task.fail("its check has panicked".to_owned())),
+        Err(error) => task.fail(format!("no thread can verify it: {error}")),
+    }
+}
+
+async fn pages<F: Future<Output = PartResult>>(
+    mut request: impl FnMut(u64) -> F,
+    stall_max: Duration,
+    metrics: &SnapshotMetrics,
+) -> Result<Vec<Page>, String> {
+    let mut received = ReceivedPages::default();
+    loop {
+        let SnapshotPart { total_bytes, bytes } =
+            part(&mut request, received.offset(), stall_max).await?;
+        received.push(&bytes)?;
+        let missing = total_bytes.saturating_sub(received.offset());
+        metrics.fetched(bytes.len(), missing);
+        if missing == 0 {
+            return received.finish();
+        }
+    }
+}
+
+/// Repeats the request until it brings bytes.
+async fn part<F: Future<Output = PartResult>>(
+    request: &mut impl FnMut(u64) -> F,
+    offset: u64,
+    stall_max: Duration,
+) -> Result<SnapshotPart, String> {
+    let deadline = Instant::now() + stall_max;
+    let reason = loop {
+        match timeout_at(deadline, request(offset)).await {
+            Ok(Ok(Some(part))) if !part.bytes.is_empty() => return Ok(part),
+            Ok(Ok(_)) => return Err("its sender no longer has it".to_owned()),
+            Ok(Err(_)) if Instant::now() + RETRY_DELAY < deadline => sleep(RETRY_DELAY).await,
+            Ok(Err(error)) => break error,
+            Err(_) => break "no reply".to_owned(),
+        }
+    };
+    Err(format!("nothing came for {} s after {offset} bytes: {reason}", stall_max.as_secs()))
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_ledger::PageKey;
+    use tributary_types::{ChainId, Encode as _};
+
+    use super::*;
+
+    const PART_BYTES: usize = 10;
+
+    /// Fetches one page from a keeper whose link fails whenever `fault` says so. Also returns
+    /// the offsets that were asked for.
+    async fn fetch(
+        stall_max: Duration,
+        fault: impl Fn(usize) -> Option<PartResult>,
+    ) -> (Result<(), String>, Vec<u64>) {
+        let page = Page { key: PageKey { section: 2, number: 0 }, bytes: vec![7; 26].into() };
+        let (stream, mut offsets) = (page.to_bytes(), Vec::new());
+        let request = |offset: u64| {
+            let bytes = stream.iter().skip(usize::try_from(offset).unwrap()).take(PART_BYTES);
+            let part = SnapshotPart { total_bytes: 35, bytes: bytes.copied().collect() };
+            let result = fault(offsets.len()).unwrap_or(Ok(Some(part)));
+            offsets.push(offset);
+            std::future::ready(result)
+        };
+        let fetched = pages(request, stall_max, &SnapshotMetrics::new(ChainId::new(1))).await;
+        (fetched.map(|pages| assert_eq!(pages, [page])), offsets)
+    }
+
+    fn lost() -> PartResult {
+        Err("connection lost".to_owned())
+    }
+
+    #[tokio::test]
+    async fn a_fetch_goes_on_where_its_connection_was_lost() {
+        let fetched = fetch(STALL_MAX, |request| (request == 2).then(lost)).await;
+        assert_eq!(fetched, (Ok(()), vec![0, 10, 20, 20, 30]));
+    }
+
+    #[tokio::test]
+    async fn a_fetch_ends_only_without_progress_or_without_its_snapshot() {
+        let (result, _) = fetch(Duration::ZERO, |request| (request > 1).then(lost)).await;
+        assert_eq!(result.unwrap_err(), "nothing came for 0 s after 20 bytes: connection lost");
+        let fetched = fetch(STALL_MAX, |request| (request > 0).then_some(Ok(None))).await;
+        assert_eq!(fetched, (Err("its sender no longer has it".to_owned()), vec![0, 10]));
+    }
+}
