@@ -9,18 +9,20 @@ use std::fmt::Debug;
 use std::ops::RangeInclusive;
 
 use tributary_chain::merkle::{DenseTree, TreeCommitment};
-use tributary_types::codec::{Decode, Encode, Reader, decode_list, encode_list};
+use tributary_types::codec::{Decode, Encode, encode_list};
 use tributary_types::{Domain, Hash, InstitutionId, TimeMs};
 
 use crate::collections::leaves::Leaves;
 use crate::collections::number_set::NumberSet;
+use crate::collections::unsaved::{Prepared, Unsaved};
 use crate::limits::GROUP_ROWS_MAX;
+use crate::state::parts::{InvalidPage, Pages};
 
 /// Single rows are never proved, so several share a leaf. That saves memory and hashing.
 const ROWS_PER_LEAF: u32 = 8;
 const ROWS_PER_PAGE: u32 = 512;
 
-pub(crate) trait Entry: Encode + Decode + Copy {
+pub(crate) trait Entry: Encode + Decode + Copy + PartialEq {
     type Key: Ord + Copy + Debug;
     /// Most entries of all institutions together. Those of one hand-over may come on top.
     const COUNT_MAX: usize;
@@ -44,7 +46,7 @@ pub(crate) struct ExpiringTable<E: Entry> {
     indexes: Indexes<E::Key>,
     tree: DenseTree,
     touched_leaves: NumberSet,
-    dirty_pages: NumberSet,
+    unsaved: Unsaved,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,8 +63,8 @@ impl<E: Entry> Default for ExpiringTable<E> {
     fn default() -> Self {
         let (by_key, by_time, free, counts, long) = Default::default();
         let indexes = Indexes { by_key, by_time, free, counts, long };
-        let (rows, tree, touched_leaves, dirty_pages) = Default::default();
-        Self { rows, indexes, tree, touched_leaves, dirty_pages }
+        let (rows, tree, touched_leaves) = Default::default();
+        Self { rows, indexes, tree, touched_leaves, unsaved: Unsaved::new(ROWS_PER_PAGE) }
     }
 }
 
@@ -190,6 +192,7 @@ impl<E: Entry> ExpiringTable<E> {
 
     fn row_mut(&mut self, number: u32) -> &mut Option<E> {
         self.touched_leaves.mark(number / ROWS_PER_LEAF);
+        self.unsaved.mark(&[number]);
         &mut self.rows[number as usize]
     }
 
@@ -207,9 +210,9 @@ impl<E: Entry> ExpiringTable<E> {
         Ok(())
     }
 
-    /// Appends nothing if there is no such group.
-    fn encode_group(&self, number: u32, rows_per_group: u32, out: &mut Vec<u8>) {
-        if let Some(rows) = self.rows.chunks(rows_per_group as usize).nth(number as usize) {
+    /// Appends nothing if there is no such leaf.
+    fn encode_leaf(&self, number: u32, out: &mut Vec<u8>) {
+        if let Some(rows) = self.rows.chunks(ROWS_PER_LEAF as usize).nth(number as usize) {
             encode_list(rows, out);
         }
     }
@@ -221,8 +224,7 @@ impl<E: Entry> ExpiringTable<E> {
         let touched = self.touched_leaves.take_sorted();
         let mut leaves = Leaves::new(Domain::Entries, touched.len());
         for leaf in &touched {
-            leaves.push(|out| self.encode_group(*leaf, ROWS_PER_LEAF, out));
-            self.dirty_pages.mark(leaf * ROWS_PER_LEAF / ROWS_PER_PAGE);
+            leaves.push(|out| self.encode_leaf(*leaf, out));
         }
         self.tree.set_each(&touched, &leaves.finish());
         self.tree.commit()
@@ -232,27 +234,36 @@ impl<E: Entry> ExpiringTable<E> {
         u32::try_from(self.rows.len()).unwrap_or(u32::MAX).div_ceil(ROWS_PER_PAGE)
     }
 
-    /// Pages changed by the commits since the last call, ascending.
+    /// Does work for the next checkpoint if the table has `large_rows`.
+    pub(crate) fn prepare_pages(&mut self, large_rows: usize) {
+        self.unsaved.prepare(&self.rows, large_rows);
+    }
+
+    /// Pages changed since the last call, ascending, except for the prepared ones.
     pub(crate) fn take_dirty_pages(&mut self) -> Vec<u32> {
-        self.dirty_pages.take_sorted()
+        self.unsaved.take_dirty_pages(&self.rows)
+    }
+
+    pub(crate) fn take_prepared_pages(&mut self) -> Prepared {
+        self.unsaved.take_prepared()
     }
 
     pub(crate) fn encode_page(&self, number: u32, out: &mut Vec<u8>) {
-        self.encode_group(number, ROWS_PER_PAGE, out);
+        self.unsaved.encode_page(&self.rows, number, out);
     }
 
-    /// Pages must come in ascending order.
-    pub(crate) fn restore_page(&mut self, number: u32, bytes: &[u8]) -> Result<(), String> {
-        let before = self.rows.len();
-        if before != number as usize * ROWS_PER_PAGE as usize
-            || before >= E::COUNT_MAX + GROUP_ROWS_MAX
-        {
-            return Err(format!("{before} rows come before this page"));
+    /// Fills an empty table from its pages and patches.
+    pub(crate) fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
+        let (rows, unsaved) = Unsaved::restore(ROWS_PER_PAGE, pages)?;
+        for (number, page) in (0..).zip(rows.chunks(ROWS_PER_PAGE as usize)) {
+            if self.rows.len() >= E::COUNT_MAX + GROUP_ROWS_MAX {
+                return Err((number, format!("{} rows come before this page", self.rows.len())));
+            }
+            self.append(page).map_err(|reason| (number, reason))?;
         }
-        let mut reader = Reader::new(bytes);
-        let rows = decode_list(&mut reader, "rows", ROWS_PER_PAGE as usize);
-        let rows = rows.and_then(|rows| reader.finish().map(|()| rows));
-        self.append(&rows.map_err(|error| error.to_string())?)
+        self.commit();
+        self.unsaved = unsaved;
+        Ok(())
     }
 
     /// Whether indexes and tree match the rows. The table must be committed.

@@ -51,7 +51,7 @@ pub(crate) struct IdQuestion {
 canonical!(IdQuestion { id: PaymentId, content: u64, version: u64 });
 
 /// Kept until the id leaves the window.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct IdAnswer {
     chain: ChainId,
     question: IdQuestion,

@@ -30,7 +30,7 @@ pub(crate) struct TermsState {
 }
 
 /// What the final outcome of a pending payment must update.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq)]
 pub(crate) struct PendingTerms {
     id: PaymentId,
     /// A [`KeptKey::tag`].

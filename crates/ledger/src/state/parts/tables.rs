@@ -90,14 +90,16 @@ impl<E: Entry> Part for Entries<'_, E> {
         self.0.encode_page(number, out);
     }
 
+    fn prepare_pages(&mut self, large_rows: usize) {
+        self.0.prepare_pages(large_rows);
+    }
+
+    fn take_prepared_pages(&mut self) -> Prepared {
+        self.0.take_prepared_pages()
+    }
+
     fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
-        for (number, bytes) in pages {
-            self.0.restore_page(number, &bytes).map_err(|reason| (number, reason))?;
-        }
-        // The next checkpoint need not write these pages again.
-        self.0.commit();
-        self.0.take_dirty_pages();
-        Ok(())
+        self.0.restore(pages)
     }
 
     fn is_consistent(&self) -> bool {
