@@ -213,7 +213,7 @@ impl Credentials {
         })?;
         let reset = ResetSecret::of(key.secret_der());
         let identity = Identity::of_certificate(&chain[0])?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = crypto_provider();
         let roots = Arc::new(roots(&ca, &identity)?);
         let servers = check_issued(&chain, &roots, &provider, &identity)?;
         let periods = periods(&chain, &ca, &identity, &ca_path).into();
@@ -337,4 +337,10 @@ fn check_issued(
         }),
         Err(error) => Err(other(error.to_string())),
     }
+}
+
+/// The cryptography of all connections, also for the HTTPS clients of other crates.
+#[must_use]
+pub fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
 }

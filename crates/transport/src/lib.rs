@@ -66,7 +66,7 @@ pub mod fuzzing {
 }
 
 pub use backoff::Backoff;
-pub use credentials::{Credentials, CredentialsError};
+pub use credentials::{Credentials, CredentialsError, crypto_provider};
 pub use fair_limit::{FairLimit, FairPermit};
 pub use identity::{Expected, Identity, IdentityError, Role, RoleKind};
 pub use link::{Endpoint, PeerLink, RequestError, SendError};
