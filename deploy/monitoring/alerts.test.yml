@@ -101,12 +101,38 @@ tests:
     input_series:
       - {series: 'tributary_disk_free_bytes{instance="well"}', values: "5e11-1e6x70"}
       - {series: 'tributary_disk_free_bytes{instance="ill"}', values: "5e11-1e8x70"}
+      - {series: 'tributary_disk_free_bytes{instance="forecasts"}', values: "5e11-1e8x70"}
+      - {series: 'tributary_full_in_seconds{instance="forecasts",resource="disk"}', values: "2e6x70"}
       - {series: 'tributary_disk_size_bytes{instance="well"}', values: "1e12x70"}
       - {series: 'tributary_disk_size_bytes{instance="ill"}', values: "1e12x70"}
     promql_expr_test:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryDiskFilling",alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_full_in_seconds{instance="well",resource="disk",directory="data"}', values: "2e6x40"}
+      - {series: 'tributary_full_in_seconds{instance="well",resource="memory"}', values: "2e6x9 3600x19 2e6x10"}
+      - {series: 'tributary_full_in_seconds{instance="ill",resource="disk",directory="data"}', values: "777600x40"}
+      - {series: 'tributary_full_in_seconds{instance="ill",resource="disk",directory="log"}', values: "777600x40"}
+      - {series: 'tributary_full_in_seconds{instance="well",resource="keys",chain="1",institution="2"}', values: "7200x40"}
+      - {series: 'tributary_full_in_seconds{instance="ill",resource="keys",chain="1",institution="2"}', values: "7300x40"}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="TributaryFullSoon",alertstate="firing"})
+        eval_time: 29m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: TributaryFullSoon
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: {instance: ill, resource: disk, severity: warning}
+            exp_annotations:
+              summary: "At this rate the disk of ill is full in 9d 0h 0m 0s."
+              description: "`tributary status` says what to do, and so does MONITORING.md under Forecasts."
+          - exp_labels: {resource: keys, chain: "1", institution: "2", severity: warning}
+            exp_annotations:
+              summary: "At this rate the room of chain 1 for `keys` of institution 2 is full in 2h 0m 0s."
+              description: "`tributary status` says what to do, and so does MONITORING.md under Forecasts."
   - interval: 1m
     input_series:
       - {series: 'tributary_clock_offset_seconds{instance="well"}', values: "0.1x6"}

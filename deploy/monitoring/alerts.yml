@@ -231,10 +231,22 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} has less than 2 GiB free."
           description: "Add space now. A node with a full disk stops."
+      # Nodes make the forecast. Of a chain's limit, the replica that sees the earliest end counts.
+      - alert: TributaryFullSoon
+        expr: >-
+          (min by (instance, resource) (tributary_full_in_seconds{chain=""})
+            or min by (resource, chain, institution) (tributary_full_in_seconds{chain!=""})) < 14 * 86400
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "At this rate the {{ with $labels.chain }}room of chain {{ . }} for `{{ $labels.resource }}`{{ else }}{{ $labels.resource }} of {{ $labels.instance }}{{ end }}{{ with $labels.institution }} of institution {{ . }}{{ end }} is full in {{ $value | humanizeDuration }}."
+          description: "`tributary status` says what to do, and so does MONITORING.md under Forecasts."
+      # The second part is for nodes of release 0.2, which make no forecast.
       - alert: TributaryDiskFilling
         expr: >-
           min by (instance) (tributary_disk_free_bytes / tributary_disk_size_bytes) < 0.1
-          or min by (instance) (predict_linear(tributary_disk_free_bytes[6h], 7 * 86400)) < 0
+          or (min by (instance) (predict_linear(tributary_disk_free_bytes[6h], 7 * 86400)) < 0
+            unless on (instance) last_over_time(tributary_full_in_seconds[6h]))
         for: 1h
         labels: {severity: warning}
         annotations:

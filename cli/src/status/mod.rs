@@ -13,6 +13,7 @@ use clap::Args;
 use serde_json::json;
 use tributary_client::wall_clock;
 use tributary_reports::status::findings::{self, Finding, Level};
+use tributary_reports::status::forecasts;
 use tributary_reports::status::view::ClusterView;
 use tributary_service::{Topology, TopologyError};
 
@@ -44,13 +45,22 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
         tokio::time::sleep(RETRY_PAUSE).await;
     };
     let ClusterView { processes, chains, institutions } = &view;
+    let forecasts = forecasts::of(&view);
+    let forecasts = forecasts::tightest(&forecasts);
     let document = json!({
         "processes": processes, "chains": chains, "institutions": institutions, "findings": findings,
+        "forecasts": forecasts,
     });
     print(format, &tables::processes(&view), &document)?;
     if format == Format::Table {
         print_line!("")?;
         print(format, &tables::chains(&view), &())?;
+        // The urgent ones are among the findings.
+        let calm: Vec<_> = forecasts.iter().filter(|it| !it.forecast.is_urgent()).collect();
+        if !calm.is_empty() {
+            print_line!("")?;
+            calm.iter().try_for_each(|it| print_line!("forecast: {}.", it.sentence()))?;
+        }
         print_line!("{}", if findings.is_empty() { "\nAll is well." } else { "" })?;
         findings.iter().try_for_each(|finding| print_line!("{finding}"))?;
     } else if format == Format::Csv {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tributary_service::data_dir;
 use tributary_service::limits::{Limit, LimitUse};
-use tributary_service::status::{Disk, NodeStatus, ProcessStatus};
+use tributary_service::status::{Disk, Memory, NodeStatus, ProcessStatus};
 use tributary_transport::{Endpoint, FairLimit};
 
 use crate::config::NodeConfig;
@@ -39,6 +39,9 @@ impl StatusSources {
             clock_offset_ms: self.readiness.clock_offset_ms(),
             peers: peers.iter().map(|(name, link)| (name.clone(), link.is_connected())).collect(),
             replicas: self.readiness.replicas(),
+            memory: Memory::measure(),
+            // The observer adds them: it has the history.
+            forecasts: Vec::new(),
         });
         status.limits.extend(self.limits());
     }

@@ -1,17 +1,18 @@
 //! Every process and chain of a cluster, and what is wrong with them.
 //!
 //! `ask` asks all processes at once. [`view`] puts their answers together, and [`findings`] says
-//! what is wrong.
+//! what is wrong. [`forecasts`] says how long memory, disks and limits last.
 
 mod ask;
 mod ask_router;
 pub mod findings;
+pub mod forecasts;
 pub mod gateway;
 mod process;
 pub mod values;
 pub mod view;
 
-pub use ask::{ANSWER_WAIT, http_get_within};
+pub use ask::{ANSWER_WAIT, http_get_within, status_of};
 use futures_util::future::BoxFuture;
 pub use process::{Process, ProcessRole, processes};
 use tributary_client::Client;

@@ -2,8 +2,8 @@
 //!
 //! A process reads its command line ([`args`]), its configuration ([`settings`]) and the cluster's
 //! topology ([`topology`]). It installs logs and metrics ([`telemetry`]), creates its network
-//! threads ([`runtime`]) and answers health checks ([`observe`], [`status`], [`limits`]). A
-//! supervisor starts all threads and tasks, and stops the process in order ([`shutdown`]).
+//! threads ([`runtime`]) and answers health checks ([`observe`], [`status`], [`limits`],
+//! [`forecast`]). A supervisor starts all threads and tasks, and stops the process in order ([`shutdown`]).
 //!
 //! Secrets are in files that the configuration names ([`tls`], [`keys`]). Of a node's data
 //! directory, this crate only knows whether it exists, is outdated, or replaces a lost disk
@@ -14,8 +14,10 @@ pub mod args;
 mod causes;
 mod clock;
 pub mod data_dir;
+pub mod forecast;
 pub mod keys;
 pub mod limits;
+mod memory;
 pub mod observe;
 mod old_metrics;
 mod readiness_log;

@@ -7,8 +7,8 @@
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::extract::State;
@@ -19,7 +19,9 @@ use serde::Serialize;
 use thiserror::Error;
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
+use tokio::task::JoinError;
 
+use crate::forecast::Forecaster;
 use crate::limits::Limit;
 use crate::readiness_log::ReadinessLog;
 use crate::status::{self, ProcessStatus, Usage};
@@ -31,6 +33,8 @@ use crate::{status_metrics, wall_clock};
 const METRICS_UPKEEP_INTERVAL_MS: u64 = 5_000;
 /// How often the process looks whether it is ready, for its log.
 const READINESS_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a node notes what it uses, for its forecasts.
+const FORECAST_INTERVAL: Duration = Duration::from_secs(15);
 /// Blocking threads that write pages. Payments share the network's threads, and do not wait for these.
 pub const PAGE_THREADS: usize = 1;
 
@@ -151,7 +155,9 @@ impl Observer {
     ) -> Result<(), ObserveError> {
         let Self { listener, address, pages, constant, details } = self;
         let threads = Arc::new(Semaphore::new(PAGE_THREADS));
-        let shared = Arc::new(Shared { readiness, metrics, constant, details, threads });
+        let (forecaster, started) = (Mutex::new(Forecaster::of_node()), Instant::now());
+        let shared = Shared { readiness, metrics, constant, details, threads, forecaster, started };
+        let shared = Arc::new(shared);
         let router = pages
             .route("/healthz", get(|| async { "ok\n" }))
             .route("/readyz", get(readyz))
@@ -163,6 +169,7 @@ impl Observer {
             served = server => served.map_err(|error| ObserveError { address, reason: error.to_string() }),
             never = run_upkeep(shared.metrics.as_ref()) => match never {},
             never = log_readiness(&shared) => match never {},
+            ended = record_use(&shared) => ended.map_err(|error| ObserveError { address, reason: error.to_string() }),
         }
     }
 }
@@ -173,6 +180,8 @@ struct Shared {
     constant: ProcessStatus,
     details: Details,
     threads: Arc<Semaphore>,
+    forecaster: Mutex<Forecaster>,
+    started: Instant,
 }
 
 impl Shared {
@@ -183,14 +192,33 @@ impl Shared {
         let limits = files.into_iter().collect();
         let mut status = ProcessStatus { reasons, usage, limits, ..self.constant.clone() };
         (self.details)(&mut status);
+        if let Some(node) = &mut status.node {
+            node.forecasts = self.forecaster().forecasts(self.started.elapsed());
+        }
         ProcessStatus { clock_ms: wall_clock().get(), ..status }
     }
 
-    /// Writes a page on a blocking thread.
-    async fn write(self: Arc<Self>, page: fn(&Self) -> Response) -> Response {
+    fn forecaster(&self) -> MutexGuard<'_, Forecaster> {
+        self.forecaster.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns whether the process is a node.
+    fn record_use(&self) -> bool {
+        let status = self.status();
+        self.forecaster().record(self.started.elapsed(), &status);
+        status.node.is_some()
+    }
+
+    async fn on_blocking_thread<T: Send + 'static>(
+        self: Arc<Self>,
+        work: fn(&Self) -> T,
+    ) -> Result<T, JoinError> {
         let permit = Arc::clone(&self.threads).acquire_owned().await;
-        let written = tokio::task::spawn_blocking(move || (page(&self), permit).0).await;
-        written.unwrap_or_else(|error| {
+        tokio::task::spawn_blocking(move || (work(&self), permit).0).await
+    }
+
+    async fn write(self: Arc<Self>, page: fn(&Self) -> Response) -> Response {
+        self.on_blocking_thread(page).await.unwrap_or_else(|error| {
             (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response()
         })
     }
@@ -230,6 +258,18 @@ async fn run_upkeep(metrics: Option<&MetricsHandle>) -> Infallible {
             metrics.upkeep();
         }
     }
+}
+
+/// Ends only if a measurement panics. It begins once the process is ready: the memory that a node
+/// takes for its state at the start is no growth.
+async fn record_use(shared: &Arc<Shared>) -> Result<(), JoinError> {
+    while !shared.readiness.missing().is_empty() {
+        tokio::time::sleep(READINESS_INTERVAL).await;
+    }
+    while Arc::clone(shared).on_blocking_thread(Shared::record_use).await? {
+        tokio::time::sleep(FORECAST_INTERVAL).await;
+    }
+    std::future::pending().await
 }
 
 async fn log_readiness(shared: &Shared) -> Infallible {

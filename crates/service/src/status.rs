@@ -8,7 +8,9 @@ use std::sync::OnceLock;
 use serde::{Deserialize, Serialize};
 use tributary_types::{ChainId, InstitutionId, PublicKey};
 
+use crate::forecast::Forecast;
 use crate::limits::LimitUse;
+pub use crate::memory::Memory;
 
 /// Linux reports CPU time in hundredths of a second.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -73,6 +75,9 @@ pub struct NodeStatus {
     /// Whether it is connected to each node that shares a chain with it.
     pub peers: BTreeMap<String, bool>,
     pub replicas: BTreeMap<ChainId, ReplicaReport>,
+    pub memory: Option<Memory>,
+    /// How long its memory, its disks and the limits of its chains last.
+    pub forecasts: Vec<Forecast>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]

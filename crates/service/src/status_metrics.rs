@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tributary_types::ChainId;
 
+use crate::forecast::Forecast;
 use crate::limits::LimitUse;
 use crate::status::{LedgerReport, NodeStatus, ProcessStatus};
 
@@ -40,6 +41,7 @@ pub(crate) fn add(text: &mut String, status: &ProcessStatus) {
     if let Some(node) = &status.node {
         page.node(node);
         page.ledgers(node);
+        page.forecasts(&node.forecasts);
     }
     if let Some(signer) = status.signer {
         let institution = label("institution", signer.institution);
@@ -79,6 +81,10 @@ impl Page<'_> {
         self.many("tributary_disk_free_bytes", "Free space on the directory's disk.", free);
         let size = disks().map(|(label, disk)| (label, disk.size_bytes));
         self.many("tributary_disk_size_bytes", "Size of the directory's disk.", size);
+        if let Some(memory) = node.memory {
+            let help = "Memory that is left on the node's machine, or in its control group.";
+            self.one("tributary_memory_available_bytes", help, memory.available_bytes);
+        }
         if let Some(offset_ms) = node.clock_offset_ms {
             let help = "How far this clock is ahead of the median of the validators' clocks.";
             let offset = seconds(offset_ms.unsigned_abs());
@@ -110,6 +116,22 @@ impl Page<'_> {
         let rules = all().filter_map(|(chain, ledger)| Some((chain, ledger.rules_in_use?)));
         let help = "The version of the rules, of the HF chain and of each chain with slots.";
         self.many("tributary_chain_rules_version", help, rules);
+    }
+
+    fn forecasts(&mut self, forecasts: &[Forecast]) {
+        let series = forecasts.iter().map(|it| {
+            let labels = [
+                Some(label("resource", &it.resource.name)),
+                it.resource.directory.as_ref().map(|directory| label("directory", directory)),
+                it.resource.chain.map(|chain| label("chain", chain)),
+                it.resource.institution.map(|institution| label("institution", institution)),
+            ];
+            let seconds = it.reliable_seconds().map_or("+Inf".to_owned(), |it| it.to_string());
+            (labels.into_iter().flatten().collect::<Vec<_>>().join(","), seconds)
+        });
+        let help =
+            "When memory, a disk or a limit is full at this rate. +Inf if no end is in sight.";
+        self.many("tributary_full_in_seconds", help, series);
     }
 
     fn limits(&mut self, status: &ProcessStatus) {
@@ -158,6 +180,7 @@ fn seconds(ms: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::forecast::Resource;
     use crate::limits::Limit;
     use crate::status::ReplicaReport;
 
@@ -170,6 +193,21 @@ mod tests {
         assert!(text.contains(r#"tributary_build_info{process="a\"\n\\",role="#), "{text}");
         assert!(text.contains("\ntributary_clock_offset_seconds -2.5\n"), "{text}");
         assert!(!text.contains("tributary_peer_connected"), "{text}");
+    }
+
+    #[test]
+    fn a_forecast_beyond_the_reach_of_its_window_is_infinite() {
+        let forecast = |name: &str, seconds| Forecast {
+            resource: Resource { name: name.to_owned(), ..Resource::default() },
+            window_seconds: 3_600,
+            full_in_seconds: Some(seconds),
+            ..Forecast::default()
+        };
+        let mut text = String::new();
+        Page(&mut text).forecasts(&[forecast("memory", 86_400), forecast("disk", 86_401)]);
+        let expected = "tributary_full_in_seconds{resource=\"memory\"} 86400\n\
+            tributary_full_in_seconds{resource=\"disk\"} +Inf\n";
+        assert!(text.contains(expected), "{text}");
     }
 
     #[test]

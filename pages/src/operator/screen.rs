@@ -6,6 +6,7 @@ use maud::html;
 use tributary_client::{ChainId, TimeMs};
 use tributary_reports::progress::Progress;
 use tributary_reports::status::findings::{Finding, Level};
+use tributary_reports::status::forecasts::first_end;
 use tributary_reports::status::values::{bytes, fullest_disk};
 use tributary_reports::status::view::{ChainView, State};
 
@@ -211,8 +212,10 @@ fn channels(sample: &Sample) -> Table {
 }
 
 fn processes(sample: &Sample) -> Table {
-    let mut table =
-        Table::new("Processes", &["Process", "State", "~Leads", ">Memory", "~>Disk free"]);
+    let mut table = Table::new(
+        "Processes",
+        &["Process", "State", "~Leads", ">Memory", "~>Disk free", "~>Full in"],
+    );
     for process in &sample.view.processes {
         let usage = process.status.as_ref().and_then(|status| status.usage);
         table.push([
@@ -226,6 +229,7 @@ fn processes(sample: &Sample) -> Table {
             cell::text(sample.view.led_by(&process.name).join(", ")),
             cell::or_none(usage, |usage| cell::text(bytes(usage.memory_bytes))),
             cell::or_none(fullest_disk(process), |disk| cell::text(bytes(disk.free_bytes))),
+            cell::or_none(process.node().and_then(first_end), cell::text),
         ]);
     }
     table

@@ -7,6 +7,7 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Value, json};
 use tributary_service::Topology;
+use tributary_service::forecast::NOTICE;
 use tributary_service::limits::{Limit, NEAR_PERCENT};
 
 use super::SEEN_WITHIN;
@@ -53,6 +54,8 @@ fn the_rules_and_the_manual_follow_the_table_of_limits() {
     let read = |name| fs::read_to_string(file(name)).expect("read");
     let near = format!("tributary_limit_max) >= {}", NEAR_PERCENT as f64 / 100.0);
     assert!(read("alerts.yml").contains(&near), "{near}");
+    let soon = format!("{{chain!=\"\"}})) < {} * 86400", NOTICE.as_secs() / 86_400);
+    assert!(read("alerts.yml").contains(&soon), "{soon}");
     let manual = read("../MONITORING.md");
     for Limit { name, .. } in Limit::ALL {
         assert!(manual.contains(&format!("`{name}`")), "the manual lacks the limit {name}");

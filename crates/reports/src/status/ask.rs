@@ -62,6 +62,15 @@ fn tells_all(answer: &Answer) -> bool {
     matches!(answer, Answer::Status(status, _) if !status.limits.is_empty())
 }
 
+/// The status of one process, or why it tells none.
+pub async fn status_of(process: Process) -> Result<ProcessStatus, String> {
+    match ask(process).await? {
+        Answer::Status(status, _) => Ok(*status),
+        Answer::Readiness(_) => Err("its program is too old to tell its status".to_owned()),
+        Answer::Silence(reason) => Err(reason),
+    }
+}
+
 async fn ask(process: Process) -> Result<Answer, String> {
     if process.http == UNRESOLVED {
         return Err("its host name has no address".to_owned());

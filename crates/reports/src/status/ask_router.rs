@@ -9,8 +9,11 @@ use tributary_client::{
     Access, AsOf, AskError, ChainId, ChainOverview, Client, InstitutionEntry, InstitutionId,
     RulesView,
 };
-use tributary_service::limits::Limit;
+use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::LedgerReport;
+
+/// From this version of the rules on, references have room of their own beside the keys.
+const REFERENCES_RULES: u64 = 8;
 
 /// Whatever was not answered in time is missing.
 #[derive(Debug, Default)]
@@ -41,8 +44,12 @@ pub async fn ask(
     let (institutions, (chains, mut ledgers)) =
         tokio::join!(answer(deadline, client.institutions()), of_chains);
     if let Some([only]) = institutions.as_deref() {
-        let limits = ledgers.values_mut().flat_map(|ledger| &mut ledger.limits);
-        limits.for_each(|it| it.institution = Some(only.id));
+        for ledger in ledgers.values_mut() {
+            // The count of keys then includes the references, so it cannot show that a limit is reached.
+            let has_references = ledger.rules_in_use.is_none_or(|it| it >= REFERENCES_RULES);
+            let is_exact = |it: &&mut LimitUse| !has_references || it.limit != Limit::KEYS.name;
+            ledger.limits.iter_mut().filter(is_exact).for_each(|it| it.institution = Some(only.id));
+        }
     }
     let (own, chains) = (
         (client.access() != Access::Auditor).then(|| client.institution()),

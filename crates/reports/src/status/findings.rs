@@ -9,10 +9,12 @@ use std::fmt;
 
 use serde::Serialize;
 use tributary_client::TimeMs;
+use tributary_service::limits::Limit;
 use tributary_service::status::Disk;
 
 pub use self::payments::frozen_channel;
 pub(super) use self::payments::of_process_limits;
+use super::forecasts::{self, span};
 use super::values::{bytes, day, offset, plain, version};
 use super::view::{ChainView, ClusterView, ProcessView, State};
 use crate::word;
@@ -71,6 +73,7 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
         findings.extend(of_connections(view, process));
     }
     findings.extend(payments::of(view));
+    findings.extend(of_forecasts(view));
     let versions: BTreeSet<_> = view.processes.iter().filter_map(version).collect();
     if versions.len() > 1 {
         let versions = Vec::from_iter(versions).join(", ");
@@ -164,6 +167,28 @@ fn of_machine(process: &ProcessView, now: TimeMs) -> Vec<Finding> {
         findings.push(Finding::warning(format!("disk {name}"), text).with_command(drain));
     }
     findings
+}
+
+/// One for each node's memory and disks, and for each limit of a chain.
+fn of_forecasts(view: &ClusterView) -> Vec<Finding> {
+    let mut urgent = forecasts::of(view);
+    // What is full already has a finding of its own.
+    urgent.retain(|it| it.forecast.is_urgent() && it.forecast.used < it.forecast.max);
+    urgent.sort_by_key(|it| it.forecast.full_in_seconds);
+    let mut subjects = BTreeSet::new();
+    let findings = urgent.iter().filter(|it| subjects.insert(it.subject())).map(|it| {
+        let resource = &it.forecast.resource;
+        let advice = match Limit::named(&resource.name) {
+            Some(limit) => limit.advice,
+            None if resource.is_disk() => "Add space",
+            None if resource.is_memory() => "Add memory, or a chain on other machines",
+            None => "The `tributary status` of its own version says what to do",
+        };
+        let window = span(it.forecast.window_seconds);
+        let text = format!("{}, judging by the last {window}. {advice}.", it.sentence());
+        Finding::warning(format!("forecast of {}", it.subject()), text)
+    });
+    findings.collect()
 }
 
 /// Two nodes run, and one does not reach the other.

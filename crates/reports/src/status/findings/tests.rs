@@ -73,6 +73,24 @@ fn each_illness_of_a_machine_is_one_finding() {
 }
 
 #[test]
+fn what_is_full_soon_is_one_warning() {
+    let told = |window_seconds: u64, days: u64| {
+        let disk = |directory| {
+            serde_json::json!({
+                "resource": "disk", "directory": directory, "max": 1,
+                "window_seconds": window_seconds, "full_in_seconds": days * 86_400,
+            })
+        };
+        let forecasts = ["data", "log"].map(|it| serde_json::from_value(disk(it)).unwrap());
+        findings(|it, _| node(it).forecasts = forecasts.to_vec())
+    };
+    let expected = "warning: at this rate the disk of b is full in 9 days, judging by the last 24 \
+                    hours. Add space.";
+    assert_eq!(told(86_400, 9), [expected]);
+    assert_eq!([told(86_400, 14), told(3_600, 9)], [[""; 0]; 2]);
+}
+
+#[test]
 fn a_leader_that_cannot_commit_is_an_error_of_its_chain() {
     let stuck = findings(|status, _| {
         status.reasons = vec!["chain 1 cannot\u{1b}[2J commit".to_owned()];
