@@ -1,6 +1,7 @@
 //! The command line: which cluster, and which load.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::{Args, Parser, ValueEnum};
@@ -8,6 +9,7 @@ use serde::Serialize;
 use tributary_client::{AssetCode, ClientConfig, SigningKey};
 
 use crate::limits::BATCH_PAYMENTS_MAX;
+use crate::mixed::parse_url;
 use crate::part::Part;
 use crate::schedule::Schedule;
 use crate::units;
@@ -17,7 +19,7 @@ const REQUESTS_PER_SECOND: u64 = 50;
 /// The recorded arguments that name files.
 pub const FILE_SETTINGS: [&str; 2] = ["cluster", "json"];
 /// The arguments that make no sense with `--merge`.
-const SENDING: [&str; 23] = [
+const SENDING: [&str; 28] = [
     "duration_seconds",
     "rate",
     "max",
@@ -41,7 +43,16 @@ const SENDING: [&str; 23] = [
     "find_max",
     "part",
     "start_at_unix_ms",
+    "keys",
+    "repeat_keys",
+    "hold_percent",
+    "payment_refund_percent",
+    "gateway",
 ];
+/// The defaults that the help texts name. A flag that is not given is recorded as not set.
+const VOID_PERCENT: u32 = 10;
+const HOLD_SECONDS: u64 = 1;
+const GATEWAY_CONNECTIONS: usize = 64;
 
 /// Sends payments to a running cluster. Prints payments per second and the 99th percentile of the
 /// latency in milliseconds.
@@ -109,7 +120,7 @@ pub struct Load {
     #[arg(long, value_enum, default_value = "auto")]
     pub signed: Signed,
 
-    /// Percentage of payments that are refunds by merchants.
+    /// Percentage of payments that are refunds by merchants, and name no payment.
     #[arg(long, default_value_t = 0)]
     pub refund_percent: u32,
 
@@ -150,7 +161,58 @@ pub struct Load {
 
     #[command(flatten)]
     #[serde(flatten)]
+    pub terms: Box<TermOptions>,
+
+    #[command(flatten)]
+    #[serde(flatten)]
     pub run: Box<RunOptions>,
+}
+
+// What a load has beside plain payments through the SDK.
+#[derive(Debug, Clone, Args, Serialize)]
+pub struct TermOptions {
+    /// Give everything an idempotency key. After the load, up to 1,000 keys are repeated, and each
+    /// must get its first answer.
+    #[arg(long, help_heading = "Keys, holds and refunds")]
+    pub keys: bool,
+
+    /// After the load, also repeat the keys in the --json file of an earlier run with --keys.
+    #[arg(long, value_name = "FILE", help_heading = "Keys, holds and refunds")]
+    #[serde(skip)]
+    pub repeat_keys: Option<PathBuf>,
+
+    /// Percentage of payments that are holds. As many again capture or void them.
+    #[arg(long, value_name = "PERCENT", help_heading = "Keys, holds and refunds")]
+    pub hold_percent: Option<u32>,
+
+    /// Percentage of the holds that are voided instead of captured. The default is 10.
+    #[arg(long, value_name = "PERCENT", requires = "hold_percent")]
+    #[arg(help_heading = "Keys, holds and refunds")]
+    pub void_percent: Option<u32>,
+
+    /// How long a hold stays open. The default is 1s.
+    #[arg(long = "hold-time", value_name = "TIME", value_parser = units::seconds)]
+    #[arg(requires = "hold_percent", help_heading = "Keys, holds and refunds")]
+    pub hold_seconds: Option<u64>,
+
+    /// Percentage of payments that refund an earlier payment of the load, with its proof.
+    #[arg(long, value_name = "PERCENT", help_heading = "Keys, holds and refunds")]
+    pub payment_refund_percent: Option<u32>,
+
+    /// Send the load to the HTTP API at this address, such as http://127.0.0.1:8080.
+    #[arg(long, value_name = "URL", value_parser = parse_url, requires = "api_key_file")]
+    #[arg(help_heading = "Gateway")]
+    pub gateway: Option<String>,
+
+    /// File with an API key that has the scope pay, and refund if the load has refunds.
+    #[arg(long, value_name = "FILE", requires = "gateway", help_heading = "Gateway")]
+    #[serde(skip)]
+    pub api_key_file: Option<PathBuf>,
+
+    /// Most connections to the gateway. Each has one request under way. The default is 64.
+    #[arg(long, value_name = "COUNT", value_parser = units::count::<usize>, requires = "gateway")]
+    #[arg(help_heading = "Gateway")]
+    pub gateway_connections: Option<usize>,
 }
 
 // How a load is judged, divided and recorded. Clap would show a doc comment as the command's help.
@@ -218,8 +280,8 @@ pub enum Setup {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Signed {
-    /// As front-end if client.toml names a `signing_key` and nothing is ready-made, else as
-    /// institution.
+    /// As front-end if client.toml names a `signing_key`, and the load has only plain payments
+    /// through the SDK that are not ready-made. Else as institution.
     Auto,
     /// The load generator signs each request as a batch for one chain. The router forwards it
     /// unchanged.
@@ -230,7 +292,35 @@ pub enum Signed {
     Owner,
 }
 
+impl TermOptions {
+    /// Whether the load needs rules with terms.
+    pub(crate) fn has_terms(&self) -> bool {
+        self.keys || self.hold_percent > Some(0) || self.has_refunds()
+    }
+
+    pub(crate) fn has_refunds(&self) -> bool {
+        self.payment_refund_percent > Some(0)
+    }
+
+    pub(crate) fn void_percent(&self) -> u32 {
+        self.void_percent.unwrap_or(VOID_PERCENT)
+    }
+
+    pub(crate) fn hold_time(&self) -> Duration {
+        Duration::from_secs(self.hold_seconds.unwrap_or(HOLD_SECONDS))
+    }
+
+    pub(crate) fn gateway_connections(&self) -> usize {
+        self.gateway_connections.unwrap_or(GATEWAY_CONNECTIONS)
+    }
+}
+
 impl Load {
+    /// Whether it has more than plain payments through the SDK.
+    pub(crate) fn is_mixed(&self) -> bool {
+        self.terms.has_terms() || self.terms.gateway.is_some()
+    }
+
     /// Payments in one request.
     #[must_use]
     pub fn batch(&self) -> usize {
@@ -244,7 +334,8 @@ impl Load {
     /// The same load, with the choice that `--signed auto` stands for.
     #[must_use]
     pub fn for_client(&self, config: &ClientConfig) -> Self {
-        let can_sign = config.signing_key.is_some() && self.ready_made.is_none();
+        let can_sign =
+            config.signing_key.is_some() && self.ready_made.is_none() && !self.is_mixed();
         let signed = match self.signed {
             Signed::Auto if can_sign => Signed::FrontEnd,
             Signed::Auto => Signed::Institution,

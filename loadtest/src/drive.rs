@@ -21,14 +21,16 @@ use tributary_client::{Client, PaymentDraft, SigningKey};
 use crate::arguments::{Load, Signed};
 use crate::limits::{IN_FLIGHT_PAYMENTS_MAX, IN_FLIGHT_REQUESTS_MAX};
 use crate::measurement::Generator;
+use crate::mixed::MixedLoad;
 use crate::schedule::{LATE_TOLERANCE, Schedule};
-use crate::sender::{Sender, SigningThreads};
-use crate::stats::{AnsweredRequest, LoadStats};
+use crate::sender::{Answered, Payments, Sender, SigningThreads};
+use crate::stats::LoadStats;
 use crate::workload::{Mix, Parties, Workload};
 
 /// Creates the requests of the load.
 pub struct RequestSource {
     workload: Workload,
+    mixed: Option<Arc<MixedLoad>>,
     /// Groups of payers. All payments of a request are from one group, and the groups take turns.
     payers: Vec<Range<usize>>,
     turn: usize,
@@ -87,11 +89,11 @@ async fn send_on_schedule(
     let deadline = begin + Duration::from_secs(load.duration_seconds) + limit.max(LATE_TOLERANCE);
     let in_flight_max = IN_FLIGHT_REQUESTS_MAX.min(IN_FLIGHT_PAYMENTS_MAX / requests.batch);
     let mut stats = LoadStats::new(load.duration_seconds);
-    let mut in_flight = JoinSet::<Result<AnsweredRequest>>::new();
+    let mut in_flight = JoinSet::<Result<Answered>>::new();
     let signing_threads = SigningThreads::new();
     let (mut sent, mut blocked) = (0, Duration::ZERO);
     for sender in senders {
-        let Some(drafts) = requests.next() else { break };
+        let Some(payments) = requests.next() else { break };
         let due = schedule.due(sent);
         sleep_until((begin + due).into()).await;
         if in_flight.len() >= in_flight_max {
@@ -99,20 +101,20 @@ async fn send_on_schedule(
             let joined = timeout_at(deadline.into(), in_flight.join_next()).await;
             blocked += since.elapsed();
             let Ok(Some(answered)) = joined else { break };
-            stats.add(&answered??);
+            answered??.add_to(&mut stats);
         }
         if Instant::now() >= deadline {
             break;
         }
-        sent += drafts.len() as u64;
-        in_flight.spawn(sender.send_scheduled(drafts, due, &signing_threads));
+        sent += payments.count() as u64;
+        in_flight.spawn(sender.send_scheduled(payments, due, &signing_threads));
         while let Some(answered) = in_flight.try_join_next() {
-            stats.add(&answered??);
+            answered??.add_to(&mut stats);
         }
     }
     let stopped = begin.elapsed();
     while let Some(answered) = in_flight.join_next().await {
-        stats.add(&answered??);
+        answered??.add_to(&mut stats);
     }
     // The last request is sent before the schedule ends. Ending with it would overstate the rate.
     sleep_until((begin + schedule.end()).into()).await;
@@ -135,9 +137,9 @@ async fn send_in_parallel(
         let (requests, stats) = (Arc::clone(&requests), Arc::clone(&stats));
         tasks.spawn(async move {
             while sender.begin.elapsed() < duration {
-                let Some(drafts) = lock(&requests).next() else { break };
-                let answered = sender.send_now(drafts).await?;
-                lock(&stats).add(&answered);
+                let Some(payments) = lock(&requests).next() else { break };
+                let answered = sender.send_now(payments).await?;
+                answered.add_to(&mut lock(&stats));
             }
             anyhow::Ok(())
         });
@@ -148,45 +150,41 @@ async fn send_in_parallel(
     Ok(std::mem::take(&mut *lock(&stats)))
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl RequestSource {
     /// Creates the workload, and the payments of `--ready-made`.
-    pub fn new(parties: &Arc<Parties>, load: &Load) -> Self {
-        let mix = Mix {
-            hot_percent: load.hot_percent,
-            hot_count: load.hot_count,
-            refund_percent: load.refund_percent,
-            cross_chain_percent: load.cross_chain_percent,
-        };
+    pub fn new(parties: &Arc<Parties>, mixed: Option<Arc<MixedLoad>>, load: &Load) -> Self {
         // Parts draw different payments, and begin with different chains.
         let part_index = load.run.part.map_or(0, |part| part.number - 1);
         let turn = usize::try_from(part_index).unwrap_or(0);
         let mut workload =
-            Workload::new(Arc::clone(parties), mix, load.seed.wrapping_add(part_index));
+            Workload::new(Arc::clone(parties), Mix::of(load), load.seed.wrapping_add(part_index));
         let ready_made = load.ready_made.map(|count| workload.next(&parties.all_payers(), count));
         let payers = match load.signed {
             Signed::FrontEnd => parties.payers_by_chain(),
             Signed::Auto | Signed::Institution | Signed::Owner => vec![parties.all_payers()],
         };
         let left = load.schedule().map_or(u64::MAX, |schedule| schedule.payments);
-        Self { workload, payers, turn, ready_made, batch: load.batch(), left }
+        Self { workload, mixed, payers, turn, ready_made, batch: load.batch(), left }
     }
 
     /// The payments of the next request. `None` if those of the schedule or of `--ready-made` are
     /// used up.
-    fn next(&mut self) -> Option<Vec<PaymentDraft>> {
+    fn next(&mut self) -> Option<Payments> {
         let count = self.batch.min(usize::try_from(self.left).unwrap_or(usize::MAX));
         self.left -= count as u64;
-        let drafts = match &mut self.ready_made {
-            Some(drafts) => drafts.split_off(drafts.len().saturating_sub(count)),
-            None => {
-                self.turn = (self.turn + 1) % self.payers.len();
-                self.workload.next(&self.payers[self.turn], count)
+        self.turn = (self.turn + 1) % self.payers.len();
+        let payers = &self.payers[self.turn];
+        let payments = match (&mut self.ready_made, &self.mixed) {
+            (Some(all), _) => Payments::Plain(all.split_off(all.len().saturating_sub(count))),
+            (None, None) => Payments::Plain(self.workload.next(payers, count)),
+            (None, Some(load)) => {
+                Payments::Mixed(self.workload.items(payers, count), Arc::clone(load))
             }
         };
-        (!drafts.is_empty()).then_some(drafts)
+        (payments.count() > 0).then_some(payments)
     }
 }

@@ -7,6 +7,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 
 use crate::measurement::Measurement;
+use crate::mixed::keys::KeySample;
 use crate::result::LoadResult;
 
 const RESULT_BYTES_MAX: u64 = 1 << 30;
@@ -49,4 +50,15 @@ pub fn write(path: &Path, text: &str) -> Result<()> {
 pub fn is_same(one: &Path, other: &Path) -> bool {
     let full = |path: &Path| path.canonicalize().or_else(|_| std::path::absolute(path));
     matches!((full(one), full(other)), (Ok(one), Ok(other)) if one == other)
+}
+
+/// The samples of keys in a result.
+pub fn read_keys(path: &Path) -> Result<Vec<KeySample>> {
+    let samples = read_result(path)?.keys.map(|keys| keys.samples).unwrap_or_default();
+    ensure!(
+        !samples.is_empty() && samples.iter().all(|sample| !sample.key.is_empty()),
+        "{} is not the result of a run with --keys",
+        path.display()
+    );
+    Ok(samples)
 }

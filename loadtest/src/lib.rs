@@ -3,8 +3,9 @@
 //!
 //! 1. `arguments` describes the load, `limits` checks it.
 //! 2. `runner` makes a `measurement`. `setup` opens the accounts. `drive` gives the payments that
-//!    `workload` draws to a `sender`, and `stats` counts them. Meanwhile `lag` measures settlement,
-//!    `probe` sends single payments, and `usage` reads processor time and memory.
+//!    `workload` draws to a `sender`, and `stats` counts them. `mixed` adds keys, holds, refunds
+//!    of payments and the gateway. Meanwhile `lag` measures settlement, `probe` sends single
+//!    payments, `usage` reads processor time and memory, and `outlook` follows what fills up.
 //! 3. `search` repeats this at different rates. `merge` joins the measurements of several machines.
 //! 4. `result` is the summary with the `verdict`. It is written as JSON, `text` and `report`.
 //!
@@ -21,7 +22,9 @@ mod latency;
 mod limits;
 mod measurement;
 mod merge;
+mod mixed;
 mod names;
+mod outlook;
 mod part;
 mod probe;
 mod report;
@@ -43,6 +46,7 @@ mod workload;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tracing_subscriber::EnvFilter;
@@ -60,6 +64,9 @@ use result::LoadResult;
 use runner::Runner;
 
 const EXIT_USAGE: u8 = 2;
+const BLOCKING_THREADS_SPARE: usize = 512;
+/// The threads of a gateway's connections outlast the wait for `--start-at`.
+const BLOCKING_THREAD_IDLE_MAX: Duration = Duration::from_hours(48);
 
 /// Runs the load and prints the results.
 #[must_use]
@@ -102,7 +109,11 @@ fn run(Arguments { cluster, load }: &Arguments) -> Result<ExitCode> {
     let earlier = options.compare.as_deref().map(files::read_result).transpose()?;
     let result = match cluster {
         Some(cluster) if options.merge.is_empty() => {
-            let runtime = runtime::builder().build().context("starting threads")?;
+            // Each request to a gateway takes a blocking thread, and so does each question to a node.
+            let threads = load.terms.gateway_connections() + BLOCKING_THREADS_SPARE;
+            let mut builder = runtime::builder();
+            builder.max_blocking_threads(threads).thread_keep_alive(BLOCKING_THREAD_IDLE_MAX);
+            let runtime = builder.build().context("starting threads")?;
             runtime.block_on(measure(cluster, load))?
         }
         _ => Some(merge_parts(options)?),

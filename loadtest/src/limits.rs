@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use anyhow::{Result, ensure};
 
-use crate::arguments::{Arguments, Load, RunOptions, Setup, Signed};
+use crate::arguments::{Arguments, Load, RunOptions, Setup, Signed, TermOptions};
 use crate::part::{PARTS_MAX, start_instant};
 use crate::runner::ANSWER_WAIT;
 use crate::{files, units};
@@ -22,6 +22,10 @@ const DURATION_SECONDS_MAX: u64 = 30 * 24 * 3_600;
 const ITEMS_MAX: usize = 100_000_000;
 /// Most connections or lag probes.
 const TASKS_MAX: usize = 16_384;
+/// Each has a thread.
+const GATEWAY_CONNECTIONS_MAX: usize = 4_096;
+/// Below the default limit of the rules.
+const HOLD_SECONDS_MAX: u64 = 30 * 24 * 3_600;
 
 impl Arguments {
     pub(crate) fn check(&self) -> Result<()> {
@@ -49,6 +53,7 @@ impl Load {
             "percentages must be at most 100, and so must --refund-percent and \
              --cross-chain-percent together"
         );
+        self.check_terms()?;
         let run = &self.run;
         let wants_load = run.p99_below_ms.is_some()
             || run.report.is_some()
@@ -61,7 +66,7 @@ impl Load {
         ensure!(run.find_max || run.up_to.is_none(), "--up-to needs --find-max");
         run.start_at_unix_ms.map(start_instant).transpose()?;
         self.check_verdict()?;
-        check_files(run)
+        check_files(run, &self.terms)
     }
 
     fn check_ranges(&self) -> Result<()> {
@@ -77,6 +82,30 @@ impl Load {
         within("--connections", Some(self.connections), 1, TASKS_MAX)?;
         within("--lag-probes", Some(self.lag_probes), 0, TASKS_MAX)?;
         within("--probe-interval-ms", self.probe_interval_ms, 1, DURATION_SECONDS_MAX * 1_000)
+    }
+
+    fn check_terms(&self) -> Result<()> {
+        let terms = &self.terms;
+        within("--hold-percent", terms.hold_percent, 0, 50)?;
+        within("--void-percent", terms.void_percent, 0, 100)?;
+        within("--hold-time", terms.hold_seconds, 0, HOLD_SECONDS_MAX)?;
+        within("--payment-refund-percent", terms.payment_refund_percent, 0, 50)?;
+        within("--gateway-connections", terms.gateway_connections, 1, GATEWAY_CONNECTIONS_MAX)?;
+        let twice = terms.hold_percent.unwrap_or(0) + terms.payment_refund_percent.unwrap_or(0);
+        ensure!(
+            2 * twice + self.refund_percent + self.cross_chain_percent <= 100,
+            "the percentages add up to more than 100. --hold-percent and \
+             --payment-refund-percent count twice: a hold must end, and a refund needs a payment"
+        );
+        ensure!(
+            !self.is_mixed() || self.signed != Signed::FrontEnd && self.ready_made.is_none(),
+            "--signed front-end and --ready-made are for plain payments through the SDK"
+        );
+        ensure!(
+            terms.gateway.is_none() || self.signed != Signed::Owner,
+            "--gateway cannot be used with --signed owner"
+        );
+        Ok(())
     }
 
     fn check_verdict(&self) -> Result<()> {
@@ -106,11 +135,15 @@ fn within<T: PartialOrd + Display>(flag: &str, value: Option<T>, min: T, max: T)
     Ok(())
 }
 
-/// `--json` may replace the file of `--compare`. No other file may be overwritten by another.
-fn check_files(RunOptions { json, report, compare, merge, .. }: &RunOptions) -> Result<()> {
+/// `--json` may replace the file of `--compare` or `--repeat-keys`. No other file may be overwritten
+/// by another.
+fn check_files(run: &RunOptions, terms: &TermOptions) -> Result<()> {
+    let RunOptions { json, report, compare, merge, .. } = run;
     ensure!(merge.len() as u64 <= PARTS_MAX, "--merge takes at most {PARTS_MAX} files");
-    let by_report = merge.iter().chain(json).chain(compare).map(|file| ("--report", report, file));
-    let by_json = merge.iter().map(|file| ("--json", json, file));
+    let inputs = || merge.iter().chain(&terms.api_key_file);
+    let results = json.iter().chain(compare).chain(&terms.repeat_keys);
+    let by_report = inputs().chain(results).map(|file| ("--report", report, file));
+    let by_json = inputs().map(|file| ("--json", json, file));
     for (flag, output, file) in by_report.chain(by_json) {
         let is_same = output.as_ref().is_some_and(|output| files::is_same(output, file));
         ensure!(!is_same, "{flag} would overwrite {}", file.display());
@@ -135,6 +168,8 @@ mod tests {
             "",
             "--rate 5k --duration 1m --p99-below 50ms --compare a --json a",
             "--find-max --p99-below 1s --up-to 1M",
+            "--keys --hold-percent 48 --hold-time 2h --payment-refund-percent 2",
+            "--gateway https://localhost/api/ --api-key-file k --batch 1",
             "--merge a b --p99-below 1s --report c",
         ] {
             check(line).unwrap();
@@ -152,6 +187,16 @@ mod tests {
             ("--duration 18446744073709551615", "--duration"),
             ("--hot-count 2000", "--hot-count 2000"),
             ("--refund-percent 101", "percentages"),
+            ("--hold-percent 51", "--hold-percent 51"),
+            ("--hold-percent 40 --payment-refund-percent 11", "count twice"),
+            ("--void-percent 5", "--hold-percent"),
+            ("--keys --signed front-end", "plain payments"),
+            ("--keys --ready-made 5", "plain payments"),
+            ("--gateway http://localhost", "--api-key-file"),
+            ("--gateway localhost:80 --api-key-file k", "expected an address"),
+            ("--gateway http://a:b@localhost --api-key-file k", "expected an address"),
+            ("--gateway http://localhost --api-key-file k --signed owner", "--signed owner"),
+            ("--gateway http://localhost --api-key-file k --json k", "would overwrite k"),
             ("--rate 0", "--rate 0"),
             ("--asset £", "--asset"),
             ("--probe-interval-ms 0", "--probe-interval-ms"),

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::lag::Lag;
+use crate::mixed::keys::KeyCheck;
+use crate::outlook::Outlook;
 use crate::part::{ClockOffsetBounds, Part};
 use crate::probe::Probe;
 use crate::stats::LoadStats;
@@ -29,6 +31,9 @@ pub struct Measurement {
     pub lags: Vec<Lag>,
     pub probes: Vec<Probe>,
     pub books: Books,
+    pub keys: Option<KeyCheck>,
+    #[serde(default)]
+    pub outlook: Outlook,
     /// What failed beside single payments, such as the check of the books.
     pub errors: Vec<String>,
 }

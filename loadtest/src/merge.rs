@@ -17,8 +17,16 @@ const START_SPREAD_PERCENT_MAX: f64 = 2.0;
 /// They may always differ by this much: block time lags by the delay of the validators' reports.
 const BLOCK_TIME_ERROR_MS: f64 = 100.0;
 /// Arguments that may differ between parts, beside the names of files.
-const LOCAL_SETTINGS: [&str; 6] =
-    ["part", "setup", "connections", "lag_probes", "probe_interval_ms", "ready_made"];
+const LOCAL_SETTINGS: [&str; 8] = [
+    "part",
+    "setup",
+    "connections",
+    "lag_probes",
+    "probe_interval_ms",
+    "ready_made",
+    "gateway",
+    "gateway_connections",
+];
 
 struct PartFile {
     name: String,
@@ -64,7 +72,9 @@ fn check_same_load(first: &PartFile, file: &PartFile) -> Result<()> {
     for (key, value) in &one.config {
         let is_local = LOCAL_SETTINGS.iter().chain(&FILE_SETTINGS).any(|local| local == key);
         let found = other.config.get(key).unwrap_or(&Value::Null);
-        ensure!(is_local || value == found, "{both} differ in {key}: {value} and {found}");
+        // An earlier version has not recorded the flags that it lacks.
+        let is_same = value == found || (*value == false && found.is_null());
+        ensure!(is_local || is_same, "{both} differ in {key}: {value} and {found}");
     }
     Ok(())
 }
@@ -116,6 +126,16 @@ fn join(mut whole: Measurement, part: Measurement) -> Measurement {
     whole.processes.extend(part.processes);
     whole.lags.extend(part.lags);
     whole.probes.extend(part.probes);
+    if let Some(keys) = part.keys {
+        let all = whole.keys.get_or_insert_default();
+        all.repeated = all.repeated.saturating_add(keys.repeated);
+        all.replayed = all.replayed.saturating_add(keys.replayed);
+        all.samples.extend(keys.samples);
+    }
+    // Each part that reaches the nodes has seen what the whole load takes.
+    if part.outlook.forecasts.len() > whole.outlook.forecasts.len() {
+        whole.outlook = part.outlook;
+    }
     whole.books = whole.books.max(part.books);
     whole.errors.extend(part.errors);
     whole

@@ -94,7 +94,7 @@ pub async fn clock_offset(client: &Client, parties: &Parties) -> Result<ClockOff
     let payer = parties.payers.first().context("no payer")?;
     let mut best = ClockOffsetBounds { min: f64::NEG_INFINITY, max: f64::INFINITY };
     for _ in 0..CLOCK_READINGS {
-        let draft = parties.draft_on(payer.chain).context("no payer")?;
+        let draft = parties.draft_on(payer.chain()).context("no payer")?;
         let before = now_unix_ms();
         for result in client.submit(&[draft]).await {
             let code = result?.receipt.code;

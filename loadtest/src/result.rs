@@ -8,6 +8,8 @@ use serde_json::{Map, Value};
 use crate::lag::Lag;
 use crate::latency::Percentiles;
 use crate::measurement::{Books, Generator, Goal, Measurement};
+use crate::mixed::keys::KeyCheck;
+use crate::outlook::Outlook;
 use crate::probe::Probe;
 use crate::search::Search;
 use crate::stats::{Counts, PERIOD_MS};
@@ -65,6 +67,11 @@ pub struct LoadResult {
     pub latency_over_time: Vec<IntervalLatency>,
     #[serde(default)]
     pub settlement_over_time: Vec<Lag>,
+    /// The keys that were repeated after the load.
+    pub keys: Option<KeyCheck>,
+    /// How long memory, disks and limits would last under this load.
+    #[serde(default)]
+    pub outlook: Outlook,
     /// What `--merge` reads. Only the result of a part has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub measurement: Option<Measurement>,
@@ -112,6 +119,8 @@ impl LoadResult {
             search: None,
             latency_over_time: intervals.collect(),
             settlement_over_time: lags.clone(),
+            keys: measurement.keys.clone(),
+            outlook: measurement.outlook.clone(),
             measurement: None,
         }
     }

@@ -8,15 +8,18 @@ use anyhow::{Context, Result, anyhow};
 use tributary_client::{CheckBooksError, Client, ClientConfig, SigningKey, wall_clock};
 use tributary_service::with_causes;
 
-use crate::arguments::Load;
+use crate::arguments::{Load, Setup};
 use crate::drive::{RequestSource, drive};
 use crate::lag::SettlementProbes;
 use crate::measurement::{Books, Generator, Goal, Measurement};
+use crate::mixed::keys::{KeyCheck, KeySample};
+use crate::mixed::{self, Gateway, Http, MixedLoad};
+use crate::outlook::Nodes;
 use crate::probe::Probes;
 use crate::units::show_time;
 use crate::usage::Snapshot;
 use crate::workload::Parties;
-use crate::{part, progress, setup};
+use crate::{files, part, progress, setup};
 
 /// How long a request is retried, and how long the program waits for settlement after the load.
 pub const ANSWER_WAIT: Duration = Duration::from_secs(60);
@@ -28,28 +31,48 @@ pub struct Runner {
     clients: Vec<Client>,
     signer: Option<Arc<SigningKey>>,
     parties: Arc<Parties>,
+    gateway: Option<Arc<Gateway>>,
+    nodes: Nodes,
+    /// Those of `--repeat-keys`.
+    earlier_keys: Vec<KeySample>,
 }
 
 impl Runner {
     /// Connects, and does what `--setup` says.
     pub async fn prepare(cluster: &Path, config: &ClientConfig, load: &Load) -> Result<Self> {
         let signer = load.signer(config)?.map(Arc::new);
+        let terms = &load.terms;
+        let earlier_keys = terms.repeat_keys.as_deref().map(files::read_keys).transpose()?;
+        let http = terms.gateway.as_deref().zip(terms.api_key_file.as_deref());
+        let http = http.map(|(url, key)| Http::new(url, key, terms.gateway_connections()));
+        let http = http.transpose()?;
         let deadline = CONNECT_WAIT_PER_ROUTER * u32::try_from(config.router_count())?;
         let mut clients = Vec::new();
         for _ in 0..load.connections {
             let client = Client::connect(ClientConfig { deadline, ..config.clone() }).await;
             clients.push(client.context("cannot connect")?.with_deadline(ANSWER_WAIT));
         }
+        if terms.has_terms() {
+            mixed::check_rules(&clients[0]).await?;
+        }
         let parties = Arc::new(setup::open(&clients, load).await?);
-        Ok(Self { cluster: cluster.to_owned(), clients, signer, parties })
+        let mut gateway = None;
+        if let Some(http) = http.filter(|_| load.setup != Setup::Only) {
+            let connected = Gateway::connect(http, &clients[0], &parties, load).await;
+            gateway = Some(Arc::new(connected.context("cannot pay through the gateway")?));
+        }
+        let (nodes, earlier_keys) = (Nodes::of(cluster), earlier_keys.unwrap_or_default());
+        let cluster = cluster.to_owned();
+        Ok(Self { cluster, clients, signer, parties, gateway, nodes, earlier_keys })
     }
 
     /// Runs one load. What fails after the last answer is among the errors of the measurement.
     pub async fn measure(&self, load: &Load) -> Result<Measurement> {
-        let Self { cluster, clients, signer, parties } = self;
+        let Self { cluster, clients, signer, parties, gateway, nodes, .. } = self;
         let client = &clients[0];
         let mut measurement = self.describe(load)?;
-        let requests = RequestSource::new(parties, load);
+        let mixed = MixedLoad::new(parties, gateway.clone(), load).map(Arc::new);
+        let requests = RequestSource::new(parties, mixed.clone(), load);
         let mut clock_offset_ms = None;
         if load.run.part.is_some() {
             let offset = part::clock_offset(client, parties).await;
@@ -62,6 +85,7 @@ impl Runner {
         let before = Snapshot::take(cluster);
         let begin = start.unwrap_or_else(Instant::now);
         measurement.started_unix_ms = load.run.start_at_unix_ms.unwrap_or(wall_clock().get());
+        let watch = nodes.watch(begin, Duration::from_secs(load.duration_seconds));
         let lags = SettlementProbes::start(client, load.lag_probes, begin);
         let probes = load.probe_interval_ms.map(|interval_ms| {
             Probes::start(client.clone(), Duration::from_millis(interval_ms), Arc::clone(parties))
@@ -75,6 +99,7 @@ impl Runner {
             clock_offset_ms,
             ..generator
         });
+        measurement.outlook = watch.stop().await.context("following the nodes")?;
 
         let mut errors = Vec::new();
         match lags.stop().await {
@@ -87,6 +112,7 @@ impl Runner {
                 Err(error) => errors.push(error.context("measuring single payments")),
             }
         }
+        measurement.keys = self.end_terms(mixed.as_deref(), &mut errors).await;
         let (books, checked) = check_books(client, load.run.find_max).await;
         errors.extend(checked.err());
         let counts = measurement.stats.counts;
@@ -96,6 +122,26 @@ impl Runner {
         }
         let errors = errors.iter().map(|error| with_causes(error.as_ref())).collect();
         Ok(Measurement { books, errors, ..measurement })
+    }
+
+    /// Voids the open holds, and repeats keys if there are any.
+    async fn end_terms(
+        &self,
+        mixed: Option<&MixedLoad>,
+        errors: &mut Vec<anyhow::Error>,
+    ) -> Option<KeyCheck> {
+        let client = &self.clients[0];
+        if let Some(mixed) = mixed {
+            errors.extend(mixed.void_open_holds(client).await.context("voiding open holds").err());
+        }
+        let samples = mixed.map(MixedLoad::key_samples).unwrap_or_default();
+        if samples.is_empty() && self.earlier_keys.is_empty() {
+            return None;
+        }
+        let (check, ended) =
+            KeyCheck::run(client, &self.parties, samples, &self.earlier_keys).await;
+        errors.extend(ended.err());
+        Some(check)
     }
 
     /// A measurement with what is known before the load.

@@ -8,7 +8,8 @@ use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tributary_client::{Batch, Client, ItemResult, OutcomeCode, PaymentDraft, SigningKey};
 
-use crate::stats::AnsweredRequest;
+use crate::mixed::{Item, MixedLoad, Part};
+use crate::stats::{AnsweredRequest, LoadStats};
 
 pub struct Sender {
     pub client: Client,
@@ -18,10 +19,21 @@ pub struct Sender {
     pub begin: Instant,
 }
 
-struct Request {
-    drafts: Vec<PaymentDraft>,
-    /// The same payments, signed. Empty if the router signs.
-    batches: Vec<Batch>,
+/// The payments of one request, before it is signed.
+pub enum Payments {
+    Plain(Vec<PaymentDraft>),
+    Mixed(Vec<Item>, Arc<MixedLoad>),
+}
+
+enum Request {
+    /// With the same payments as signed batches. There are none if the router signs.
+    Plain(Vec<PaymentDraft>, Vec<Batch>),
+    Mixed(Vec<Part>, Arc<MixedLoad>),
+}
+
+pub enum Answered {
+    Whole(AnsweredRequest),
+    InParts(Vec<AnsweredRequest>),
 }
 
 /// Lets all network threads but one sign scheduled requests.
@@ -36,11 +48,29 @@ enum Signing<T, W> {
     Later(W, OwnedSemaphorePermit),
 }
 
+impl Payments {
+    pub const fn count(&self) -> usize {
+        match self {
+            Self::Plain(drafts) => drafts.len(),
+            Self::Mixed(items, _) => items.len(),
+        }
+    }
+}
+
+impl Answered {
+    pub fn add_to(&self, stats: &mut LoadStats) {
+        match self {
+            Self::Whole(request) => stats.add(request),
+            Self::InParts(parts) => parts.iter().for_each(|part| stats.add(part)),
+        }
+    }
+}
+
 impl Sender {
     /// Payers are grouped by chain at the start. Those that have moved since need the router.
-    async fn submit(&self, Request { drafts, batches }: &Request) -> Vec<ItemResult> {
+    async fn submit(&self, drafts: &[PaymentDraft], batches: &[Batch]) -> Vec<ItemResult> {
         let client = &self.client;
-        let mut results = match &batches[..] {
+        let mut results = match batches {
             [batch] => client.submit_batch(batch).await,
             _ => return client.submit(drafts).await,
         };
@@ -57,41 +87,52 @@ impl Sender {
     }
 
     /// Signs and sends a request that has no scheduled time.
-    pub async fn send_now(&self, drafts: Vec<PaymentDraft>) -> Result<AnsweredRequest> {
+    pub async fn send_now(&self, payments: Payments) -> Result<Answered> {
         let sent = self.begin.elapsed();
-        Ok(self.send(self.sign(drafts)?, sent, sent).await)
+        self.send(self.sign(payments)?, sent, sent).await
     }
 
     /// Returns the task that sends a request. It signs the request too if it gets a place among
     /// `signing_threads`. Otherwise this call does.
     pub fn send_scheduled(
         self,
-        drafts: Vec<PaymentDraft>,
+        payments: Payments,
         due: Duration,
         signing_threads: &SigningThreads,
-    ) -> impl Future<Output = Result<AnsweredRequest>> + use<> {
+    ) -> impl Future<Output = Result<Answered>> + use<> {
         let begin = self.begin;
-        let signed = signing_threads.run(move || (self.sign(drafts), self));
+        let signed = signing_threads.run(move || (self.sign(payments), self));
         async move {
             let sent = begin.elapsed();
             let (request, sender) = signed.await;
-            Ok(sender.send(request?, due, sent).await)
+            sender.send(request?, due, sent).await
         }
     }
 
-    fn sign(&self, drafts: Vec<PaymentDraft>) -> Result<Request> {
+    fn sign(&self, payments: Payments) -> Result<Request> {
+        let drafts = match payments {
+            Payments::Plain(drafts) => drafts,
+            Payments::Mixed(items, load) => return Ok(Request::Mixed(load.prepare(items), load)),
+        };
         let batches = match &self.signer {
             Some(signer) => self.client.sign_batches(signer, &drafts)?,
             None => Vec::new(),
         };
-        Ok(Request { drafts, batches })
+        Ok(Request::Plain(drafts, batches))
     }
 
-    async fn send(&self, request: Request, due: Duration, sent: Duration) -> AnsweredRequest {
-        let results = self.submit(&request).await;
+    async fn send(&self, request: Request, due: Duration, sent: Duration) -> Result<Answered> {
+        let results = match request {
+            Request::Plain(drafts, batches) => self.submit(&drafts, &batches).await,
+            Request::Mixed(parts, load) => {
+                // Boxed, so that the task of a plain request does not grow.
+                let answered = Box::pin(load.send(&self.client, parts, self.begin, [due, sent]));
+                return answered.await.map(Answered::InParts);
+            }
+        };
         let code = |result: ItemResult| result.map(|outcome| outcome.receipt.code);
         let codes = results.into_iter().map(code).collect();
-        AnsweredRequest { due, sent, answered: self.begin.elapsed(), codes }
+        Ok(Answered::Whole(AnsweredRequest { due, sent, answered: self.begin.elapsed(), codes }))
     }
 }
 

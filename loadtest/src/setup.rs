@@ -122,19 +122,19 @@ async fn parties(
         let chain = chains.iter().position(|chain| Some(*chain) == home);
         let chain = chain.context("an account belongs to a user chain")?;
         let owner = owner(load, number).map(Box::new);
-        payers.push(Payer { account, chain, owner });
+        payers.push(Payer::new(account, chain, number, owner)?);
     }
-    payers.sort_by_key(|payer| payer.chain);
-    let first = payers[0].chain;
+    payers.sort_by_key(Payer::chain);
+    let first = payers[0].chain();
     ensure!(
-        load.cross_chain_percent == 0 || payers.iter().any(|payer| payer.chain != first),
+        load.cross_chain_percent == 0 || payers.iter().any(|payer| payer.chain() != first),
         "--cross-chain-percent needs accounts on at least two user chains"
     );
     let merchants = 0..load.merchants;
     let merchants =
         merchants.map(|number| Ok(client.place_merchant(&names.merchant(number)?, asset)));
     let merchants = merchants.collect::<Result<_>>()?;
-    Ok(Parties { cluster: *client.cluster(), asset, payers, merchants })
+    Ok(Parties { cluster: *client.cluster(), asset, names, payers, merchants })
 }
 
 fn merchants_opening(client: &Client, load: &Load, asset: AssetId) -> Result<Vec<Operation>> {
@@ -188,7 +188,8 @@ async fn announce(
 
 /// Sets how much money merchants keep on the user chains: some if the load has refunds, else none.
 fn floats(parties: &Parties, load: &Load) -> Vec<Operation> {
-    let target = if load.refund_percent == 0 { Amount::ZERO } else { REFUND_FLOAT };
+    let has_refunds = load.refund_percent > 0 || load.terms.has_refunds();
+    let target = if has_refunds { REFUND_FLOAT } else { Amount::ZERO };
     let float = FloatPolicy { target, ..FloatPolicy::default() };
     let set =
         |account: &AccountId| operation(Action::SetFloat(SetFloat { account: *account, float }));

@@ -27,6 +27,7 @@ pub struct Counts {
     pub not_sent: u64,
     pub answered: u64,
     pub unanswered: u64,
+    /// Holds and voids too.
     pub committed: u64,
     /// Accepted, but not final when answered: `in_transit` and `awaiting_funds`.
     pub pending: u64,
@@ -149,7 +150,9 @@ impl LoadStats {
         for run in codes.chunk_by(PartialEq::eq) {
             let count = run.len() as u64;
             let (name, counter) = match &run[0] {
-                Ok(code) if code.is_committed() => (code.as_str().into(), &mut counts.committed),
+                Ok(code) if code.is_committed() || code.is_hold_or_void() => {
+                    (code.as_str().into(), &mut counts.committed)
+                }
                 Ok(code) if code.is_pending() => (code.as_str().into(), &mut counts.pending),
                 Ok(code) => (code.as_str().into(), &mut counts.refused),
                 Err(ItemError::Malformed { field, .. }) => {

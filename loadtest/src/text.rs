@@ -4,6 +4,7 @@ use crate::chart::short;
 use crate::compare::Comparison;
 use crate::latency::Percentiles;
 use crate::measurement::{Generator, Goal};
+use crate::mixed::keys::KeyCheck;
 use crate::result::LoadResult;
 use crate::search::Search;
 use crate::stats::Counts;
@@ -21,6 +22,9 @@ pub fn render(result: &LoadResult, comparison: Option<&Comparison>) -> String {
     }
     lines.push(format!("payments: {due} due, {sent} sent, {answered} answered, {refused} refused"));
     lines.extend(result.outcomes.iter().map(|(outcome, count)| format!("{outcome}: {count}")));
+    if let Some(KeyCheck { repeated, replayed, .. }) = result.keys {
+        lines.push(format!("keys: {repeated} repeated, {replayed} got their first answer"));
+    }
     if result.goal.rate.is_some() {
         lines.push(format!("generator: at most {:.1} ms late", result.generator_late_ms_max));
     }
@@ -32,10 +36,16 @@ pub fn render(result: &LoadResult, comparison: Option<&Comparison>) -> String {
         }
         lines.extend(comparison.caveats.iter().map(|caveat| format!("  {caveat}")));
     }
+    lines.extend(forecasts(result));
     lines.extend(result.verdict.iter().map(|one| format!("{}: {}", one.word(), goal(result))));
     let indent = if result.verdict.is_some() { "  " } else { "" };
     lines.extend(findings(result).iter().map(|finding| format!("{indent}{finding}")));
     lines.join("\n") + "\n"
+}
+
+/// How long memory, disks and limits would last.
+pub fn forecasts(result: &LoadResult) -> impl Iterator<Item = String> {
+    result.outlook.sentences().into_iter().map(|sentence| format!("forecast: {sentence}"))
 }
 
 /// What the load asked of the cluster.

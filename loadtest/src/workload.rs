@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use anyhow::Result;
 use prefetch_index::prefetch_index;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
@@ -11,15 +12,20 @@ use tributary_client::{
     SigningKey, new_payment_id, new_payment_ids,
 };
 
+use crate::arguments::Load;
+use crate::mixed::{Item, Step};
+use crate::names::Names;
+
 /// Minor units of one payment.
-const AMOUNT: Amount = Amount::new(1);
+pub const AMOUNT: Amount = Amount::new(1);
 
 /// One user account that pays.
 #[derive(Debug, Clone)]
 pub struct Payer {
     pub account: AccountId,
-    /// Index of its chain among the user chains.
-    pub chain: usize,
+    chain: u32,
+    /// The number in its name.
+    pub number: u32,
     /// The key that signs the account's payments, if they need a signature. Boxed, so that a
     /// million payers without a key use less memory.
     pub owner: Option<Box<SigningKey>>,
@@ -32,18 +38,35 @@ pub struct Parties {
     pub cluster: Hash,
     /// The asset of all accounts.
     pub asset: AssetId,
+    pub names: Names,
     /// Ascending by chain.
     pub payers: Vec<Payer>,
     /// The hot merchants come first.
     pub merchants: Vec<AccountId>,
 }
 
+impl Payer {
+    pub fn new(
+        account: AccountId,
+        chain: usize,
+        number: usize,
+        owner: Option<Box<SigningKey>>,
+    ) -> Result<Self> {
+        Ok(Self { account, chain: chain.try_into()?, number: number.try_into()?, owner })
+    }
+
+    /// Index of its chain among the user chains.
+    pub const fn chain(&self) -> usize {
+        self.chain as usize
+    }
+}
+
 impl Parties {
     /// A payment from the first payer of a user chain to the first merchant. `chain` is the index
     /// of the chain. `None` if the chain has no payer.
     pub fn draft_on(&self, chain: usize) -> Option<PaymentDraft> {
-        let payer = self.payers.partition_point(|payer| payer.chain < chain);
-        self.payers.get(payer).filter(|payer| payer.chain == chain)?;
+        let payer = self.payers.partition_point(|payer| payer.chain() < chain);
+        self.payers.get(payer).filter(|payer| payer.chain() == chain)?;
         let payment = DrawnPayment { kind: PaymentKind::Payment, payer, other: self.merchants[0] };
         Some(self.draft(new_payment_id(), &payment))
     }
@@ -55,7 +78,7 @@ impl Parties {
     /// The payers of each chain. Chains without payers are left out.
     pub fn payers_by_chain(&self) -> Vec<Range<usize>> {
         let mut first = 0;
-        let chains = self.payers.chunk_by(|one, next| one.chain == next.chain);
+        let chains = self.payers.chunk_by(|one, next| one.chain() == next.chain());
         let range = |payers: &[Payer]| {
             let begin = first;
             first += payers.len();
@@ -64,7 +87,8 @@ impl Parties {
         chains.map(range).collect()
     }
 
-    fn draft(&self, id: PaymentId, drawn: &DrawnPayment) -> PaymentDraft {
+    #[inline]
+    fn payment(&self, id: PaymentId, drawn: &DrawnPayment) -> Payment {
         let payer = &self.payers[drawn.payer];
         let (debit, credit) = match drawn.kind {
             PaymentKind::Refund => (drawn.other, payer.account),
@@ -72,9 +96,13 @@ impl Parties {
         };
         let (kind, amount, asset) = (drawn.kind, AMOUNT, self.asset);
         let reference = Reference::default();
-        let draft =
-            PaymentDraft::from(Payment { id, kind, debit, credit, amount, asset, reference });
-        match payer.owner.as_ref().filter(|_| debit == payer.account) {
+        Payment { id, kind, debit, credit, amount, asset, reference }
+    }
+
+    fn draft(&self, id: PaymentId, drawn: &DrawnPayment) -> PaymentDraft {
+        let (payer, payment) = (&self.payers[drawn.payer], self.payment(id, drawn));
+        let draft = PaymentDraft::from(payment);
+        match payer.owner.as_ref().filter(|_| payment.debit == payer.account) {
             Some(owner) => draft.signed(&self.cluster, owner),
             None => draft,
         }
@@ -100,6 +128,13 @@ pub struct Mix {
     pub cross_chain_percent: u32,
 }
 
+impl Mix {
+    pub const fn of(load: &Load) -> Self {
+        let Load { hot_percent, hot_count, refund_percent, cross_chain_percent, .. } = *load;
+        Self { hot_percent, hot_count, refund_percent, cross_chain_percent }
+    }
+}
+
 /// A seeded sequence of payments.
 #[derive(Debug)]
 pub struct Workload {
@@ -116,9 +151,24 @@ impl Workload {
     /// The next `count` payments of these payers, each with a new id. All are drawn before the
     /// first payer is read, so that the payers can be prefetched meanwhile.
     pub fn next(&mut self, payers: &Range<usize>, count: usize) -> Vec<PaymentDraft> {
-        let drawn: Vec<_> = (0..count).map(|_| self.draw(payers)).collect();
+        let drawn = self.draw_many(payers, count);
         let ids = new_payment_ids(count).into_iter();
         ids.zip(&drawn).map(|(id, drawn)| self.parties.draft(id, drawn)).collect()
+    }
+
+    /// The same for a mixed load, which signs its payments once they have their terms.
+    pub fn items(&mut self, payers: &Range<usize>, count: usize) -> Vec<Item> {
+        let drawn = self.draw_many(payers, count);
+        let item = |(id, drawn): (PaymentId, &DrawnPayment)| Item {
+            step: Step::Pay,
+            payment: self.parties.payment(id, drawn),
+            payer: drawn.payer,
+        };
+        new_payment_ids(count).into_iter().zip(&drawn).map(item).collect()
+    }
+
+    fn draw_many(&mut self, payers: &Range<usize>, count: usize) -> Vec<DrawnPayment> {
+        (0..count).map(|_| self.draw(payers)).collect()
     }
 
     fn draw(&mut self, payers: &Range<usize>) -> DrawnPayment {
@@ -128,7 +178,7 @@ impl Workload {
         let (kind, other) = if share < self.mix.refund_percent {
             (PaymentKind::Refund, self.merchant())
         } else if share < self.mix.refund_percent + self.mix.cross_chain_percent {
-            (PaymentKind::Transfer, self.payee_on_other_chain(self.parties.payers[payer].chain))
+            (PaymentKind::Transfer, self.payee_on_other_chain(self.parties.payers[payer].chain()))
         } else {
             (PaymentKind::Payment, self.merchant())
         };
@@ -146,7 +196,7 @@ impl Workload {
         loop {
             let payee = self.random.random_range(0..self.parties.payers.len());
             let payee = &self.parties.payers[payee];
-            if payee.chain != chain {
+            if payee.chain() != chain {
                 return payee.account;
             }
         }
@@ -156,27 +206,7 @@ impl Workload {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tributary_client::{AccountClass, AccountName, InstitutionId};
-    use tributary_types::Slot;
-
-    fn account(class: AccountClass, number: usize) -> AccountId {
-        let name: AccountName = format!("n{number}").parse().unwrap();
-        AccountId::named(class, InstitutionId::new(1), &name, Slot::new(7).unwrap())
-    }
-
-    fn parties() -> Parties {
-        let payer = |number: usize| Payer {
-            account: account(AccountClass::User, number),
-            chain: number / 5,
-            owner: Some(Box::new(SigningKey::from_seed([1; 32]))),
-        };
-        Parties {
-            cluster: Hash::ZERO,
-            asset: AssetId::new(1),
-            payers: (0..10).map(payer).collect(),
-            merchants: (0..5).map(|number| account(AccountClass::Hf, number)).collect(),
-        }
-    }
+    use crate::samples::parties;
 
     fn mix() -> Mix {
         Mix { hot_percent: 50, hot_count: 1, refund_percent: 20, cross_chain_percent: 30 }
@@ -205,7 +235,7 @@ mod tests {
         assert!((2_800..3_200).contains(&hot), "{hot}");
         let is_refund = |d: &PaymentDraft| d.payment().kind == PaymentKind::Refund;
         assert!(drafts.iter().all(|d| is_refund(d) == d.owner_signature().is_none()));
-        let chain = |id| parties.payers.iter().find(|p| p.account == id).unwrap().chain;
+        let chain = |id| parties.payers.iter().find(|p| p.account == id).unwrap().chain();
         for draft in drafts.iter().filter(|d| d.payment().kind == PaymentKind::Transfer) {
             assert_ne!(chain(draft.payment().debit), chain(draft.payment().credit));
         }

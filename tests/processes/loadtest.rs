@@ -11,13 +11,15 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 use tributary_client::wall_clock;
 
-use crate::cluster::{Cluster, program, text};
+use crate::cluster::{Cluster, program, text, wait_until};
+use crate::http::start_gateway;
 
 const SMALL: &str = "--accounts 30 --merchants 3";
 /// The length of the outage, and of the load that it interrupts.
 const OUTAGE_SECONDS: u64 = 4;
 /// Time for parts to connect before they start.
 const START_SECONDS: u64 = 8;
+const MIX_SEEN_WITHIN: Duration = Duration::from_secs(90);
 
 fn cluster() -> Cluster {
     Cluster::up(crate::cluster::SMALL)
@@ -82,6 +84,72 @@ fn a_cluster_that_holds_passes_unless_it_refuses() {
     run(&cluster, "--report no/b.html", 1, &["cannot write no/b.html"]);
     run(&cluster, "--compare b.html", 1, &["not a file of `loadtest --json`"]);
     run(&cluster, "--merge a.json", 1, &["not the result of a run with --part"]);
+}
+
+/// The money of all merchants, in pence.
+fn money_of_merchants(cluster: &Cluster) -> u64 {
+    let books = cluster.json(&["books"]);
+    let assets = books["assets"].as_array().unwrap().iter();
+    let sums = assets.flat_map(|asset| ["merchants", "proxies", "in_flight"].map(|it| &asset[it]));
+    sums.map(|sum| sum.as_str().unwrap().parse::<u64>().unwrap()).sum()
+}
+
+/// The sum of a field over all chains, in the JSON of `rules show`.
+fn total(rules: &Value, field: &str) -> u64 {
+    rules.as_array().unwrap().iter().map(|chain| chain[field].as_u64().unwrap()).sum()
+}
+
+/// Ends the gateway even if the test fails.
+struct Gateway(Child);
+
+impl Drop for Gateway {
+    fn drop(&mut self) {
+        self.0.kill().and_then(|()| self.0.wait()).expect("the gateway ends");
+    }
+}
+
+#[test]
+fn keys_holds_and_refunds_pass_through_sdk_and_gateway() {
+    let cluster = cluster();
+    let key = cluster.run(&["api", "keys", "create", "load", "--scopes", "pay,refund"]);
+    fs::write(cluster.path().join("key"), key).unwrap();
+    let serve = cluster.command(&["api", "serve", "--listen", "127.0.0.1:0"]);
+    let (gateway, url) = start_gateway(serve);
+    let _gateway = Gateway(gateway);
+
+    // One request at a time: each finds the holds and payments of the one before.
+    let load = format!("{SMALL} --duration 3 --in-flight 1 --batch 40 --lag-probes 0 --keys");
+    let terms = "--hold-percent 20 --hold-time 0 --void-percent 50 --payment-refund-percent 20";
+    let through = format!("--gateway {url} --api-key-file key");
+    let ways = ["--signed owner".to_owned(), format!("{through} --repeat-keys a.json")];
+    let mut refunded = 0;
+    // The check of the gateway is one more payment.
+    for (way, extra) in ways.iter().zip([0, 1]) {
+        // On a busy machine a load can end before its second request, or miss a node's answer.
+        wait_until("a load with voids, refunds and a forecast", MIX_SEEN_WITHIN, || {
+            let before = money_of_merchants(&cluster) + extra;
+            run(&cluster, &format!("{load} {terms} {way} --json a.json"), 0, &["forecast: "]);
+            let (result, rules) = (json(&cluster, "a.json"), cluster.json(&["rules", "show"]));
+            assert_eq!(result["payments"]["due"], result["payments"]["committed"]);
+            assert!(result["keys"]["replayed"].as_u64().unwrap() > 0);
+            assert_eq!(total(&rules, "holds"), 0);
+            let refunds = total(&rules, "refunded") - refunded;
+            refunded += refunds;
+            // Each committed payment or capture brings a penny, and each refund takes one.
+            let committed = result["outcomes"]["committed"].as_u64().unwrap();
+            assert_eq!(money_of_merchants(&cluster) - before, committed - 2 * refunds);
+            let mut forecasts = result["outlook"]["forecasts"].as_array().unwrap().iter();
+            let keys_grow = forecasts.any(|forecast| forecast["resource"] == "keys");
+            keys_grow && refunds > 0 && result["outcomes"]["voided"].is_u64()
+        });
+    }
+
+    let unknown = read(&cluster, "a.json").replacen("\"loadtest-", "\"other-", 1);
+    fs::write(cluster.path().join("b.json"), unknown).unwrap();
+    let short = format!("{SMALL} --setup done --rate 10 --duration 1 --p99-below 1m");
+    run(&cluster, &format!("{short} --repeat-keys b.json"), 1, &["FAIL", "it was paid again"]);
+    fs::write(cluster.path().join("key"), "wrong").unwrap();
+    run(&cluster, &format!("{short} {through}"), 1, &["through the gateway: unauthenticated"]);
 }
 
 #[test]

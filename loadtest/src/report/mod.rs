@@ -47,6 +47,7 @@ fn header(result: &LoadResult) -> String {
             if result.is_success() { "Load" } else { "FAIL" }
         }
     };
+    findings.extend(text::forecasts(result));
     format!(
         "<header class=\"{word}\"><small>Tributary load test, {}</small>\
          <h1><b>{word}:</b> {}</h1><ul>{}</ul></header>",

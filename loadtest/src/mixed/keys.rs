@@ -1,0 +1,129 @@
+//! The idempotency keys of a load, and the check that the cluster still knows them.
+//!
+//! Books balance even if a payment is made twice. So after the load some of its payments are sent
+//! again, with their keys and under new ids. Each must get its first answer.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Result, ensure};
+use rand::rngs::SmallRng;
+use rand::{RngExt as _, SeedableRng as _};
+use serde::{Deserialize, Serialize};
+use tributary_client::{AccountId, Client, Key, OutcomeCode, PaymentDraft, PaymentKind, Request};
+
+use super::{Answer, Item, Step};
+use crate::workload::{AMOUNT, Parties};
+
+/// Most keys that one load keeps as samples.
+const SAMPLES_MAX: usize = 1_000;
+/// This many payments of each request can become samples.
+const CANDIDATES_MAX: usize = 8;
+
+/// A committed payment to a merchant.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct KeySample {
+    pub key: String,
+    pub payer: AccountId,
+    pub payee: AccountId,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct KeyCheck {
+    /// The samples of this load, and those of `--repeat-keys`.
+    pub repeated: u64,
+    /// Those of them that got their first answer.
+    pub replayed: u64,
+    /// Of this load.
+    pub samples: Vec<KeySample>,
+}
+
+/// Chooses samples evenly from all requests of a load (reservoir sampling).
+pub struct KeySampler {
+    random: SmallRng,
+    candidates: usize,
+    chosen: Vec<Item>,
+}
+
+impl KeySampler {
+    pub fn new(seed: u64) -> Self {
+        Self { random: SmallRng::seed_from_u64(seed), candidates: 0, chosen: Vec::new() }
+    }
+
+    pub(super) fn note(&mut self, items: &[Item], answers: &[Answer]) {
+        let paid = items.iter().zip(answers).filter(|(item, answer)| {
+            (item.step, item.payment.kind) == (Step::Pay, PaymentKind::Payment)
+                && answer.code == Ok(OutcomeCode::Committed)
+        });
+        for (item, _) in paid.take(CANDIDATES_MAX) {
+            self.candidates += 1;
+            let place = self.random.random_range(0..self.candidates);
+            if self.chosen.len() < SAMPLES_MAX {
+                self.chosen.push(*item);
+            } else if let Some(earlier) = self.chosen.get_mut(place) {
+                *earlier = *item;
+            }
+        }
+    }
+
+    pub fn samples(&self) -> Vec<KeySample> {
+        let sample = |item: &Item| KeySample {
+            key: key_text(item),
+            payer: item.payment.debit,
+            payee: item.payment.credit,
+        };
+        self.chosen.iter().map(sample).collect()
+    }
+}
+
+impl KeyCheck {
+    /// Repeats the `samples` of this load and the `earlier` ones. Also returns what went wrong.
+    pub async fn run(
+        client: &Client,
+        parties: &Parties,
+        samples: Vec<KeySample>,
+        earlier: &[KeySample],
+    ) -> (Self, Result<()>) {
+        let payers: BTreeSet<_> = samples.iter().chain(earlier).map(|it| it.payer).collect();
+        let owners = parties.payers.iter().filter_map(|it| Some((it.account, it.owner.as_ref()?)));
+        let owners: BTreeMap<_, _> = owners.filter(|(payer, _)| payers.contains(payer)).collect();
+        let repetition = |KeySample { key, payer, payee }: &KeySample| {
+            let draft = PaymentDraft::between(*payer, *payee, AMOUNT, parties.asset);
+            let request = Request::from(draft).with_key(key_of(key));
+            match owners.get(payer) {
+                Some(owner) => request.signed(&parties.cluster, owner),
+                None => request,
+            }
+        };
+        let requests: Vec<_> = samples.iter().chain(earlier).map(repetition).collect();
+        let faults = client.submit(&requests).await.into_iter().filter_map(|result| {
+            match result.map(|outcome| (outcome.receipt.code, outcome.receipt.replay)) {
+                Ok((OutcomeCode::Committed, true)) => None,
+                Ok((OutcomeCode::Committed, false)) => Some("it was paid again".to_owned()),
+                Ok((code, _)) => Some(format!("it was answered {code}")),
+                Err(error) => Some(error.to_string()),
+            }
+        });
+        let (faults, repeated) = (faults.collect::<Vec<_>>(), requests.len() as u64);
+        let check = Self { repeated, replayed: repeated - faults.len() as u64, samples };
+        (check, none_of(&faults, repeated))
+    }
+}
+
+fn none_of(faults: &[String], repeated: u64) -> Result<()> {
+    ensure!(
+        faults.is_empty(),
+        "{} of {repeated} repeated keys did not get their first answer. One of them: {}",
+        faults.len(),
+        faults[0]
+    );
+    Ok(())
+}
+
+/// The id that was drawn for the item makes it unique among all loads.
+pub(super) fn key_text(item: &Item) -> String {
+    format!("loadtest-{}", item.payment.id)
+}
+
+pub(super) fn key_of(text: &str) -> Key {
+    Key::new(text).expect("`key_text` is not empty, and files are checked when they are read")
+}

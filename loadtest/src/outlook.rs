@@ -1,0 +1,144 @@
+//! How long memory, disks and limits would last under the load.
+//!
+//! The nodes of the topology are asked for their status during the load. The forecast is that of
+//! `tributary status`, with the load as its one window.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{MissedTickBehavior, interval};
+use tributary_reports::status::forecasts::{NodeForecast, span, tightest};
+use tributary_reports::status::values::plain;
+use tributary_reports::status::{Process, processes, status_of};
+use tributary_service::forecast::{Forecaster, MEMORY_WINDOW_MIN, PERIODS};
+use tributary_service::{Topology, with_causes};
+
+/// A shorter load has no forecast.
+const DURATION_MIN: Duration = Duration::from_secs(3);
+/// A node is asked this often in each period of the window, and at least at this interval.
+const SAMPLES_PER_PERIOD: u32 = 2;
+const SAMPLE_INTERVAL_MAX: Duration = Duration::from_secs(15);
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Outlook {
+    pub forecasts: Vec<NodeForecast>,
+    /// What has no forecast, and why.
+    pub gaps: Vec<String>,
+}
+
+/// The nodes of the cluster, or why they are not known.
+pub struct Nodes(Result<Vec<Process>, String>);
+
+/// Asks the nodes while a load runs.
+pub struct NodeWatch {
+    stop: watch::Sender<bool>,
+    tasks: JoinSet<(String, Result<Vec<NodeForecast>, String>)>,
+    gaps: Vec<String>,
+}
+
+impl Outlook {
+    pub fn sentences(&self) -> Vec<String> {
+        let tightest = tightest(&self.forecasts);
+        let mut sentences: Vec<_> = tightest.iter().map(|it| it.sentence()).collect();
+        if tightest.iter().any(|it| it.forecast.window_seconds < MEMORY_WINDOW_MIN.as_secs()) {
+            sentences.push(format!(
+                "memory and disk are rough figures in a load of less than {}",
+                span(MEMORY_WINDOW_MIN.as_secs())
+            ));
+        }
+        sentences.extend_from_slice(&self.gaps);
+        sentences
+    }
+}
+
+impl Nodes {
+    /// A generator needs no topology for its load.
+    pub fn of(cluster: &Path) -> Self {
+        let path = cluster.join("topology.toml");
+        if !path.exists() {
+            return Self(Err("the cluster's directory has no topology.toml".to_owned()));
+        }
+        let topology = Topology::load(&path).map_err(|error| with_causes(&error));
+        let nodes = |all: Vec<Process>| all.into_iter().filter(|it| it.role.is_node()).collect();
+        Self(topology.map(|topology| nodes(processes(&topology))))
+    }
+
+    pub fn watch(&self, begin: Instant, duration: Duration) -> NodeWatch {
+        let (stop, stopped) = watch::channel(false);
+        let mut watch = NodeWatch { stop, tasks: JoinSet::new(), gaps: Vec::new() };
+        match &self.0 {
+            _ if duration < DURATION_MIN => {}
+            Err(reason) => watch.gaps.push(format!("none, because {reason}")),
+            Ok(nodes) => {
+                for node in nodes.iter().cloned() {
+                    let stopped = stopped.clone();
+                    watch.tasks.spawn(async move {
+                        (node.name.clone(), follow(node, begin, duration, stopped).await)
+                    });
+                }
+            }
+        }
+        watch
+    }
+}
+
+impl NodeWatch {
+    pub async fn stop(mut self) -> Result<Outlook> {
+        self.stop.send_replace(true);
+        let (mut forecasts, mut silent) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+        while let Some(ended) = self.tasks.join_next().await {
+            match ended? {
+                (_, Ok(found)) => forecasts.extend(found),
+                (name, Err(reason)) => silent.entry(reason).or_default().push(name),
+            }
+        }
+        forecasts.sort_by(|one: &NodeForecast, other| one.node.cmp(&other.node));
+        for (reason, mut names) in silent {
+            names.sort();
+            self.gaps.push(plain(&format!("none for {}: {reason}", names.join(", "))));
+        }
+        if !forecasts.is_empty() && !forecasts.iter().any(|it| it.forecast.resource.is_memory()) {
+            self.gaps.push("none for memory and limits: the nodes do not tell them".to_owned());
+        }
+        Ok(Outlook { forecasts, gaps: self.gaps })
+    }
+}
+
+/// The forecasts of one node, or why it has none.
+async fn follow(
+    node: Process,
+    begin: Instant,
+    duration: Duration,
+    mut stopped: watch::Receiver<bool>,
+) -> Result<Vec<NodeForecast>, String> {
+    let (mut forecaster, mut failure) = (Forecaster::over(duration), None);
+    let mut ticks = interval(SAMPLE_INTERVAL_MAX.min(duration / PERIODS / SAMPLES_PER_PERIOD));
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    loop {
+        let ask = async {
+            ticks.tick().await;
+            status_of(node.clone()).await
+        };
+        tokio::select! {
+            _ = stopped.changed() => break,
+            answer = ask => match answer {
+                // The answers that come after the end are no part of the load.
+                _ if begin.elapsed() >= duration => break,
+                Ok(status) => forecaster.record(begin.elapsed(), &status),
+                Err(reason) => failure = Some(reason),
+            },
+        }
+    }
+    let known = forecaster.forecasts(duration).into_iter().filter(|it| it.window_seconds > 0);
+    let known: Vec<_> =
+        known.map(|forecast| NodeForecast { node: node.name.clone(), forecast }).collect();
+    match known.is_empty() {
+        true => Err(failure.unwrap_or_else(|| "too few answers during the load".to_owned())),
+        false => Ok(known),
+    }
+}
