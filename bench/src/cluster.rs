@@ -167,7 +167,13 @@ impl Cluster {
 }
 
 impl Process {
-    fn is_ready(&self) -> bool {
+    /// What it answers at `/status`.
+    pub fn status(&self) -> Result<Value> {
+        let (_, body) = get(&self.http, "/status").with_context(|| self.name.clone())?;
+        serde_json::from_str(&body).with_context(|| format!("{} tells no status", self.name))
+    }
+
+    pub fn is_ready(&self) -> bool {
         get(&self.http, "/readyz").is_ok_and(|(status, _)| status == 200)
     }
 }
@@ -199,15 +205,20 @@ pub fn kill(pid: u64) -> Result<()> {
 }
 
 /// Polls a condition until it holds. Fails after a timeout.
-pub fn wait_until(
+pub fn wait_until(what: &str, poll: Duration, holds: impl FnMut() -> Result<bool>) -> Result<()> {
+    wait_at_most(CONDITION_WAIT, what, poll, holds)
+}
+
+pub fn wait_at_most(
+    limit: Duration,
     what: &str,
     poll: Duration,
     mut holds: impl FnMut() -> Result<bool>,
 ) -> Result<()> {
     let begin = Instant::now();
     while !holds()? {
-        if begin.elapsed() > CONDITION_WAIT {
-            bail!("timeout after {CONDITION_WAIT:?}: waited for {what}");
+        if begin.elapsed() > limit {
+            bail!("timeout after {limit:?}: waited for {what}");
         }
         std::thread::sleep(poll);
     }

@@ -21,10 +21,8 @@ pub struct Goal {
 /// The longest time from the kill of a leader to the next commit.
 pub const FAILOVER_SECONDS_MAX: f64 = 1.5;
 
-const ROW_COUNT: usize = 37;
-
 /// All goals, in the order of the table.
-pub const GOALS: [Goal; ROW_COUNT] = [
+pub const GOALS: &[Goal] = &[
     Goal {
         yardstick: Some("postgres_hot_row_per_second"),
         ..more("1", "payments, full batches, uniform", "/s", |_| Some(4e5), |_| Some(6.5e5))
@@ -128,6 +126,21 @@ pub const GOALS: [Goal; ROW_COUNT] = [
     more("chains.4", "payments, 4 chains", "/s", |_| None, |_| None),
     more("chains.8", "payments, 8 chains", "/s", |_| None, |_| None),
     more("chains.16", "payments, 16 chains", "/s", |_| None, |_| None),
+    less("past", "blocks read for an old hour, of the last hour", "×", |_| Some(2.0), |_| None),
+    more(
+        "keys",
+        "keyed batches with many keys kept, of those with none",
+        "%",
+        |_| Some(80.0),
+        |_| None,
+    ),
+    more("keys.restart", "old keys that replay after a restart", "%", |_| Some(100.0), |_| None),
+    more("keys.move", "old keys that replay after a move", "%", |_| Some(100.0), |_| None),
+    less("accounts.p99", "steady load on many accounts, p99", "ms", twice_few_accounts, |_| None),
+    less("accounts.small", "the same on a hundredth of them", "ms", |_| None, |_| None),
+    less("accounts.elections", "elections with many accounts", "", |_| Some(0.0), |_| None),
+    less("lost", "a follower with an empty disk, until it is ready", "s", |_| None, |_| None),
+    less("lost.elections", "elections meanwhile", "", |_| Some(0.0), |_| None),
 ];
 
 /// The settlement interval of all measured clusters.
@@ -166,6 +179,11 @@ fn lag(figures: &Figures, times: f64) -> Option<f64> {
 
 fn three_times_row_6(figures: &Figures) -> Option<f64> {
     Some(3.0 * figures.value("6.p99")?)
+}
+
+/// 100 ms are always enough.
+fn twice_few_accounts(figures: &Figures) -> Option<f64> {
+    Some((2.0 * figures.value("accounts.small")?).max(100.0))
 }
 
 impl Goal {

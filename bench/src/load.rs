@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use super::cluster::{CANONICAL, Cluster, Shape};
 use super::figures::{Figures, Run};
+use super::large::Sizes;
 use super::stages;
 use xtask::command;
 
@@ -18,6 +19,7 @@ pub struct Workbench {
     /// The folder of the programs.
     pub programs: PathBuf,
     pub scale: Scale,
+    pub sizes: Sizes,
     /// The results so far.
     pub figures: Figures,
     /// Whether processes of a cluster may connect by UNIX sockets.
@@ -112,7 +114,8 @@ impl Workbench {
     pub fn new(programs: PathBuf, scratch: PathBuf, is_quick: bool) -> Self {
         let scale = if is_quick { QUICK } else { FULL };
         let figures = Figures::default();
-        Self { programs, scale, figures, has_shortcuts: true, scratch, shared: None }
+        let sizes = Sizes::default();
+        Self { programs, scale, sizes, figures, has_shortcuts: true, scratch, shared: None }
     }
 
     /// Starts a new cluster.
@@ -203,6 +206,21 @@ impl Workbench {
         metrics_before: &str,
         outcome: Result<()>,
     ) -> Result<LoadResult> {
+        let measured = self.read_json(load, file, outcome)?;
+        let stages = stages::between(metrics_before, &prepared.cluster.metrics()?);
+        prepared.payments += measured.committed();
+        let (title, result) = (load.title.clone(), measured.result.clone());
+        self.figures.runs.push(Run { title, result, stages });
+        Ok(measured)
+    }
+
+    /// The same for a load that the report leaves out. It asks no process.
+    pub fn read_json(
+        &mut self,
+        load: &Load,
+        file: &Path,
+        outcome: Result<()>,
+    ) -> Result<LoadResult> {
         let text = match fs::read_to_string(file) {
             Ok(text) => text,
             Err(error) => {
@@ -217,11 +235,7 @@ impl Workbench {
             bail!("{}: the books do not balance", load.title);
         }
         outcome?;
-        let stages = stages::between(metrics_before, &prepared.cluster.metrics()?);
-        let measured = LoadResult { result: result.clone() };
-        prepared.payments += measured.committed();
-        self.figures.runs.push(Run { title: load.title.clone(), result, stages });
-        Ok(measured)
+        Ok(LoadResult { result })
     }
 
     fn call(&self, prepared: &Prepared, load: &Load) -> Command {

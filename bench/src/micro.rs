@@ -82,6 +82,24 @@ pub fn memory(bench: &mut Workbench) -> Result<()> {
     Ok(())
 }
 
+/// Row `past`.
+pub fn past_reads(bench: &mut Workbench) -> Result<()> {
+    // Hours, blocks in an hour, and payments in a block.
+    let history = if bench.scale.is_quick { ["12", "60", "24"] } else { ["48", "360", "64"] };
+    let found = measure(bench, "past-reads", &history)?;
+    let note = format!(
+        "{} hours of simulated time; a busy merchant's page: {} blocks beside {}; its statement: {} \
+         beside {}",
+        history[0],
+        number(&found, "busy_page_old_blocks")?,
+        number(&found, "busy_page_last_blocks")?,
+        number(&found, "busy_statement_old_blocks")?,
+        number(&found, "busy_statement_last_blocks")?
+    );
+    bench.figures.set("past", number(&found, "ratio_max")?, note);
+    Ok(())
+}
+
 /// Runs the example of the ledger with the memory settings of a node.
 fn ledger_alone(bench: &Workbench, arguments: &[&str]) -> Result<Map<String, Value>> {
     let environment = NODE_UNIT.lines().filter_map(|line| line.strip_prefix("Environment="));

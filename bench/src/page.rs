@@ -41,7 +41,7 @@ fn goals(figures: &Figures) -> String {
         "<table><tr><th>row<th>measure<th>value<th>at least<th>aim<th>reached<th>of \
          yardstick<th>note</tr>",
     );
-    for goal in &GOALS {
+    for goal in GOALS {
         let Some(cells) = row(goal, figures) else { continue };
         let class = match (figures.rows.get(goal.key), (goal.at_least)(figures)) {
             (Some(Row::Measured { value, .. }), Some(wanted)) => {

@@ -68,7 +68,7 @@ fn nothing(note: &str) -> (String, String, String, String) {
 /// All measured values.
 pub fn json(figures: &Figures, commit: &str, machine: &Machine) -> Result<String> {
     let mut rows = Map::new();
-    for goal in &GOALS {
+    for goal in GOALS {
         if let Some(value) = figures.value(goal.key).filter(|value| value.is_finite()) {
             rows.insert(goal.key.to_owned(), json!({ "value": value, "unit": goal.unit }));
         }

@@ -11,21 +11,29 @@ use anyhow::{Result, bail};
 use super::cluster::{CANONICAL, Shape, wait_until};
 use super::goals::GOALS;
 use super::load::{Load, LoadResult, Signed, Workbench};
-use super::{capacity, failover, growth, http, machine, micro, moves};
+use super::{capacity, failover, growth, http, large, machine, micro, moves};
 use xtask::command;
 
 /// Measures one or more rows.
 pub struct Step {
     /// Keys of the goals.
     pub rows: &'static [&'static str],
-    /// Whether it is part of a quick run.
-    pub is_quick: bool,
+    pub runs: Runs,
     /// The reason why it cannot be measured here, if there is one.
     pub skipped: fn(&Workbench) -> Option<String>,
     pub run: fn(&mut Workbench) -> Result<()>,
 }
 
-const STEPS: [Step; 26] = [
+/// The runs that have a step without naming it in `--rows`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Runs {
+    All,
+    Full,
+    /// It takes many minutes, and tens of gigabytes.
+    None,
+}
+
+const STEPS: &[Step] = &[
     step(&["1", "3"], full_batches),
     step(&["2"], one_merchant),
     step(&["4"], single_payments),
@@ -42,8 +50,8 @@ const STEPS: [Step; 26] = [
     step(&["10"], micro::audit),
     step(&["12"], micro::credits),
     step(&["13", "13.id"], micro::memory),
-    Step { is_quick: false, ..step(&["11"], growth::measure) },
-    Step { is_quick: false, skipped: few_cores, ..step(&["18"], more_chains) },
+    long(&["11"], growth::measure),
+    Step { skipped: few_cores, ..long(&["18"], more_chains) },
     long(&["move.p50", "move.p99", "move.max", "move.rate"], moves::measure),
     Step { skipped: capacity::without_limits, ..long(&["add"], capacity::add_chain) },
     Step {
@@ -58,6 +66,10 @@ const STEPS: [Step; 26] = [
     long(&["chains.4"], |bench| capacity::chains(bench, "chains.4", 4)),
     long(&["chains.8"], |bench| capacity::chains(bench, "chains.8", 8)),
     long(&["chains.16"], |bench| capacity::chains(bench, "chains.16", 16)),
+    long(&["past"], micro::past_reads),
+    named(&["keys", "keys.restart", "keys.move"], large::keys::measure),
+    named(&["accounts.p99", "accounts.small", "accounts.elections"], large::accounts::measure),
+    named(&["lost", "lost.elections"], large::lost_disk::measure),
 ];
 
 /// Payments per request when latency is measured.
@@ -78,12 +90,17 @@ const REST: Duration = Duration::from_secs(5);
 const DISK_POLL: Duration = Duration::from_millis(250);
 
 const fn step(rows: &'static [&'static str], run: fn(&mut Workbench) -> Result<()>) -> Step {
-    Step { rows, is_quick: true, skipped: |_| None, run }
+    Step { rows, runs: Runs::All, skipped: |_| None, run }
 }
 
 /// A step that a quick run leaves out.
 const fn long(rows: &'static [&'static str], run: fn(&mut Workbench) -> Result<()>) -> Step {
-    Step { is_quick: false, ..step(rows, run) }
+    Step { runs: Runs::Full, ..step(rows, run) }
+}
+
+/// A step that runs only if `--rows` names it.
+const fn named(rows: &'static [&'static str], run: fn(&mut Workbench) -> Result<()>) -> Step {
+    Step { runs: Runs::None, ..step(rows, run) }
 }
 
 /// `chains` also names `chains.1`.
@@ -100,7 +117,7 @@ pub fn chosen(wanted: &[String], is_quick: bool) -> Result<Vec<&'static Step>> {
         }
     }
     let is_wanted = |step: &&Step| match wanted {
-        [] => step.is_quick || !is_quick,
+        [] => step.runs == Runs::All || step.runs == Runs::Full && !is_quick,
         wanted => step.rows.iter().any(|row| wanted.iter().any(|key| names(key, row))),
     };
     Ok(STEPS.iter().filter(is_wanted).collect())
@@ -347,7 +364,7 @@ mod tests {
 
     #[test]
     fn every_goal_is_measured_by_one_step() {
-        for goal in &GOALS {
+        for goal in GOALS {
             let steps = STEPS.iter().filter(|step| step.rows.contains(&goal.key));
             assert_eq!(steps.count(), 1, "{}", goal.key);
         }
@@ -360,8 +377,10 @@ mod tests {
             chosen(&wanted, is_quick).map(|steps| steps.len())
         };
         assert_eq!(rows(&["3", "11"], true).unwrap(), 2);
-        assert_eq!(rows(&[], false).unwrap(), STEPS.len());
-        assert!(rows(&[], true).unwrap() < STEPS.len());
+        assert_eq!(rows(&["keys", "accounts", "lost"], true).unwrap(), 3);
+        let only_named = STEPS.iter().filter(|step| step.runs == Runs::None).count();
+        assert_eq!(rows(&[], false).unwrap(), STEPS.len() - only_named);
+        assert!(rows(&[], true).unwrap() < STEPS.len() - only_named);
         assert!(rows(&["99"], true).is_err());
     }
 }

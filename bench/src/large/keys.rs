@@ -1,0 +1,80 @@
+//! Rows `keys`: the rate of keyed batches on one replica that keeps many keys, and whether samples
+//! of these keys get their first answer after a restart and after a move.
+
+use std::fs;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use xtask::command;
+
+use super::{all_committed, fill, keyed, samples_of};
+use crate::cluster::Shape;
+use crate::load::{Load, Prepared, Signed, Workbench};
+
+const NODE: &str = "shard-1";
+/// Chain 2 is the HF chain.
+const ADDED_CHAIN: &str = "3";
+/// An eighth of all slots, and so of the samples.
+const MOVED_SLOTS: &str = "0-2047";
+
+pub fn measure(bench: &mut Workbench) -> Result<()> {
+    bench.close();
+    let mut prepared = bench.new_cluster(Shape { chains: 1, replicas: 1 })?;
+    // The first load of a cluster is slower.
+    let warm_up = Load { signed: Signed::Router, ..bench.load("keys: first load", &["--max"]) };
+    bench.run_load(&mut prepared, &warm_up)?;
+    let first = bench.run_load(&mut prepared, &keyed(bench, "keys: none kept", &["--max"]))?;
+    let before = all_committed(&first)?;
+    let (added, mut samples) =
+        fill(bench, &prepared, bench.sizes.kept_keys.saturating_sub(before))?;
+    let last = bench.run_load(&mut prepared, &keyed(bench, "keys: many kept", &["--max"]))?;
+    all_committed(&last)?;
+    let memory = last.number(&format!("/processes/{NODE}/resident_bytes")) / f64::from(1 << 30);
+    let note = format!(
+        "{:.0}/s from {} keys on, {:.0}/s from none to {before}; the node has {memory:.1} GiB, \
+         with the ids of ten minutes",
+        last.rate(),
+        before + added,
+        first.rate()
+    );
+    bench.figures.set("keys", 100.0 * last.rate() / first.rate(), note);
+
+    samples.extend(samples_of(&first).cloned());
+    let (file, mut all) = (prepared.cluster.directory().join("keys.json"), first.result);
+    all["keys"]["samples"] = samples.into();
+    fs::write(&file, all.to_string()).with_context(|| file.display().to_string())?;
+    let seconds = prepared.cluster.restart_seconds(NODE)?;
+    let note = format!("ready {seconds:.1} s after a kill");
+    repeat(bench, &prepared, &file, "keys.restart", &note)?;
+
+    let run = |arguments: &[&str]| {
+        command::run(prepared.cluster.tributary().args(arguments).stdout(Stdio::null()))
+    };
+    run(&["chain", "add", "--id", ADDED_CHAIN])?;
+    let begin = Instant::now();
+    run(&["chain", "move", "--slots", MOVED_SLOTS, "--to", ADDED_CHAIN])?;
+    let note = format!("an eighth of the slots moved in {:.0} s", begin.elapsed().as_secs_f64());
+    repeat(bench, &prepared, &file, "keys.move", &note)
+}
+
+/// Repeats the samples in `keys`, and sets the row. Fails unless all of them replay.
+fn repeat(
+    bench: &mut Workbench,
+    prepared: &Prepared,
+    keys: &Path,
+    row: &'static str,
+    note: &str,
+) -> Result<()> {
+    let keys = keys.to_str().context("the path of the cluster is not UTF-8")?;
+    let load = Load { seconds: 1, ..bench.load(row, &["--rate", "100", "--repeat-keys", keys]) };
+    let file = prepared.cluster.directory().join("load.json");
+    let outcome = command::run(&mut bench.loadtest(prepared, &load, &file));
+    let measured = bench.read_json(&load, &file, outcome)?;
+    let [repeated, replayed] =
+        ["repeated", "replayed"].map(|it| measured.result["keys"][it].as_f64().unwrap_or(0.0));
+    ensure!(repeated > 0.0, "no key was repeated");
+    bench.figures.set(row, 100.0 * replayed / repeated, format!("{repeated} samples; {note}"));
+    Ok(())
+}
