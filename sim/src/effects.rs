@@ -334,6 +334,8 @@ const fn refusal(error: &InboxError) -> &'static str {
         InboxError::UnknownSource(_) => "refused: unknown source",
         InboxError::Frozen(_) => "refused: frozen",
         InboxError::OldRules => "refused: old rules",
+        InboxError::NoEpochYet => "refused: no epoch yet",
+        InboxError::OtherEpoch { .. } => "refused: other epoch",
         InboxError::WrongDestination { .. } => "refused: wrong destination",
         InboxError::Gap { .. } => "refused: gap",
         InboxError::Length { .. } => "refused: length",

@@ -40,7 +40,7 @@ pub struct Body {
     pub clocks: Vec<ClockReport>,
     pub deliveries: Vec<Delivery>,
     pub batches: Vec<Batch>,
-    /// From version 7 of the rules on.
+    /// From version 7 of the rules on, or after a restore.
     pub step: Option<ValidatorStep>,
 }
 

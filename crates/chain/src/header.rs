@@ -3,6 +3,9 @@
 use serde::{Deserialize, Serialize};
 use tributary_types::{BlockHeight, ChainId, Domain, Hash, TimeMs, canonical, codec::Encode};
 
+use crate::body::Body;
+use crate::epoch::ID_BYTES;
+
 /// The result of one block. Equal headers mean equal histories, because `parent` and the roots
 /// commit to everything before.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -14,7 +17,8 @@ pub struct Header {
     pub time: TimeMs,
     /// Hash of the validator set that signs this header.
     pub validator_set: Hash,
-    /// Hash of the body's canonical bytes.
+    /// Hash of the body's canonical bytes. After a restore, the id of the [epoch](crate::epoch)
+    /// replaces its first 8 bytes.
     pub body_root: Hash,
     /// Merkle root over the outcomes of the block.
     pub receipts_root: Hash,
@@ -42,6 +46,12 @@ impl Header {
     #[must_use]
     pub fn hash(&self, cluster: &Hash) -> Hash {
         Domain::Header.hash_parts(&[cluster.as_bytes(), &self.to_bytes()])
+    }
+
+    /// Whether these are the canonical bytes of the block's body.
+    #[must_use]
+    pub fn has_body(&self, bytes: &[u8]) -> bool {
+        self.body_root.as_bytes()[ID_BYTES..] == Body::root_of_bytes(bytes).as_bytes()[ID_BYTES..]
     }
 
     /// Whether the header commits to the state after its block. If not, a later header does.

@@ -5,6 +5,7 @@
 //! - A certificate proves a header to other chains and to clients.
 //! - Merkle trees prove single items under a header.
 //! - Channels carry messages between chains.
+//! - Epochs tell a restored chain from the blocks that its restore has lost.
 //!
 //! This crate contains only data and checks. The state machines that produce the data are in
 //! `ledger`.
@@ -13,6 +14,7 @@ pub mod batch;
 pub mod body;
 pub mod certificate;
 pub mod channel;
+pub mod epoch;
 pub mod header;
 pub mod merkle;
 pub mod message;

@@ -8,6 +8,7 @@ use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, e
 use tributary_types::{ChainId, Domain, Hash, PublicKey, canonical, canonical_enum};
 
 use crate::certificate::{CertificateError, VALIDATORS_MAX, ValidatorSet, Vote, check_signers};
+use crate::epoch::EpochStep;
 
 /// Most bytes of all successions of one chain, so that they fit a delivery. With three validators
 /// that is more than 100 replacements.
@@ -120,6 +121,12 @@ pub enum ValidatorStep {
     Decide(u64),
     /// The next set signs this block and all later ones.
     Switch(Succession),
+    /// The validators stay, but what they signed after a backup counts no longer.
+    Epoch(EpochStep),
 }
 
-canonical_enum!(ValidatorStep, "validator step", { 1 => Decide(u64), 2 => Switch(Succession) });
+canonical_enum!(ValidatorStep, "validator step", {
+    1 => Decide(u64),
+    2 => Switch(Succession),
+    3 => Epoch(EpochStep),
+});

@@ -131,6 +131,7 @@ impl Reader {
             | AnswerValue::RoutesProof(_)
             | AnswerValue::Shape(_)
             | AnswerValue::Validators(_)
+            | AnswerValue::Epochs(_)
             | AnswerValue::ShapeProof(_)
             | AnswerValue::Blocks(_)
             | AnswerValue::BlockProof(_)

@@ -5,7 +5,7 @@
 //! [`INTERVAL`]. The node makes it durable, then signs it and tells its peers, which store it. After
 //! a start it asks each peer for that number, and ignores the peer's frames until the answer. A
 //! number above the one that it started with proves that data were lost. A dishonest peer cannot
-//! forge that proof.
+//! forge that proof. A peer whose data are of another backup is not asked, and so is never heard.
 //!
 //! Not detected: a copy from the last [`INTERVAL`] of the last run, and data that only unreachable
 //! peers or peers of the first release know to be old.
@@ -26,11 +26,12 @@ use tributary_types::{Domain, Hash, SigningKey, TimeMs};
 use tributary_wire::node::{Generation, NodeReply, NodeRequest};
 
 use crate::checked::Checked;
+use crate::epoch::NodeEpochs;
 use crate::topology_follower::PeerNodes;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 const ASK_WAIT: Duration = Duration::from_secs(2);
-const RETRY_PAUSE: Duration = Duration::from_millis(20);
+pub const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// A replacement goes on this far above what a peer knows, so also above what silent peers know.
 const REPLACEMENT_STEP: u64 = 1 << 32;
 
@@ -84,19 +85,28 @@ impl Generations {
     }
 
     /// Starts the tasks that talk to the peers. Needs a runtime.
-    pub fn start(self: Arc<Self>, supervisor: &Supervisor, peers: watch::Receiver<PeerNodes>) {
-        supervisor.task("generation", Arc::clone(&self).follow(peers));
+    pub fn start(
+        self: Arc<Self>,
+        supervisor: &Supervisor,
+        peers: watch::Receiver<PeerNodes>,
+        epochs: NodeEpochs,
+    ) {
+        supervisor.task("generation", Arc::clone(&self).follow(peers, epochs));
         supervisor.task("generation", self.count());
     }
 
     /// Runs one exchange with each peer of the present topology.
-    async fn follow(self: Arc<Self>, mut peers: watch::Receiver<PeerNodes>) -> Result<(), String> {
+    async fn follow(
+        self: Arc<Self>,
+        mut peers: watch::Receiver<PeerNodes>,
+        epochs: NodeEpochs,
+    ) -> Result<(), String> {
         let (mut exchanges, mut running) = (JoinSet::new(), BTreeMap::<String, AbortHandle>::new());
         loop {
             let now = peers.borrow_and_update().clone();
             running.extract_if(.., |name, _| !now.contains_key(name)).for_each(|it| it.1.abort());
             for (name, link) in now {
-                let exchange = Arc::clone(&self).exchange(name.clone(), link);
+                let exchange = Arc::clone(&self).exchange(name.clone(), link, epochs.clone());
                 running.entry(name).or_insert_with(|| exchanges.spawn(exchange));
             }
             tokio::select! {
@@ -161,7 +171,13 @@ impl Generations {
     }
 
     /// Checks what one peer knows, then tells it every new number.
-    async fn exchange(self: Arc<Self>, peer: String, link: PeerLink) -> Result<(), String> {
+    async fn exchange(
+        self: Arc<Self>,
+        peer: String,
+        link: PeerLink,
+        epochs: NodeEpochs,
+    ) -> Result<(), String> {
+        epochs.wait_for_agreement(&peer, &link).await;
         if let Answer::Known(known, _) = ask_until_answered(&link, || None).await
             && self.awaits(&peer)
         {

@@ -26,6 +26,7 @@ pub mod wiring;
 mod archive;
 mod chain;
 mod drain;
+mod epoch;
 mod generation;
 mod identity;
 mod log;

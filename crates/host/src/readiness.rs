@@ -76,11 +76,15 @@ impl Readiness for NodeReadiness {
 
 fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
     let standstill = published.pulse().and_then(|pulse| pulse.standstill(Instant::now()));
+    let wait_for_epoch = published.wait_for_epoch();
     let Some(published) = published.get() else {
         return Some(format!("chain {chain} is starting"));
     };
     if published.has_left {
         return None;
+    }
+    if let Some(wait) = wait_for_epoch {
+        return Some(format!("chain {chain} {wait}"));
     }
     let status = published.status;
     if status.recovering_lost_disk {

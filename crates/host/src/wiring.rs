@@ -47,6 +47,7 @@ use crate::chain::{ChainDriver, ChainHandle, Outputs, Published, Queues, Snapsho
 use crate::checked::Checked;
 use crate::cluster::HostedReplica;
 use crate::drain::Drain;
+use crate::epoch::{EpochStarter, NodeEpochs};
 use crate::error::StartError;
 use crate::generation::Generations;
 use crate::host::Host;
@@ -119,7 +120,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
     supervisor.task("revocations", async { Err::<(), _>(revocation_file.run().await) });
     supervisor.task("genesis", confirmation);
-    generations.start(&supervisor, follower.peers());
+    start_peer_checks(&supervisor, &checked, &wired, &follower, &endpoint, generations);
     supervisor.task("topology", follower.run(TopologyFile::new(checked.config.topology.clone())));
     start_backfills(&supervisor, &checked, &replicas, &wired);
     drop(entered);
@@ -351,6 +352,24 @@ fn start_backfills(
             refusals: Arc::clone(&wired.outputs.refusals),
         });
         supervisor.task(&format!("backfill-{}", wired.handle.chain), backfill.run());
+    }
+}
+
+/// Starts the tasks that compare this node's data with its peers', and begin epochs. Needs a runtime.
+fn start_peer_checks(
+    supervisor: &Supervisor,
+    checked: &Checked,
+    wired: &[WiredChain],
+    follower: &TopologyFollower,
+    endpoint: &Endpoint,
+    generations: Arc<Generations>,
+) {
+    let epochs = NodeEpochs::of(wired.iter().map(|wired| &wired.handle));
+    generations.start(supervisor, follower.peers(), epochs);
+    for chain in wired.iter().map(|wired| wired.handle.clone()) {
+        let (cluster, topology) = (Arc::clone(&checked.cluster), follower.topology());
+        let starter = EpochStarter { chain, cluster, topology, endpoint: endpoint.clone() };
+        supervisor.task("epoch", starter.run());
     }
 }
 

@@ -73,6 +73,9 @@ impl Ledger {
         verifier: &dyn SignatureVerifier,
         verify_batches: bool,
     ) -> BlockResult {
+        if self.epochs().awaited.is_some() {
+            return self.execute_while_awaiting(body, body_root);
+        }
         let rules = &self.core.rules;
         let time = block_time(
             self.header.time,
@@ -124,7 +127,7 @@ impl Ledger {
             parent: self.header.hash(&self.core.rules.cluster),
             time,
             validator_set,
-            body_root,
+            body_root: self.epochs().body_root(body_root),
             receipts_root: receipts,
             state_root,
             channels_root,
@@ -168,6 +171,7 @@ impl Ledger {
             (Message::ValidatorSet(next), _) => core.channels.rotate(source, next.clone()),
             (Message::Shape(bytes), chain_state) => match (ShapeMessage::of(bytes)?, chain_state) {
                 (ShapeMessage::NewValidators(_), _) => Ok(()),
+                (ShapeMessage::Epochs(begun), _) => core.learn_epochs(source, begun),
                 (message, ChainState::User(user)) => {
                     user.receive_shape(core, block, source, message)
                 }

@@ -23,6 +23,7 @@ mod execute;
 mod hf;
 mod user;
 
+pub mod epochs;
 mod resharding;
 pub mod sealed;
 mod terms;
@@ -52,6 +53,7 @@ pub use balance::Balance;
 pub use books::{BooksError, BooksReport, BooksSummary, check_books};
 pub use collections::index_key::IndexKey;
 pub use collections::queue::QueueCommitment;
+pub use epochs::EpochsView;
 pub use execute::rules_change::RulesView;
 pub use genesis::{ChainKind, ChainSpec, Genesis, GenesisError, Parameters};
 pub use ledger::{AdmissionError, BlockResult, DeliveryCheck, Ledger};

@@ -8,10 +8,12 @@
 //! A proof has exactly one JSON form. Any other form is refused.
 
 mod block;
+mod epochs;
 mod routes;
 mod shape;
 
 pub use block::BlockProof;
+pub use epochs::EpochsProof;
 pub use routes::{RoutesError, RoutesProof, RoutesProofParts};
 pub use shape::{ShapeProof, ShapeProofParts};
 
@@ -189,6 +191,8 @@ pub enum ProofError {
     AddedChains,
     #[error("the account had moved or was placed elsewhere: this row is not its balance")]
     Moved,
+    #[error("the epochs are not those that the certified block has begun")]
+    Epochs,
 }
 
 impl StateProofParts {

@@ -25,6 +25,7 @@ use tributary_types::{AccountId, AssetId, ChainId, InstitutionId};
 use crate::collections::hashed::Hashed;
 use crate::collections::index_key::IndexKey;
 use crate::collections::table::Table;
+use crate::epochs::EpochState;
 use crate::genesis::{Genesis, GenesisError};
 use crate::resharding::ShapeState;
 use crate::state::account::Account;
@@ -44,6 +45,7 @@ pub(crate) struct Core {
     pub(crate) channels: Channels,
     pub(crate) terms: TermsState,
     pub(crate) shape: ShapeState,
+    pub(crate) epochs: Hashed<EpochState>,
 }
 
 impl Core {
@@ -77,6 +79,7 @@ impl Core {
             accounts: Table::new(index_key),
             channels: Channels::new(chain, inboxes),
             terms: TermsState::new(index_key),
+            epochs: Hashed::new(EpochState::default()),
             shape: ShapeState::new(
                 genesis.added_chain(chain).is_some(),
                 rules.first_validators.clone(),
@@ -93,8 +96,9 @@ impl Core {
             && self.channels.inbox(peer).is_some_and(|inbox| inbox.evidence().is_some())
     }
 
-    /// Refuses messages that this chain's rules do not know yet.
+    /// Refuses a header of another epoch, and messages that this chain's rules do not know yet.
     pub(crate) fn check_kinds(&self, delivery: &Delivery) -> Result<(), InboxError> {
+        self.check_epoch(&delivery.header)?;
         let is_known = |it| self.rules.version.has_shape || !matches!(it, &Message::Shape(_));
         let is_usual = self.rules.version.has_shape || delivery.certificate.successions.is_empty();
         if is_usual && delivery.messages.iter().all(is_known) {

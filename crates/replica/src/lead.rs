@@ -145,7 +145,7 @@ impl Replica {
         }
     }
 
-    fn accepts_requests(&self) -> bool {
+    pub(crate) fn accepts_requests(&self) -> bool {
         self.is_leader() && !self.resigning
     }
 
@@ -217,7 +217,7 @@ impl Replica {
         are_enough.then(|| (median(&clocks), clocks))
     }
 
-    fn propose(&mut self, gathered: Gathered, present: TimeMs) -> bool {
+    pub(crate) fn propose(&mut self, gathered: Gathered, present: TimeMs) -> bool {
         let Gathered { body, bytes, requests } = gathered;
         let position = match body.step {
             Some(ValidatorStep::Switch(_)) => self.engine.propose_switch(bytes),

@@ -40,6 +40,7 @@ pub mod replica;
 mod checkpoints;
 mod clock;
 mod drive;
+mod epoch;
 mod handover;
 mod health;
 mod lead;

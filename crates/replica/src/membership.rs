@@ -34,7 +34,7 @@ const ATTEMPT_INTERVAL_MS: u64 = 3_000;
 /// Most milliseconds of an attempt to switch, in which the next set takes the rest of the log.
 const HOLD_BACK_MS_MAX: u64 = 200;
 
-/// What a change asks of the leader now.
+/// What a change, or the wait for an [epoch](crate::epoch), asks of the leader now.
 pub(crate) enum Duty {
     Propose(ValidatorStep),
     HoldBlocksBack,
@@ -149,6 +149,9 @@ impl Replica {
     }
 
     pub(crate) fn validator_duty(&mut self) -> Option<Duty> {
+        if self.ledger.epochs().awaited.is_some() {
+            return Some(Duty::HoldBlocksBack);
+        }
         let validators = self.ledger.validators();
         let (next, numbers) = validators.next()?;
         if validators.is_decided && self.engine.may_have_open_switch() {

@@ -297,6 +297,7 @@ impl Replica {
     ) -> Result<(), PeerError> {
         let (certificate, header) = (offer.votes(), offer.header);
         self.check_later_validators(&ledger, certificate.as_ref())?;
+        self.check_epochs_of(&ledger)?;
         let result = self.engine.receive_snapshot(offer.raft, ledger.validators());
         self.verified_snapshot =
             Some(VerifiedSnapshot { position, header, certificate, ledger, pages });

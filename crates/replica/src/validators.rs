@@ -127,6 +127,10 @@ impl Replica {
     }
 
     fn receive_certificate(&mut self, message: CertifiedHeader) -> Result<(), PeerError> {
+        // A lost header is certified too, and would look like this replica's divergence.
+        if self.ledger.epochs().check(&message.header).is_err() {
+            return Ok(());
+        }
         let height = message.header.height;
         let tallied = self
             .votes

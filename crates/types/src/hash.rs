@@ -204,6 +204,10 @@ domains! {
     Generation = "tributary 2026 data generation v1",
     /// The next validator set of a chain. The validators before it sign this hash.
     Succession = "tributary 2026 succession v1",
+    /// What a cluster was restored from.
+    Restore = "tributary 2026 restore v1",
+    /// An epoch. Its id is the beginning of this hash.
+    Epoch = "tributary 2026 epoch v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+use tributary_chain::epoch::Epochs;
 use tributary_chain::{Batch, Certificate, Delivery, Header};
 use tributary_types::codec::{Decode, Encode};
 use tributary_types::{AccountId, BlockHeight, ChainId, Hash, Receipt, Signature, TimeMs};
@@ -78,6 +79,8 @@ pub enum NodeRequestOf<B> {
     /// From nodes that host the chain: asks for the next bytes of a snapshot that the replica has
     /// offered. `index` is its raft index.
     SnapshotPart { chain: ChainId, index: u64, offset: u64 },
+    /// From nodes: asks from which backup the node's data are restored.
+    Epochs,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,6 +106,8 @@ pub enum NodeReply {
     },
     /// `None` if the node does not keep that snapshot.
     SnapshotPart(Option<SnapshotPart>),
+    /// `None` if the node has no blocks yet that tell.
+    Epochs(Option<Epochs>),
 }
 
 /// A part of a snapshot, which is the canonical bytes of its pages, one after the other.

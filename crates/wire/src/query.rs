@@ -8,8 +8,8 @@ use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
 use tributary_ledger::proof::{BlockProof, OutcomeProof, RoutesProof, ShapeProof, StateProof};
 use tributary_ledger::shape::{ShapeView, StuckSlots};
 use tributary_ledger::{
-    AccountHolds, AccountView, BooksReport, ChannelStatus, Hold, KeptKey, KeyScope, MerchantView,
-    ProxyView, RefundedPayment, RulesView, SettlementStatus, ValidatorsView,
+    AccountHolds, AccountView, BooksReport, ChannelStatus, EpochsView, Hold, KeptKey, KeyScope,
+    MerchantView, ProxyView, RefundedPayment, RulesView, SettlementStatus, ValidatorsView,
 };
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -144,6 +144,8 @@ pub enum Query {
     },
     /// Which of at most [`PAGE_ENTRIES_MAX`] users of one chain exist.
     AccountIds(Vec<AccountId>),
+    /// The cluster's restores, as this chain knows them.
+    Epochs,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -234,6 +236,7 @@ impl Query {
             | Self::AllChannels
             | Self::Shape
             | Self::Validators
+            | Self::Epochs
             | Self::ProveRoutes
             | Self::ProveShape
             | Self::ProveBlock(_) => (Readers::All, Asked),
@@ -307,6 +310,7 @@ pub enum AnswerValue {
     /// In the order of the query: the same id, `None`, or the id that a placement rule gave the
     /// account instead. The chain of that id tells whether it exists.
     AccountIds(Vec<Option<AccountId>>),
+    Epochs(Box<EpochsView>),
 }
 
 /// One page of events.

@@ -233,6 +233,7 @@ impl Handler for Node {
             | NodeRequest::Outgoing { .. }
             | NodeRequest::SnapshotPart { .. }
             | NodeRequest::Cluster
+            | NodeRequest::Epochs
             | NodeRequest::Generation(_)
             | NodeRequest::Blocks { .. } => {
                 return Err("a router delivers nothing".to_owned());

@@ -13,6 +13,7 @@ use tributary_types::{BlockHeight, ChainId, Hash, canonical, canonical_enum};
 
 use super::{Delivery, SEEN_HEADERS_MAX, channels_root, extend_digest, message_hash};
 use crate::certificate::{Certificate, CertificateError, ValidatorSet, ValidatorSetError};
+use crate::epoch::ShortId;
 use crate::header::Header;
 
 /// The receiving end of the channel from one peer.
@@ -91,7 +92,6 @@ pub enum InboxError {
     UnknownSource(ChainId),
     #[error("source is frozen because its quorum was dishonest at height {0}")]
     Frozen(BlockHeight),
-    /// The leaf is for another receiving chain.
     #[error("delivery is for chain {found}, this is chain {expected}")]
     WrongDestination { expected: ChainId, found: ChainId },
     /// Messages are missing between the cursor and the first message of the delivery.
@@ -113,7 +113,6 @@ pub enum InboxError {
     WrongPath,
     #[error("messages do not match the certified digest")]
     WrongDigest,
-    /// The source's quorum signed two headers at one height.
     #[error("source certified another header at height {0}")]
     Equivocation(BlockHeight),
     /// The source's quorum certified a message that an honest chain never sends.
@@ -122,6 +121,11 @@ pub enum InboxError {
     /// The delivery can be repeated after the upgrade.
     #[error("the messages need newer rules: an operator must run `tributary rules upgrade`")]
     OldRules,
+    #[error("this chain is restored from a backup, and waits for its epoch")]
+    NoEpochYet,
+    /// A restore has lost the block, or the source has not begun the epoch yet.
+    #[error("block {height} of the source is not of epoch {epoch}, which a restore has begun")]
+    OtherEpoch { height: BlockHeight, epoch: ShortId },
 }
 
 /// Why a validator set cannot replace the registered one.
@@ -199,6 +203,12 @@ impl Inbox {
     #[must_use]
     pub fn has_seen(&self, height: BlockHeight, header_hash: &Hash) -> bool {
         self.seen.get(&height) == Some(header_hash)
+    }
+
+    /// The height of the highest header that was accepted.
+    #[must_use]
+    pub fn last_seen(&self) -> Option<BlockHeight> {
+        self.seen.last_key_value().map(|(height, _)| *height)
     }
 
     /// Checks a delivery to chain `own` completely, cheap checks first. Changes nothing.

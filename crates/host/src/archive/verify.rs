@@ -118,8 +118,8 @@ impl ChainRules {
         if found != expected {
             return Err(ForgedBlock::Header { height, expected, found });
         }
-        let (expected, found) = (header.body_root, Body::root_of_bytes(&served.body));
-        if found != expected {
+        if !header.has_body(&served.body) {
+            let (expected, found) = (header.body_root, Body::root_of_bytes(&served.body));
             return Err(ForgedBlock::Body { height, expected, found });
         }
         let block = Block::decode(&stored(served)).map_err(ForgedBlock::Malformed)?;

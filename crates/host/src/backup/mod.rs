@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
+use tributary_chain::epoch::{Cut, Restore, ShortId};
 use tributary_chain::{Certificate, Header};
 use tributary_ledger::{BooksError, Genesis, ShapeProof};
 use tributary_replica::store::StorageFault;
@@ -28,12 +29,10 @@ use tributary_service::data_dir::DataDirError;
 use tributary_types::{ChainId, Encode as _, Hash};
 
 pub use files::Backup;
+pub(crate) use nodes::Nodes;
 pub use replay::verify;
 pub use restore::restore;
 pub use take::take;
-
-/// Hexadecimal digits of an id: people compare it.
-const ID_DIGITS: usize = 16;
 
 #[derive(Debug, Error)]
 pub enum BackupError {
@@ -98,12 +97,22 @@ impl Manifest {
     /// Equal ids mean equal blocks.
     #[must_use]
     pub fn id(&self) -> String {
+        self.short_id().to_string()
+    }
+
+    fn short_id(&self) -> ShortId {
         let mut hasher = blake3::Hasher::new();
         hasher.update(self.cluster.as_bytes());
         for tip in self.tips.values() {
             hasher.update(&tip.header.to_bytes());
         }
-        hasher.finalize().to_hex()[..ID_DIGITS].to_owned()
+        ShortId::of(&Hash::from_bytes(hasher.finalize().into()))
+    }
+
+    fn restore(&self) -> Restore {
+        let cut =
+            |&Tip { header: Header { chain, height, time, .. }, .. }| Cut { chain, height, time };
+        Restore { backup: self.short_id(), cuts: self.tips.values().map(cut).collect() }
     }
 
     fn check_cluster(&self, genesis: &Genesis) -> Result<(), BackupError> {

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
+use tributary_chain::epoch::Epochs;
 use tributary_chain::succession::Succession;
-use tributary_ledger::{Genesis, ShapeProof};
+use tributary_ledger::proof::BlockProof;
+use tributary_ledger::{EpochsView, Genesis, ShapeProof};
 use tributary_service::Topology;
-use tributary_transport::{Endpoint, NodeLinks, PeerLink};
+use tributary_transport::{Endpoint, NodeLinks, PeerLink, RequestError};
 use tributary_types::{BlockHeight, ChainId, Hash};
 use tributary_wire::node::{ArchivedBlock, NodeError, NodeReply, NodeRequest};
 use tributary_wire::query::{Answer, AnswerValue, Query};
@@ -21,6 +23,7 @@ const ANSWER_WAIT: Duration = Duration::from_secs(8);
 const ASK_LIMIT: Duration = Duration::from_secs(20);
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
 const WRONG_KIND: &str = "its reply is of another kind";
+const TOO_OLD: &str = "its program is too old for backups";
 
 pub struct Nodes<'a> {
     topology: &'a Topology,
@@ -68,11 +71,49 @@ impl<'a> Nodes<'a> {
 
     /// A signed header at this height or soon after. The caller verifies it.
     pub async fn tip(&mut self, chain: ChainId, height: BlockHeight) -> Result<Tip, BackupError> {
+        let proof = self.block(chain, height).await?;
+        Ok(Tip { header: proof.signed().clone(), certificate: proof.certificate })
+    }
+
+    /// Asks until the epochs are `wanted`. `None` if a node's program does not know the question.
+    pub async fn epochs(
+        &mut self,
+        chain: ChainId,
+        is_wanted: impl Fn(&Epochs) -> bool,
+    ) -> Result<Option<EpochsView>, BackupError> {
+        let accept = |reply| match reply {
+            None => Ok(None),
+            Some(NodeReply::Answer(answer)) => match answer.value {
+                AnswerValue::Epochs(view) if is_wanted(&view.epochs) => Ok(Some(*view)),
+                AnswerValue::Epochs(_) => Err("it waits for its epoch".to_owned()),
+                _ => Err(WRONG_KIND.into()),
+            },
+            Some(_) => Err(WRONG_KIND.into()),
+        };
+        self.ask_any(chain, &NodeRequest::Query { chain, query: Query::Epochs }, accept).await
+    }
+
+    /// The HF chain's block at this height, with the successions. The caller verifies it.
+    pub async fn begin_of_epoch(
+        &mut self,
+        genesis: &Genesis,
+        height: BlockHeight,
+    ) -> Result<BlockProof, BackupError> {
+        let mut proof = self.block(genesis.hf_chain(), height).await?;
+        proof.certificate.successions = self.head(genesis, genesis.hf_chain()).await?.successions;
+        Ok(proof)
+    }
+
+    async fn block(
+        &mut self,
+        chain: ChainId,
+        height: BlockHeight,
+    ) -> Result<BlockProof, BackupError> {
         let accept = |answer: Answer| match answer.value {
             AnswerValue::BlockProof(Some(proof))
                 if proof.signed().chain == chain && proof.signed().height >= height =>
             {
-                Ok(Tip { header: proof.signed().clone(), certificate: proof.certificate })
+                Ok(*proof)
             }
             _ => Err(format!("it has no proof of block {height}")),
         };
@@ -118,6 +159,16 @@ impl<'a> Nodes<'a> {
         request: &NodeRequest,
         accept: impl Fn(NodeReply) -> Result<T, String>,
     ) -> Result<T, BackupError> {
+        self.ask_any(chain, request, |reply| accept(reply.ok_or(TOO_OLD)?)).await
+    }
+
+    /// `accept` gets `None` for a node that cannot decode the request.
+    async fn ask_any<T>(
+        &mut self,
+        chain: ChainId,
+        request: &NodeRequest,
+        accept: impl Fn(Option<NodeReply>) -> Result<T, String>,
+    ) -> Result<T, BackupError> {
         let (nodes, deadline) = (self.topology.nodes_of(chain), Instant::now() + ASK_LIMIT);
         let unavailable = |reason| Err(BackupError::Unavailable { chain, reason });
         if nodes.is_empty() {
@@ -146,19 +197,20 @@ impl<'a> Nodes<'a> {
     }
 }
 
-async fn ask_one(link: &PeerLink, request: &NodeRequest) -> Result<NodeReply, String> {
-    let too_old = || "its program is too old for backups".to_owned();
-    let unreachable =
-        |error: tributary_transport::RequestError| link.revoked().unwrap_or(error.to_string());
+async fn ask_one(link: &PeerLink, request: &NodeRequest) -> Result<Option<NodeReply>, String> {
+    let unreachable = |error: RequestError| link.revoked().unwrap_or(error.to_string());
     if link.is_of_first_release().await.map_err(unreachable)? {
-        return Err(too_old());
+        return Ok(None);
     }
     let reply = timeout(ANSWER_WAIT, link.request(tributary_wire::encode(request))).await;
-    let reply = reply.map_err(|_| "no answer in time")?.map_err(unreachable)?;
+    let reply = match reply.map_err(|_| "no answer in time")? {
+        Err(RequestError::Refused(why)) if why.starts_with("malformed message") => return Ok(None),
+        reply => reply.map_err(unreachable)?,
+    };
     match tributary_wire::decode(&reply).map_err(|error| error.to_string())? {
-        NodeReply::Error(NodeError::Forbidden(_)) => Err(too_old()),
+        NodeReply::Error(NodeError::Forbidden(_)) => Ok(None),
         NodeReply::Error(error) => Err(error.to_string()),
-        reply => Ok(reply),
+        reply => Ok(Some(reply)),
     }
 }
 

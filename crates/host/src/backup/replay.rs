@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use tributary_chain::epoch::Restore;
 use tributary_chain::{Body, Certificate, Header};
 use tributary_ledger::books::ChannelBooks;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
@@ -42,10 +43,11 @@ pub(super) fn replay(
     for chain in all_chains(&genesis) {
         let key = IndexKey::of_validator(&SigningKey::from_seed(rand::random()));
         let mut ledger = Ledger::genesis_keyed(&genesis, chain, key).map_err(invalid(chain))?;
+        let mut hosts: Vec<_> = nodes.iter_mut().filter(|node| node.hosts(chain)).collect();
         if let Some(tip) = manifest.tips.get(&chain) {
-            let mut hosts: Vec<_> = nodes.iter_mut().filter(|node| node.hosts(chain)).collect();
-            replay_chain(backup, tip, &mut ledger, &signatures, &mut hosts)?;
+            replay_chain(backup, tip, &mut ledger, &signatures, &hosts)?;
         }
+        end_chain(&mut ledger, &manifest.restore(), &mut hosts)?;
         added.extend(ledger.shape().into_iter().flat_map(|shape| shape.added));
         channels.extend(ledger.channel_status().into_iter().map(|it| ((chain, it.peer), it)));
         books.push(ledger.books());
@@ -70,7 +72,7 @@ fn replay_chain(
     tip: &Tip,
     ledger: &mut Ledger,
     signatures: &SignaturePool,
-    hosts: &mut [&mut NewData],
+    hosts: &[&mut NewData],
 ) -> Result<(), BackupError> {
     let chain = ledger.chain();
     while ledger.header().height < tip.header.height {
@@ -78,8 +80,11 @@ fn replay_chain(
         for block in backup.blocks(chain, ledger.header().height.next())? {
             let ArchivedBlock { header, body, certificate, .. } = block;
             let decoded: Body = decode_exact(&body).map_err(invalid(chain))?;
-            let result = ledger.execute_with(&decoded, Body::root_of_bytes(&body), signatures);
-            if result.header != header {
+            let result = match Ledger::restore_in(&header, &decoded) {
+                Some(earlier) => ledger.execute_restore(earlier).map_err(invalid(chain))?.1,
+                None => ledger.execute_with(&decoded, Body::root_of_bytes(&body), signatures),
+            };
+            if result.header != header || !header.has_body(&body) {
                 let height = result.header.height;
                 return Err(invalid(chain)(format!("block {height} executes to another header")));
             }
@@ -96,7 +101,21 @@ fn replay_chain(
         return Err(invalid(chain)("its blocks do not end with the manifest's header".to_owned()));
     }
     check_certificate(ledger, &tip.header, &tip.certificate)?;
-    hosts.iter_mut().try_for_each(|host| host.end_chain(ledger, &tip.certificate))
+    hosts
+        .iter()
+        .try_for_each(|host| host.put(&[], &[(tip.header.clone(), tip.certificate.clone())]))
+}
+
+/// Appends the block after which the chain waits for its epoch. It is the same on every machine.
+fn end_chain(
+    ledger: &mut Ledger,
+    restore: &Restore,
+    hosts: &mut [&mut NewData],
+) -> Result<(), BackupError> {
+    let (body, result) = ledger.execute_restore(restore).map_err(invalid(ledger.chain()))?;
+    let outcomes = result.outcomes.to_bytes().into();
+    let last = [StoredBlock { header: result.header, body: body.into(), outcomes }];
+    hosts.iter_mut().try_for_each(|host| host.put(&last, &[]).and_then(|()| host.end_chain(ledger)))
 }
 
 /// `header` is the ledger's last one.

@@ -1,7 +1,8 @@
 //! Makes the data of nodes from a backup.
 //!
 //! Every replica of a chain gets the same checkpoint and an empty log, as if all had just received one
-//! snapshot. The data are built beside their place, and moved there once the whole backup is verified.
+//! snapshot. In that state the chain waits for its [epoch](crate::epoch). The data are built beside
+//! their place, and moved there once the whole backup is verified.
 
 use std::fs;
 use std::path::PathBuf;
@@ -84,13 +85,8 @@ impl NewData {
     }
 
     /// Makes the chain's blocks durable too.
-    pub(super) fn end_chain(
-        &mut self,
-        ledger: &mut Ledger,
-        certificate: &Certificate,
-    ) -> Result<(), BackupError> {
+    pub(super) fn end_chain(&mut self, ledger: &mut Ledger) -> Result<(), BackupError> {
         let (header, pages) = (ledger.header().clone(), ledger.take_all_pages());
-        self.storage.blocks.put_certificate(&header, certificate)?;
         let checkpoint = Checkpoint { index: header.height.get(), term: TERM, header, pages };
         Ok(self.storage.checkpoints.save(ledger.chain(), &checkpoint, true)?)
     }

@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 
+use tributary_chain::epoch::Epochs;
 use tributary_chain::{Body, Certificate, Header};
 use tributary_ledger::{Genesis, Ledger, ShapeProof};
 use tributary_service::Topology;
@@ -33,6 +34,7 @@ struct Run<'a> {
     /// With the added chains.
     genesis: Genesis,
     rules: BTreeMap<ChainId, ChainRules>,
+    epochs: Epochs,
     /// How far the files reach.
     tips: BTreeMap<ChainId, Tip>,
     /// Each is above its chain's tip.
@@ -57,8 +59,9 @@ pub fn take(
     let runtime = tributary_service::runtime::builder().build().map_err(system)?;
     let (tips, shape) = runtime.block_on(async {
         let endpoint = Endpoint::client(credentials).map_err(system)?;
-        let (nodes, (rules, goals)) = (Nodes::new(topology, endpoint.clone()), Default::default());
-        let mut run = Run { backup, nodes, genesis: genesis.clone(), rules, tips, goals };
+        let (nodes, (rules, epochs, goals)) =
+            (Nodes::new(topology, endpoint.clone()), Default::default());
+        let mut run = Run { backup, nodes, genesis: genesis.clone(), rules, epochs, tips, goals };
         let shape = run.set_goals().await?;
         while let Some((_, goal)) = run.goals.pop_first() {
             run.copy(goal).await?;
@@ -77,6 +80,8 @@ impl Run<'_> {
     async fn set_goals(&mut self) -> Result<Option<ShapeProof>, BackupError> {
         let (first, hf_chain) = (self.genesis.clone(), self.genesis.hf_chain());
         let shape = self.nodes.shape(&first).await?;
+        let view = self.nodes.epochs(hf_chain, |epochs| epochs.awaited.is_none()).await?;
+        self.epochs = view.map(|view| view.epochs).unwrap_or_default();
         self.genesis = with_added(&first, shape.as_ref())?;
         let genesis = &self.genesis;
         // A chain that is not active may not run. What others have of it is found by their deliveries.
@@ -127,6 +132,7 @@ impl Run<'_> {
             let certificate = Certificate::new(certificate.votes);
             let rules = self.rules.get(&chain).ok_or("no such chain")?;
             rules.check_certificate(&header, &certificate).map_err(|error| error.to_string())?;
+            self.epochs.check(&header).map_err(|error| error.to_string())?;
             self.goals.insert(chain, Tip { header, certificate });
         }
         Ok(())

@@ -361,6 +361,7 @@ impl ChainDriver {
                 let owners = accounts.into_iter().map(|account| account.and_then(owner)).collect();
                 self.answer(reply, Ok(owners));
             }
+            Request::BeginEpoch { start, reply } => self.begin_epoch(*start, reply),
             Request::CertificateWanted => self.replica.handle_certificate_wanted(),
             Request::Messages { range, reply } => self.answer(reply, Ok(self.messages(range))),
         }

@@ -124,6 +124,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         Query::Shape => AnswerValue::Shape(ledger.shape().map(Box::new)),
         Query::StuckSlots(slots) => AnswerValue::StuckSlots(ledger.stuck_slots(*slots)),
         Query::Validators => AnswerValue::Validators(Box::new(ledger.validators_view())),
+        Query::Epochs => AnswerValue::Epochs(Box::new(ledger.epochs_view())),
         Query::Channels => {
             let all = ledger.channel_status().into_iter();
             AnswerValue::Channels(all.filter(|it| !ledger.is_inactive(it.peer)).collect())

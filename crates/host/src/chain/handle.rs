@@ -6,6 +6,7 @@ use std::time::Instant;
 use crossbeam_channel::{Sender, TrySendError};
 use tokio::sync::{oneshot, watch};
 use tributary_chain::channel::OutboxSlice;
+use tributary_chain::epoch::EpochStart;
 use tributary_chain::{Batch, Delivery};
 use tributary_types::{AccountId, ChainId, PublicKey};
 use tributary_wire::node::{NodeError, Submitted};
@@ -95,6 +96,12 @@ impl ChainHandle {
     /// Unacknowledged messages. Any replica answers. `None` if there is no such peer.
     pub async fn messages(&self, range: MessageRange) -> Result<Option<OutboxSlice>, NodeError> {
         self.call(|reply| Request::Messages { range, reply }, stopping()).await
+    }
+
+    /// `Ok` does not mean that the epoch has begun. That is published.
+    pub async fn begin_epoch(&self, start: EpochStart) -> Result<(), NodeError> {
+        let start = Box::new(start);
+        self.call(|reply| Request::BeginEpoch { start, reply }, stopping()).await
     }
 
     /// Has the last executed block certified. The certificate is published.

@@ -10,6 +10,7 @@ use std::time::Instant;
 
 use tokio::sync::oneshot;
 use tributary_chain::channel::OutboxSlice;
+use tributary_chain::epoch::EpochStart;
 use tributary_chain::{Batch, Delivery};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::proof::{RoutesProofParts, ShapeProofParts, StateProofParts};
@@ -81,6 +82,12 @@ pub enum Request {
         accounts: Vec<Option<AccountId>>,
         /// In the same order. `None` also for an account without an owner key.
         reply: ReplySender<Vec<Option<PublicKey>>>,
+    },
+    /// Propose the start of the epoch that a restored chain waits for.
+    BeginEpoch {
+        start: Box<EpochStart>,
+        /// An error if the ledger would refuse it.
+        reply: ReplySender<()>,
     },
     /// Have the last executed block certified, if it is not yet. There is no reply: the
     /// certificate is published.

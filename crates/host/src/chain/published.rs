@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
+use tributary_chain::epoch::Epochs;
 use tributary_chain::merkle::{MerklePath, TreeCommitment};
 use tributary_chain::succession::Succession;
 use tributary_chain::{Certificate, ChannelLeaf, Header};
@@ -22,6 +23,9 @@ pub struct Published {
     /// In an `Arc`, so that the chain never waits for a reader's copy.
     ledger: Mutex<Option<Arc<LedgerReport>>>,
     waiting_inputs: AtomicUsize,
+    epochs: Mutex<Option<Arc<Epochs>>>,
+    /// The last reason why the awaited epoch has not begun.
+    epoch_obstacle: Mutex<Option<String>>,
 }
 
 /// The status of a replica at one moment.
@@ -59,6 +63,38 @@ impl Published {
     pub fn ledger(&self) -> Option<LedgerReport> {
         let shared = self.ledger.lock().unwrap_or_else(PoisonError::into_inner).clone();
         shared.map(Arc::unwrap_or_clone)
+    }
+
+    /// Returns whether they are others than before.
+    pub fn set_epochs(&self, now: &Epochs) -> bool {
+        let mut known = self.epochs.lock().unwrap_or_else(PoisonError::into_inner);
+        let stage = |it: &Epochs| (it.begun.len(), it.awaited.is_some());
+        let is_new = known.as_deref().map(stage) != Some(stage(now));
+        if is_new {
+            *known = Some(Arc::new(now.clone()));
+        }
+        is_new
+    }
+
+    /// `None` while the replica's state is too young to tell.
+    #[must_use]
+    pub fn epochs(&self) -> Option<Arc<Epochs>> {
+        self.epochs.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Returns whether the reason is a new one.
+    pub fn note_epoch_obstacle(&self, reason: &str) -> bool {
+        let mut known = self.epoch_obstacle.lock().unwrap_or_else(PoisonError::into_inner);
+        known.replace(reason.to_owned()).is_none_or(|before| before != reason)
+    }
+
+    /// Continues a sentence that begins with the chain. `None` unless it waits for an epoch.
+    #[must_use]
+    pub fn wait_for_epoch(&self) -> Option<String> {
+        let epochs = self.epochs().filter(|epochs| epochs.awaited.is_some())?;
+        let obstacle = self.epoch_obstacle.lock().unwrap_or_else(PoisonError::into_inner);
+        let reason = obstacle.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+        Some(format!("is {epochs} and waits for its epoch{reason}"))
     }
 
     pub fn set_waiting_inputs(&self, count: usize) {

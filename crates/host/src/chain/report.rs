@@ -1,8 +1,13 @@
-//! Tells other threads and the operator of a chain's state: its status, validators, leader and pulse.
+//! Tells other threads and the operator of a chain's state: its status, validators, epoch, leader and
+//! pulse.
 
 use std::time::Instant;
 
+use tributary_chain::epoch::EpochStart;
+use tributary_wire::node::NodeError;
+
 use super::driver::ChainDriver;
+use super::input::ReplySender;
 use super::published::PublishedStatus;
 
 impl ChainDriver {
@@ -14,7 +19,18 @@ impl ChainDriver {
         if let Some(report) = self.reporter.report_if_due(ledger) {
             self.outputs.published.set_ledger(report);
         }
+        if let Some(epochs) = ledger.known_epochs()
+            && self.outputs.published.set_epochs(epochs)
+            && !epochs.is_empty()
+        {
+            tracing::info!("chain {} is {epochs}", self.chain);
+        }
         self.outputs.published.set(PublishedStatus { status, time, restricts_reads, has_left });
+    }
+
+    pub(super) fn begin_epoch(&mut self, start: EpochStart, reply: ReplySender<()>) {
+        let offered = self.replica.handle_epoch_start(start);
+        self.answer(reply, offered.map_err(|error| NodeError::Refused(error.to_string())));
     }
 
     /// Call it a few times a second.

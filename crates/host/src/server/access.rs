@@ -8,7 +8,7 @@
 //! | merchant's query | router, for its own institution's merchants |
 //! | blocks | auditor; node, from rules 6 only one that hosts the chain |
 //! | part of a snapshot | node that hosts the chain |
-//! | cluster, generation | node |
+//! | cluster, generation, epochs | node |
 //! | peer frame | node, as the validator that the topology places there |
 
 use tributary_decisions::rights::Reader;
@@ -35,7 +35,9 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
         )
         | (NodeRequest::Blocks { .. }, Role::Node | Role::Auditor)
         | (NodeRequest::SnapshotPart { .. }, Role::Node)
-        | (NodeRequest::Cluster | NodeRequest::Generation(_), Role::Node) => Ok(()),
+        | (NodeRequest::Cluster | NodeRequest::Generation(_) | NodeRequest::Epochs, Role::Node) => {
+            Ok(())
+        }
         (
             NodeRequest::MerchantQuery { merchant, .. }
             | NodeRequest::QueryOfChains { merchant: Some(merchant), .. },

@@ -38,6 +38,7 @@ use crate::archive::search::IdWindow;
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, PeerInput};
 use crate::cluster::Cluster;
 use crate::config::Limits;
+use crate::epoch::{NodeEpochs, Starting};
 use crate::generation::Generations;
 use crate::measure;
 use crate::server::archive_reads::ArchiveReads;
@@ -157,6 +158,10 @@ impl Server {
                 self.snapshot_part(caller, self.chain(chain)?, index, offset).await
             }
             NodeRequest::Cluster => Ok(NodeReply::Cluster(self.cluster.hash)),
+            NodeRequest::Epochs => match NodeEpochs::of(self.chains.values()).get() {
+                Ok(epochs) => Ok(NodeReply::Epochs(epochs)),
+                Err(Starting) => Err(NodeError::Unavailable("the node is starting".to_owned())),
+            },
             NodeRequest::Generation(told) => {
                 let known = self.generations.note(&caller.name, told).await;
                 let known = known.map_err(NodeError::Unavailable)?;

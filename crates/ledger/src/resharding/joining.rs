@@ -18,7 +18,7 @@ use crate::state::Core;
 /// Merchants fill an outbox only this far, which leaves room for announcements.
 const COPY_MESSAGES_MAX: usize = OUTBOX_REQUESTS_MAX / 4;
 const _: () = assert!(
-    1 + CHAINS_MAX + ASSETS_MAX + INSTITUTIONS_MAX + PLACEMENT_RULES_MAX < OUTBOX_REQUESTS_MAX
+    2 + CHAINS_MAX + ASSETS_MAX + INSTITUTIONS_MAX + PLACEMENT_RULES_MAX < OUTBOX_REQUESTS_MAX
 );
 
 impl Core {
@@ -43,6 +43,10 @@ impl Core {
         Ok(())
     }
 
+    pub(crate) fn joining_chains(&self) -> Vec<ChainId> {
+        self.shape.plan.get().joining.iter().map(|joining| joining.chain).collect()
+    }
+
     /// The user chains that may own slots.
     pub(super) fn active_chains(&self) -> Vec<ChainId> {
         self.rules.user_chains.iter().copied().filter(|chain| self.is_active(*chain)).collect()
@@ -61,6 +65,7 @@ impl Core {
     }
 
     fn copy_registry(&mut self, chain: ChainId) {
+        self.send_epochs(chain);
         let registry = self.registry.get();
         let chains = self.shape.added.get().iter().cloned().map(ShapeMessage::Chain);
         let placement = self.shape.placement.get().iter().cloned().map(ShapeMessage::Placement);

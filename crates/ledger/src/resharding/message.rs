@@ -1,6 +1,7 @@
 //! The messages between chains about the shape.
 
 use tributary_chain::Message;
+use tributary_chain::epoch::Epoch;
 use tributary_chain::placement::PlacementEntry;
 use tributary_chain::set_rules::TermLimits;
 use tributary_chain::shape::ShapeBytes;
@@ -21,6 +22,8 @@ pub(crate) enum ShapeMessage {
     Limits(TermLimits),
     Routes(RouteTable),
     Placement(PlacementEntry),
+    /// To a joining chain, if the cluster was ever restored.
+    Epochs(Vec<Epoch>),
     /// This and `Give` have the table before the step.
     Expect((Group, RouteTable)),
     Give((Group, RouteTable)),
@@ -72,6 +75,7 @@ canonical_enum!(ShapeMessage, "shape message", {
     18 => Placement(PlacementEntry),
     19 => NewValidators(u64),
     20 => Room((u64, u64)),
+    64 => Epochs(Vec<Epoch>),
 });
 
 /// All rows are sent. The receiver owns the group's slots up to `last`.

@@ -49,6 +49,7 @@ impl UserChain {
             | ShapeMessage::Limits(_)
             | ShapeMessage::Routes(_)
             | ShapeMessage::Placement(_)
+            | ShapeMessage::Epochs(_)
             | ShapeMessage::Expect(_)
             | ShapeMessage::Give(_)
             | ShapeMessage::Ready(_)

@@ -96,8 +96,17 @@ impl Core {
             visit(section::SHAPE, &mut ShapePart(self), Stays);
         }
         // The registry shares its page with the progress of settlement, below.
-        let Self { index_key: _, rules: _, registry: _, accounts, window, channels, terms, shape } =
-            self;
+        let Self {
+            index_key: _,
+            rules: _,
+            registry: _,
+            accounts,
+            window,
+            channels,
+            terms,
+            shape,
+            epochs,
+        } = self;
         let TermsState { keys, holds, refunded, pending, sealed, giving, issuer_keys_until } =
             terms;
         let Holds { table: holds, payers: _ } = holds;
@@ -126,6 +135,7 @@ impl Core {
                 visit(section::SEALED_PAGES + offset, &mut Records(log), Stays);
             }
         }
+        visit(section::EPOCHS, epochs, Stays);
     }
 }
 
@@ -205,4 +215,6 @@ pub(crate) mod section {
     pub(crate) const SEALED_DIRECTORY: u8 = 19;
     /// This section and the next two: the pages of each log.
     pub(crate) const SEALED_PAGES: u8 = 22;
+    /// One page, from the first restore on.
+    pub(crate) const EPOCHS: u8 = 32;
 }

@@ -172,7 +172,7 @@ fn restore_root(sections: &mut Sections<'_>) -> Result<Hash, PageError> {
 }
 
 /// The content of a section with a single page.
-pub(super) fn decode_single<T: Decode>(pages: &Pages<'_>) -> Result<T, InvalidPage> {
+pub(crate) fn decode_single<T: Decode>(pages: &Pages<'_>) -> Result<T, InvalidPage> {
     let [(0, bytes)] = &pages[..] else {
         return Err((0, format!("expected only this page, found {} pages", pages.len())));
     };

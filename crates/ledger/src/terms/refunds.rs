@@ -264,6 +264,7 @@ impl Ledger {
             return None;
         }
         let signed = descendants.last().unwrap_or(header);
+        self.epochs().check(header).ok()?;
         let validators = self.core.set_with_hash(header.chain, &signed.validator_set)?;
         let is_in_block = !receipt.replay
             && header.receipts_root == receipts_root(tree)

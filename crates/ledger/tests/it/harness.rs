@@ -352,6 +352,13 @@ impl World {
         self.ledgers.insert(chain, restored);
     }
 
+    /// As [`World::restart`], for a ledger that has replaced the one of the last checkpoint.
+    pub fn restart_from_all_pages(&mut self, chain: ChainId) {
+        let pages = self.all_pages(chain).into_iter().map(|page| (page.key, page));
+        self.pages.insert(chain, pages.collect());
+        self.restart(chain);
+    }
+
     pub fn tick(&mut self, chain: ChainId) -> BlockResult {
         self.block(chain, Vec::new(), Vec::new())
     }

@@ -14,7 +14,7 @@
 use std::ops::RangeInclusive;
 
 use raft::eraftpb::{ConfState, Entry};
-use tributary_chain::{Body, Header};
+use tributary_chain::Header;
 use tributary_ledger::Ledger;
 use tributary_types::{BlockHeight, ChainId};
 
@@ -109,7 +109,7 @@ impl RecoveredLog {
         let blocks = certified.height.get().saturating_sub(height.get());
         let before = blocks.checked_sub(1).and_then(|before| usize::try_from(before).ok());
         let last = before.and_then(|before| self.log.unapplied_blocks().nth(before));
-        let last = last.filter(|last| Body::root_of_bytes(&last.data) == certified.body_root);
+        let last = last.filter(|last| certified.has_body(&last.data));
         let commit = self.hard_state.commit.max(last.map_or(0, |last| last.index));
         self.hard_state.commit = commit;
         self.log.set_hard_state(hard_state_of(self.hard_state));

@@ -1,0 +1,259 @@
+//! A restored chain waits for its epoch, begins it, and refuses the blocks that were lost.
+//!
+//! ```text
+//! restore ──▶ awaited ──Begin──▶ begun
+//! ```
+//!
+//! The HF chain begins an epoch with its leader's random number. A user chain begins the same one,
+//! with the certificate of that block. A chain that is added later gets the epochs as the first message
+//! of its copy.
+//!
+//! This holds under every version of the rules. A chain that was never restored has no such state, so
+//! its hashes are those of its version.
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use tributary_chain::certificate::DescentError;
+use tributary_chain::epoch::{
+    CertifiedBlock, EPOCHS_BYTES_MAX, Epoch, EpochStart, EpochStep, Epochs, Restore,
+};
+use tributary_chain::succession::ValidatorStep;
+use tributary_chain::{Batch, Body, Header, InboxError};
+use tributary_types::{
+    Amount, BlockHeight, ChainId, Encode as _, Hash, OutcomeCode, Receipt, TimeMs, canonical,
+};
+
+use crate::collections::hashed::Hashed;
+use crate::genesis::ChainKind;
+use crate::ledger::{BlockResult, Ledger};
+use crate::outcome::{BlockOutcomes, receipts_root};
+use crate::refusal::RuleBroken;
+use crate::resharding::ShapeMessage;
+use crate::state::Core;
+use crate::state::parts::{InvalidPage, Pages, Part};
+use crate::state::restore::decode_single;
+use crate::state::roots::Root;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct EpochState {
+    epochs: Epochs,
+    /// The block with the last `Begin`. 0 on a chain that was added after it.
+    since: BlockHeight,
+}
+canonical!(EpochState { epochs: Epochs, since: BlockHeight });
+
+/// A chain's restores, as a reader gets them.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EpochsView {
+    pub epochs: Epochs,
+    /// The block in which this chain began the last epoch; 0 if it has begun none itself.
+    pub since: BlockHeight,
+    /// The chains from which it has taken a delivery in the last epoch.
+    pub heard: Vec<ChainId>,
+}
+
+/// Why a chain does not begin an epoch.
+#[derive(Debug, Clone, PartialEq, Eq, Error)]
+pub enum EpochError {
+    #[error("the chain waits for no epoch")]
+    NotAwaited,
+    #[error("the epoch is not of the backup that this chain was restored from")]
+    OtherRestore,
+    #[error("the cluster was restored too often: its epochs may take {EPOCHS_BYTES_MAX} bytes")]
+    TooMany,
+    #[error("the block is not the one in which the HF chain began the epoch")]
+    OtherBlock,
+    #[error("the HF chain's block: {0}")]
+    Uncertified(#[from] DescentError),
+}
+
+impl Ledger {
+    #[must_use]
+    pub const fn epochs(&self) -> &Epochs {
+        self.core.epochs()
+    }
+
+    /// `None` while the state is too young to tell: it is new, or waits for a lost disk's content.
+    #[must_use]
+    pub fn known_epochs(&self) -> Option<&Epochs> {
+        let hf_chain = self.core.rules.hf_chain;
+        let waits_for_copy =
+            self.core.shape.has_moves() && self.core.channels.received(hf_chain) == 0;
+        let is_young = self.header.height.get() == 0 || waits_for_copy;
+        Some(self.epochs()).filter(|epochs| !is_young || !epochs.is_empty())
+    }
+
+    #[must_use]
+    pub fn epochs_view(&self) -> EpochsView {
+        let EpochState { epochs, since } = self.core.epochs.get().clone();
+        let is_heard = |peer: &ChainId| {
+            let seen = self.core.channels.inbox(*peer).and_then(|inbox| inbox.last_seen());
+            seen.zip(epochs.last_restore()).is_some_and(|(at, it)| at > it.cut(*peer).height)
+        };
+        let heard = self.core.channels.peers().filter(is_heard).collect();
+        EpochsView { epochs, since, heard }
+    }
+
+    /// Appends the block that ends a restore, and returns its body too. From then on the chain waits
+    /// for its epoch. No replica calls this, so no leader can stop a chain in this way.
+    ///
+    /// # Errors
+    /// [`EpochError::TooMany`]. Then nothing is changed.
+    pub fn execute_restore(
+        &mut self,
+        restore: &Restore,
+    ) -> Result<(Vec<u8>, BlockResult), EpochError> {
+        let next = Epoch { restore: restore.clone(), nonce: Hash::ZERO, began: TimeMs::new(0) };
+        check_size(&[&self.epochs().begun[..], &[next]].concat())?;
+        self.core.epochs.change().epochs.awaited = Some(restore.clone());
+        let body = EpochStep::Restored(restore.clone()).into_body();
+        let bytes = body.to_bytes();
+        let result = self.execute_while_awaiting(&body, Body::root_of_bytes(&bytes));
+        Ok((bytes, result))
+    }
+
+    /// The restore, if this is the block that [`Ledger::execute_restore`] made of it.
+    #[must_use]
+    pub fn restore_in<'a>(header: &Header, body: &'a Body) -> Option<&'a Restore> {
+        let Some(ValidatorStep::Epoch(EpochStep::Restored(restore))) = &body.step else {
+            return None;
+        };
+        let is_first = restore.cut(header.chain).height.next() == header.height;
+        (is_first && restore.id().is_in(header)).then_some(restore)
+    }
+
+    /// Checks a start as execution does.
+    ///
+    /// # Errors
+    /// [`EpochError`].
+    pub fn admit_epoch(&self, start: &EpochStart) -> Result<(), EpochError> {
+        let Epochs { begun, awaited } = self.epochs();
+        let awaited = awaited.as_ref().ok_or(EpochError::NotAwaited)?;
+        let (_, earlier) = (start.epochs.split_last())
+            .filter(|(last, earlier)| last.restore == *awaited && earlier.starts_with(begun))
+            .ok_or(EpochError::OtherRestore)?;
+        check_size(&start.epochs)?;
+        let Core { rules, channels, .. } = &self.core;
+        match (&start.hf_block, channels.inbox(rules.hf_chain)) {
+            (None, None) if earlier == begun => Ok(()),
+            (Some(CertifiedBlock { header, descendants, certificate }), Some(inbox))
+                if header.chain == rules.hf_chain && EpochStart::is_in(&start.epochs, header) =>
+            {
+                let set = inbox.validators();
+                Ok(certificate.verify_descent(&rules.cluster, header, descendants, set)?)
+            }
+            _ => Err(EpochError::OtherBlock),
+        }
+    }
+
+    /// Only the start of the epoch has an effect. Block time stands still. An honest leader proposes
+    /// nothing else.
+    pub(crate) fn execute_while_awaiting(&mut self, body: &Body, body_hash: Hash) -> BlockResult {
+        let height = self.header.height.next();
+        if let Some(ValidatorStep::Epoch(EpochStep::Begin(start))) = &body.step
+            && self.admit_epoch(start).is_ok()
+        {
+            let epochs = Epochs { begun: start.epochs.clone(), awaited: None };
+            *self.core.epochs.change() = EpochState { epochs, since: height };
+            self.core.joining_chains().into_iter().for_each(|it| self.core.send_epochs(it));
+        }
+        let count = body.batches.iter().map(Batch::outcome_count).sum();
+        let receipts = vec![Receipt::refused(OutcomeCode::WrongChain, Amount::ZERO); count];
+        let outcomes = BlockOutcomes { receipts, late: Vec::new() };
+        let channels_root = self.core.channels.commit();
+        self.commit_state();
+        self.header = Header {
+            height,
+            parent: self.header.hash(&self.core.rules.cluster),
+            body_root: self.epochs().body_root(body_hash),
+            receipts_root: receipts_root(&outcomes.commitment(body)),
+            state_root: self.parts.root(),
+            channels_root,
+            ..self.header
+        };
+        let deliveries = vec![Err(InboxError::NoEpochYet); body.deliveries.len()];
+        BlockResult { header: self.header.clone(), outcomes, deliveries }
+    }
+}
+
+fn check_size(epochs: &[Epoch]) -> Result<(), EpochError> {
+    let bytes: usize = epochs.iter().map(|epoch| epoch.to_bytes().len()).sum();
+    if bytes <= EPOCHS_BYTES_MAX { Ok(()) } else { Err(EpochError::TooMany) }
+}
+
+impl Core {
+    pub(crate) const fn epochs(&self) -> &Epochs {
+        &self.epochs.get().epochs
+    }
+
+    /// A delivery must be of the present epoch. An earlier header proves nothing that a later one does
+    /// not.
+    pub(crate) fn check_epoch(&self, header: &Header) -> Result<(), InboxError> {
+        let epochs = self.epochs();
+        if epochs.awaited.is_some() {
+            return Err(InboxError::NoEpochYet);
+        }
+        match epochs.present().filter(|id| !id.is_in(header)) {
+            Some(epoch) => Err(InboxError::OtherEpoch { height: header.height, epoch }),
+            None => Ok(()),
+        }
+    }
+
+    /// For a joining chain. The HF chain takes no acknowledgement from it before it has them. A joining
+    /// chain sends no requests, so the room for replies is free.
+    pub(crate) fn send_epochs(&mut self, chain: ChainId) {
+        if !self.epochs().is_empty() && self.channels.can_send_reply(chain) {
+            self.channels.send(chain, ShapeMessage::Epochs(self.epochs().begun.clone()).into());
+        }
+    }
+
+    /// A chain that was restored itself knows them already.
+    pub(crate) fn learn_epochs(
+        &mut self,
+        source: ChainId,
+        begun: Vec<Epoch>,
+    ) -> Result<(), RuleBroken> {
+        if self.rules.kind == ChainKind::Hf || source != self.rules.hf_chain {
+            return Err(RuleBroken("epochs from another chain than the HF chain"));
+        }
+        if self.epochs().is_empty() {
+            self.epochs.change().epochs.begun = begun;
+        }
+        Ok(())
+    }
+}
+
+/// One page, from the first restore on.
+impl Part for Hashed<EpochState> {
+    fn commit(&mut self, root: &mut Root) {
+        if !self.get().epochs.is_empty() {
+            Hashed::commit(self).encode(&mut root.terms);
+        }
+    }
+
+    fn pages(&self) -> Vec<u32> {
+        if self.get().epochs.is_empty() { Vec::new() } else { vec![0] }
+    }
+
+    fn take_dirty_pages(&mut self) -> Vec<u32> {
+        if self.take_dirty() { self.pages() } else { Vec::new() }
+    }
+
+    fn encode_page(&self, _number: u32, out: &mut Vec<u8>) {
+        self.get().encode(out);
+    }
+
+    fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
+        if !pages.is_empty() {
+            *self = Self::new(decode_single(&pages)?);
+            if self.get().epochs.is_empty() {
+                return Err((0, "the page has no restore".to_owned()));
+            }
+        }
+        Ok(())
+    }
+
+    fn is_consistent(&self) -> bool {
+        Hashed::is_consistent(self)
+    }
+}
