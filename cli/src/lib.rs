@@ -33,7 +33,7 @@ mod times;
 mod top;
 
 use std::io::{self, IsTerminal as _, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result};
@@ -145,8 +145,12 @@ async fn execute(
         UserCommand::Shape(it) => shape::run(&client().await?, &root(), it, format).await?,
         UserCommand::Top { once } => top::run(&root(), once).await?,
         UserCommand::Books => commands::books::run(&client().await?, format).await?,
-        UserCommand::Proofs(ProofsCommand::Verify { proof, genesis }) => {
-            print_line!("{}", verify(&proof, genesis, cluster)?)?;
+        UserCommand::Proofs(ProofsCommand::Verify { proof, genesis, epochs }) => {
+            let genesis = genesis_file(genesis, cluster);
+            print_line!("{}", commands::verify::run(&proof, &genesis, epochs.as_deref())?)?;
+        }
+        UserCommand::Proofs(ProofsCommand::Epochs { record }) => {
+            commands::epochs::run(&client().await?, record.as_deref(), format).await?;
         }
         UserCommand::Sample { payments, seed } => print_sample(payments, seed)?,
         UserCommand::Demo { once } => demo::run(once).await?,
@@ -176,13 +180,12 @@ fn misused(question: &str) -> ! {
     Arguments::program().error(ErrorKind::MissingRequiredArgument, question).exit()
 }
 
-fn verify(proof: &Path, genesis: Option<PathBuf>, cluster: Option<PathBuf>) -> Result<String> {
-    let genesis = match (genesis, cluster.or_else(directory::installed)) {
+fn genesis_file(genesis: Option<PathBuf>, cluster: Option<PathBuf>) -> PathBuf {
+    match (genesis, cluster.or_else(directory::installed)) {
         (Some(genesis), _) => genesis,
         (None, Some(root)) => cluster::layout::Layout::new(&root).genesis(),
         (None, None) => misused("against which genesis? Give --genesis or --cluster"),
-    };
-    commands::verify::run(proof, &genesis)
+    }
 }
 
 fn print_completions(shell: clap_complete::Shell) -> Result<()> {

@@ -6,7 +6,7 @@ use serde::Serialize;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 use tributary_client::{
-    AskError, ChainId, Client, EventCursor, EventFilter, HistoryEntry, PaymentId, Position,
+    AskError, ChainId, Client, Epoch, EventCursor, EventFilter, HistoryEntry, PaymentId, Position,
 };
 use tributary_reports::times::iso;
 use tributary_reports::word;
@@ -15,6 +15,7 @@ use utoipa::ToSchema;
 use crate::accounts::currency;
 use crate::limits::{EVENT_INTERVAL, WAIT_MIN};
 use crate::payment::{Payment, may_be_void};
+use crate::restore::Restore;
 
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub struct Event {
@@ -31,12 +32,18 @@ pub struct Event {
     /// Reading with `after` set to this goes on with the next event.
     pub cursor: String,
     data: Payment,
+    /// The last restore from a backup before this event, if there was one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    restore: Option<Restore>,
 }
 
 pub struct Page {
     pub events: Vec<Event>,
     pub next: EventCursor,
     pub has_more: bool,
+    /// Those between this page and the next.
+    pub restores: Vec<Epoch>,
 }
 
 /// The cursor after the newest events. All that wait share one read of it.
@@ -58,16 +65,20 @@ pub async fn page(
         let mut data =
             Payment::recorded(payment, currency(client, payment.asset).await?, receipt, *time);
         data.void_of = holds.get(&(*chain, *position)).copied();
+        // A restore uses the positions of the lost events again.
+        let epoch = page.epochs.at(*chain, position.height());
+        let suffix = epoch.map(|epoch| format!("_{}", epoch.id())).unwrap_or_default();
         events.push(Event {
-            id: format!("evt_{chain}_{}_{}", position.height(), position.index()),
+            id: format!("evt_{chain}_{}_{}{suffix}", position.height(), position.index()),
             r#type: format!("payment.{}", word(data.status)),
             timestamp: iso(*time),
             chain: *chain,
             cursor: cursor.to_string(),
             data,
+            restore: epoch.map(|epoch| Restore::of(epoch, Some(*chain))),
         });
     }
-    Ok(Page { events, next: page.next, has_more: page.has_more })
+    Ok(Page { events, next: page.next, has_more: page.has_more, restores: page.restores })
 }
 
 /// The hold of each void among the events. It takes one read for each chain that has a void.

@@ -30,6 +30,7 @@ mod caller;
 mod headers;
 mod idempotency;
 mod input;
+mod restore;
 mod room;
 mod wording;
 

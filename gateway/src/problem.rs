@@ -11,6 +11,7 @@ use utoipa::ToSchema;
 
 use crate::catalogue::{Code, ProblemType};
 use crate::payment::OtherLeg;
+use crate::restore::Restore;
 
 pub const MEDIA_TYPE: &str = "application/problem+json";
 /// The SDK has already repeated for as long as the caller waits.
@@ -50,6 +51,13 @@ pub struct Document {
     /// For a refund that exceeds one leg of a split: the other legs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub other_legs: Option<Vec<OtherLeg>>,
+    /// For a cursor that has passed events which a restore has lost.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub restore: Option<Restore>,
+    /// With `restore`: the cursor from which to go on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resume: Option<String>,
 }
 
 impl Code {
@@ -62,8 +70,19 @@ impl Problem {
     pub fn new(kind: impl Into<ProblemType>, detail: impl Display) -> Self {
         let (kind, detail) = (kind.into(), shortened(detail));
         let r#type = format!("/v1/problems/{}", kind.code);
-        let (field, id, url, first_id, other_legs) = Default::default();
-        Self(Box::new(Document { r#type, kind, detail, field, id, url, first_id, other_legs }))
+        let (field, id, url, first_id, other_legs, restore, resume) = Default::default();
+        Self(Box::new(Document {
+            r#type,
+            kind,
+            detail,
+            field,
+            id,
+            url,
+            first_id,
+            other_legs,
+            restore,
+            resume,
+        }))
     }
 
     pub fn is(&self, kind: impl Into<ProblemType>) -> bool {
@@ -120,6 +139,12 @@ impl From<AskError> for Problem {
         match error {
             AskError::Denied(reason) => Code::Forbidden.because(reason),
             AskError::Refused(reason) => Code::ClusterRefused.because(reason),
+            AskError::LostCursor(lost) => {
+                let mut problem = Code::ClusterRefused.because(&lost).and("go on after `resume`");
+                problem.0.restore = Some(Restore::of(&lost.epoch, None));
+                problem.0.resume = Some(lost.resume.to_string());
+                problem
+            }
             AskError::Unreachable { .. } => unanswered(Code::NoAnswer, &error),
             _ => unanswered(Code::Unavailable, &error),
         }

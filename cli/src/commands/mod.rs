@@ -2,6 +2,7 @@
 
 pub mod books;
 pub mod chains;
+pub mod epochs;
 pub mod manage;
 pub mod merchant;
 pub mod merchants;

@@ -20,6 +20,15 @@ pub enum ProofsCommand {
         /// The genesis file, by default that of --cluster.
         #[arg(long)]
         genesis: Option<PathBuf>,
+        /// A file of `proofs epochs --record`. With it, a proof of a block that a restore has lost is refused.
+        #[arg(long, value_name = "FILE")]
+        epochs: Option<PathBuf>,
+    },
+    /// List the cluster's restores from a backup, with the last block that each has kept of every chain.
+    Epochs {
+        /// Also write their signed record to this file, for `proofs verify --epochs`.
+        #[arg(long, value_name = "FILE")]
+        record: Option<PathBuf>,
     },
 }
 
@@ -41,7 +50,7 @@ pub fn write(path: &Path, proof: &Proof) -> Result<()> {
 }
 
 /// Checks the proof in `path` against `genesis`. Returns what it proves, in words.
-pub fn run(path: &Path, genesis: &Path) -> Result<String> {
+pub fn run(path: &Path, genesis: &Path, epochs: Option<&Path>) -> Result<String> {
     let text =
         std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     let no_proof = || format!("{} holds no proof", path.display());
@@ -57,6 +66,10 @@ pub fn run(path: &Path, genesis: &Path) -> Result<String> {
         Proof::Balance(proof) => &proof.header,
         Proof::Block(proof) => &proof.header,
     };
+    if let Some(record) = epochs {
+        let kept = super::epochs::read_record(record, &genesis)?.check(header);
+        kept.with_context(|| format!("{} does not hold", path.display()))?;
+    }
     Ok(format!(
         "verified: certified by a quorum of chain {} at block {} ({})\n{}",
         header.chain,

@@ -6,7 +6,7 @@ use tributary_ledger::proof::RoutesError;
 use tributary_transport::Identity;
 use tributary_types::{AccountName, ChainId, Hash, OutcomeCode, PaymentId};
 
-use crate::ItemError;
+use crate::{ItemError, LostCursor};
 
 /// The client could not connect to the cluster.
 #[derive(Debug, Error)]
@@ -65,6 +65,9 @@ pub enum AskError {
         /// What was asked for.
         asked: &'static str,
     },
+    /// A restore from a backup has lost blocks that a cursor of events has passed.
+    #[error(transparent)]
+    LostCursor(Box<LostCursor>),
 }
 
 /// No account was found by its name.

@@ -181,7 +181,8 @@ pub use pay::status::{Done, PayError, Status};
 pub use read::account_statement::{AccountStatement, Movement, StatementError};
 pub use read::accounts::{MerchantPages, MerchantReport};
 pub use read::csv_cell::csv_cell;
-pub use read::events::{EventCursor, EventFilter, EventPage};
+pub use read::event_cursor::{EventCursor, LostCursor};
+pub use read::events::{EventFilter, EventPage};
 pub use read::history::HistoryPages;
 #[doc(hidden)]
 pub use read::money::with_commas;
@@ -193,6 +194,8 @@ pub use read::totals::{MerchantFunds, MerchantTotals, MovementSums, Unsettled};
 pub use tributary_decisions::sdk::undecided::{ItemError, ItemResult};
 pub use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, Verdict};
 
+/// Restores from a backup.
+pub use tributary_chain::epoch::{Cut, Epoch, Epochs, LostBlock, Restore, ShortId};
 /// Operations and what they contain.
 pub use tributary_chain::operation::{
     AccountStatus, Action, AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, Operation,
@@ -211,7 +214,8 @@ pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
 #[doc(hidden)]
 pub use tributary_ledger::party;
 pub use tributary_ledger::proof::{
-    BlockProof, OutcomeProof, ProofError, RoutesError, RoutesProof, ShapeProof, StateProof,
+    BlockProof, EpochsProof, OutcomeProof, ProofError, RoutesError, RoutesProof, ShapeProof,
+    StateProof,
 };
 pub use tributary_ledger::rules_version::RULES_MAX;
 pub use tributary_ledger::shape::{

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use futures_util::future::BoxFuture;
 use thiserror::Error;
 use tributary_client::{
-    AccountId, AccountStatement, AskError, AssetEntry, Balance, BlockHeight, ChainId,
+    AccountId, AccountStatement, AskError, AssetEntry, Balance, BlockHeight, ChainId, Epochs,
     MerchantTotals, Money, MovementSums, StatementError, TimeMs, wall_clock,
 };
 
@@ -42,6 +42,8 @@ pub enum WriteError {
     /// The format cannot express this statement.
     #[error("{0}: use CSV")]
     Unfit(String),
+    #[error("the cluster was restored from a backup while the statement was read: repeat it")]
+    Restored,
     #[error("cannot write the statement: {0}")]
     Encode(#[from] io::Error),
 }
@@ -68,6 +70,8 @@ struct Summary {
     closing: Balance,
     sums: MovementSums,
     count: u64,
+    /// Only for a format with bank references.
+    epochs: Option<Arc<Epochs>>,
 }
 
 /// One format of a statement.
@@ -95,6 +99,10 @@ impl StatementFile {
         Box::pin(async move {
             let client = labels.client().clone();
             let end = before.map_or_else(wall_clock, |it| it.min(wall_clock()));
+            let epochs = match format {
+                Format::Camt053 => Some(client.epochs(client.genesis().hf_chain()).await?),
+                _ => None,
+            };
             let movements =
                 client.statement(merchant, from.unwrap_or_default().min(end)..end).await?;
             let view = &movements.merchant;
@@ -110,6 +118,7 @@ impl StatementFile {
                 closing: movements.closing,
                 sums: movements.sums,
                 count: movements.count,
+                epochs,
             };
             let written = Buffer::default();
             let mut writer = writer(format, written.clone(), &summary)?;
@@ -124,6 +133,11 @@ impl StatementFile {
             let Some(mut writer) = self.writer.take() else { return Ok(None) };
             while self.written.bytes().len() < PART_BYTES {
                 let Some((movement, balance)) = self.movements.next().await? else {
+                    if let Some(before) = &self.summary.epochs
+                        && self.labels.client().epochs(self.summary.chain).await? != *before
+                    {
+                        return Err(WriteError::Restored);
+                    }
                     writer.end(&self.summary)?;
                     return Ok(Some(std::mem::take(&mut *self.written.bytes())));
                 };

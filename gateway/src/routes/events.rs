@@ -58,7 +58,7 @@ pub struct EventList {
     data: Vec<Event>,
     /// `false`: there are no more for now. Ask for `next` later.
     has_more: bool,
-    /// After this page. It never expires.
+    /// After this page. It never expires, unless a restore loses the events before it.
     cursor: String,
     /// The address of the next page.
     next: String,

@@ -146,7 +146,7 @@ pub async fn create_webhook(
     let checked = url.clone();
     let url_check = with_webhooks(&caller, move |it| Ok(it.sender.check(&checked))).await?;
     let (secret, created) = (sender::new_secret(), wall_clock());
-    let webhook = store::Webhook { url, secret, filter, created, request };
+    let webhook = store::Webhook { url, secret, filter, created, request, takes_notices: true };
     let create = move |lock: &ChangeLock<'_>| {
         if let Some(request) = &webhook.request
             && let Some(first) = lock.created_with(&request.key)?

@@ -1,27 +1,42 @@
 //! Sends the events of one webhook. The next is sent only after the last was taken.
+//!
+//! After a restore from a backup it goes on from the cut, and sends a notice between the two sides.
 
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use tributary_client::{EventCursor, TimeMs, wall_clock};
+use tributary_client::{AskError, EventCursor, TimeMs, wall_clock};
 use tributary_reports::times::iso;
 
 use super::Webhooks;
 use super::store::{Delivery, Lock, Progress, Webhook};
 use crate::api::Api;
-use crate::event::{self, Event};
+use crate::event::{self, Page};
 use crate::limits::{
     STREAM_PAGE_EVENTS, WAIT_DEFAULT, WEBHOOK_LOOK_INTERVAL, WEBHOOK_PAUSE_MAX, WEBHOOK_PAUSE_MIN,
     WEBHOOK_RETRY_AFTER_MAX,
 };
+use crate::restore::RestoreNotice;
 
 /// A cursor that has passed only other events is saved this often.
 const SAVE_INTERVAL: Duration = Duration::from_secs(60);
 /// After files or the cluster have failed.
 const ERROR_PAUSE: Duration = Duration::from_secs(2);
 const GONE: u16 = 410;
+/// A receiver that answers a notice so may not know its type. It must still get its payments.
+const NOT_UNDERSTOOD: [u16; 4] = [400, 404, 422, 500];
+const NOTICE_ATTEMPTS_MIN: u32 = 3;
+
+/// An event or a notice.
+#[derive(Clone)]
+struct Message {
+    id: String,
+    cursor: String,
+    body: String,
+    is_notice: bool,
+}
 
 struct Deliverer {
     api: Arc<Api>,
@@ -63,10 +78,18 @@ impl Deliverer {
                 sleep(WEBHOOK_LOOK_INTERVAL).await;
             } else if has_more || self.api.newest.may_be_after(&client, &after, filter.chain).await
             {
-                let page = event::page(&client, filter, &after, STREAM_PAGE_EVENTS).await;
-                let page = page.map_err(io::Error::other)?;
-                for event in &page.events {
-                    if !self.deliver(event).await? {
+                let page = match event::page(&client, filter, &after, STREAM_PAGE_EVENTS).await {
+                    Err(AskError::LostCursor(lost)) => {
+                        tracing::warn!("webhook {} goes back: {lost}", self.lock.files.id);
+                        (after, has_more) = (lost.resume, true);
+                        self.progress.cursor = after.to_string();
+                        self.progress.failures = 0;
+                        continue;
+                    }
+                    page => page.map_err(io::Error::other)?,
+                };
+                for message in self.messages(&page)? {
+                    if !self.deliver(&message).await? {
                         return Ok(());
                     }
                 }
@@ -81,14 +104,28 @@ impl Deliverer {
         Ok(())
     }
 
+    fn messages(&self, page: &Page) -> io::Result<Vec<Message>> {
+        let events = page.events.iter().map(|event| {
+            let (id, cursor) = (event.id.clone(), event.cursor.clone());
+            Ok(Message { id, cursor, body: serde_json::to_string(event)?, is_notice: false })
+        });
+        let restores = page.restores.iter().filter(|_| self.webhook.takes_notices);
+        let notices = restores.map(|epoch| {
+            let notice = RestoreNotice::new(epoch, &page.next);
+            let body = serde_json::to_string(&notice)?;
+            Ok(Message { id: notice.id, cursor: notice.cursor, body, is_notice: true })
+        });
+        events.chain(notices).collect()
+    }
+
     /// `false` if an order came first, or the receiver wants no more.
-    async fn deliver(&mut self, event: &Event) -> io::Result<bool> {
+    async fn deliver(&mut self, event: &Message) -> io::Result<bool> {
         // An earlier gateway may have been asked for a pause.
         self.wait(asked_pause(&self.progress, wall_clock())).await;
         while !self.progress.is_disabled && !self.lock.files.has_order() {
             let (lock, webhook) = (Arc::clone(&self.lock), Arc::clone(&self.webhook));
             let (event, progress) = (event.clone(), self.progress.clone());
-            let attempt = move |it: &Webhooks| attempt(it, &lock, &webhook, &event, progress);
+            let attempt = move |it: &Webhooks| Ok(attempt(it, &lock, &webhook, &event, progress));
             let recorded;
             (self.progress, recorded) = self.webhooks.with(attempt).await?;
             self.save_after(recorded).await?;
@@ -132,11 +169,11 @@ fn attempt(
     webhooks: &Webhooks,
     lock: &Lock,
     webhook: &Webhook,
-    event: &Event,
+    event: &Message,
     before: Progress,
-) -> io::Result<(Progress, io::Result<()>)> {
-    let (time, begin, body) = (iso(wall_clock()), Instant::now(), serde_json::to_string(event)?);
-    let reply = webhooks.sender.post(&webhook.url, &webhook.secret, &event.id, &body);
+) -> (Progress, io::Result<()>) {
+    let (time, begin) = (iso(wall_clock()), Instant::now());
+    let reply = webhooks.sender.post(&webhook.url, &webhook.secret, &event.id, &event.body);
     let status = reply.ok().map(|it| it.status);
     let attempt = before.failures.saturating_add(1);
     let delivery = Delivery {
@@ -149,10 +186,11 @@ fn attempt(
         before: before.cursor.clone(),
         cursor: event.cursor.clone(),
     };
+    let passed = || Progress { cursor: event.cursor.clone(), ..Progress::default() };
+    let may_be_left_out = event.is_notice && attempt >= NOTICE_ATTEMPTS_MIN;
     let (progress, result) = match status {
-        Some(200..300) => {
-            (Progress { cursor: event.cursor.clone(), ..Progress::default() }, "taken")
-        }
+        Some(200..300) => (passed(), "taken"),
+        Some(status) if may_be_left_out && NOT_UNDERSTOOD.contains(&status) => (passed(), "failed"),
         _ => {
             let asked = reply.ok().and_then(|it| it.retry_after);
             let paused_until = asked.map(|it| end_of_pause(it, wall_clock()));
@@ -162,7 +200,7 @@ fn attempt(
     };
     metrics::counter!("tributary_gateway_webhook_attempts_total", "result" => result).increment(1);
     let recorded = lock.save(&progress).and_then(|()| lock.log(&delivery));
-    Ok((progress, recorded))
+    (progress, recorded)
 }
 
 /// Rounded up, because `now` is rounded down.

@@ -48,6 +48,9 @@ pub struct Webhook {
     /// The request that created it, if that had an idempotency key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<KeyUse>,
+    /// A receiver from release 0.2 knows only the events of payments.
+    #[serde(default)]
+    pub takes_notices: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

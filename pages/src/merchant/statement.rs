@@ -100,7 +100,7 @@ async fn file(shop: &Shop<'_>, from: &str, to: &str, kind: &FileKind) -> Outcome
     let file = opened.map_err(|error| match error {
         WriteError::Read(error) => failure(error),
         WriteError::Unfit(_) => Failure::wrong(format!("{error}.")),
-        WriteError::Encode(_) => unavailable(error),
+        WriteError::Encode(_) | WriteError::Restored => unavailable(error),
     })?;
     let parts = stream::try_unfold((file, place), async |(mut file, place)| {
         let part = file.next_part().await;

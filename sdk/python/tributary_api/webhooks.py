@@ -22,7 +22,10 @@ class SignatureError(Exception):
 def verify_webhook(
     secret: str, headers: Headers, body: bytes, *, tolerance_seconds: float = 300
 ) -> Event:
-    """`body` is the bytes as they arrived. An event can arrive twice: remember its `id`."""
+    """`body` is the bytes as they arrived. An event can arrive twice: remember its `id`.
+
+    Look at its `type` first: `cluster.restored` has no `data`.
+    """
     key = base64.b64decode(secret.removeprefix("whsec_"), validate=True)
     if not key:
         raise ValueError("the secret is empty")

@@ -10,7 +10,10 @@ export class SignatureError extends Error {
   override name = "SignatureError";
 }
 
-/** `body` is the bytes as they arrived. An event can arrive twice: remember its `id`. */
+/**
+ * `body` is the bytes as they arrived. An event can arrive twice: remember its `id`. Look at its
+ * `type` first: `cluster.restored` has no `data`.
+ */
 export function verifyWebhook(
   secret: string,
   headers: Headers | Record<string, string | string[] | undefined>,

@@ -19,6 +19,7 @@ use crate::connect::routers::Routers;
 use crate::connect::settings::ClientConfig;
 use crate::connect::shape::{KnownShape, Pinned};
 use crate::errors::{AskError, ConnectError};
+use crate::read::epochs::KnownEpochs;
 use crate::read::registry::KnownAssets;
 
 /// How long `connect` waits for the list of assets.
@@ -56,6 +57,7 @@ struct Shared {
     routes: RouteTable,
     shape: watch::Sender<Arc<KnownShape>>,
     assets: KnownAssets,
+    epochs: KnownEpochs,
     placement: Vec<PlacementRule>,
 }
 
@@ -115,6 +117,7 @@ impl Client {
                 None,
             ))),
             assets: KnownAssets::new(&config.genesis.assets),
+            epochs: KnownEpochs::default(),
             genesis: config.genesis,
             cluster: expected,
             routes,
@@ -267,6 +270,10 @@ impl Client {
             }
             _ => Err(AskError::OtherAnswer { asked: "a chain" }),
         }
+    }
+
+    pub(crate) fn known_epochs(&self) -> &KnownEpochs {
+        &self.shared.epochs
     }
 
     /// Like [`Client::read`]. `pick` returns the value, or `None` for another kind of answer.

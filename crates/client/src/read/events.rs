@@ -1,19 +1,19 @@
 //! Events: what became of payments, oldest first, from a cursor on.
 //!
 //! Events are read from the blocks, so a cursor works for any client of the cluster, at any time.
+//! A page has no events of both sides of a restore's cut. So [`EventCursor::pass`] need not know epochs.
 
-use std::collections::BTreeMap;
-use std::fmt;
-use std::str::FromStr;
+use std::sync::Arc;
 
-use tributary_types::{AccountId, BlockHeight, ChainId, Position, TimeMs};
+use tributary_chain::epoch::{Epoch, Epochs};
+use tributary_types::{AccountId, ChainId, TimeMs};
 use tributary_wire::query::{
     AnswerValue, Events, EventsFrom, HistoryEntry, PAGE_ENTRIES_MAX, Query,
 };
 
 use crate::connect::client::Client;
 use crate::errors::AskError;
-use crate::read::payment_list::{CURSOR_CHAINS_MAX, InvalidCursor};
+use crate::read::event_cursor::{EventCursor, Place, after_block};
 
 /// Which events to read. The default is all that concern the client's institution or merchant.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -23,10 +23,6 @@ pub struct EventFilter {
     /// Only those of this chain. A transfer between chains has its events on the payer's.
     pub chain: Option<ChainId>,
 }
-
-/// Where events go on. The default is before the first. Its text has only digits, `.` and `_`.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct EventCursor(BTreeMap<ChainId, Position>);
 
 /// One page of [`Client::events`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,6 +34,11 @@ pub struct EventPage {
     pub next: EventCursor,
     /// `false` if the page reaches the present.
     pub has_more: bool,
+    /// The cluster's restores. [`Epochs::at`] tells the epoch of an event: its position is unique only
+    /// with that.
+    pub epochs: Arc<Epochs>,
+    /// The restores that lie between this page and the next.
+    pub restores: Vec<Epoch>,
 }
 
 /// # Events
@@ -50,7 +51,7 @@ impl Client {
     ///
     /// # Errors
     /// [`AskError`] if a chain does not answer, or has not reached the cursor. Older programs refuse
-    /// the request.
+    /// the request. After [`AskError::LostCursor`], go on with the cursor in it.
     pub async fn events(
         &self,
         filter: EventFilter,
@@ -61,12 +62,18 @@ impl Client {
         self.following(|client| async move {
             let chains = filter.chain.map_or_else(|| client.chain_ids(), |chain| vec![chain]);
             let limit = count.min((2 * count).div_ceil(chains.len()));
-            let mut parts = Vec::new();
-            for chain in chains {
-                let from = EventsFrom::Position(after.of(chain));
-                parts.push((chain, client.events_of(chain, filter.account, from, limit).await?));
-            }
-            Ok(merged(parts, after.clone(), count))
+            let (client, chains) = (&client, &chains);
+            let read = |epochs: Arc<Epochs>| async move {
+                after.check(&epochs)?;
+                let mut parts = Vec::new();
+                for &chain in chains {
+                    let from = EventsFrom::Position(after.of(chain).at);
+                    let part = client.events_of(chain, filter.account, from, limit).await?;
+                    parts.push((chain, up_to_next_cut(part, chain, after.of(chain), &epochs)));
+                }
+                Ok(merged(parts, after, count, epochs))
+            };
+            client.within_epochs(chains[0], read).await
         })
         .await
     }
@@ -82,11 +89,17 @@ impl Client {
     ) -> Result<EventCursor, AskError> {
         let from = time.map_or(EventsFrom::Now, EventsFrom::Time);
         self.following(|client| async move {
-            let mut cursor = EventCursor::default();
-            for chain in chain.map_or_else(|| client.chain_ids(), |chain| vec![chain]) {
-                cursor.0.insert(chain, client.events_of(chain, None, from, 0).await?.next);
-            }
-            Ok(cursor)
+            let chains = chain.map_or_else(|| client.chain_ids(), |chain| vec![chain]);
+            let (client, chains) = (&client, &chains);
+            let read = |epochs: Arc<Epochs>| async move {
+                let mut cursor = EventCursor::default();
+                for &chain in chains {
+                    let next = client.events_of(chain, None, from, 0).await?.next;
+                    cursor.0.insert(chain, Place::new(&epochs, chain, next));
+                }
+                Ok(cursor)
+            };
+            client.within_epochs(chains[0], read).await
         })
         .await
     }
@@ -120,80 +133,49 @@ impl Client {
     }
 }
 
+/// Ends a part that passes a cut. It goes on after the block of the restore, which has no events.
+fn up_to_next_cut(mut part: Events, chain: ChainId, from: Place, epochs: &Epochs) -> Events {
+    let cut = from.next_epoch(epochs).map(|epoch| epoch.restore.cut(chain));
+    let Some(cut) = cut.filter(|cut| part.next > after_block(cut.height)) else { return part };
+    part.entries.retain(|entry| entry.position.height() <= cut.height);
+    Events { next: after_block(cut.height.next()), more_from: Some(cut.time), ..part }
+}
+
 /// Holds back what is later than the unread part of any chain.
-fn merged(parts: Vec<(ChainId, Events)>, mut next: EventCursor, count: usize) -> EventPage {
+fn merged(
+    parts: Vec<(ChainId, Events)>,
+    after: &EventCursor,
+    count: usize,
+    epochs: Arc<Epochs>,
+) -> EventPage {
     let unread = parts.iter().filter_map(|(_, part)| part.more_from).min();
-    let mut entries = Vec::new();
+    let (mut entries, mut next) = (Vec::new(), after.clone());
+    let mut go_on = |chain, at| next.0.insert(chain, Place::new(&epochs, chain, at));
     for (chain, part) in parts {
-        next.0.insert(chain, part.next);
+        go_on(chain, part.next);
         entries.extend(part.entries.into_iter().map(|entry| (chain, entry)));
     }
     entries.sort_by_key(|(_, entry)| entry.time);
     let known = entries.partition_point(|(_, entry)| unread.is_none_or(|time| entry.time <= time));
     let later = entries.split_off(known.min(count));
-    next.0.extend(later.iter().rev().map(|(chain, entry)| (*chain, entry.position)));
-    EventPage { entries, next, has_more: unread.is_some() || !later.is_empty() }
-}
-
-impl EventCursor {
-    /// Moves the cursor behind the next event of a page.
-    pub fn pass(&mut self, chain: ChainId, event: &HistoryEntry) {
-        let (height, index) = (event.position.height(), event.position.index());
-        let next = Position::new(height, index + 1).or_else(|| Position::new(height.next(), 0));
-        self.0.extend(next.map(|next| (chain, next)));
+    for (chain, entry) in later.iter().rev() {
+        go_on(*chain, entry.position);
     }
-
-    /// Takes the position of every chain that `other` names, and keeps those of the others.
-    pub fn update(&mut self, other: &Self) {
-        self.0.extend(&other.0);
-    }
-
-    /// Whether `other` is further on this chain, or with `None` on any.
-    #[must_use]
-    pub fn is_behind(&self, other: &Self, chain: Option<ChainId>) -> bool {
-        other.0.iter().any(|(id, at)| chain.is_none_or(|it| it == *id) && self.of(*id) < *at)
-    }
-
-    fn of(&self, chain: ChainId) -> Position {
-        self.0.get(&chain).copied().unwrap_or(Position::NONE)
-    }
-}
-
-impl fmt::Display for EventCursor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("1")?;
-        self.0
-            .iter()
-            .try_for_each(|(chain, at)| write!(f, "_{chain}.{}.{}", at.height(), at.index()))
-    }
-}
-
-impl FromStr for EventCursor {
-    type Err = InvalidCursor;
-
-    /// The first part is the version of the format.
-    fn from_str(text: &str) -> Result<Self, InvalidCursor> {
-        let part = |text: &str| {
-            let [chain, height, index] = text.split('.').collect::<Vec<_>>()[..] else {
-                return None;
-            };
-            let at = Position::new(BlockHeight::new(height.parse().ok()?), index.parse().ok()?)?;
-            Some((ChainId::new(chain.parse().ok()?), at))
-        };
-        let parts = text.split('_').skip(1).take(CURSOR_CHAINS_MAX).map(part);
-        let cursor = parts.collect::<Option<_>>().map(Self);
-        cursor.filter(|cursor| cursor.to_string() == text).ok_or(InvalidCursor)
-    }
+    let restores = epochs.begun.get(after.reached(&epochs)..next.reached(&epochs));
+    let (restores, has_more) = (restores.unwrap_or_default().to_vec(), unread.is_some());
+    EventPage { entries, next, has_more: has_more || !later.is_empty(), epochs, restores }
 }
 
 #[cfg(test)]
 mod tests {
     use tributary_types::{
-        AccountClass, Amount, AssetId, InstitutionId, OutcomeCode, Receipt, Slot,
+        AccountClass, Amount, AssetId, BlockHeight, InstitutionId, OutcomeCode, Position, Receipt,
+        Slot,
     };
 
     use super::*;
     use crate::PaymentDraft;
+    use crate::read::event_cursor::tests::cut_at;
 
     fn at(height: u64) -> Position {
         Position::new(BlockHeight::new(height), 0).unwrap()
@@ -225,7 +207,7 @@ mod tests {
                 (ChainId::new(1), part(&[2, 7, 8], 9, false)),
                 (ChainId::new(2), part(&[1, 3], 5, is_cut)),
             ];
-            let page = merged(parts, EventCursor::default(), count);
+            let page = merged(parts, &EventCursor::default(), count, Arc::default());
             let found: Vec<_> = page.entries.iter().map(|(_, entry)| entry.time.get()).collect();
             assert_eq!(
                 (&found[..], &*page.next.to_string(), page.has_more),
@@ -235,12 +217,21 @@ mod tests {
     }
 
     #[test]
-    fn a_cursor_is_read_from_its_text_and_from_nothing_else() {
-        for text in ["1", "1_1.17.0_3.1099511627775.16777215"] {
-            assert_eq!(text.parse::<EventCursor>().unwrap().to_string(), text);
+    fn a_page_ends_at_a_cut_so_that_the_cursor_of_each_event_has_its_epoch() {
+        let (chain, epochs) = (ChainId::new(1), Arc::new(cut_at(&[3, 8])));
+        let (mut cursor, mut pages) = (EventCursor::default(), Vec::new());
+        for _ in 0..3 {
+            let from = cursor.of(chain);
+            let rest: Vec<_> = [2, 3, 7, 12].into_iter().filter(|it| at(*it) >= from.at).collect();
+            let part = up_to_next_cut(part(&rest, 13, false), chain, from, &epochs);
+            let page = merged(vec![(chain, part)], &cursor, 9, Arc::clone(&epochs));
+            for (_, entry) in &page.entries {
+                cursor.pass(chain, entry);
+                assert_eq!(cursor.check(&epochs), Ok(()));
+            }
+            pages.push((page.entries.len(), page.restores.len(), page.has_more));
+            cursor = page.next;
         }
-        for wrong in ["", "2", "1_", "1_3.17", "1_3.17.16777216", "1_3.1.0_3.2.0", "3.a.17.0"] {
-            assert_eq!(wrong.parse::<EventCursor>(), Err(InvalidCursor), "{wrong}");
-        }
+        assert_eq!(pages, [(2, 1, true), (1, 1, true), (1, 0, false)]);
     }
 }

@@ -8,6 +8,7 @@ pub(crate) mod payments;
 
 // Reconciliation.
 pub(crate) mod account_statement;
+pub(crate) mod epochs;
 pub(crate) mod events;
 pub(crate) mod payment_list;
 pub(crate) mod proofs;
@@ -15,6 +16,7 @@ pub(crate) mod settled;
 
 pub(crate) mod chain_outcome;
 pub(crate) mod csv_cell;
+pub(crate) mod event_cursor;
 pub(crate) mod money;
 pub(crate) mod payable;
 pub(crate) mod registry;

@@ -15,6 +15,8 @@ const NAMESPACE: &str = "urn:iso:std:iso:20022:tech:xsd:camt.053.001.08";
 /// The schema's limits for an amount.
 const DECIMALS_MAX: u8 = 5;
 const DIGITS_MAX: usize = 18;
+/// Of an epoch's id in a bank reference, which has at most 35 characters.
+const EPOCH_DIGITS: usize = 8;
 
 pub struct Camt<W: Write>(quick_xml::Writer<W>);
 
@@ -100,9 +102,12 @@ impl<W: Write> Writer for Camt<W> {
     fn movement(&mut self, summary: &Summary, line: &Line, _: Balance) -> io::Result<()> {
         let (movement, payment) = (&line.movement, &line.movement.entry.payment);
         let (time, reference) = (iso(movement.entry.time), payment.reference.to_string());
-        // Importers drop entries whose reference they know. A position is unique in the cluster; a
+        // Importers drop entries whose reference they know. A position is unique in its epoch; a
         // payment id only on its chain.
-        let place = format!("{}/{}", movement.chain, movement.entry.position);
+        let (chain, position) = (movement.chain, movement.entry.position);
+        let epoch = summary.epochs.as_ref().and_then(|it| it.at(chain, position.height()));
+        let suffix = epoch.map(|it| format!("/{:.EPOCH_DIGITS$}", it.id().to_string()));
+        let place = format!("{chain}/{position}{}", suffix.unwrap_or_default());
         self.open("Ntry")?;
         self.amount(summary, movement.change)?;
         self.text("Sts/Cd", "BOOK")?;
