@@ -1,6 +1,8 @@
 //! All nodes of a cluster are lost, and it comes back from a backup that was taken while it ran.
 //! Old blocks move to another disk.
 
+mod epochs;
+
 use std::fs;
 use std::net::UdpSocket;
 use std::path::{Path, PathBuf};

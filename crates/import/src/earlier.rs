@@ -14,7 +14,8 @@ use crate::former::Trace;
 use crate::import::{Import, READS_MAX, State};
 use crate::items::{Item, OPENING, ROW, SECOND_KEY, content_of_row};
 use crate::journal::{Entry, Journal};
-use crate::keys::{CHUNK_ITEMS, Kept};
+use crate::keys::{CHUNK_ITEMS, Kept, Keys};
+use crate::restored::{Doubts, paid_by_keys};
 use crate::rows::{Rows, unpadded};
 use crate::source::shown;
 
@@ -45,9 +46,10 @@ enum Found {
     Other,
 }
 
-/// Opens the journal, and asks the cluster about the ids that it has no outcome for.
+/// Opens the journal, and asks the cluster about the ids that it has no outcome for, or only one
+/// from before a restore.
 pub async fn read_journal(
-    client: &Client,
+    (client, keys): (&Client, &Keys),
     (path, is_read_only): (PathBuf, bool),
     rows: &Rows,
     accounts: &[Account],
@@ -59,19 +61,25 @@ pub async fn read_journal(
     let mut earlier = Earlier { rows: found, originals, formers, ..Earlier::default() };
     let names: HashSet<_> = rows.parties.iter().map(|party| party.name.as_str()).collect();
     let mut open = Vec::new();
+    let epochs = client.epochs(client.genesis().hf_chain()).await;
+    let mut doubts = Doubts::new(epochs.context("asking about restores")?.present());
     let mut journal = Journal::open(path, &mut |reference, entry| {
+        let is_doubtful = doubts.is_doubtful(reference, entry);
         let name = || reference.strip_prefix(OPENING)?.splitn(3, '/').nth(2);
         match (reference.strip_prefix(ROW), entry.outcome) {
             (None, _) if let Some(identity) = identified(reference) => {
                 earlier.identified.insert(entry.id, identity);
             }
             (None, _) if !name().is_some_and(|name| names.contains(name)) => {}
+            (own, Some(_)) if is_doubtful => {
+                if own.is_none_or(|own| earlier.needs(own, rows)) {
+                    doubts.push(reference, entry);
+                }
+            }
             (_, Some(_)) => earlier.take(reference, entry, rows, accounts),
             (None, None) => open.push((reference.to_owned(), entry)),
             (Some(own), None) => {
-                let is_unpaid = row_of(own, rows).is_some_and(|at| earlier.rows[at] != Found::Paid);
-                let is_former = rows.formers.find(own).next().is_some();
-                if is_unpaid || is_former || earlier.originals.contains_key(own) {
+                if earlier.needs(own, rows) {
                     open.push((reference.to_owned(), entry));
                 }
             }
@@ -80,9 +88,22 @@ pub async fn read_journal(
     if is_read_only {
         journal.set_read_only();
     }
-    let reads = stream::iter(&open).map(|(_, entry)| final_outcome(client, entry.id));
+    let (mark, doubtful) = doubts.finish();
+    journal.set_mark(mark);
+    let paid = &paid_by_keys((client, keys), &doubtful, rows, accounts).await?;
+    let open = [doubtful, open].concat();
+    let reads = stream::iter(&open).map(|&(_, Entry { id, .. })| async move {
+        if paid.contains(&id) {
+            Ok(Some(OutcomeCode::Committed))
+        } else {
+            final_outcome(client, id).await
+        }
+    });
     let outcomes: Vec<_> = reads.buffered(READS_MAX).try_collect().await?;
     for ((reference, entry), outcome) in open.iter().zip(outcomes) {
+        if entry.outcome.is_some() {
+            journal.assign(reference, entry.id, entry.content)?;
+        }
         if let Some(code) = outcome {
             journal.finish(entry.id, code)?;
         }
@@ -92,7 +113,7 @@ pub async fn read_journal(
 }
 
 /// The row of a reference in the journal.
-fn row_of(reference: &str, rows: &Rows) -> Option<usize> {
+pub fn row_of(reference: &str, rows: &Rows) -> Option<usize> {
     rows.find(reference).or_else(|| {
         let (own, identity) = reference.rsplit_once(SECOND_KEY)?;
         let is_its = |it: Identity| it.to_reference().to_string() == identity;
@@ -115,6 +136,13 @@ async fn final_outcome(client: &Client, id: PaymentId) -> Result<Option<OutcomeC
 }
 
 impl Earlier {
+    /// Whether the outcome under a row's reference can still matter to the file.
+    fn needs(&self, reference: &str, rows: &Rows) -> bool {
+        let is_unpaid = row_of(reference, rows).is_some_and(|at| self.rows[at] != Found::Paid);
+        let is_former = rows.formers.find(reference).next().is_some();
+        is_unpaid || is_former || self.originals.contains_key(reference)
+    }
+
     /// A refused id counts for nothing, and a committed one stays.
     fn take(&mut self, reference: &str, entry: Entry, rows: &Rows, accounts: &[Account]) {
         let is_committed = match entry.outcome {

@@ -80,7 +80,8 @@ impl Import {
             let accounts = accounts::look_up(&client, &rows.parties).await;
             let accounts = accounts.context("looking up accounts")?;
             let journal = (settings.journal, settings.is_dry_run);
-            let (journal, earlier) = read_journal(&client, journal, &rows, &accounts).await?;
+            let (journal, earlier) =
+                read_journal((&client, &keys), journal, &rows, &accounts).await?;
             let (states, attempts) =
                 (vec![State::Unpaid; rows.rows.len()], vec![0; rows.rows.len()]);
             let (funding, originals, named, with_second_key) = Default::default();

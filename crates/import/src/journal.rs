@@ -18,7 +18,7 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, SeekFrom, Wri
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
-use tributary_client::{Hash, OutcomeCode, PaymentId};
+use tributary_client::{Hash, OutcomeCode, PaymentId, new_payment_id};
 
 /// Digits of the cluster's hash in the name of its journal.
 const HASH_DIGITS: usize = 16;
@@ -41,6 +41,8 @@ pub struct Journal {
     file: BufWriter<File>,
     was_empty: bool,
     is_read_only: bool,
+    /// The reference of an entry that must precede the next id.
+    mark: Option<String>,
 }
 
 /// Gets each id of the journal with its reference: those with an outcome first, then the others.
@@ -98,7 +100,7 @@ impl Journal {
         file.set_len(whole).with_context(|| format!("cannot truncate {shown}"))?;
         file.seek(SeekFrom::End(0)).with_context(|| format!("cannot seek in {shown}"))?;
         let file = BufWriter::with_capacity(BUFFER_BYTES, file);
-        Ok(Self { path, file, was_empty: whole == 0, is_read_only: false })
+        Ok(Self { path, file, was_empty: whole == 0, is_read_only: false, mark: None })
     }
 
     /// Reads it from its beginning once more, with what was written since.
@@ -119,8 +121,18 @@ impl Journal {
         self.is_read_only = true;
     }
 
+    /// It is written only with the next id, so that an empty journal stays empty until then.
+    pub(crate) fn set_mark(&mut self, mark: Option<String>) {
+        self.mark = mark;
+    }
+
     /// Gives `reference` this id. Durable after [`Journal::sync`].
     pub fn assign(&mut self, reference: &str, id: PaymentId, content: Hash) -> Result<()> {
+        if let Some(mark) = self.mark.take() {
+            let unused = new_payment_id();
+            self.assign(&mark, unused, Hash::ZERO)?;
+            self.finish(unused, OutcomeCode::Expired)?;
+        }
         let content = hex::encode(content.as_bytes());
         self.write(format_args!("id {} {id} {content}\n", escape(reference)))
     }

@@ -9,6 +9,7 @@ pub mod limits;
 pub mod map;
 pub mod names;
 pub mod report;
+mod restored;
 pub mod rows;
 pub mod source;
 

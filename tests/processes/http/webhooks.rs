@@ -1,5 +1,6 @@
 //! Webhooks to a receiver of the test's own, on loopback.
 
+mod restore;
 mod shared;
 
 use std::collections::{BTreeMap, VecDeque};

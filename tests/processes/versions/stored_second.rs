@@ -12,10 +12,10 @@ use tributary_client::RULES_MAX;
 use tributary_service::Topology;
 
 use super::gateway::{Gateway, SERVE};
-use super::release::SECOND;
+use super::release::{Programs, SECOND};
 use super::stored::{read_json, unpack_cluster};
 use super::terms::movements;
-use crate::cluster::{Cluster, shown};
+use crate::cluster::{Cluster, shown, text};
 use crate::kept::{check_csv, check_json};
 
 /// 2026-12-27T00:00:00Z, ten minutes after it was stopped.
@@ -50,6 +50,29 @@ fn data_of_the_second_release_open_go_on_and_come_back_from_their_backup() {
     check_said(&cluster, &said);
     nothing_is_paid_again(&cluster, &said);
     go_on(&cluster, &said);
+    the_release_pays_and_verifies(&cluster, &said);
+}
+
+/// In the epoch that the restore has begun.
+fn the_release_pays_and_verifies(cluster: &Cluster, said: &Path) {
+    let released = Programs::released(SECOND, said).expect("a release");
+    let run = |line: &str| {
+        let arguments: Vec<_> = line.split(' ').collect();
+        let mut command = released.command("tributary", cluster.path(), &arguments);
+        let output = command.envs(cluster.environment.iter().cloned()).output().expect("it runs");
+        assert!(output.status.success(), "{line}: {}", released.failure(&output));
+        text(&output.stdout)
+    };
+    let paid: Value = serde_json::from_str(&run("--output json pay ann shop 2.00")).expect("JSON");
+    let (id, proof) = (paid["id"].as_str().expect("an id"), cluster.path().join("proof.json"));
+    for read in [format!("payment {id}"), "merchant shop".to_owned()] {
+        run(&format!("{read} --proof {}", shown(&proof)));
+        assert!(run(&format!("verify {}", shown(&proof))).contains("verified"));
+    }
+    assert!(run(&format!("refund {id}")).contains("committed"));
+    // Its journal has the mark of the epoch by now.
+    run(&format!("import {}", shown(&said.join("s.csv"))));
+    cluster.says("proofs epochs", 0, &[BACKUP_ID]);
 }
 
 /// The cluster says what it said when it was stopped.
