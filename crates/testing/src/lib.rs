@@ -1,6 +1,7 @@
 //! Test data that the tests of several crates share. Released programs do not contain it.
 
 pub mod needs;
+pub mod sealed;
 
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
 use tributary_ledger::{ChainKind, ChainSpec, Genesis, Parameters};
