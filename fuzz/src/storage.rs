@@ -8,7 +8,8 @@ use tributary_ledger::page::PageKey;
 use tributary_replica::store::StorageFault;
 use tributary_storage::fuzzing::{
     CheckpointRecord, HEIGHT_KEY_BYTES, LockedDirectory, PagePlace, PageTable, Position, Queue,
-    SyncedMark, height_key, height_of, open_value, page_key, parts, put_parts, seal_value,
+    SlotHeader, SyncedMark, height_key, height_of, open_value, page_key, parts, put_parts,
+    seal_value,
 };
 use tributary_types::{ChainId, Encode, Reader};
 
@@ -45,6 +46,7 @@ pub(crate) fn stored_value(bytes: &[u8]) {
 fn any_value(value: &[u8]) {
     one_encoding::<(CheckpointRecord, PageTable)>(value);
     one_encoding::<(Header, Certificate)>(value);
+    one_encoding::<SlotHeader>(value);
     if let Ok((body, outcomes)) = parts(value) {
         let mut again = Vec::new();
         put_parts(body, outcomes, &mut again);

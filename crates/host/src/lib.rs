@@ -33,6 +33,7 @@ mod log;
 mod measure;
 mod network;
 mod readiness;
+mod sealed;
 mod server;
 mod snapshots;
 mod status;

@@ -39,6 +39,11 @@ pub const HELP: &[(&str, &str)] = &[
     ("tributary_archive_missing_blocks", "Blocks known to be missing in the archive."),
     ("tributary_archive_fetched_blocks_total", "Blocks fetched from other replicas."),
     ("tributary_archive_unmarked_blocks", "Blocks without marks: reads of their time can be slow."),
+    ("tributary_sealed_reads_total", "Reads of keys and refunded sums from disk."),
+    ("tributary_sealed_wait_seconds", "How long a block waited for its reads from disk."),
+    ("tributary_sealed_memory_bytes", "Memory for the index of sealed keys, and for unsaved pages."),
+    ("tributary_sealed_missing_pages", "Sealed pages that a replica must load before it executes."),
+    ("tributary_sealed_fetched_pages_total", "Missing or damaged sealed pages fetched from peers."),
     ("tributary_owner_signatures_total", "Signatures of owners that were verified or remembered."),
     ("tributary_overloaded_total", "Requests answered overloaded. Chain all: refused unread."),
     ("tributary_refused_total", "Requests and messages that were refused."),
@@ -178,6 +183,37 @@ impl BackfillMetrics {
     /// Counts fetched blocks.
     pub fn fetched(&self, blocks: usize) {
         self.fetched.increment(blocks as u64);
+    }
+}
+
+/// Metrics of one chain's sealed pages.
+pub struct SealedMetrics {
+    reads: Counter,
+    wait: Histogram,
+    fetched: Counter,
+}
+
+impl SealedMetrics {
+    #[must_use]
+    pub fn new(chain: ChainId) -> Self {
+        let label = [("chain", chain.to_string())];
+        Self {
+            reads: counter!("tributary_sealed_reads_total", &label),
+            wait: histogram!("tributary_sealed_wait_seconds", &label),
+            fetched: counter!("tributary_sealed_fetched_pages_total", &label),
+        }
+    }
+
+    pub fn read(&self, reads: usize) {
+        self.reads.increment(reads as u64);
+    }
+
+    pub fn block_waited(&self, elapsed: Duration) {
+        self.wait.record(elapsed);
+    }
+
+    pub fn fetched(&self, pages: usize) {
+        self.fetched.increment(pages as u64);
     }
 }
 

@@ -124,9 +124,21 @@ impl PeerNetwork {
     }
 }
 
+impl PeerArchive {
+    pub fn name(&self) -> String {
+        format!("{} on chain {}", self.link.name(), self.chain)
+    }
+
+    /// # Errors
+    /// One sentence, if the peer does not answer or answers with an error.
+    pub async fn request(&self, request: &NodeRequest) -> Result<NodeReply, String> {
+        ask(&self.link, request).await
+    }
+}
+
 impl BlockSource for PeerArchive {
     fn name(&self) -> String {
-        format!("{} on chain {}", self.link.name(), self.chain)
+        Self::name(self)
     }
 
     async fn blocks(

@@ -87,6 +87,12 @@ fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
         return Some(format!("chain {chain} {wait}"));
     }
     let status = published.status;
+    if status.lacks_sealed_pages {
+        return Some(match status.missing_sealed_pages {
+            0 => format!("chain {chain} waits for a page of keys that its disk does not give"),
+            pages => format!("chain {chain} has {pages} pages of keys still to load or to fetch"),
+        });
+    }
     if status.recovering_lost_disk {
         let applied = status.applied;
         return Some(format!("chain {chain} recovers from a lost disk and has {applied} entries"));
@@ -143,5 +149,9 @@ mod tests {
         assert_eq!(said(status), "chain 7 has executed 9936 of 10000 entries");
         status.recovering_lost_disk = true;
         assert_eq!(said(status), "chain 7 recovers from a lost disk and has 9936 entries");
+        status.lacks_sealed_pages = true;
+        assert_eq!(said(status), "chain 7 waits for a page of keys that its disk does not give");
+        status.missing_sealed_pages = 12;
+        assert_eq!(said(status), "chain 7 has 12 pages of keys still to load or to fetch");
     }
 }

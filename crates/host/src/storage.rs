@@ -3,7 +3,7 @@
 //! ```text
 //! data_dir/log/      the raft log of all chains (raft-engine)
 //! data_dir/database/ checkpoints and archive of all chains (RocksDB, files of
-//!                    pages and bodies), and the marks of histories
+//!                    pages, sealed pages and bodies), and the marks of histories
 //! ```
 
 use std::collections::BTreeMap;

@@ -12,8 +12,8 @@
 //! | `old-blocks` | moving them to another disk, if the configuration names one | until stop |
 //! | `snapshot-N` | the check of a fetched snapshot, or freeing the state that it replaces | until that is done |
 //! | `signatures-N` | the cache of verified signatures, together | until the process ends |
-//! | runtime workers | connections, admission, long polls, one backfill per chain | until the last reply is sent |
-//! | runtime's blocking threads | reads of the archive, writes of fetched blocks, HTTP pages | until the last reply is sent |
+//! | runtime workers | connections, admission, long polls, each chain's backfill and jobs on sealed pages | until the last reply is sent |
+//! | runtime's blocking threads | reads of the archive, writes of fetched blocks, sealed pages, HTTP pages | until the last reply is sent |
 //!
 //! Order of start: check everything, take the ports, open the data, restore the replicas, start
 //! the threads. A start that fails leaves the data unchanged.
@@ -54,6 +54,7 @@ use crate::host::Host;
 use crate::identity;
 use crate::log::{self, LogJob, SharedLog};
 use crate::readiness::NodeReadiness;
+use crate::sealed::{ChainPages, SEALED_THREADS, SealedJobs};
 use crate::server::duplicates::COMPARE_THREADS;
 use crate::server::refusals::Refusals;
 use crate::server::{Peers, Server};
@@ -63,8 +64,8 @@ use crate::stop::Stop;
 use crate::storage::{self, Storage};
 use crate::topology_follower::TopologyFollower;
 
-/// Most completions that wait for a chain besides those of its log writes: one checkpoint, and
-/// one snapshot for each validator.
+/// Most completions that wait for a chain besides those of its log writes: one checkpoint, two
+/// jobs on sealed pages, and one snapshot for each validator.
 const OTHER_COMPLETIONS_MAX: usize = 128;
 
 /// Most checkpoints that wait while another one is saved; beyond that the archive's thread waits.
@@ -74,7 +75,7 @@ const CHECKPOINT_JOBS_MAX: usize = 16;
 /// Starts a node from its checked configuration.
 pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, StartError> {
     let limits = &checked.config.limits;
-    let runtime = runtime(limits.archive_read_threads)?;
+    let runtime = runtime(limits.archive_read_threads, checked.hosted.len())?;
     let entered = runtime.enter();
     let observer = runtime.block_on(observer(&checked))?;
     let (storage, revocation_file) = open(&checked)?;
@@ -122,7 +123,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     supervisor.task("genesis", confirmation);
     start_peer_checks(&supervisor, &checked, &wired, &follower, &endpoint, generations);
     supervisor.task("topology", follower.run(TopologyFile::new(checked.config.topology.clone())));
-    start_backfills(&supervisor, &checked, &replicas, &wired);
+    start_chain_tasks(&supervisor, &checked, &replicas, &wired);
     drop(entered);
     let mut host = Host {
         stop,
@@ -240,6 +241,8 @@ impl SharedParts<'_> {
         let reader = Arc::new(BlockReader::new(place.chain, blocks, limits.cached_payments_max));
         let missing = Arc::new(MissingBlocks::default());
         let network = self.follower.dial(place, peer_sender.clone());
+        let (store, others) = (self.storage.database.sealed(), Box::new(network.archives()));
+        let sealed = ChainPages::new(place.chain, store, others, Arc::clone(&self.refusals));
         let outputs = Outputs {
             log: Arc::clone(&self.log),
             log_jobs: self.log_jobs.clone(),
@@ -249,6 +252,7 @@ impl SharedParts<'_> {
             snapshots: Snapshots::default(),
             reader: Arc::clone(&reader),
             missing: Arc::clone(&missing),
+            sealed: SealedJobs::default(),
             published: Arc::clone(&published),
             certified: certified_sender,
             refusals: Arc::clone(&self.refusals),
@@ -268,6 +272,7 @@ impl SharedParts<'_> {
             marks: Arc::clone(&self.storage.marks),
             missing,
             snapshots: Arc::clone(&outputs.snapshots.kept),
+            sealed: Arc::new(sealed),
         };
         let queues = Queues { completions, peers, requests, space_wanted };
         WiredChain { handle, space_wanted: space_sender, queues, outputs }
@@ -279,9 +284,10 @@ impl SharedParts<'_> {
     }
 }
 
-fn runtime(archive_read_threads: usize) -> Result<Runtime, StartError> {
+fn runtime(archive_read_threads: usize, chains: usize) -> Result<Runtime, StartError> {
     let mut builder = tributary_service::runtime::builder();
-    let blocking = archive_read_threads.saturating_add(COMPARE_THREADS + PAGE_THREADS);
+    let others = COMPARE_THREADS + PAGE_THREADS + chains * SEALED_THREADS;
+    let blocking = archive_read_threads.saturating_add(others);
     builder.thread_name("runtime").max_blocking_threads(blocking);
     Ok(builder.build()?)
 }
@@ -309,6 +315,7 @@ fn restore(
             limits,
             streams_snapshots: true,
             accept_unproved_snapshots: checked.config.accept_unproved_snapshots,
+            keeps_sealed_on_disk: true,
             ..ReplicaConfig::new(chain, hosted.place.validator, hosted.key.clone())
         };
         let tick = Duration::from_millis(settings.tick_ms);
@@ -329,8 +336,9 @@ fn restore(
     })
 }
 
-/// Starts the tasks that fetch the blocks missing in archives. Needs a runtime.
-fn start_backfills(
+/// Starts the tasks that fetch the blocks missing in archives, and those for sealed pages. Needs a
+/// runtime.
+fn start_chain_tasks(
     supervisor: &Supervisor,
     checked: &Checked,
     replicas: &[RestoredReplica],
@@ -352,6 +360,7 @@ fn start_backfills(
             refusals: Arc::clone(&wired.outputs.refusals),
         });
         supervisor.task(&format!("backfill-{}", wired.handle.chain), backfill.run());
+        wired.outputs.sealed.start(supervisor, &wired.handle.sealed, &wired.outputs.completed);
     }
 }
 
@@ -401,12 +410,12 @@ fn start_stores(
     (log_jobs, archive_jobs): (Receiver<LogJob>, Receiver<ArchiveJob>),
     space_wanted: BTreeMap<ChainId, Sender<()>>,
 ) -> Result<(), StartError> {
-    let Storage { log, maintainer, checkpoints: store, blocks, .. } = storage;
+    let Storage { log, maintainer, checkpoints: store, blocks, database, .. } = storage;
     host.stores.push(supervisor.thread("log", move || log::run(&log, &log_jobs))?);
     let (checkpoint_sender, checkpoint_jobs) = bounded(CHECKPOINT_JOBS_MAX);
     let archive = move || archive::run(blocks.as_ref(), &checkpoint_sender, &archive_jobs);
     host.stores.push(supervisor.thread("archive", archive)?);
-    let checkpoints = move || checkpoints::run(store, &checkpoint_jobs);
+    let checkpoints = move || checkpoints::run(store, &database.sealed(), &checkpoint_jobs);
     host.stores.push(supervisor.thread("checkpoints", checkpoints)?);
     let (sender, ended) = bounded(0);
     let purge = move || storage::maintain(&maintainer, &space_wanted, &ended);

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use thiserror::Error;
 use tributary_chain::{Certificate, Header};
 use tributary_ledger::page::LARGE_TABLE_ROWS;
-use tributary_ledger::{GenesisError, InlineVerifier, RestoreError, SignatureVerifier, Validators};
+use tributary_ledger::{
+    GenesisError, IndexKey, InlineVerifier, RestoreError, SignatureVerifier, Validators,
+};
 use tributary_types::{BlockHeight, ChainId, PublicKey, SigningKey};
 
 use crate::effect::Fatality;
@@ -36,6 +38,12 @@ pub struct ReplicaConfig {
     /// Whether to install a state from a peer that no certificate proves. A dishonest validator can
     /// forge such a state.
     pub accept_unproved_snapshots: bool,
+    /// Whether sealed pages leave memory once a checkpoint has saved them. The host must then keep
+    /// them apart from the checkpoint's other pages, and do each [`SealedJob`](crate::SealedJob).
+    pub keeps_sealed_on_disk: bool,
+    /// For tests: see [`IndexKey::colliding`].
+    #[doc(hidden)]
+    pub has_colliding_hashes: bool,
 }
 
 /// Limits of everything that could grow without bound.
@@ -55,6 +63,9 @@ pub struct Limits {
     /// If more bytes of the log wait to be executed, committed or not, the replica [`is
     /// behind`](crate::Replica::is_behind).
     pub unexecuted_bytes_max: usize,
+    /// While execution waits for sealed pages, the replica takes entries until this many bytes of
+    /// them wait. If it needs longer, it gets a snapshot and loads that state's pages.
+    pub waiting_log_bytes_max: usize,
     /// A checkpoint is due after this many bytes of bodies, …
     pub checkpoint_after_bytes: usize,
     /// … or after this many blocks, whichever comes first.
@@ -83,6 +94,8 @@ impl Default for Limits {
             work_bytes_max: 256 << 10,
             // Several times what a leader has in flight.
             unexecuted_bytes_max: 32 << 20,
+            // Over ten minutes of 10,000 payments a second with keys.
+            waiting_log_bytes_max: 1 << 30,
             checkpoint_after_bytes: 64 << 20,
             checkpoint_after_blocks: 65_536,
             log_tail_bytes: 16 << 20,
@@ -110,11 +123,19 @@ impl ReplicaConfig {
             streams_snapshots: false,
             verifier: Arc::new(InlineVerifier),
             accept_unproved_snapshots: false,
+            keeps_sealed_on_disk: false,
+            has_colliding_hashes: false,
         }
     }
 }
 
 impl ReplicaConfig {
+    /// The secret of the ledger's hash indexes.
+    pub(crate) fn index_key(&self) -> IndexKey {
+        let key = IndexKey::of_validator(&self.key);
+        if self.has_colliding_hashes { key.colliding() } else { key }
+    }
+
     /// Whether the settings are possible together.
     pub(crate) fn check(&self) -> Result<(), StartError> {
         let wrong = |text: &str| Err(StartError::Setting(text.to_owned()));

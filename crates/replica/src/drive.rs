@@ -1,12 +1,13 @@
 //! Carries out what the engine asks for: sends messages, writes the log, executes blocks.
 //!
-//! One piece of work is finished before the engine is asked for the next. So when the engine asks
-//! for a snapshot, the executed state is at least as new as the snapshot's index.
+//! One piece of work is finished before the engine is asked for the next, unless execution waits for
+//! sealed pages ([`crate::sealed`]). Then the committed entries queue up, and the engine goes on.
 //!
 //! Work is done in small steps. The next step begins only when all effects of the earlier ones are
 //! taken. So messages and writes do not wait for the execution of a block, and the callers of a
 //! block do not wait for its signature.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -16,25 +17,29 @@ use tributary_types::BlockHeight;
 use tributary_types::codec::decode_exact;
 
 use crate::effect::{Effect, ExecutedBlock, Fatality, Reply};
-use crate::engine::{Committed, CommittedEntries, LogPosition, Outgoing, Role, Tail, Work};
+use crate::engine::{Committed, LogPosition, Outgoing, Role, Tail, Work};
 use crate::pending::Requests;
 use crate::recovery::check_replay;
 use crate::replica::Replica;
 use crate::snapshot::SnapshotQueue;
 use crate::store::Checkpoint;
 
-/// The part of a piece of the engine's work that is not done yet.
-#[derive(Debug)]
+/// The part of the engine's work that is not done yet.
+#[derive(Debug, Default)]
 pub(crate) struct UnfinishedWork {
-    /// Entries to execute.
-    committed: CommittedEntries,
+    /// The next entry with its body, if that had to wait for sealed pages.
+    waiting: Option<(Committed, Option<Body>)>,
+    /// Further entries to execute.
+    committed: VecDeque<Result<Committed, Fatality>>,
     /// Read barriers that hold once the entries are executed, as context and index.
     reads: Vec<(u64, u64)>,
+    /// Whether reads may have become ready.
+    is_unanswered: bool,
 }
 
 impl UnfinishedWork {
     pub(crate) fn executes(&self) -> bool {
-        !self.committed.is_empty()
+        self.waiting.is_some() || !self.committed.is_empty()
     }
 }
 
@@ -53,15 +58,12 @@ impl Replica {
             self.finish_block();
         } else if self.snapshot_queue.take_due() {
             self.send_due_snapshots();
-        } else if let Some(mut unfinished_work) = self.unfinished_work.take() {
-            if let Some(entry) = unfinished_work.committed.next() {
-                self.unfinished_work = Some(unfinished_work);
-                if let Err(fatality) = entry.and_then(|entry| self.commit(entry)) {
-                    self.stop(fatality);
-                }
-            } else {
-                self.confirm_reads(unfinished_work.reads);
+        } else if self.unfinished_work.executes() && !self.sealed.blocks_execution() {
+            if let Err(fatality) = self.commit_next() {
+                self.stop(fatality);
             }
+        } else if std::mem::take(&mut self.unfinished_work.is_unanswered) {
+            self.confirm_reads();
         } else if let Some(work) = self.engine.poll() {
             self.start_work(work);
         } else {
@@ -79,16 +81,20 @@ impl Replica {
         }
         if let Some(position) = work.install {
             self.install(position);
+            // The new state includes the entries that still waited.
+            self.unfinished_work = UnfinishedWork::default();
+            self.begin_sealed(Some(position.index));
         }
         for (number, write) in work.writes {
             self.emit(Effect::Persist(number, write));
         }
-        self.unfinished_work =
-            Some(UnfinishedWork { committed: work.committed, reads: work.reads });
+        self.unfinished_work.committed.extend(work.committed);
+        self.unfinished_work.reads.extend(work.reads);
+        self.unfinished_work.is_unanswered = true;
     }
 
-    fn confirm_reads(&mut self, barriers: Vec<(u64, u64)>) {
-        for (barrier, index) in barriers {
+    fn confirm_reads(&mut self) {
+        for (barrier, index) in self.unfinished_work.reads.drain(..) {
             self.reads.confirm(barrier, index);
         }
         self.answer_reads();
@@ -136,17 +142,39 @@ impl Replica {
         }
     }
 
-    /// Executes the entry's block, if it has one, and tells the engine.
-    fn commit(&mut self, Committed { position, body }: Committed) -> Result<(), Fatality> {
-        let index = position.index;
-        let proposed = self.in_flight.pop_front_if(|block| block.position == position);
-        match (body, proposed) {
+    /// Executes the next entry's block, if it has one, and tells the engine. If the block needs
+    /// sealed pages, it asks for them instead.
+    fn commit_next(&mut self) -> Result<(), Fatality> {
+        let work = &mut self.unfinished_work;
+        work.is_unanswered = true;
+        let (entry, decoded) = match work.waiting.take() {
+            Some(waiting) => waiting,
+            None => match work.committed.pop_front() {
+                Some(entry) => (entry?, None),
+                None => return Ok(()),
+            },
+        };
+        let index = entry.position.index;
+        let proposed = self.in_flight.pop_front_if(|block| block.position == entry.position);
+        match (&entry.body, proposed) {
             (None, _) => {}
-            (Some(bytes), Some(own)) => self.execute(&bytes, &own.body, &own.requests, true)?,
+            (Some(bytes), Some(own)) => {
+                if !self.supply_sealed(&own.body)? {
+                    // Its callers are told if the leadership is lost meanwhile.
+                    self.in_flight.push_front(own);
+                    self.unfinished_work.waiting = Some((entry, None));
+                    return Ok(());
+                }
+                self.execute(bytes, &own.body, &own.requests, true)?;
+            }
             (Some(bytes), None) => {
-                let body =
-                    decode_exact(&bytes).map_err(|error| Fatality::Undecodable { index, error })?;
-                self.execute(&bytes, &body, &Requests::default(), false)?;
+                let body = decoded.map_or_else(|| decode_exact(bytes), Ok);
+                let body = body.map_err(|error| Fatality::Undecodable { index, error })?;
+                if !self.supply_sealed(&body)? {
+                    self.unfinished_work.waiting = Some((entry, Some(body)));
+                    return Ok(());
+                }
+                self.execute(bytes, &body, &Requests::default(), false)?;
             }
         }
         if !self.is_stopped() {
@@ -204,6 +232,7 @@ impl Replica {
         if !self.is_stopped() {
             self.snapshot_queue.set_due();
             self.answer_reads();
+            self.release_sealed();
             self.ledger.prepare_checkpoint(self.config.limits.large_table_rows);
             if !self.reserves_checkpoint() {
                 self.save_checkpoint_if_due();
@@ -221,6 +250,7 @@ impl Replica {
     pub(crate) fn save_checkpoint(&mut self) {
         let LogPosition { index, term } = self.engine.last_applied();
         let complete = self.checkpoints.begin(index);
+        self.note_sealed_of_checkpoint(index);
         let ledger = &mut self.ledger;
         let pages = if complete { ledger.take_all_pages() } else { ledger.take_dirty_pages() };
         let header = self.ledger.header().clone();

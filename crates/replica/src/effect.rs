@@ -1,7 +1,8 @@
 //! What goes into and out of a replica, except for peer messages: plain data.
 //!
 //! Carry out the effects in the order in which they are polled. Only [`Effect::Persist`],
-//! [`Effect::SaveCheckpoint`] and [`Effect::SendSnapshot`] are answered by the host.
+//! [`Effect::SaveCheckpoint`], [`Effect::SendSnapshot`] and [`Effect::Sealed`] are answered by the
+//! host.
 
 use std::sync::Arc;
 
@@ -9,10 +10,12 @@ use bytes::Bytes;
 use thiserror::Error;
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Certificate, CertificateError, Header, InboxError};
+use tributary_ledger::sealed::SealedError;
 use tributary_ledger::{AdmissionError, BlockOutcomes};
 use tributary_types::{BlockHeight, DecodeError, Hash, PublicKey, Receipt, TimeMs};
 
 use crate::peer::PeerMessage;
+use crate::sealed::SealedJob;
 use crate::store::{Checkpoint, LogWrite};
 use crate::stream::SnapshotFetch;
 
@@ -69,6 +72,10 @@ pub enum Effect {
         /// Whether to delete all older pages.
         complete: bool,
     },
+    /// Work on sealed pages. It comes only with
+    /// [`keeps_sealed_on_disk`](crate::ReplicaConfig::keeps_sealed_on_disk), or for a state from a
+    /// replica with that setting.
+    Sealed(SealedJob),
     /// The leader or the term changed.
     LeaderChanged {
         /// The validator's number.
@@ -170,6 +177,9 @@ pub enum Fatality {
     /// A bug.
     #[error("raft refuses the validators of the ledger: {0}")]
     Members(String),
+    /// The host has answered a job on sealed pages wrongly: a bug.
+    #[error("{0}")]
+    SealedPage(SealedError),
     /// raft installs a state that this replica did not receive: a bug.
     #[error("raft installs the state at log entry {index}, which was not received")]
     SnapshotMissing {
@@ -246,4 +256,8 @@ pub struct ReplicaStatus {
     pub pending_reads: usize,
     /// Whether the replica is still recovering from a lost disk.
     pub recovering_lost_disk: bool,
+    /// Sealed pages that the replica has to load before it executes.
+    pub missing_sealed_pages: u64,
+    /// Whether execution waits for such pages, or for seconds now for a read of one.
+    pub lacks_sealed_pages: bool,
 }

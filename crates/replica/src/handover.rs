@@ -126,6 +126,7 @@ impl Replica {
         let (status, now_ms) = (self.status(), self.now_ms());
         let follows = status.leader.is_some_and(|leader| leader != self.config.validator)
             && !status.is_catching_up
+            && !status.lacks_sealed_pages
             && !status.recovering_lost_disk;
         let since = &mut self.handover.follows_since_ms;
         *since = follows.then(|| since.unwrap_or(now_ms));

@@ -21,6 +21,8 @@
 //! handle_space_wanted()                         the log's files take too much space
 //! handle_snapshot_sent(to: u16)                 answers Effect::SendSnapshot
 //! handle_snapshot_failed(to: u16)               answers it too
+//! handle_sealed_read(number, Vec<Found>)        answers SealedJob::Read
+//! handle_sealed_loaded(number, &[SealedPage])   answers SealedJob::Load
 //! handle_certificate_wanted()                   a reader waits for a proof
 //! handle_peer_unreachable(peer: u16)            messages to it are lost
 //! handle_peer_ended(peer: u16)                  its process has ended
@@ -49,6 +51,7 @@ mod membership;
 mod pending;
 mod reads;
 mod recovery;
+mod sealed;
 mod snapshot;
 mod stream;
 mod validators;
@@ -78,6 +81,7 @@ pub use peer::{
     SnapshotProgress,
 };
 pub use replica::Replica;
+pub use sealed::{Retained, SealedJob};
 pub use stream::{FetchedSnapshot, ReceivedPages, SnapshotFetch};
 pub use validators::CLOCK_INTERVAL_MS;
 

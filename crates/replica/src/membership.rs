@@ -103,6 +103,7 @@ impl Replica {
         let applied = self.engine.last_applied().index;
         let is_near = |commit: u64| commit <= applied.saturating_add(BACKLOG_ENTRIES_MAX);
         if self.engine.is_recovering_lost_disk()
+            || self.sealed.lacks_pages()
             || !self.engine.leader_commit().is_some_and(is_near)
         {
             return;

@@ -37,7 +37,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use tributary_ledger::{Genesis, IndexKey, Ledger};
+use tributary_ledger::{Genesis, Ledger};
 use tributary_types::{BlockHeight, Hash, TimeMs};
 
 use crate::checkpoints::{Checkpoints, first_offset};
@@ -51,6 +51,7 @@ use crate::membership::Membership;
 use crate::pending::{InFlight, Pending};
 use crate::reads::Reads;
 use crate::recovery::{check_replay, recover_ledger};
+use crate::sealed::SealedWork;
 use crate::snapshot::{SnapshotQueue, VerifiedSnapshot};
 use crate::stream::Streams;
 use crate::votes::Votes;
@@ -96,8 +97,11 @@ pub struct Replica {
     pub(crate) resigning: bool,
     /// Validators that are stopping or unreachable, and have sent no clock notice since.
     pub(crate) gone: BTreeSet<u16>,
-    /// The part of the engine's last piece of work that is not done yet.
-    pub(crate) unfinished_work: Option<UnfinishedWork>,
+    /// The part of the engine's work that is not done yet.
+    pub(crate) unfinished_work: UnfinishedWork,
+    pub(crate) sealed: SealedWork,
+    /// Until [`Effect::DiskRecovered`]. The engine may have recovered earlier.
+    recovering_lost_disk: bool,
     /// Whether the last block is executed but its header is not yet passed to `votes`.
     pub(crate) is_header_unrecorded: bool,
     /// When the last header was passed to `votes`.
@@ -124,7 +128,7 @@ impl Replica {
             LogPosition { index: checkpoint.index, term: checkpoint.term }
         });
         let saved = restored.checkpoint.as_ref().map(|checkpoint| checkpoint.index);
-        let index_key = IndexKey::of_validator(&config.key);
+        let index_key = config.index_key();
         let ledger = recover_ledger(genesis, config.chain, restored.checkpoint, index_key)?;
         let validators = ledger.validators();
         config.check_identity(validators, restored.recovering_lost_disk)?;
@@ -164,7 +168,9 @@ impl Replica {
             expected_time: TimeMs::default(),
             resigning: false,
             gone: BTreeSet::new(),
-            unfinished_work: None,
+            unfinished_work: UnfinishedWork::default(),
+            sealed: SealedWork::default(),
+            recovering_lost_disk: lost_disk,
             is_header_unrecorded: false,
             executed_at_ms: 0,
             certified_at_ms: 0,
@@ -186,6 +192,7 @@ impl Replica {
         if header.height > BlockHeight::new(0) {
             self.record_executed(&header);
         }
+        self.begin_sealed(None);
         self.drive();
         self.stopped.take().map_or(Ok(()), |fatality| Err(fatality.into()))
     }
@@ -222,13 +229,23 @@ impl Replica {
         let skipped = (due - ticks).saturating_sub(u64::from(self.config.election_ticks));
         self.ticked_at_ms += (ticks + skipped) * self.config.tick_ms;
         if ticks > 0 {
+            self.watch_sealed(ticks * self.config.tick_ms);
             self.plan_handover();
             self.continue_streams();
         }
         self.effects.extend(self.engine.continue_disk_recovery(now, self.ledger.validators()));
+        self.report_recovered_disk();
         self.sign_if_idle(now);
         self.check_proof_timeout();
         self.send_clock_notice(now);
+    }
+
+    /// A lost disk is recovered once the engine has its log again, and the ledger its sealed pages.
+    fn report_recovered_disk(&mut self) {
+        let is_whole = !self.engine.is_recovering_lost_disk() && self.sealed.missing() == 0;
+        if is_whole && std::mem::take(&mut self.recovering_lost_disk) {
+            self.emit(Effect::DiskRecovered);
+        }
     }
 
     /// The write with this number and all before it are durable. The messages that waited for them
@@ -246,6 +263,7 @@ impl Replica {
             let tail = self.checkpoints.saved(index);
             self.continue_offers();
             self.cut_log(index, tail);
+            self.sealed_are_saved(index);
         }
     }
 
@@ -298,10 +316,11 @@ impl Replica {
     }
 
     /// Whether so much of the log waits to be executed that the host should pass no more inputs:
-    /// they would only wait in memory.
+    /// they would only wait in memory. A replica that waits for sealed pages needs its inputs.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         self.engine.unapplied_bytes() > self.config.limits.unexecuted_bytes_max
+            && !self.sealed.blocks_execution()
     }
 
     /// Whether little work is due: at most `bytes` of the log wait to be executed, no checkpoint is
@@ -318,7 +337,7 @@ impl Replica {
     /// Whether the next step executes a block, or signs one.
     #[must_use]
     pub fn is_about_to_execute(&self) -> bool {
-        let executes = self.unfinished_work.as_ref().is_some_and(UnfinishedWork::executes);
+        let executes = self.unfinished_work.executes() && !self.sealed.blocks_execution();
         self.effects.is_empty() && (self.is_header_unrecorded || executes)
     }
 
@@ -361,7 +380,9 @@ impl Replica {
             pending_bytes: self.pending.bytes(),
             in_flight_blocks: self.in_flight.len(),
             pending_reads: self.reads.len(),
-            recovering_lost_disk: self.engine.is_recovering_lost_disk(),
+            recovering_lost_disk: self.recovering_lost_disk,
+            missing_sealed_pages: self.sealed.missing(),
+            lacks_sealed_pages: self.sealed.lacks_pages(),
         }
     }
 

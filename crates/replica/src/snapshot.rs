@@ -24,7 +24,7 @@ mod checks;
 use std::collections::BTreeMap;
 
 use tributary_chain::{Certificate, Header};
-use tributary_ledger::{IndexKey, Ledger, Page};
+use tributary_ledger::{Ledger, Page};
 
 use crate::effect::{Effect, Fatality, PeerError};
 use crate::engine::{LogPosition, RaftMessage};
@@ -255,7 +255,7 @@ impl Replica {
         let offer = SnapshotOffer { raft, header, certificate };
         let Some(position) = self.examine_offer(from, &offer)? else { return Ok(()) };
         self.check_proof(from, &offer)?;
-        let (chain, key) = (self.config.chain, IndexKey::of_validator(&self.config.key));
+        let (chain, key) = (self.config.chain, self.config.index_key());
         let height = offer.header.height;
         let ledger = Ledger::restore_keyed(&self.genesis, chain, offer.header.clone(), &pages, key)
             .map_err(|error| PeerError::Snapshot { height, reason: error.to_string() })?;

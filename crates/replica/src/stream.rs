@@ -209,7 +209,7 @@ impl Replica {
             header: offer.header.clone(),
             number: self.streams.fetches,
             genesis: Arc::clone(&self.genesis),
-            index_key: IndexKey::of_validator(&self.config.key),
+            index_key: self.config.index_key(),
         })));
         let (offer, reported_at_ms) = (Some(offer), self.now_ms());
         self.streams.incoming = Some(Incoming { from, index, offer, reported_at_ms });

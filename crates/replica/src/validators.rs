@@ -35,6 +35,8 @@ impl Replica {
             return Ok(());
         }
         match message {
+            PeerMessage::Raft(message) if self.refuses_entries() && message.entries_bytes() > 0 => {
+            }
             PeerMessage::Raft(message) => self.engine.receive(from, message, self.now_ms())?,
             PeerMessage::Vote(vote) => self.receive_vote(from, &vote)?,
             PeerMessage::Clock(notice) => self.receive_notice(from, notice),

@@ -40,12 +40,14 @@ use crate::fault::{corrupt, io_fault, rocksdb_fault, rocksdb_read_fault};
 use crate::keys::{chain_end, chain_start};
 use crate::marks::MarkStore;
 use crate::page_files::PageFiles;
+use crate::sealed::SealedPages;
 use crate::values;
 
 const ENGINE_DIRECTORY: &str = "rocksdb";
 const PAGES_DIRECTORY: &str = "pages";
 const BODIES_DIRECTORY: &str = "bodies";
 const MARKS_DIRECTORY: &str = "marks";
+const SEALED_DIRECTORY: &str = "sealed";
 /// RocksDB's pointer to its current manifest. It exists in every complete database.
 const CURRENT_FILE: &str = "CURRENT";
 /// The format of column families, keys, values and files that this code reads and writes. Formats 1
@@ -87,6 +89,7 @@ struct Shared {
     rocksdb: DB,
     path: PathBuf,
     bodies: BodyFiles,
+    sealed: SealedPages,
     directory: LockedDirectory,
 }
 
@@ -115,7 +118,9 @@ impl Database {
             .and_then(|families| DB::open_cf_descriptors(&options, &path, families))
             .map_err(|error| rocksdb_fault(format!("open database {}", path.display()), &error))?;
         let bodies = BodyFiles::new(directory.path().join(BODIES_DIRECTORY));
-        let database = Self { shared: Arc::new(Shared { rocksdb, path, bodies, directory }) };
+        let sealed = SealedPages::new(directory.path().join(SEALED_DIRECTORY));
+        let shared = Shared { rocksdb, path, bodies, sealed, directory };
+        let database = Self { shared: Arc::new(shared) };
         database.blocks().remove_unsynced(database.checkpoints().synced_bodies()?)?;
         Ok(database)
     }
@@ -137,6 +142,12 @@ impl Database {
     #[must_use]
     pub fn marks(&self) -> MarkStore {
         MarkStore::new(self.shared.directory.path().join(MARKS_DIRECTORY))
+    }
+
+    /// The sealed pages in it. Drop them before the database.
+    #[must_use]
+    pub fn sealed(&self) -> SealedPages {
+        self.shared.sealed.clone()
     }
 
     /// The files with bodies of blocks.
@@ -299,14 +310,20 @@ fn check_complete(directory: &Path, engine: &Path) -> Result<(), StorageFault> {
 }
 
 pub(crate) fn options(limits: DatabaseLimits) -> Options {
-    let mut options = Options::default();
-    options.create_if_missing(true);
+    let mut options = engine_options();
     options.create_missing_column_families(true);
     options.set_atomic_flush(true);
     options.set_db_write_buffer_size(limits.write_buffer_bytes);
+    options.set_max_total_wal_size(WAL_BYTES_MAX);
+    options
+}
+
+/// What every RocksDB of a node has in common.
+pub(crate) fn engine_options() -> Options {
+    let mut options = Options::default();
+    options.create_if_missing(true);
     options.set_max_background_jobs(BACKGROUND_JOBS_MAX);
     options.set_max_open_files(OPEN_FILES_MAX);
-    options.set_max_total_wal_size(WAL_BYTES_MAX);
     options.set_bytes_per_sync(WRITE_BACK_BYTES);
     options.set_log_level(LogLevel::Warn);
     options.set_max_log_file_size(INFO_LOG_BYTES_MAX);

@@ -7,6 +7,8 @@
 //! | `CheckpointStore` | [`Checkpoints`] | [`memory::MemoryCheckpoints`] | when `save` returns |
 //! | `BlockStore` | [`RocksBlocks`] | [`memory::MemoryBlocks`] | at the next `save` |
 //!
+//! [`SealedPages`] has the keys and refunded sums that have left the ledgers' memory.
+//!
 //! Guarantees after any crash:
 //! - Every acknowledged log write is there.
 //! - The last saved checkpoint is there, complete, with every block that was put before it was
@@ -41,6 +43,7 @@ mod new_file;
 mod old_bodies;
 mod page_files;
 mod page_table;
+mod sealed;
 mod search;
 mod values;
 
@@ -52,6 +55,7 @@ pub mod fuzzing {
     pub use crate::log::mark::{Position, Queue, SyncedMark};
     pub use crate::log::record::LogRecord;
     pub use crate::page_table::{PagePlace, PageTable};
+    pub use crate::sealed::SlotHeader;
     pub use crate::values::{
         CheckpointRecord, open as open_value, parts, put_parts, seal as seal_value,
     };
@@ -63,3 +67,4 @@ pub use database::{Database, DatabaseLimits};
 pub use kept_checkpoint::KeptCheckpoint;
 pub use log::{LogLimits, LogMaintainer, RaftEngineLog};
 pub use marks::{MarkStore, StoredMark};
+pub use sealed::{SealedFault, SealedPages};

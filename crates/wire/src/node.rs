@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::epoch::Epochs;
 use tributary_chain::{Batch, Certificate, Delivery, Header};
+use tributary_ledger::sealed::SealedInfo;
 use tributary_types::codec::{Decode, Encode};
 use tributary_types::{AccountId, BlockHeight, ChainId, Hash, Receipt, Signature, TimeMs};
 
@@ -21,6 +22,8 @@ pub const BLOCKS_PER_REPLY_MAX: usize = 1_024;
 pub const BLOCKS_REPLY_BYTES_MAX: usize = 2 << 20;
 /// Most bytes of one [`SnapshotPart`].
 pub const SNAPSHOT_PART_BYTES_MAX: usize = 2 << 20;
+/// Most pages in one [`NodeRequest::SealedPages`], and so in its reply.
+pub const SEALED_PAGES_PER_REPLY_MAX: usize = 8;
 
 /// A request to a node.
 pub type NodeRequest = NodeRequestOf<Batch>;
@@ -81,6 +84,9 @@ pub enum NodeRequestOf<B> {
     SnapshotPart { chain: ChainId, index: u64, offset: u64 },
     /// From nodes: asks from which backup the node's data are restored.
     Epochs,
+    /// From nodes that host the chain: asks for sealed pages. Any replica answers. The caller must
+    /// check their hashes.
+    SealedPages { chain: ChainId, pages: Vec<Canonical<SealedInfo>> },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,6 +114,8 @@ pub enum NodeReply {
     SnapshotPart(Option<SnapshotPart>),
     /// `None` if the node has no blocks yet that tell.
     Epochs(Option<Epochs>),
+    /// The first of the requested pages, up to one that is not here.
+    SealedPages(Vec<SealedRecords>),
 }
 
 /// A part of a snapshot, which is the canonical bytes of its pages, one after the other.
@@ -118,6 +126,10 @@ pub struct SnapshotPart {
     #[serde(with = "serde_bytes")]
     pub bytes: Vec<u8>,
 }
+
+/// The records of one sealed page.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SealedRecords(#[serde(with = "serde_bytes")] pub Vec<u8>);
 
 /// A number that grows while a node runs on the same data, signed by that node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

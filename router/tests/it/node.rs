@@ -234,6 +234,7 @@ impl Handler for Node {
             | NodeRequest::SnapshotPart { .. }
             | NodeRequest::Cluster
             | NodeRequest::Epochs
+            | NodeRequest::SealedPages { .. }
             | NodeRequest::Generation(_)
             | NodeRequest::Blocks { .. } => {
                 return Err("a router delivers nothing".to_owned());

@@ -349,9 +349,9 @@ fn below(high: BlockHeight) -> Option<RangeInclusive<BlockHeight>> {
     (high.get() >= low).then(|| BlockHeight::new(low)..=high)
 }
 
-/// Reads or writes the archive on a blocking thread. While the runtime shuts down, this never
+/// Reads or writes the disk on a blocking thread. While the runtime shuts down, this never
 /// returns.
-async fn blocking<T: Send + 'static>(
+pub async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StorageFault> + Send + 'static,
 ) -> Result<T, StorageFault> {
     match spawn_blocking(work).await {

@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use crossbeam_channel::{Receiver, Sender};
 use tributary_replica::store::{Checkpoint, CheckpointStore as _, StorageFault};
-use tributary_storage::Checkpoints;
+use tributary_storage::{Checkpoints, SealedPages};
 
 use crate::chain::Completion;
 use crate::measure;
@@ -27,13 +27,18 @@ pub struct CheckpointJob {
     pub done: Sender<Completion>,
 }
 
-/// Saves checkpoints until the archive's thread has ended.
+/// Saves checkpoints until the archive's thread has ended. Their sealed pages go to `sealed` first.
 ///
 /// # Errors
 /// The first [`StorageFault`].
-pub fn run(mut store: Checkpoints, jobs: &Receiver<CheckpointJob>) -> Result<(), StorageFault> {
-    while let Ok(CheckpointJob { checkpoint, complete, keeper, done }) = jobs.recv() {
+pub fn run(
+    mut store: Checkpoints,
+    sealed: &SealedPages,
+    jobs: &Receiver<CheckpointJob>,
+) -> Result<(), StorageFault> {
+    while let Ok(CheckpointJob { mut checkpoint, complete, keeper, done }) = jobs.recv() {
         let started = Instant::now();
+        sealed.take_from(checkpoint.header.chain, &mut checkpoint.pages)?;
         store.save(checkpoint.header.chain, &checkpoint, complete)?;
         if let Some(keeper) = keeper {
             keeper.insert(checkpoint.index, store.keep(checkpoint.header.chain)?);

@@ -14,6 +14,7 @@ mod files;
 mod nodes;
 mod replay;
 mod restore;
+mod sealed;
 mod take;
 
 use std::collections::BTreeMap;

@@ -16,6 +16,7 @@ use tributary_types::{ChainId, Encode as _, SigningKey};
 use tributary_wire::node::ArchivedBlock;
 
 use super::restore::NewData;
+use super::sealed::ReplayedPages;
 use super::{Backup, BackupError, Manifest, Tip, all_chains, invalid, system, with_added};
 use crate::signatures::SignaturePool;
 
@@ -75,11 +76,13 @@ fn replay_chain(
     hosts: &[&mut NewData],
 ) -> Result<(), BackupError> {
     let chain = ledger.chain();
+    let mut sealed = ReplayedPages::new(hosts.iter().map(|host| host.sealed()).collect());
     while ledger.header().height < tip.header.height {
         let (mut stored, mut certified) = (Vec::new(), Vec::new());
         for block in backup.blocks(chain, ledger.header().height.next())? {
             let ArchivedBlock { header, body, certificate, .. } = block;
             let decoded: Body = decode_exact(&body).map_err(invalid(chain))?;
+            sealed.supply(ledger, &decoded)?;
             let result = match Ledger::restore_in(&header, &decoded) {
                 Some(earlier) => ledger.execute_restore(earlier).map_err(invalid(chain))?.1,
                 None => ledger.execute_with(&decoded, Body::root_of_bytes(&body), signatures),
@@ -96,6 +99,7 @@ fn replay_chain(
             stored.push(StoredBlock { header, body: body.into(), outcomes });
         }
         hosts.iter().try_for_each(|host| host.put(&stored, &certified))?;
+        sealed.release(ledger)?;
     }
     if *ledger.header() != tip.header {
         return Err(invalid(chain)("its blocks do not end with the manifest's header".to_owned()));

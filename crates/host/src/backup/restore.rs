@@ -12,6 +12,7 @@ use tributary_files::PUBLIC_MODE;
 use tributary_ledger::{Genesis, Ledger};
 use tributary_replica::store::{Checkpoint, CheckpointStore as _, StorageFault, StoredBlock};
 use tributary_service::data_dir::{self, DataDirError, Origin};
+use tributary_storage::SealedPages;
 use tributary_types::ChainId;
 
 use super::replay::replay;
@@ -72,6 +73,10 @@ impl NewData {
 
     pub(super) fn hosts(&self, chain: ChainId) -> bool {
         self.chains.contains(&chain)
+    }
+
+    pub(super) fn sealed(&self) -> SealedPages {
+        self.storage.database.sealed()
     }
 
     pub(super) fn put(

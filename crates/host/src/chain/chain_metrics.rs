@@ -29,6 +29,8 @@ pub struct ChainMetrics {
     lost: Counter,
     executed_height: Gauge,
     certified_height: Gauge,
+    missing_sealed: Gauge,
+    sealed_memory: Gauge,
     raft: [Gauge; 6],
     queues: [Gauge; 5],
     channels: BTreeMap<ChainId, ChannelMetrics>,
@@ -72,6 +74,8 @@ impl ChainMetrics {
             ),
             executed_height: height("executed"),
             certified_height: height("certified"),
+            missing_sealed: gauge!("tributary_sealed_missing_pages", &[chain()]),
+            sealed_memory: gauge!("tributary_sealed_memory_bytes", &[chain()]),
             raft: [
                 gauge!("tributary_raft_term", &[chain()]),
                 gauge!("tributary_raft_is_leader", &[chain()]),
@@ -146,6 +150,8 @@ impl ChainMetrics {
     /// Updates the gauges.
     pub fn measure(&mut self, replica: &Replica, queues: &Queues) {
         let status = replica.status();
+        self.sealed_memory.set(as_f64(replica.ledger().sealed_memory_bytes()));
+        self.missing_sealed.set(u64_as_f64(status.missing_sealed_pages));
         let is_leader = u64::from(replica.is_leader());
         let raft = [
             status.term,

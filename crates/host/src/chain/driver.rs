@@ -32,6 +32,7 @@ use crate::archive::verify::ValidatorSets;
 use crate::drain::Drain;
 use crate::log::{LogJob, SharedLog};
 use crate::network::PeerNetwork;
+use crate::sealed::SealedJobs;
 use crate::server::refusals::Refusals;
 use crate::stop::{Stop, StopState};
 
@@ -76,6 +77,8 @@ pub struct Outputs {
     pub reader: Arc<BlockReader>,
     /// To the backfill.
     pub missing: Arc<MissingBlocks>,
+    /// To the tasks that read sealed pages.
+    pub sealed: SealedJobs,
     pub published: Arc<Published>,
     /// To relays' requests and to proofs.
     pub certified: watch::Sender<Option<Arc<CertifiedView>>>,
@@ -330,6 +333,8 @@ impl ChainDriver {
             Completion::SnapshotSent(to) => self.replica.handle_snapshot_sent(to),
             Completion::SnapshotFailed(to) => self.replica.handle_snapshot_failed(to),
             Completion::SnapshotFetched => self.take_fetched_snapshot(),
+            Completion::SealedRead(job, found) => self.replica.handle_sealed_read(job, found),
+            Completion::SealedLoaded(job, pages) => self.replica.handle_sealed_loaded(job, &pages),
         }
     }
 

@@ -110,6 +110,10 @@ impl ChainDriver {
                 let job = CheckpointJob { checkpoint, complete, keeper, done };
                 self.archive(ArchiveJob::Checkpoint(job))
             }
+            Effect::Sealed(job) => {
+                self.outputs.sealed.begin(job);
+                Ok(())
+            }
             Effect::LeaderChanged { leader, term } => {
                 self.note_leader(leader, term);
                 Ok(())

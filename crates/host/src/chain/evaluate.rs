@@ -32,6 +32,18 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
                 .prove_shape()
                 .map(|parts| Box::new(ProofCapture { header: header.clone(), parts })),
         ),
+        StateRead::State(Query::Key(_) | Query::Keys(_) | Query::Refunded(..))
+            if ledger.has_missing_sealed() =>
+        {
+            return Err(NodeError::Unavailable("keys and refunded sums are loading".to_owned()));
+        }
+        StateRead::State(Query::Key(scope)) => Found::Key(Box::new(ledger.search_key(scope))),
+        StateRead::State(Query::Keys(scopes)) => {
+            Found::Keys(scopes.iter().map(|scope| ledger.search_key(scope)).collect())
+        }
+        StateRead::State(Query::Refunded(payer, id)) => {
+            Found::Refunded(Box::new(ledger.search_refunded(*payer, *id)))
+        }
         StateRead::State(query) => Found::State(Box::new(state(ledger, query)?)),
         StateRead::Newest(_) => Found::Newest,
         StateRead::Merchants { reader, from, limit } => {
@@ -136,13 +148,11 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         Query::Holds { account, after } => {
             AnswerValue::Holds(ledger.holds_of(*account, *after, PAGE_ENTRIES_MAX as usize))
         }
-        Query::Refunded(payer, id) => AnswerValue::Refunded(ledger.refunded(*payer, *id)),
-        Query::Key(scope) => AnswerValue::Key(ledger.kept_key(scope)),
-        Query::Keys(scopes) => {
-            AnswerValue::Keys(scopes.iter().map(|scope| ledger.kept_key(scope)).collect())
-        }
-        // The server answers these itself, most of them from the archive.
+        // The server answers these itself, most of them from the archive or from sealed pages.
         Query::Status
+        | Query::Key(_)
+        | Query::Keys(_)
+        | Query::Refunded(..)
         | Query::Merchants { .. }
         | Query::KnownRules
         | Query::Outcome(_)

@@ -20,6 +20,7 @@ use crate::archive::blocks::BlockReader;
 use crate::archive::marks::Marks;
 use crate::archive::missing::MissingBlocks;
 use crate::measure;
+use crate::sealed::ChainPages;
 use crate::snapshots::KeptSnapshots;
 
 pub const OVERLOADED_RETRY_MS: u64 = 20;
@@ -47,6 +48,7 @@ pub struct ChainHandle {
     /// Takes requests for blocks that the archive lacks.
     pub missing: Arc<MissingBlocks>,
     pub snapshots: Arc<KeptSnapshots>,
+    pub sealed: Arc<ChainPages>,
 }
 
 impl ChainHandle {

@@ -14,6 +14,8 @@ use tributary_chain::epoch::EpochStart;
 use tributary_chain::{Batch, Delivery};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::proof::{RoutesProofParts, ShapeProofParts, StateProofParts};
+use tributary_ledger::sealed::{self, SealedPage, Search};
+use tributary_ledger::{KeptKey, RefundedPayment};
 use tributary_replica::PeerMessage;
 use tributary_types::{AccountId, BlockHeight, ChainId, PaymentId, Position, PublicKey, TimeMs};
 use tributary_wire::node::{NodeError, Submitted};
@@ -22,7 +24,7 @@ use tributary_wire::query::{AnswerValue, Query};
 use super::proof::ProofCapture;
 
 /// Work that the chain handed to another thread is done.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Completion {
     /// Log writes up to and including this one are durable.
     Persisted(u64),
@@ -34,6 +36,10 @@ pub enum Completion {
     SnapshotFailed(u16),
     /// The fetch of a snapshot has its result.
     SnapshotFetched,
+    /// The answers to the reads of sealed pages with this number.
+    SealedRead(u64, Vec<sealed::Found>),
+    /// The sealed pages of the job with this number are on disk. The ledger has to index these.
+    SealedLoaded(u64, Vec<SealedPage>),
 }
 
 /// An input from another validator of the chain.
@@ -145,10 +151,14 @@ pub struct AsOf {
     pub time: TimeMs,
 }
 
-/// The result of a read: one variant per [`StateRead`].
+/// The result of a [`StateRead`].
 #[derive(Debug)]
 pub enum Found {
     State(Box<AnswerValue>),
+    /// This and the next two may still need reads of sealed pages.
+    Key(Box<Search<KeptKey>>),
+    Keys(Vec<Search<KeptKey>>),
+    Refunded(Box<Search<RefundedPayment>>),
     Newest,
     /// Where the id's latest outcome stands, if it is remembered.
     Payment(Option<Position>),

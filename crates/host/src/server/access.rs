@@ -8,6 +8,7 @@
 //! | merchant's query | router, for its own institution's merchants |
 //! | blocks | auditor; node, from rules 6 only one that hosts the chain |
 //! | part of a snapshot | node that hosts the chain |
+//! | sealed pages | node that hosts the chain |
 //! | cluster, generation, epochs | node |
 //! | peer frame | node, as the validator that the topology places there |
 
@@ -35,6 +36,7 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
         )
         | (NodeRequest::Blocks { .. }, Role::Node | Role::Auditor)
         | (NodeRequest::SnapshotPart { .. }, Role::Node)
+        | (NodeRequest::SealedPages { .. }, Role::Node)
         | (NodeRequest::Cluster | NodeRequest::Generation(_) | NodeRequest::Epochs, Role::Node) => {
             Ok(())
         }

@@ -15,6 +15,7 @@ pub mod payment;
 pub mod prove;
 pub mod query;
 pub mod refusals;
+pub mod searches;
 pub mod submit;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::watch;
 use tributary_decisions::rights::Reader;
+use tributary_ledger::sealed::SealedInfo;
 use tributary_replica::PeerMessage;
 use tributary_service::limits::Limit;
 use tributary_service::{Topology, wall_clock};
@@ -180,7 +182,23 @@ impl Server {
                 }
                 Ok(NodeReply::Blocks(blocks::blocks(reads, chain, from, to).await?))
             }
+            NodeRequest::SealedPages { chain, pages } => self.sealed(caller, chain, pages).await,
         }
+    }
+
+    async fn sealed(
+        &self,
+        caller: &Arc<Identity>,
+        chain: ChainId,
+        pages: Vec<Canonical<SealedInfo>>,
+    ) -> Result<NodeReply, NodeError> {
+        let handle = self.chain(chain)?;
+        if !access::hosts(&self.topology.borrow(), caller, chain) {
+            return Err(query::denied(caller, "the sealed pages of a chain that it does not host"));
+        }
+        let _permit = self.waiter(caller, chain)?;
+        let pages = pages.into_iter().map(|Canonical(page)| page).collect();
+        Ok(NodeReply::SealedPages(handle.sealed.serve(pages).await?))
     }
 
     async fn query(

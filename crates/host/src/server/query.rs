@@ -10,7 +10,7 @@ use tributary_wire::node::NodeError;
 use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query, ReplicaStatus};
 
 use super::archive_reads::ArchiveReads;
-use super::{first_release, history, payment, prove};
+use super::{first_release, history, payment, prove, searches};
 use crate::archive::search::IdWindow;
 use crate::archive::{events, views, voids};
 use crate::chain::{AsOf, ChainHandle, Found, StateRead};
@@ -145,10 +145,15 @@ pub(super) async fn newest(chain: &ChainHandle, query: Query) -> Result<AsOf, No
 }
 
 async fn state(chain: &ChainHandle, read: StateRead) -> Result<(AsOf, AnswerValue), NodeError> {
-    match chain.read_state(read).await? {
-        (as_of, Found::State(value)) => Ok((as_of, *value)),
-        _ => Err(wrong_reply_kind()),
-    }
+    let (as_of, found) = chain.read_state(read).await?;
+    let value = match found {
+        Found::State(value) => *value,
+        Found::Key(search) => AnswerValue::Key(searches::finish_one(chain, *search).await?),
+        Found::Keys(all) => AnswerValue::Keys(searches::finish(chain, &all).await?),
+        Found::Refunded(it) => AnswerValue::Refunded(searches::finish_one(chain, *it).await?),
+        _ => return Err(wrong_reply_kind()),
+    };
+    Ok((as_of, value))
 }
 
 /// Counts a denial.

@@ -12,5 +12,6 @@ mod payments;
 mod reads;
 mod refusals;
 mod restarts;
+mod sealed;
 mod snapshots;
 mod starts;

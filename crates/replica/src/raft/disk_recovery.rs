@@ -129,7 +129,7 @@ impl Engine {
         let Some(disk_recovery) = &mut self.disk_recovery else { return Vec::new() };
         if disk_recovery.catch_up_to.is_some_and(|index| commit.min(last_index) >= index) {
             self.disk_recovery = None;
-            return vec![Effect::DiskRecovered];
+            return Vec::new();
         }
         let due = |last: u64| now.monotonic_ms >= last.saturating_add(DISK_RECOVERY_INTERVAL_MS);
         if !disk_recovery.asked_at_ms.is_none_or(due) {

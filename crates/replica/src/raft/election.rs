@@ -24,12 +24,13 @@ impl Engine {
     /// has those before the snapshot. The node still counts the ticks without a leader, so it votes
     /// for others in time.
     ///
-    /// A node whose disk was lost ([`super::disk_recovery`]) does not stand either.
+    /// A node whose disk was lost ([`super::disk_recovery`]) does not stand either, nor does one
+    /// that [stands aside](Engine::stand_aside).
     ///
     /// A candidate that is not elected stands again after half the timeout: the votes were split,
     /// or some voter had heard the last leader a little later.
     pub fn tick(&mut self) {
-        if self.unpersisted.is_installing() || self.is_recovering_lost_disk() {
+        if !self.may_stand() || self.is_recovering_lost_disk() {
             self.raw.raft.election_elapsed += 1;
         } else {
             if [StateRole::PreCandidate, StateRole::Candidate].contains(&self.raw.raft.state) {
@@ -42,6 +43,16 @@ impl Engine {
         self.watch_progress();
         self.age_snapshots();
         self.count_silent_ticks();
+    }
+
+    /// While this is set, the node votes but stands for no election. A leader goes on leading.
+    pub const fn stand_aside(&mut self, stands_aside: bool) {
+        self.stands_aside = stands_aside;
+    }
+
+    pub(super) fn may_stand(&self) -> bool {
+        let leads = self.raw.raft.state == StateRole::Leader;
+        !self.unpersisted.is_installing() && (leads || !self.stands_aside)
     }
 
     /// The process of a validator has ended. If that validator led, this node acts as if it had

@@ -78,6 +78,8 @@ pub(crate) struct Engine {
     pub(super) unpersisted: Unpersisted,
     /// The term whose leader's process has ended, as the network reported.
     pub(super) ended_leader_term: Option<u64>,
+    /// Whether this node does not stand for election, because it could not execute.
+    pub(super) stands_aside: bool,
     pub(super) leader_commit: LeaderCommit,
     pub(super) progress: Progress,
     role: Role,
@@ -129,6 +131,7 @@ impl Engine {
             config,
             unpersisted: Unpersisted::default(),
             ended_leader_term: None,
+            stands_aside: false,
             leader_commit: LeaderCommit::default(),
             progress: Progress::default(),
             role: Role::default(),

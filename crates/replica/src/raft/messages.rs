@@ -102,7 +102,7 @@ impl Engine {
         }
         // A timeout-now starts an election, on which raft 0.7.0 panics while a snapshot is being
         // installed: see `Engine::tick` in `election`.
-        if message.msg_type == MessageType::MsgTimeoutNow && self.unpersisted.is_installing() {
+        if message.msg_type == MessageType::MsgTimeoutNow && !self.may_stand() {
             return Ok(());
         }
         let (from, reported) = (message.from, LeaderCommit::in_message(&message));

@@ -11,7 +11,7 @@ use tributary_chain::{Batch, Delivery};
 use tributary_ledger::{Genesis, Page};
 use tributary_replica::store::Checkpoint;
 use tributary_replica::{
-    Fatality, Replica, ReplicaConfig, Reply, RequestId, SnapshotFetch, StartError,
+    Fatality, Replica, ReplicaConfig, Reply, RequestId, SealedJob, SnapshotFetch, StartError,
 };
 use tributary_types::{BlockHeight, Hash, TimeMs};
 
@@ -33,6 +33,7 @@ pub enum Event {
     Saved { checkpoint: Box<Checkpoint>, complete: bool },
     SnapshotLeft { to: u16, arrived: bool },
     Fetched(Box<SnapshotFetch>),
+    Sealed(SealedJob),
 }
 
 pub struct Node {

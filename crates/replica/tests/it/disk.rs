@@ -6,6 +6,7 @@ use tributary_chain::{Certificate, Header};
 use tributary_ledger::{Page, PageKey};
 use tributary_replica::Restored;
 use tributary_replica::store::{Checkpoint, HardState, LoadedLog, LogEntry, LogWrite};
+use tributary_testing::sealed::MemorySealed;
 
 #[derive(Default)]
 pub struct Disk {
@@ -19,6 +20,9 @@ pub struct Disk {
     pub certified: Option<(Header, Certificate)>,
     /// Whether this disk replaces a lost one.
     pub recovering_lost_disk: bool,
+    pub sealed: MemorySealed,
+    /// While this is set, no job on sealed pages ends.
+    pub is_sealed_slow: bool,
 }
 
 impl Disk {

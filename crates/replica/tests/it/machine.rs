@@ -1,7 +1,8 @@
 //! Runs a cluster: handles events in order of time, and carries out effects.
 
 use tributary_chain::{Certificate, Header};
-use tributary_replica::{Effect, Now, PeerError, PeerMessage, Replica, RequestId};
+use tributary_ledger::sealed::SealedInfo;
+use tributary_replica::{Effect, Now, PeerError, PeerMessage, Replica, RequestId, SealedJob};
 use tributary_types::TimeMs;
 use tributary_types::codec::{Encode, decode_exact};
 
@@ -10,6 +11,7 @@ use crate::cluster::{Cluster, Event, Node};
 const TICK_MS: u64 = 10;
 const SYNC_MS_MAX: u64 = 8;
 const CHECKPOINT_MS: u64 = 15;
+const SEALED_MS: u64 = 3;
 const SNAPSHOT_MS: u64 = 20;
 
 impl Cluster {
@@ -57,7 +59,11 @@ impl Cluster {
                 self.node(validator).disk.sync(number);
                 self.act(validator, |replica| replica.handle_persisted(number));
             }
-            Event::Saved { checkpoint, complete } => {
+            Event::Sealed(job) => self.do_sealed(validator, job),
+            Event::Saved { mut checkpoint, complete } => {
+                if self.node(validator).config.keeps_sealed_on_disk {
+                    self.disk(validator).sealed.take_from(&mut checkpoint.pages);
+                }
                 let index = checkpoint.index;
                 self.node(validator).disk.save(*checkpoint, complete);
                 if self.node(validator).to_keep.take_if(|wanted| *wanted == index).is_some() {
@@ -131,11 +137,46 @@ impl Cluster {
                     let checkpoint = Box::new(checkpoint);
                     self.after(CHECKPOINT_MS, validator, Event::Saved { checkpoint, complete });
                 }
+                Effect::Sealed(job) => self.after(SEALED_MS, validator, Event::Sealed(job)),
                 Effect::LeaderChanged { term, .. } => self.note(term),
                 Effect::DiskRecovered => self.disk(validator).recovering_lost_disk = false,
                 Effect::Fatal(fatality) => self.node(validator).fatality = Some(fatality),
             }
         }
+    }
+
+    /// Does a job, or tries again later.
+    fn do_sealed(&mut self, validator: u16, job: SealedJob) {
+        if !self.disk(validator).is_sealed_slow {
+            let Err(lacking) = self.try_sealed(validator, &job) else { return };
+            let of_peer = |node: u16| self.nodes[usize::from(node)].disk.sealed.page(&lacking).ok();
+            if let Some(page) = self.live().into_iter().find_map(of_peer).cloned() {
+                self.disk(validator).sealed.put(page);
+            }
+        }
+        self.after(SEALED_MS, validator, Event::Sealed(job));
+    }
+
+    /// Fails with a page that the disk lacks.
+    fn try_sealed(&mut self, validator: u16, job: &SealedJob) -> Result<(), SealedInfo> {
+        let store = &mut self.disk(validator).sealed;
+        match job {
+            SealedJob::Read { number, reads } => {
+                let found = reads.iter().map(|it| store.read(it)).collect::<Result<_, _>>()?;
+                self.act(validator, |replica| replica.handle_sealed_read(*number, found));
+            }
+            SealedJob::Load { number, pages } => {
+                let loaded = pages.iter().filter_map(|it| store.load(it).transpose());
+                let loaded = loaded.collect::<Result<Vec<_>, _>>()?;
+                self.act(validator, |replica| replica.handle_sealed_loaded(*number, &loaded));
+            }
+            SealedJob::Prune(retained) => {
+                retained
+                    .iter()
+                    .for_each(|it| store.prune(it.log, it.first_page, it.expired_through));
+            }
+        }
+        Ok(())
     }
 
     fn send(&mut self, from: u16, to: u16, message: &PeerMessage) {

@@ -18,5 +18,6 @@ mod hostile;
 mod leading;
 mod membership;
 mod recovery;
+mod sealed;
 mod snapshots;
 mod streams;

@@ -12,4 +12,5 @@ mod memory;
 mod model;
 mod open;
 mod released;
+mod sealed;
 mod support;

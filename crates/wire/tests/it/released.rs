@@ -60,6 +60,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("NodeReply", "Epochs", NEW_REPLY),
     ("Query", "Epochs", "a new request: if it is refused, no restore is known"),
     ("AnswerValue", "Epochs", NEW_REPLY),
+    ("NodeRequest", "SealedPages", "needs rules version 8"),
+    ("NodeReply", "SealedPages", NEW_REPLY),
     ("Query", "MerchantProfile", "a new request: if it is refused, the merchant is read"),
     ("Query", "MerchantProfiles", "a new request: if it is refused, the merchants are read"),
     ("AnswerValue", "MerchantProfiles", NEW_REPLY),
