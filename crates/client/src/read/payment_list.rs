@@ -7,8 +7,10 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::ops::Range;
 use std::str::FromStr;
+use std::sync::Arc;
 
 use thiserror::Error;
+use tributary_chain::epoch::{Epochs, ShortId};
 use tributary_types::{AccountClass, AccountId, BlockHeight, ChainId, Position, TimeMs};
 use tributary_wire::history::HistoryEnd;
 use tributary_wire::query::{HistoryEntry, PAGE_ENTRIES_MAX};
@@ -20,6 +22,9 @@ use crate::errors::AskError;
 const SKIPPED_MAX: usize = 50_000;
 /// More chains than a cluster can have.
 pub(crate) const CURSOR_CHAINS_MAX: usize = 1_024;
+
+/// In a cursor's text, before the id of its epoch.
+const EPOCH_MARK: &str = "_e";
 
 /// One page of [`Client::payment_page`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +38,11 @@ pub struct PaymentPage {
 
 /// Where a list goes on. Its text has only letters, digits, `.` and `_`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PaymentCursor(Vec<(ChainId, Start)>);
+pub struct PaymentCursor {
+    starts: Vec<(ChainId, Start)>,
+    /// The newest epoch of its positions, if the cluster was restored before one of them.
+    epoch: Option<ShortId>,
+}
 
 /// A text is no [`PaymentCursor`] or [`EventCursor`](crate::EventCursor).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -64,7 +73,8 @@ impl Client {
     /// the end of the period, however long ago that is.
     ///
     /// # Errors
-    /// [`AskError`] if a chain does not answer, or refuses a cursor of another account.
+    /// [`AskError`] if a chain does not answer, or refuses a cursor of another account. A cursor in
+    /// blocks that a restore has lost is refused too.
     pub async fn payment_page(
         &self,
         account: AccountId,
@@ -74,24 +84,41 @@ impl Client {
         is_wanted: &(impl Fn(&HistoryEntry) -> bool + Sync),
     ) -> Result<PaymentPage, AskError> {
         self.following(|client| async move {
-            let first_read = u32::try_from(count).unwrap_or(u32::MAX).saturating_add(1);
-            let mut parts = client.open_parts(account, cursor, period, first_read).await?;
-            let (mut entries, mut skipped) = (Vec::new(), 0);
-            loop {
-                parts.retain(|part| part.ahead.front().is_some_and(|it| it.time >= period.start));
-                let newest = parts.iter_mut().max_by_key(|part| (part.ahead[0].time, part.chain));
-                let Some(part) = newest else { return Ok(PaymentPage { entries, next: None }) };
-                if entries.len() >= count || skipped >= SKIPPED_MAX {
-                    let next = parts.iter().map(|part| (part.chain, part.start)).collect();
-                    return Ok(PaymentPage { entries, next: Some(PaymentCursor(next)) });
-                }
-                match part.take().await?.filter(|it| it.time < period.end && is_wanted(it)) {
-                    Some(entry) => entries.push((part.chain, entry)),
-                    None => skipped += 1,
-                }
-            }
+            let first = cursor.and_then(|cursor| cursor.starts.first()).map(|start| start.0);
+            let (chain, client) = (first.unwrap_or(client.chain_of(account)), &client);
+            let read = |epochs: Arc<Epochs>| async move {
+                cursor.map_or(Ok(()), |cursor| cursor.check(&epochs))?;
+                client.read_page(account, (cursor, &epochs), period, count, is_wanted).await
+            };
+            client.within_epochs(chain, read).await
         })
         .await
+    }
+
+    async fn read_page(
+        &self,
+        account: AccountId,
+        (cursor, epochs): (Option<&PaymentCursor>, &Epochs),
+        period: &Range<TimeMs>,
+        count: usize,
+        is_wanted: &(impl Fn(&HistoryEntry) -> bool + Sync),
+    ) -> Result<PaymentPage, AskError> {
+        let first_read = u32::try_from(count).unwrap_or(u32::MAX).saturating_add(1);
+        let mut parts = self.open_parts(account, cursor, period, first_read).await?;
+        let (mut entries, mut skipped) = (Vec::new(), 0);
+        loop {
+            parts.retain(|part| part.ahead.front().is_some_and(|it| it.time >= period.start));
+            let newest = parts.iter_mut().max_by_key(|part| (part.ahead[0].time, part.chain));
+            let Some(part) = newest else { return Ok(PaymentPage { entries, next: None }) };
+            if entries.len() >= count || skipped >= SKIPPED_MAX {
+                let next = parts.iter().map(|part| (part.chain, part.start)).collect();
+                return Ok(PaymentPage { entries, next: Some(PaymentCursor::new(next, epochs)) });
+            }
+            match part.take().await?.filter(|it| it.time < period.end && is_wanted(it)) {
+                Some(entry) => entries.push((part.chain, entry)),
+                None => skipped += 1,
+            }
+        }
     }
 
     async fn open_parts(
@@ -102,7 +129,7 @@ impl Client {
         limit: u32,
     ) -> Result<Vec<Part>, AskError> {
         let starts: Vec<_> = match (cursor, account.class()) {
-            (Some(cursor), _) => cursor.0.iter().map(|it| (it.0, Some(it.1))).collect(),
+            (Some(cursor), _) => cursor.starts.iter().map(|it| (it.0, Some(it.1))).collect(),
             (None, AccountClass::Hf) => self.chain_ids().into_iter().map(|it| (it, None)).collect(),
             (None, _) => self.chains_of(account).into_iter().map(|it| (it, None)).collect(),
         };
@@ -143,9 +170,30 @@ impl Part {
     }
 }
 
+impl PaymentCursor {
+    fn new(starts: Vec<(ChainId, Start)>, epochs: &Epochs) -> Self {
+        let newest = epochs.begun.iter().rfind(|epoch| {
+            starts.iter().any(|(chain, Start::At(at) | Start::Before(at))| {
+                epoch.restore.cut(*chain).height < at.height()
+            })
+        });
+        Self { epoch: newest.map(|epoch| epoch.id()), starts }
+    }
+
+    fn check(&self, epochs: &Epochs) -> Result<(), AskError> {
+        if Self::new(self.starts.clone(), epochs) == *self {
+            return Ok(());
+        }
+        Err(AskError::Refused(format!(
+            "the cursor is in blocks that the cluster does not have, which is {epochs}: begin the list \
+             again"
+        )))
+    }
+}
+
 impl fmt::Display for PaymentCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, (chain, start)) in self.0.iter().enumerate() {
+        for (index, (chain, start)) in self.starts.iter().enumerate() {
             let (kind, position) = match start {
                 Start::At(position) => ('a', position),
                 Start::Before(position) => ('b', position),
@@ -153,7 +201,7 @@ impl fmt::Display for PaymentCursor {
             let separator = if index == 0 { "" } else { "_" };
             write!(f, "{separator}{chain}.{kind}.{}.{}", position.height(), position.index())?;
         }
-        Ok(())
+        self.epoch.map_or(Ok(()), |id| write!(f, "{EPOCH_MARK}{id}"))
     }
 }
 
@@ -174,11 +222,15 @@ impl FromStr for PaymentCursor {
             };
             Some((ChainId::new(chain.parse().ok()?), start))
         };
+        let (text, epoch) = match text.split_once(EPOCH_MARK) {
+            Some((text, id)) => (text, Some(id.parse().map_err(|_| InvalidCursor)?)),
+            None => (text, None),
+        };
         let parts: Vec<_> =
             text.split('_').map(part).collect::<Option<_>>().ok_or(InvalidCursor)?;
         let is_valid = parts.len() <= CURSOR_CHAINS_MAX
             && (1..parts.len()).all(|end| parts[..end].iter().all(|it| it.0 != parts[end].0));
-        is_valid.then_some(Self(parts)).ok_or(InvalidCursor)
+        is_valid.then_some(Self { starts: parts, epoch }).ok_or(InvalidCursor)
     }
 }
 
@@ -193,5 +245,16 @@ mod tests {
         for wrong in ["", "3.a.17", "3.c.17.0", "3.a.17.16777216", "3.a.1.0_", "3.a.1.0_3.b.2.0"] {
             assert_eq!(wrong.parse::<PaymentCursor>(), Err(InvalidCursor), "{wrong}");
         }
+    }
+
+    #[test]
+    fn a_cursor_after_a_cut_names_its_epoch() {
+        let epochs = crate::read::event_cursor::tests::cut_at(&[10]);
+        let holds = |text: &str| text.parse::<PaymentCursor>().unwrap().check(&epochs).is_ok();
+        let lost: PaymentCursor = "1.b.11.0".parse().unwrap();
+        let new = PaymentCursor::new(lost.starts, &epochs).to_string();
+        assert_eq!(new, format!("1.b.11.0_e{}", epochs.begun[0].id()));
+        let all = ["1.b.10.4", "1.b.11.0", &new, "1.b.11.0_e0000000000000007"];
+        assert_eq!(all.map(holds), [true, false, true, false]);
     }
 }
