@@ -1,8 +1,10 @@
 //! Formats that are hashed or signed. Each value has exactly one encoding, so encoding a decoded
 //! value returns the same bytes.
 
+use tributary_chain::epoch::{CertifiedBlock, EpochStart, EpochStep};
 use tributary_chain::{Batch, Body, Certificate, Delivery, Header, Message, ValidatorSet};
 use tributary_decisions::relay::verify::{Verdict, Verifier};
+use tributary_ledger::proof::{BlockProof, EpochsProof};
 use tributary_ledger::{BlockOutcomes, DeliveryCheck, Ledger};
 use tributary_types::codec::{Decode, decode_exact};
 use tributary_types::{Encode, PaymentRecord, Receipt};
@@ -29,7 +31,13 @@ pub(crate) fn body(bytes: &[u8]) {
 }
 
 pub(crate) fn bodies() -> Vec<Vec<u8>> {
-    encoded(WORLD.blocks.iter().map(|(_, body, _)| body))
+    let EpochsProof { epochs, block } = crate::proofs::RECORD.clone();
+    let BlockProof { header, descendants, certificate, .. } = block;
+    let restored = EpochStep::Restored(epochs[0].restore.clone());
+    let hf_block = Some(CertifiedBlock { header, descendants, certificate });
+    let begin = EpochStep::Begin(Box::new(EpochStart { epochs, hf_block }));
+    let steps = [restored, begin].map(|step| step.into_body().to_bytes());
+    [encoded(WORLD.blocks.iter().map(|(_, body, _)| body)), steps.into()].concat()
 }
 
 /// A batch with a valid signature of the samples' institution must be one of the samples.

@@ -2,13 +2,19 @@
 
 use std::sync::LazyLock;
 
-use tributary_chain::Header;
-use tributary_ledger::proof::{OutcomeProof, ProofError, RoutesProof, StateProof};
+use tributary_chain::epoch::{Cut, Epoch, EpochStart, EpochStep, Restore, ShortId};
+use tributary_chain::{Body, Header};
+use tributary_ledger::proof::{
+    BlockProof, EpochsProof, OutcomeProof, ProofError, RoutesProof, StateProof,
+};
+use tributary_types::Encode as _;
 
 use crate::samples::{HF, ONE, WORLD, merchant, user};
 
 /// The texts of all valid proofs.
 static TEXTS: LazyLock<Vec<String>> = LazyLock::new(texts);
+/// The only valid record of epochs.
+pub(crate) static RECORD: LazyLock<EpochsProof> = LazyLock::new(record);
 
 pub(crate) fn check(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
@@ -17,6 +23,11 @@ pub(crate) fn check(bytes: &[u8]) {
     }
     if let Ok(proof) = OutcomeProof::from_json(text) {
         one_form(text, proof.to_json(), proof.verify(&WORLD.genesis).is_ok());
+    }
+    if let Ok(proof) = serde_json::from_str::<EpochsProof>(text)
+        && proof.verify(&WORLD.genesis).is_ok()
+    {
+        assert_eq!(proof.epochs, RECORD.epochs, "a forged record");
     }
     if let Ok(proof) = RoutesProof::from_json(text) {
         one_form(text, proof.to_json(), proof.verify(&WORLD.genesis).is_ok());
@@ -44,7 +55,22 @@ fn texts() -> Vec<String> {
 }
 
 pub(crate) fn samples() -> Vec<Vec<u8>> {
-    TEXTS.iter().map(|text| text.clone().into_bytes()).collect()
+    let record = serde_json::to_vec(&*RECORD).expect("a record has a text");
+    TEXTS.iter().map(|text| text.clone().into_bytes()).chain([record]).collect()
+}
+
+/// The HF chain is restored, and begins its epoch.
+fn record() -> EpochsProof {
+    let mut ledger = WORLD.ledgers[&HF].clone();
+    let Header { chain, height, time, parent, .. } = *ledger.header();
+    let restore = Restore { backup: ShortId(1), cuts: vec![Cut { chain, height, time }] };
+    ledger.execute_restore(&restore).expect("it is the first restore");
+    let epochs = vec![Epoch { restore, nonce: parent, began: time }];
+    let start = EpochStart { epochs: epochs.clone(), hf_block: None };
+    let body = EpochStep::Begin(Box::new(start)).into_body();
+    let header = ledger.execute(&body, Body::root_of_bytes(&body.to_bytes())).header;
+    let (descendants, certificate) = (Vec::new(), WORLD.certificate(&header));
+    EpochsProof { epochs, block: BlockProof { header, descendants, certificate, shape: None } }
 }
 
 /// An account, a proxy and a merchant.

@@ -4,6 +4,7 @@
 use std::fmt::{Debug, Display};
 use std::str::FromStr;
 
+use tributary_client::{EventCursor, ShortId};
 use tributary_ledger::Balance;
 use tributary_transport::Identity;
 use tributary_types::hash::parse_hex;
@@ -20,6 +21,8 @@ pub(crate) fn check(bytes: &[u8]) {
     same_text::<AccountName>(text);
     same_text::<AssetCode>(text);
     same_text::<Identity>(text);
+    same_text::<ShortId>(text);
+    same_text::<EventCursor>(text);
     if let Some(account) = same_value::<AccountId>(text) {
         assert!(account.to_string().eq_ignore_ascii_case(text), "two texts parse to one account");
         one_encoding::<AccountId>(&account.to_bytes());
@@ -63,6 +66,8 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         "340282366920938463463374607431768211455".to_owned(),
         "-15".to_owned(),
         "GBP".to_owned(),
+        "de64a480d77cb3aa".to_owned(),
+        "1_1.17.0_2.40.3.9.10881075135287631817".to_owned(),
         "tributary:router/1/router-1".to_owned(),
         "tributary:node/shard-1".to_owned(),
         WORLD.genesis.hash().to_string(),

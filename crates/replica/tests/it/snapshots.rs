@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use tributary_chain::epoch::{Restore, ShortId};
+use tributary_replica::store::Checkpoint;
 use tributary_replica::{
     DiskRecoveryRequest, Limits, Now, PeerError, PeerMessage, ReplicaConfig, Reply,
 };
@@ -97,6 +99,25 @@ fn intercepted_snapshot(cluster: &mut Cluster, behind: u16) -> Vec<u8> {
     cluster.isolate(behind);
     cluster.restart(behind);
     cluster.last_snapshot(behind)
+}
+
+#[test]
+fn a_certified_snapshot_that_a_restore_has_lost_is_refused() {
+    let mut cluster = short_logs(2);
+    let behind = leave_behind(&mut cluster, 12);
+    let leader = cluster.leader().unwrap();
+    let offer = decode_exact(&intercepted_snapshot(&mut cluster, behind)).unwrap();
+    let mut ledger = cluster.replica(behind).ledger().clone();
+    ledger.execute_restore(&Restore { backup: ShortId(7), cuts: Vec::new() }).unwrap();
+    let (header, pages) = (ledger.header().clone(), ledger.take_all_pages());
+    cluster.crash(behind);
+    *cluster.disk(behind) = Default::default();
+    cluster.disk(behind).save(Checkpoint { index: 1, term: 1, header, pages }, true);
+    cluster.restart(behind);
+    let mut result = Ok(());
+    cluster.act(behind, |replica| result = replica.handle_peer(leader, offer));
+    let error = result.unwrap_err().to_string();
+    assert!(error.contains("this replica is restored from backup 0000000000000007"), "{error}");
 }
 
 #[test]

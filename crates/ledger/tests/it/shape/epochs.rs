@@ -169,7 +169,8 @@ fn a_chain_learns_the_epoch_if_it_joins_across_a_restore_or_after_it() {
         world.relay();
         assert_eq!(world.ledger(NEW).known_epochs(), Some(world.ledger(HF).epochs()));
         world.move_slots(slots(0, 0, NEW));
-        assert_eq!(world.pay(NEW, PaymentKind::Payment, ann, shop, 5).code, Committed);
+        let payment = world.payment(PaymentKind::Payment, ann, shop, 5);
+        assert_eq!(world.follow(NEW, &payment, &None), (NEW, Committed, false));
         world.settle();
         assert_eq!(world.available(shop), 5);
     }
@@ -189,4 +190,17 @@ fn the_record_of_the_epochs_refuses_a_lost_proof_offline() {
     assert_eq!([&kept, &lost, &new].map(|it| epochs.check(it).is_ok()), [true, false, true]);
     record.epochs[0].restore.cuts[0].height = lost.height;
     assert!(matches!(record.verify(&world.genesis), Err(ProofError::Epochs)));
+}
+
+/// If this hash changes, restored clusters and their backups no longer replay.
+#[test]
+fn the_headers_after_a_restore_never_change() {
+    let (mut world, ann, shop) = scene();
+    world.restore_and_begin(&world.ledgers.clone(), 1);
+    world.pay_and_keep(ann, shop);
+    world.relay();
+    assert_eq!(
+        world.tick(HF).header.hash(&world.genesis.hash()).to_string(),
+        "66aef61f5365fc215ac246cf959bd475c1c025e03af9b738295f858d7d2d847e"
+    );
 }
