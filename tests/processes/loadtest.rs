@@ -89,14 +89,15 @@ fn a_cluster_that_holds_passes_unless_it_refuses() {
 /// The money of all merchants, in pence.
 fn money_of_merchants(cluster: &Cluster) -> u64 {
     let books = cluster.json(&["books"]);
-    let assets = books["assets"].as_array().unwrap().iter();
+    let assets = books["assets"].as_array().expect("assets").iter();
     let sums = assets.flat_map(|asset| ["merchants", "proxies", "in_flight"].map(|it| &asset[it]));
-    sums.map(|sum| sum.as_str().unwrap().parse::<u64>().unwrap()).sum()
+    sums.map(|sum| sum.as_str().and_then(|it| it.parse::<u64>().ok()).expect("pence")).sum()
 }
 
 /// The sum of a field over all chains, in the JSON of `rules show`.
 fn total(rules: &Value, field: &str) -> u64 {
-    rules.as_array().unwrap().iter().map(|chain| chain[field].as_u64().unwrap()).sum()
+    let chains = rules.as_array().expect("chains").iter();
+    chains.map(|chain| chain[field].as_u64().expect("a count")).sum()
 }
 
 /// Ends the gateway even if the test fails.
