@@ -25,7 +25,7 @@
 //! | conservation | the books of each chain balance after each block, and those of all chains |
 //! | balances | only issuer and control accounts may be negative |
 //! | state | the invariants of a state hold after each block; its hashes are verified less often |
-//! | model | every outcome and every total is what the reference model says; not in runs with growth |
+//! | model | every outcome and every total is what the reference model says |
 //! | acknowledged | what was acknowledged is durable on a quorum and never changes |
 //! | concluded | the final outcome that a front-end got is the one that the chain decided |
 //! | durability | votes and log entries are on disk before they are confirmed |
@@ -126,8 +126,7 @@ pub struct Checks {
     tally: Tally,
     channels: channels::Channels,
     conservation: conservation::Conservation,
-    /// `None` in a run with growth: the model knows only the shape of the genesis.
-    predicted: Option<model::Predicted>,
+    predicted: model::Predicted,
     balances: balances::Balances,
     acknowledged: acknowledged::Acknowledged,
     concluded: concluded::Concluded,
@@ -160,7 +159,7 @@ impl Checks {
             tally: Tally::default(),
             channels: channels::Channels::default(),
             conservation: conservation::Conservation::new(every),
-            predicted: (!scenario.growth).then(|| model::Predicted::new(cluster, every)),
+            predicted: model::Predicted::new(cluster, scenario.upgrades, every)?,
             balances: balances::Balances::new(cluster),
             acknowledged: acknowledged::Acknowledged::default(),
             concluded: concluded::Concluded::new(scenario),
@@ -243,7 +242,8 @@ impl Checks {
         self.check("acknowledged", told);
         let validators = self.validators.executed(header, &body, &block.outcomes, &mut self.tally);
         self.report(validators.map_err(Violation::at("validators", header)));
-        self.check_model(|model| model.executed(header, &body, &block.outcomes));
+        let predicted = self.predicted.executed(header, &body, &block.outcomes, &mut self.tally);
+        self.check("model", predicted);
         self.concluded.executed(header, &body, &block.outcomes);
         self.auditor.executed(block);
         self.channels.ordered(header.chain, body.deliveries);
@@ -262,7 +262,8 @@ impl Checks {
         self.check("conservation", conservation);
         let balances = self.balances.state(ledger);
         self.check("balances", balances);
-        self.check_model(|model| model.state(ledger));
+        let predicted = self.predicted.state(ledger);
+        self.check("model", predicted);
         let state = self.state.state(ledger);
         self.check("state", state);
         let accounts = self.accounts_and_terms(ledger);
@@ -289,6 +290,8 @@ impl Checks {
         let ledger = Ledger::genesis(grown, chain).map_err(|error| error.to_string());
         let books = ledger.and_then(|ledger| self.conservation.state(&ledger));
         self.check("conservation", books);
+        let added = self.predicted.add_ledger(grown, chain);
+        self.check("model", added);
     }
 
     /// Proofs of added chains carry this from now on.
@@ -363,7 +366,7 @@ impl Checks {
     /// The run is over. Checks that all books balance and all states are complete.
     pub fn finish<'a>(&mut self, ledgers: impl Iterator<Item = &'a Ledger>) {
         for ledger in ledgers {
-            self.check_model(|model| model.whole(ledger));
+            self.check("model", self.predicted.whole(ledger));
             self.check("state", state::State::whole(ledger));
         }
         let books = self.conservation.finish();
@@ -374,11 +377,6 @@ impl Checks {
         self.check("concluded", concluded);
         self.check("order", self.order.finish());
         self.report(self.accounts.finish());
-    }
-
-    fn check_model(&mut self, check: impl FnOnce(&mut model::Predicted) -> Result<(), String>) {
-        let result = self.predicted.as_mut().map_or(Ok(()), check);
-        self.check("model", result);
     }
 
     fn report(&mut self, result: Result<(), Violation>) {

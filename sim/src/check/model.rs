@@ -1,13 +1,23 @@
 //! Every outcome and every total is what the reference model predicts.
+//!
+//! In a run with upgrades, each chain has one more ledger here. It executes every block by itself,
+//! never restarts, and keeps all sealed pages in memory. The replicas must agree with it, so a wrong
+//! read from disk shows even if all of them make it. The model takes its choices from this ledger.
+
+use std::collections::BTreeMap;
 
 use tributary_chain::{Body, Header};
-use tributary_ledger::{BlockOutcomes, Ledger};
+use tributary_ledger::{BlockOutcomes, Genesis, InlineVerifier, Ledger};
+use tributary_types::{ChainId, OutcomeCode};
 
 use crate::cluster::Cluster;
 use crate::model::{Model, Rules};
+use crate::tally::Tally;
 
 pub struct Predicted {
     model: Model,
+    /// Empty in a run without upgrades.
+    in_memory: BTreeMap<ChainId, Ledger>,
     /// Number of blocks between two comparisons of whole states. Outcomes and channels are compared
     /// after every block.
     every: u64,
@@ -15,8 +25,19 @@ pub struct Predicted {
 }
 
 impl Predicted {
-    pub fn new(cluster: &Cluster, every: u64) -> Self {
-        Self { model: Model::new(Rules::from(&cluster.genesis)), every, blocks: 0 }
+    pub fn new(cluster: &Cluster, has_upgrades: bool, every: u64) -> Result<Self, String> {
+        let model = Model::new(Rules::from(&cluster.genesis));
+        let mut predicted = Self { model, in_memory: BTreeMap::new(), every, blocks: 0 };
+        for chain in cluster.chains.iter().filter(|_| has_upgrades) {
+            predicted.add_ledger(&cluster.genesis, *chain)?;
+        }
+        Ok(predicted)
+    }
+
+    pub fn add_ledger(&mut self, genesis: &Genesis, chain: ChainId) -> Result<(), String> {
+        let ledger = Ledger::genesis(genesis, chain).map_err(|error| error.to_string())?;
+        self.in_memory.insert(chain, ledger);
+        Ok(())
     }
 
     /// A block was executed for the first time.
@@ -25,9 +46,28 @@ impl Predicted {
         header: &Header,
         body: &Body,
         outcomes: &BlockOutcomes,
+        tally: &mut Tally,
     ) -> Result<(), String> {
-        let followed = self.model.follow(body, header, outcomes);
-        followed.map(|_| ()).map_err(|difference| difference.to_string())
+        let followed = match self.in_memory.get_mut(&header.chain) {
+            None => self.model.follow(body, header, outcomes).map(drop),
+            Some(ledger) => {
+                // The model verifies each batch's signature. This ledger does only if one may be wrong.
+                let own =
+                    match outcomes.receipts.iter().any(|it| it.code == OutcomeCode::UnknownKey) {
+                        true => ledger.execute(body, header.body_root),
+                        false => ledger.execute_own(body, header.body_root, &InlineVerifier),
+                    };
+                if own.header != *header {
+                    return Err(format!(
+                        "a replica has {header:?} with {outcomes:?}. A ledger that reads nothing \
+                         from disk has {own:?}"
+                    ));
+                }
+                self.model.follow_ledger(body, ledger, outcomes)
+            }
+        };
+        self.model.cases_seen(header.chain).iter().for_each(|case| tally.count(case));
+        followed.map_err(|difference| difference.to_string())
     }
 
     /// Compares the newest state of a chain: its channels always, the rest sometimes.
@@ -41,6 +81,7 @@ impl Predicted {
 
     /// Compares the whole state of a chain.
     pub fn whole(&self, ledger: &Ledger) -> Result<(), String> {
-        self.model.compare(ledger).map_err(|difference| difference.to_string())
+        let with_pages = self.in_memory.get(&ledger.chain()).unwrap_or(ledger);
+        self.model.compare_apart(ledger, with_pages).map_err(|difference| difference.to_string())
     }
 }

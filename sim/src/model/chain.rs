@@ -1,27 +1,32 @@
 //! One chain: its state, and the execution of a block.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt::Debug;
 use std::sync::Arc;
 
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::set_rules::SetRules;
 use tributary_chain::terms::Terms;
-use tributary_chain::{Batch, Body, Delivery, Message, Operation};
+use tributary_chain::{Batch, Body, Delivery, Message, Operation, ValidatorSet};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, AssetId, BlockHeight, ChainId, OutcomeCode, PaymentRecord, Position,
     Receipt, Signature, TimeMs,
 };
 
-use super::channel::Channel;
+use super::channel::{Accepted, Channel, Sent};
+use super::choices::Choices;
 use super::current_rules::CurrentRules;
 use super::difference::Difference;
+use super::growth::{Item, Plan, Question, Shape};
 use super::holder::{Account, Merchant, Proxy};
 use super::ids::{Content, Ids};
+use super::operations::user_of;
 use super::registry::Registry;
-use super::rules::{OWED_MAX, Rules};
+use super::rules::{OWED_MAX, Rules, VERSION_OF_ADDED_CHAIN};
 use super::settlement::Settlement;
 use super::terms::TermsState;
+use super::validators::Validators;
 
 /// A user chain or the HF chain. Fields for the other kind stay empty.
 #[derive(Debug, Clone)]
@@ -31,7 +36,14 @@ pub struct Chain {
     pub(super) current: CurrentRules,
     pub(super) terms: TermsState,
     pub(super) registry: Registry,
+    pub(super) validators: Validators,
+    pub(super) shape: Shape,
+    pub(super) plan: Plan,
     pub(super) accounts: BTreeMap<AccountId, Account>,
+    /// The usual ids of names whose accounts a rule has placed: each with its asset and that account.
+    pub(super) pointers: BTreeMap<AccountId, (AssetId, AccountId)>,
+    /// The accounts and pointers that have moved away, with the newest entry of their history here.
+    pub(super) left: BTreeMap<AccountId, Position>,
     /// What this chain owes other chains: the balances of its control accounts.
     pub(super) owed: BTreeMap<(ChainId, AssetId), i128>,
     pub(super) ids: Ids,
@@ -60,6 +72,16 @@ pub(super) struct Block {
     pub(super) touched: BTreeSet<AccountId>,
     /// They take effect at the end of the block.
     pub(super) new_rules: Vec<SetRules>,
+    /// The number of the last message to each chain before the block.
+    pub(super) sent_before: BTreeMap<ChainId, u64>,
+    /// See [`Choices::receipts`].
+    pub(super) chosen_receipts: Vec<Receipt>,
+    /// The users with an item in the current batch that waits for a move.
+    pub(super) waiting: BTreeSet<AccountId>,
+    /// They go to former owners at the end of the block.
+    pub(super) questions: Vec<Question>,
+    /// Lines for the tally.
+    pub(super) seen: Vec<&'static str>,
 }
 
 /// The reason of a refusal, with the detail for the receipt.
@@ -80,24 +102,37 @@ pub(super) struct SignedPayment<'a> {
 }
 
 impl Chain {
-    pub(super) fn new(id: ChainId, rules: Arc<Rules>) -> Self {
+    /// `added` is the time at which a chain was added that is not in the genesis.
+    pub(super) fn new(
+        id: ChainId,
+        validators: ValidatorSet,
+        added: Option<TimeMs>,
+        rules: Arc<Rules>,
+    ) -> Self {
+        let version = added.map_or(rules.first_version, |_| VERSION_OF_ADDED_CHAIN);
+        let created = added.unwrap_or(rules.created);
         let peers = rules.chains.iter().filter(|(peer, _)| **peer != id);
         let open = |(peer, set): (&ChainId, &_)| (*peer, Channel::new(Clone::clone(set)));
         let channels = peers.map(open).collect();
         let mut chain = Self {
             id,
-            current: CurrentRules { version: rules.first_version, ..CurrentRules::default() },
+            current: CurrentRules::new(version),
             terms: TermsState::default(),
             registry: Registry::default(),
+            validators: Validators::new(validators),
+            shape: Shape::new(rules.routes.clone(), added.is_some()),
+            plan: Plan::default(),
             accounts: BTreeMap::new(),
+            pointers: BTreeMap::new(),
+            left: BTreeMap::new(),
             owed: BTreeMap::new(),
             ids: Ids::default(),
             channels,
             proxies: BTreeMap::new(),
             in_transit: BTreeMap::new(),
-            settlement: Settlement::new(rules.created),
+            settlement: Settlement::new(created),
             merchants: BTreeMap::new(),
-            block: Block { time: rules.created, ..Block::default() },
+            block: Block { time: created, ..Block::default() },
             rules: Arc::clone(&rules),
         };
         for institution in rules.institutions.iter().cloned() {
@@ -111,9 +146,9 @@ impl Chain {
 
     /// Sets block time to the median of the registered validators' clocks. It never goes back and
     /// advances by a limited step. Ids that have left the id window are forgotten.
-    pub(super) fn begin(&mut self, body: &Body) {
-        let validators = self.rules.chains.get(&self.id).map_or(0, |set| set.keys().len());
-        let known = body.clocks.iter().filter(|report| usize::from(report.validator) < validators);
+    pub(super) fn begin(&mut self, body: &Body, choices: Option<&Choices>) {
+        let members = &self.validators.members;
+        let known = body.clocks.iter().filter(|report| members.contains_key(&report.validator));
         let mut clocks: Vec<u64> = known.map(|report| report.time.get()).collect();
         clocks.sort_unstable();
         let before = self.block.time.get();
@@ -123,9 +158,12 @@ impl Chain {
             height: self.block.height.next(),
             time: TimeMs::new(time),
             items: body.batches.iter().map(|b| b.operations.len() + b.payments.len()).sum(),
+            sent_before: self.channels.iter().map(|(peer, it)| (*peer, it.sent)).collect(),
+            chosen_receipts: choices.map(|it| it.receipts.clone()).unwrap_or_default(),
             ..Block::default()
         };
-        self.ids.forget(TimeMs::new(time.saturating_sub(self.rules.id_window_back_ms)));
+        self.ids.forget(self.oldest_id());
+        self.forget_former_owners();
         self.expire_terms();
     }
 
@@ -133,7 +171,7 @@ impl Chain {
     pub(super) fn deliver(
         &mut self,
         delivery: &Delivery,
-        messages: &[Message],
+        Accepted { messages, sets }: Accepted,
     ) -> Result<u64, Difference> {
         let source = delivery.header.chain;
         let height = self.block.height;
@@ -141,9 +179,10 @@ impl Chain {
         let lost = |what: &str| Difference::new(self.id, height, what, "known", "unknown");
         let channel = channel.ok_or_else(|| lost("the channel of a delivery"))?;
         channel.acknowledge(delivery.leaf.received_sequence);
+        channel.sets.extend(sets);
         channel.received += messages.len() as u64;
         let received = channel.received;
-        for message in messages {
+        for Sent { message, note } in &messages {
             let taken = match message {
                 Message::Statement(statement) => self.take_statement(source, statement),
                 Message::FundRequest(request) => self.take_fund_request(source, request),
@@ -155,7 +194,11 @@ impl Chain {
                     self.change_registry(change);
                     Some(())
                 }
-                Message::ValidatorSet(_) | Message::Shape(_) => None,
+                Message::Shape(_) => {
+                    note.iter().try_for_each(|note| self.take_note(source, note))?;
+                    Some(())
+                }
+                Message::ValidatorSet(_) => None,
             };
             taken.ok_or_else(|| {
                 let sent = format!("{message:?} of chain {source}");
@@ -167,6 +210,7 @@ impl Chain {
 
     /// Executes the operations, then the payments. Each one gets a receipt.
     pub(super) fn run_batch(&mut self, batch: &Batch) {
+        self.block.waiting.clear();
         let institution = self.registry.institutions.get(&batch.institution);
         let refused = if batch.chain != self.id {
             Some(OutcomeCode::WrongChain)
@@ -200,6 +244,10 @@ impl Chain {
 
     fn run_operation(&mut self, batch: &Batch, operation: &Operation) -> Receipt {
         let content = Content::Operation(operation.clone());
+        let item = user_of(&operation.action).map(|user| Item::new(operation.id, &content, user));
+        if let Some(Err(refused)) = item.map(|item| self.check_ownership(item)) {
+            return refused.receipt();
+        }
         match self.ids.earlier_outcome(operation.id, &content, self.block.time, &self.rules) {
             Err(refused) => return refused.receipt(),
             Ok(Some(known)) => return replay(known.code, known.position),
@@ -219,6 +267,9 @@ impl Chain {
             return self.run_with_terms(signed, terms).unwrap_or_else(Refused::receipt);
         }
         let (id, content) = (signed.payment.id, Content::Payment(*signed.record));
+        if let Err(refused) = self.check_ownership(Item::of_payment(&signed.payment, &content)) {
+            return refused.receipt();
+        }
         match self.ids.earlier_outcome(id, &content, self.block.time, &self.rules) {
             Err(refused) => return refused.receipt(),
             Ok(Some(known)) => return replay(known.code, known.position),
@@ -232,8 +283,8 @@ impl Chain {
 
     /// Serves waiting refunds of the proxies that changed, settles if that is due, then repeats
     /// requests for funds that had no room before. With a funding order, requests for refunds come
-    /// before the settlement.
-    pub(super) fn end_block(&mut self) {
+    /// before the settlement. So do questions to former owners, and a hand-over.
+    pub(super) fn end_block(&mut self, choices: Option<&Choices>) -> Result<(), Difference> {
         for proxy in self.in_order_of_opening(|chain, id, proxy| {
             chain.block.touched.contains(id) && !proxy.waiting.is_empty()
         }) {
@@ -246,10 +297,30 @@ impl Chain {
                 self.ask_for_funds(proxy);
             }
         }
+        self.send_questions();
+        match choices {
+            Some(choices) if self.is_hf() => self.end_moves(choices)?,
+            Some(choices) => self.hand_over(&choices.routes)?,
+            None => {}
+        }
         self.settle_if_due();
         for proxy in self.in_order_of_opening(|_, _, proxy| proxy.asking) {
             self.ask_for_funds(proxy);
         }
+        let Some(choices) = choices else { return Ok(()) };
+        self.adopt_messages(choices)?;
+        choices.sealed.iter().try_for_each(|rows| self.seal(rows))
+    }
+
+    /// A difference in this block.
+    pub(super) fn differs(
+        &self,
+        what: impl Into<String>,
+        expected: impl Debug,
+        found: impl Debug,
+    ) -> Difference {
+        let (expected, found) = (format!("{expected:?}"), format!("{found:?}"));
+        Difference::new(self.id, self.block.height, what, expected, found)
     }
 
     pub(super) fn in_order_of_opening(
@@ -287,10 +358,13 @@ impl Chain {
         Some(())
     }
 
-    /// Changes the registry. Opens an issuer account for each institution and asset, and a control
-    /// account for each peer and asset.
     pub(super) fn change_registry(&mut self, change: &RegistryChange) {
         self.registry.apply(change);
+        self.open_own_accounts();
+    }
+
+    /// An issuer account for each institution and asset, and a control account for each peer and asset.
+    pub(super) fn open_own_accounts(&mut self) {
         for asset in self.registry.assets.keys().copied() {
             for institution in self.registry.institutions.keys().copied() {
                 let issuer = AccountId::issuer(institution, asset, self.id);

@@ -3,6 +3,7 @@
 //!
 //! No other module of the model uses `ledger`.
 
+mod choices;
 mod terms;
 
 use tributary_chain::channel::DELIVERY_BYTES_MAX;
@@ -12,6 +13,7 @@ use tributary_ledger::{BlockOutcomes, ChannelStatus, Genesis, Ledger, MerchantVi
 use tributary_types::{AccountId, Amount, AssetId, Position, PublicKey};
 
 use super::chain::Chain;
+use super::choices::Choices;
 use super::difference::expect;
 use super::holder::{Account, Merchant, Proxy};
 use super::{Difference, Model, Rules};
@@ -42,14 +44,37 @@ impl From<&Genesis> for Rules {
 impl Model {
     /// Executes the same body as a ledger and compares the results. Returns for each delivery the
     /// number of the last message received after it, or `None` if the delivery must be refused.
+    /// No slot may move, and nothing may be sealed.
     pub fn follow(
         &mut self,
         body: &Body,
         header: &Header,
         outcomes: &BlockOutcomes,
     ) -> Result<Vec<Option<u64>>, Difference> {
+        self.follow_with(body, header, outcomes, None)
+    }
+
+    /// Like [`Model::follow`], with the choices of a ledger that has just executed the body and keeps
+    /// all its sealed pages in memory.
+    pub fn follow_ledger(
+        &mut self,
+        body: &Body,
+        ledger: &Ledger,
+        outcomes: &BlockOutcomes,
+    ) -> Result<(), Difference> {
+        let choices = self.choices_of(ledger, outcomes)?;
+        self.follow_with(body, ledger.header(), outcomes, Some(&choices)).map(drop)
+    }
+
+    fn follow_with(
+        &mut self,
+        body: &Body,
+        header: &Header,
+        outcomes: &BlockOutcomes,
+        choices: Option<&Choices>,
+    ) -> Result<Vec<Option<u64>>, Difference> {
         let here = (header.chain, header.height);
-        let predicted = self.execute(header.chain, header.height, header.time, body)?;
+        let predicted = self.execute(header.chain, header.height, header.time, body, choices)?;
         expect(here, "outcomes", &predicted.receipts.len(), &outcomes.receipts.len())?;
         for (index, pair) in predicted.receipts.iter().zip(&outcomes.receipts).enumerate() {
             expect(here, format_args!("outcome {index}"), pair.0, pair.1)?;
@@ -68,7 +93,14 @@ impl Model {
     }
 
     /// Compares everything that readers see of a ledger. The cost grows with the size of the state.
+    /// The ledger must have all its sealed pages in memory.
     pub fn compare(&self, ledger: &Ledger) -> Result<(), Difference> {
+        self.compare_apart(ledger, ledger)
+    }
+
+    /// Like [`Model::compare`], but takes keys, holds and refunded sums from another ledger of the
+    /// same height. Only that one needs its sealed pages.
+    pub fn compare_apart(&self, ledger: &Ledger, with_pages: &Ledger) -> Result<(), Difference> {
         let here = (ledger.chain(), ledger.header().height);
         let Some(chain) = self.chains.get(&ledger.chain()) else {
             return expect(here, "the chain", &true, &false);
@@ -81,7 +113,7 @@ impl Model {
         chain.compare_merchants(ledger)?;
         chain.compare_channels(ledger)?;
         chain.compare_settlement(ledger)?;
-        chain.compare_terms(ledger)?;
+        chain.compare_terms(with_pages)?;
         for (id, known) in chain.ids.iter() {
             let found = ledger.payment(id).map(|found| (found.code, found.position));
             expect(here, format_args!("id {id}"), &Some((known.code, known.position)), &found)?;
@@ -113,6 +145,18 @@ impl Chain {
             });
             expect(here, format_args!("account {id}"), &Some(account.facts()), &found)?;
         }
+        for (id, (_, placed)) in &self.pointers {
+            expect(
+                here,
+                format_args!("the place of {id}"),
+                &Some(*placed),
+                &ledger.placed_id(*id),
+            )?;
+        }
+        for (id, last) in &self.left {
+            let found = (ledger.account(id).is_some(), ledger.last_position(id));
+            expect(here, format_args!("account {id}, which has left"), &(false, *last), &found)?;
+        }
         for ((peer, asset), owed) in &self.owed {
             let id = AccountId::control(self.id, *peer, *asset);
             let found = ledger.account(&id).and_then(|view| {
@@ -127,7 +171,8 @@ impl Chain {
         if !ledger.header().has_state_root() {
             return Ok(());
         }
-        let count = (self.accounts.len() + self.owed.len()) as u64;
+        let count =
+            (self.accounts.len() + self.owed.len() + self.pointers.len() + self.left.len()) as u64;
         let any = self.accounts.keys().next().and_then(|id| ledger.prove_account(id));
         let found = any.map_or(0, |proof| proof.parts.accounts.count);
         expect(here, "the number of accounts", &count, &found)
@@ -178,7 +223,7 @@ impl Chain {
         for (peer, channel) in &self.channels {
             let outgoing = ledger.outgoing(*peer, channel.acknowledged(), DELIVERY_BYTES_MAX);
             let found = outgoing.map(|outgoing| outgoing.messages).unwrap_or_default();
-            let expected = channel.kept.iter().take(found.len()).cloned();
+            let expected = channel.kept.iter().take(found.len()).map(|it| it.message.clone());
             expect(here, format_args!("messages to chain {peer}"), &expected.collect(), &found)?;
         }
         Ok(())

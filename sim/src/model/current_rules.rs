@@ -15,16 +15,30 @@ pub(super) struct CurrentRules {
     /// The block that set the version.
     pub(super) since: BlockHeight,
     pub(super) limits: TermLimits,
-    /// Payments up to this time are too old for refunds.
-    pub(super) refund_cutoff: TimeMs,
+    /// The refund cutoff when the operator last set the limits.
+    refund_floor: TimeMs,
 }
 
 impl CurrentRules {
-    /// A payment that was too old once stays so, also if the period grows.
-    pub(super) fn advance_refund_cutoff(&mut self, time: TimeMs) {
-        if Version::of(self.version).has_terms {
-            let cutoff = time.minus_ms(self.limits.refund_period_ms);
-            self.refund_cutoff = self.refund_cutoff.max(cutoff);
+    pub(super) fn new(version: u64) -> Self {
+        let mut rules = Self { version, ..Self::default() };
+        if Version::of(version).has_sealed_pages {
+            rules.raise_limits();
+        }
+        rules
+    }
+
+    /// Raises each count that still has the default of version 6.
+    fn raise_limits(&mut self) {
+        let TermLimits { keys_max, holds_max, refunded_max, .. } = &mut self.limits;
+        for (limit, usual, raised) in [
+            (keys_max, 10_000_000, 1_000_000_000),
+            (holds_max, 1_000_000, 20_000_000),
+            (refunded_max, 2_000_000, 4_000_000_000),
+        ] {
+            if *limit == usual {
+                *limit = raised;
+            }
         }
     }
 }
@@ -34,6 +48,12 @@ impl Chain {
         Version::of(self.current.version)
     }
 
+    /// Payments up to this time are too old for refunds. They stay so if the period grows.
+    pub(super) fn refund_cutoff(&self) -> TimeMs {
+        let cutoff = self.block.time.minus_ms(self.current.limits.refund_period_ms);
+        cutoff.max(self.current.refund_floor)
+    }
+
     pub(super) fn accept_rules(&mut self, by: InstitutionId, set: SetRules) -> Result<(), Refused> {
         if !SETTABLE.contains(&set.version) {
             return Err(OutcomeCode::Malformed.into());
@@ -41,21 +61,26 @@ impl Chain {
         if set.chain != self.id {
             return Err(OutcomeCode::WrongChain.into());
         }
-        if !self.registry.is_operator(by) {
-            return Err(OutcomeCode::Unauthorized.into());
-        }
+        self.check_operator(by)?;
         self.block.new_rules.push(set);
         Ok(())
     }
 
     pub(super) fn apply_new_rules(&mut self) {
-        let current = &mut self.current;
-        for set in &self.block.new_rules {
+        for set in std::mem::take(&mut self.block.new_rules) {
+            let before = self.version();
+            if before.has_terms && set.limits.is_some() {
+                self.current.refund_floor = self.refund_cutoff();
+            }
+            let current = &mut self.current;
             if current.version < set.version {
                 (current.version, current.since) = (set.version, self.block.height);
             }
             current.limits = set.limits.unwrap_or(current.limits);
-            current.advance_refund_cutoff(self.block.time);
+            if self.version().has_sealed_pages && !before.has_sealed_pages {
+                self.current.raise_limits();
+                self.terms.issuer_keys_until = self.issuer_keys_until(self.terms.keys.values());
+            }
         }
     }
 }

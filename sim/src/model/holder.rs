@@ -14,7 +14,7 @@ use super::chain::Chain;
 use super::rules::{PROXY_TOTAL_MAX, TOTAL_MAX};
 
 /// A user or an issuer.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
     pub(super) asset: AssetId,
     pub(super) status: AccountStatus,

@@ -22,7 +22,7 @@ pub struct Decided {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Content {
+pub enum Content {
     Payment(PaymentRecord),
     WithTerms(Box<Request>),
     /// A further leg of a split. No submission repeats it.
@@ -76,6 +76,10 @@ impl Ids {
 
     pub(super) fn contains(&self, id: PaymentId) -> bool {
         self.0.contains_key(&id)
+    }
+
+    pub(super) fn content_of(&self, id: PaymentId) -> Option<&Content> {
+        self.0.get(&id).map(|known| &known.content)
     }
 
     /// A pending payment was decided.

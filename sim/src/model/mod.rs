@@ -6,17 +6,23 @@
 //! ledger's results with these predictions. The model knows all chains at once, so it does not
 //! depend on relays: a message exists because the model of its sender sent it.
 //!
-//! The model has no roots and proofs, no checkpoints, no limit on the number of accounts, no
-//! fixed limits on keys, holds and refunded payments or on their expiry in one block, no rotation
-//! of validators, and no lying quorums. Other checks cover a lying quorum.
+//! It takes some [`choices`] from the ledger: when a step of a move happens, and which entries are
+//! sealed into pages.
+//!
+//! The model has no roots and proofs, no checkpoints, no limit on the number of accounts, chains,
+//! validators and placement rules, no fixed limits on keys, holds and refunded payments or on their
+//! expiry in one block, no group that needs several messages for its accounts or holds, and no lying
+//! quorums. Other checks cover a lying quorum.
 //!
 //! Read [`chain`] first, then [`payments`].
 
 pub mod chain;
 pub mod channel;
+pub mod choices;
 pub mod compare;
 mod current_rules;
 mod difference;
+mod growth;
 pub mod holder;
 pub mod ids;
 mod merchants;
@@ -28,17 +34,19 @@ pub mod rules;
 mod settlement;
 mod terms;
 mod transfers;
+mod validators;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tributary_chain::Body;
+use tributary_chain::{Body, ValidatorSet};
 use tributary_types::{BlockHeight, ChainId, PaymentRecord, Receipt, TimeMs};
 
 pub use difference::Difference;
 pub use rules::Rules;
 
 use chain::Chain;
+use choices::Choices;
 use difference::expect;
 
 #[derive(Debug, Clone)]
@@ -63,8 +71,10 @@ impl Model {
     #[must_use]
     pub fn new(rules: Rules) -> Self {
         let rules = Arc::new(rules);
-        let open = |id: &ChainId| (*id, Chain::new(*id, Arc::clone(&rules)));
-        let chains = rules.chains.keys().map(open).collect();
+        let open = |(id, set): (&ChainId, &ValidatorSet)| {
+            (*id, Chain::new(*id, set.clone(), None, Arc::clone(&rules)))
+        };
+        let chains = rules.chains.iter().map(open).collect();
         Self { chains }
     }
 
@@ -73,21 +83,35 @@ impl Model {
         self.chains.get(&id)
     }
 
+    /// The rare cases that the last block of a chain had, as lines of a tally.
+    #[must_use]
+    pub fn cases_seen(&self, id: ChainId) -> &[&'static str] {
+        self.chains.get(&id).map_or(&[], |chain| &chain.block.seen)
+    }
+
     /// Executes the next block of a chain. `height` and `time` are those of the ledger's header for
     /// the same body. The blocks that sent the delivered messages must have been executed before.
+    /// Without `choices`, no slot moves and nothing is sealed.
     ///
-    /// Fails if height or time do not follow from the body, or if the model contradicts itself.
+    /// Fails if height or time do not follow from the body, if a choice is not allowed, or if the
+    /// model contradicts itself.
     pub fn execute(
         &mut self,
         id: ChainId,
         height: BlockHeight,
         time: TimeMs,
         body: &Body,
+        choices: Option<&Choices>,
     ) -> Result<Prediction, Difference> {
         let Some(mut chain) = self.chains.remove(&id) else {
             return Err(Difference::new(id, height, "the chain", "one of the cluster", "none"));
         };
-        let outcome = self.execute_on(&mut chain, height, time, body);
+        let outcome = self.execute_on(&mut chain, height, time, body, choices);
+        for (added, validators) in chain.plan.added() {
+            let rules = Arc::clone(&chain.rules);
+            let born = || Chain::new(added, validators.clone(), Some(time), rules);
+            self.chains.entry(added).or_insert_with(born);
+        }
         self.chains.insert(id, chain);
         outcome
     }
@@ -98,8 +122,9 @@ impl Model {
         height: BlockHeight,
         time: TimeMs,
         body: &Body,
+        choices: Option<&Choices>,
     ) -> Result<Prediction, Difference> {
-        chain.begin(body);
+        chain.begin(body, choices);
         let here = (chain.id, height);
         expect(here, "the height", &chain.block.height, &height)?;
         expect(here, "the block time", &chain.block.time, &time)?;
@@ -107,14 +132,15 @@ impl Model {
         for delivery in &body.deliveries {
             let source = self.chains.get(&delivery.header.chain);
             deliveries.push(match source.and_then(|source| chain.accepted(source, delivery)) {
-                Some(messages) => Some(chain.deliver(delivery, &messages)?),
+                Some(accepted) => Some(chain.deliver(delivery, accepted)?),
                 None => None,
             });
         }
         for batch in &body.batches {
             chain.run_batch(batch);
         }
-        chain.end_block();
+        chain.end_block(choices)?;
+        body.step.iter().for_each(|step| chain.take_step(step));
         chain.apply_new_rules();
         let block = &chain.block;
         Ok(Prediction { receipts: block.receipts.clone(), late: block.late.clone(), deliveries })

@@ -3,21 +3,34 @@
 use std::collections::BTreeMap;
 
 use tributary_chain::message::MerchantNotice;
-use tributary_chain::operation::{
-    Action, FloatPolicy, OpenAccount, OpenMerchant, RegistryChange, SetStatus,
-};
+use tributary_chain::operation::{Action, FloatPolicy, OpenMerchant, RegistryChange, SetStatus};
+use tributary_chain::placement::PlaceAccount;
 use tributary_chain::{AccountStatus, Message};
 use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode, Position};
 
 use super::chain::{Chain, Refused};
-use super::holder::{Account, Merchant};
-use super::registry::check_key;
+use super::channel::Sent;
+use super::holder::Merchant;
 
 impl Chain {
     /// The first failed check is the outcome. All checks come before any change.
     pub(super) fn operate(&mut self, by: InstitutionId, action: &Action) -> Result<(), Refused> {
         match (action, self.is_hf()) {
-            (Action::OpenAccount(open), false) => self.open_account(by, open),
+            (Action::PlaceAccount(_), false)
+            | (Action::ChangeShape(_), true)
+            | (Action::ChangeValidators(_), _)
+                if !self.version().has_shape =>
+            {
+                Err(OutcomeCode::Malformed.into())
+            }
+            (Action::OpenAccount(open), false) => {
+                self.check_sponsor(AccountClass::User, by, open.account)?;
+                self.open_account(open, None)
+            }
+            (Action::PlaceAccount(step), false) => {
+                self.check_sponsor(AccountClass::User, by, step.open.account)?;
+                self.open_account(&step.open, Some(step))
+            }
             (Action::SetAccountStatus(set), false) => self.set_account_status(by, set),
             (Action::OpenMerchant(open), true) => self.open_merchant(by, open),
             (Action::SetMerchantStatus(set), true) => {
@@ -38,22 +51,20 @@ impl Chain {
             }
             (Action::Register(change), true) => self.register(by, change),
             (Action::SetRules(set), _) => self.accept_rules(by, *set),
+            (Action::ChangeShape(change), true) => {
+                self.check_operator(by)?;
+                self.change_shape(change)
+            }
+            (Action::ChangeValidators(order), _) if order.chain == self.id => {
+                self.check_operator(by)?;
+                self.validators.order(order.order)
+            }
             _ => Err(OutcomeCode::WrongChain.into()),
         }
     }
 
-    fn open_account(&mut self, by: InstitutionId, open: &OpenAccount) -> Result<(), Refused> {
-        self.check_sponsor(AccountClass::User, by, open.account)?;
-        self.check_asset(open.asset)?;
-        match self.accounts.get(&open.account) {
-            Some(known) if (known.asset, known.owner) == (open.asset, open.owner) => Ok(()),
-            Some(_) => Err(OutcomeCode::AccountExists.into()),
-            None => {
-                open.owner.iter().try_for_each(check_key)?;
-                self.accounts.insert(open.account, Account::open(open.asset, open.owner));
-                Ok(())
-            }
-        }
+    pub(super) fn check_operator(&self, by: InstitutionId) -> Result<(), Refused> {
+        if self.registry.is_operator(by) { Ok(()) } else { Err(OutcomeCode::Unauthorized.into()) }
     }
 
     /// An account can be closed only if it is empty and neither a transfer nor a refund may come to it.
@@ -104,11 +115,9 @@ impl Chain {
     }
 
     fn register(&mut self, by: InstitutionId, change: &RegistryChange) -> Result<(), Refused> {
-        if !self.registry.is_operator(by) {
-            return Err(OutcomeCode::Unauthorized.into());
-        }
+        self.check_operator(by)?;
         if self.registry.check(change)? {
-            self.announce(&Message::Registry(change.clone()))?;
+            self.announce(&Message::Registry(change.clone()).into())?;
             self.change_registry(change);
         }
         Ok(())
@@ -124,25 +133,20 @@ impl Chain {
         };
         let notice = of(&merchant);
         if self.merchants.get(&account).map(of) != Some(notice) {
-            self.announce(&Message::Merchant(notice))?;
+            self.announce(&Message::Merchant(notice).into())?;
             self.merchants.insert(account, merchant);
         }
         Ok(())
     }
 
-    /// Sends a message to all user chains, or to none.
-    fn announce(&mut self, message: &Message) -> Result<(), Refused> {
-        let rules = std::sync::Arc::clone(&self.rules);
-        let room =
-            |chain| self.channels.get(&chain).is_some_and(|channel| channel.has_room_for_request());
-        if !rules.user_chains().all(room) {
+    /// Sends a message to all active user chains, or to none.
+    pub(super) fn announce(&mut self, message: &Sent) -> Result<(), Refused> {
+        let active = self.channels.iter_mut().filter(|(chain, _)| self.plan.is_active(**chain));
+        let active: Vec<_> = active.map(|(_, channel)| channel).collect();
+        if !active.iter().all(|channel| channel.has_room_for_request()) {
             return Err(OutcomeCode::LimitReached.into());
         }
-        for chain in rules.user_chains() {
-            if let Some(channel) = self.channels.get_mut(&chain) {
-                channel.send(message.clone());
-            }
-        }
+        active.into_iter().for_each(|channel| channel.send(message.clone()));
         Ok(())
     }
 
@@ -159,6 +163,17 @@ impl Chain {
         }
         self.check_home(account)?;
         if account.institution() == by { Ok(()) } else { Err(OutcomeCode::Unauthorized.into()) }
+    }
+}
+
+/// The user whose slot decides the chain of an operation.
+pub(super) const fn user_of(action: &Action) -> Option<AccountId> {
+    match action {
+        Action::OpenAccount(open) | Action::PlaceAccount(PlaceAccount { open, .. }) => {
+            Some(open.account)
+        }
+        Action::SetAccountStatus(set) => Some(set.account),
+        _ => None,
     }
 }
 

@@ -8,7 +8,8 @@ use tributary_types::{
 };
 
 use super::chain::{Chain, Refused, SignedPayment, moved};
-use super::holder::Holder;
+use super::holder::{Account, Holder};
+use super::rules::owner;
 
 impl Chain {
     /// The first failed check is the outcome. All checks come before any change.
@@ -16,6 +17,7 @@ impl Chain {
         let payment = &signed.payment;
         check_shape(payment, self.is_hf())?;
         self.check_order(signed, payment.debit)?;
+        self.open_issuer(payment)?;
         if let Some(peer) = self.elsewhere(payment.credit) {
             return self.send_transfer(signed, peer);
         }
@@ -98,7 +100,7 @@ impl Chain {
     /// chain in the id for an issuer.
     pub(super) fn check_home(&self, id: AccountId) -> Result<(), Refused> {
         let home = match (id.class(), id.slot()) {
-            (AccountClass::User, Some(slot)) => self.rules.user_chain(slot),
+            (AccountClass::User, Some(slot)) => owner(self.shape.routes.user_ranges(), slot),
             (AccountClass::Hf, Some(slot)) => self.rules.merchant_chain(slot),
             _ if id.home_chain() == Some(self.id) => return Ok(()),
             _ => return Err(OutcomeCode::WrongChain.into()),
@@ -106,7 +108,7 @@ impl Chain {
         if home == Some(self.id) {
             return Ok(());
         }
-        let detail = u128::from(self.rules.routes.version());
+        let detail = u128::from(self.shape.routes.version());
         Err(Refused { code: OutcomeCode::Moved, detail })
     }
 
@@ -123,8 +125,29 @@ impl Chain {
         if good { Ok(()) } else { Err(OutcomeCode::OwnerSignatureInvalid.into()) }
     }
 
-    /// A payment runs on the chain of its user. A transfer runs on the chain of its payer.
+    /// A user that has moved keeps the issuer of its chain in the genesis, which gets a row here.
+    fn open_issuer(&mut self, payment: &Payment) -> Result<(), Refused> {
+        let (issuer, user) = match payment.kind {
+            PaymentKind::Issue if self.shape.has_moves => (payment.debit, payment.credit),
+            PaymentKind::Redeem if self.shape.has_moves => (payment.credit, payment.debit),
+            _ => return Ok(()),
+        };
+        let home = user.slot().and_then(|slot| owner(self.rules.routes.user_ranges(), slot));
+        let home = home.filter(|it| issuer.home_chain() == Some(*it));
+        let home = home.ok_or(OutcomeCode::WrongChain)?;
+        if self.registry.institutions.contains_key(&issuer.institution()) {
+            let id = AccountId::issuer(issuer.institution(), payment.asset, home);
+            self.accounts.entry(id).or_insert_with(|| Account::open(payment.asset, None));
+        }
+        Ok(())
+    }
+
+    /// A payment runs on the chain of its user. A transfer runs on the chain of its payer. Once slots
+    /// move, that is checked before the id.
     fn check_place(&self, payment: &Payment) -> Result<(), Refused> {
+        if self.shape.has_moves {
+            return Ok(());
+        }
         let is_proxy = |id: AccountId| !self.is_hf() && id.class() == AccountClass::Hf;
         if !is_proxy(payment.debit) {
             self.check_home(payment.debit)?;
@@ -137,9 +160,9 @@ impl Chain {
     }
 
     /// The chain of a user account, if it is not this one.
-    fn elsewhere(&self, id: AccountId) -> Option<ChainId> {
+    pub(super) fn elsewhere(&self, id: AccountId) -> Option<ChainId> {
         let slot = id.slot().filter(|_| id.class() == AccountClass::User)?;
-        self.rules.user_chain(slot).filter(|chain| *chain != self.id)
+        owner(self.shape.routes.user_ranges(), slot).filter(|chain| *chain != self.id)
     }
 }
 

@@ -32,12 +32,13 @@ impl Chain {
     /// send their requests in the order of the lowest id among their first refunds.
     pub(super) fn serve_refunds(&mut self, proxy: AccountId) {
         self.decide_refunds(proxy, false);
-        let version = self.version();
+        let (version, keeps_floats) = (self.version(), self.shape.keeps_floats);
         let Some(served) = self.proxies.get_mut(&proxy).filter(|it| !it.waiting.is_empty()) else {
             return;
         };
         if version.has_funding_order {
-            served.asking = served.missing_funds(version) > 0 && served.request.is_none();
+            served.asking =
+                served.missing_funds(version, keeps_floats) > 0 && served.request.is_none();
         } else {
             self.ask_for_funds(proxy);
         }
@@ -51,7 +52,7 @@ impl Chain {
         let requests = self.proxies.values().filter(|proxy| proxy.request.is_some()).count();
         let Some(channel) = self.channels.get_mut(&hf_chain) else { return };
         let Some(proxy) = self.proxies.get_mut(&id) else { return };
-        let amount = proxy.missing_funds(version);
+        let amount = proxy.missing_funds(version, self.shape.keeps_floats);
         let wanted = amount > 0 && proxy.request.is_none();
         let most = version.fund_requests_max;
         let sent = wanted && requests < most && channel.has_room_for_request();
@@ -133,10 +134,10 @@ impl Proxy {
         self.waiting.iter().fold(0, |sum: u128, refund| sum.saturating_add(refund.amount.get()))
     }
 
-    fn missing_funds(&self, version: Version) -> u128 {
+    fn missing_funds(&self, version: Version, keeps_floats: bool) -> u128 {
         let (held, target) = (self.totals.balance(), self.float.target.get());
         let wanted = match self.waiting_amount() {
-            0 if held >= self.float.low_mark.get() => 0,
+            0 if !keeps_floats || held >= self.float.low_mark.get() => 0,
             0 => target,
             waiting if version.requests_float_with_refunds => {
                 waiting.checked_add(target).unwrap_or(waiting)

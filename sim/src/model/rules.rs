@@ -26,6 +26,9 @@ pub(super) const WAITING_OF_CHAIN_MAX: u64 = 32_768;
 /// Most messages in an outbox.
 pub(super) const OUTBOX_MAX: usize = 2 * UNANSWERED_MAX;
 
+/// The version with which an added chain begins.
+pub(super) const VERSION_OF_ADDED_CHAIN: u64 = 7;
+
 /// What a version of the rules does.
 #[derive(Debug, Clone, Copy)]
 pub struct Version {
@@ -42,6 +45,10 @@ pub struct Version {
     pub(super) payment_max: u128,
     /// Payments can have keys, name a payment to refund, hold money, and have several legs.
     pub(super) has_terms: bool,
+    /// Chains can be added, slots can move, and validators can change.
+    pub(super) has_shape: bool,
+    /// Keys and refunded sums can be sealed into pages, and references have room of their own.
+    pub(super) has_sealed_pages: bool,
     /// A key can have an alias.
     pub(super) has_aliases: bool,
     /// A user to whom a refund waits cannot be closed.
@@ -58,6 +65,8 @@ impl Version {
             fund_requests_max: UNANSWERED_MAX - if is_before_5 { 0 } else { STATEMENT_PLACES },
             payment_max: if is_before_5 { u128::MAX } else { PAYMENT_MAX },
             has_terms: number >= 6,
+            has_shape: number >= 7,
+            has_sealed_pages: number >= 8,
             has_aliases: number >= 8,
             closing_awaits_refunds: number >= 8,
         }
@@ -77,6 +86,7 @@ pub struct Rules {
     pub hf_chain: ChainId,
     pub assets: Vec<AssetEntry>,
     pub institutions: Vec<InstitutionEntry>,
+    /// The table of the genesis.
     pub routes: RouteTable,
     pub settlement_interval_ms: u64,
     pub id_window_back_ms: u64,
@@ -90,20 +100,12 @@ pub struct Rules {
 }
 
 impl Rules {
-    pub(super) fn user_chain(&self, slot: Slot) -> Option<ChainId> {
-        owner(self.routes.user_ranges(), slot)
-    }
-
     pub(super) fn merchant_chain(&self, slot: Slot) -> Option<ChainId> {
         owner(self.routes.hf_ranges(), slot)
     }
-
-    pub(super) fn user_chains(&self) -> impl Iterator<Item = ChainId> + '_ {
-        self.chains.keys().copied().filter(|chain| *chain != self.hf_chain)
-    }
 }
 
-fn owner(ranges: &[SlotRange], slot: Slot) -> Option<ChainId> {
+pub(super) fn owner(ranges: &[SlotRange], slot: Slot) -> Option<ChainId> {
     let found = ranges.iter().find(|range| range.first <= slot && slot <= range.last);
     found.map(|range| range.chain)
 }

@@ -18,8 +18,6 @@ pub struct Settlement {
     /// first statement of the series.
     series: Option<(AccountId, BlockHeight)>,
     pub(super) unsettled_since: Option<BlockHeight>,
-    /// The numbers of unacknowledged statements in the channel.
-    numbers: Vec<u64>,
 }
 
 impl Settlement {
@@ -31,7 +29,6 @@ impl Settlement {
             statement: Hash::ZERO,
             series: None,
             unsettled_since: None,
-            numbers: Vec::new(),
         }
     }
 }
@@ -41,11 +38,12 @@ impl Chain {
     /// unless the last statement could not hold all proxies.
     pub(super) fn settle_if_due(&mut self) {
         let Some(channel) = self.channels.get(&self.rules.hf_chain) else { return };
-        let settlement = &mut self.settlement;
-        settlement.numbers.retain(|number| *number > channel.acknowledged());
+        let settlement = &self.settlement;
+        let statements =
+            channel.kept.iter().filter(|it| matches!(it.message, Message::Statement(_)));
         let wait_ms = settlement.series.map_or(self.rules.settlement_interval_ms, |_| 0);
         let due = settlement.time.get().saturating_add(wait_ms);
-        let behind = settlement.numbers.len() as u64 >= self.rules.statements_unacknowledged_max
+        let behind = statements.count() as u64 >= self.rules.statements_unacknowledged_max
             || !channel.has_room_for_request();
         if self.block.time.get() >= due && !behind && self.unsettled_proxies().next().is_some() {
             self.settle();
@@ -72,7 +70,8 @@ impl Chain {
         let float_changed = proxy.float != notice.float;
         (proxy.status, proxy.float) = (notice.status, notice.float);
         self.block.touched.insert(id);
-        if float_changed || opened && notice.float.low_mark.get() > 0 {
+        let needs_settling = float_changed || opened && notice.float.low_mark.get() > 0;
+        if needs_settling && self.shape.keeps_floats {
             self.mark_unsettled(id);
         }
         Some(())
@@ -106,7 +105,6 @@ impl Chain {
         settlement.statement = statement.hash();
         if let Some(channel) = self.channels.get_mut(&self.rules.hf_chain) {
             channel.send(Message::Statement(statement));
-            settlement.numbers.push(channel.sent);
         }
     }
 
@@ -133,7 +131,8 @@ impl Chain {
         let proxy = self.proxies.get_mut(&id)?;
         proxy.unsettled = false;
         let (asset, idle) = (proxy.asset, proxy.waiting.is_empty());
-        let excess = proxy.totals.balance().saturating_sub(proxy.float.target.get());
+        let float = if self.shape.keeps_floats { proxy.float.target.get() } else { 0 };
+        let excess = proxy.totals.balance().saturating_sub(float);
         let swept = idle && excess > 0 && self.owe(hf_chain, asset, excess);
         let proxy = self.proxies.get_mut(&id)?;
         proxy.totals.swept += if swept { excess } else { 0 };

@@ -2,6 +2,7 @@
 
 mod holds;
 mod keys;
+mod pages;
 mod refunds;
 mod splits;
 
@@ -10,25 +11,48 @@ use std::collections::BTreeMap;
 use tributary_chain::terms::{Purpose, Terms};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    Amount, Link, OutcomeCode, PaymentId, PaymentKind, PaymentRecord, Receipt, TimeMs,
+    AccountId, Amount, Link, OutcomeCode, PaymentId, PaymentKind, PaymentRecord, Receipt, TimeMs,
 };
 
+pub(super) use self::holds::Hold;
+pub(super) use self::keys::Key;
+pub(super) use self::refunds::Refunded;
 use super::chain::{Chain, Refused, SignedPayment, replay};
+use super::difference::{Difference, expect};
+use super::growth::Item;
 use super::ids::Content;
 use super::payments::check_shape;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct TermsState {
-    pub(super) keys: BTreeMap<keys::Scope, keys::Key>,
-    pub(super) holds: BTreeMap<PaymentId, holds::Hold>,
-    pub(super) refunded: BTreeMap<PaymentId, refunds::Refunded>,
-    /// The payment that each waiting refund names.
-    waiting: BTreeMap<PaymentId, PaymentId>,
+    /// Every key that answers, by its tag.
+    pub(super) keys: BTreeMap<u128, Key>,
+    pub(super) holds: BTreeMap<OfPayer, Hold>,
+    /// Every sum that counts, and whether it is sealed as it is.
+    pub(super) refunded: BTreeMap<OfPayer, (Refunded, bool)>,
+    pending: BTreeMap<PaymentId, Pending>,
+    /// The records of the sealed pages that are not dropped yet.
+    key_pages: Vec<Vec<Key>>,
+    sum_pages: Vec<Vec<Refunded>>,
+    /// The number of pages so far: of keys, of references, and of refunded sums.
+    pub(super) pages_sealed: [u64; 3],
+    /// With sealed pages, no key that lasts longer can be an issuer's of version 6.
+    pub(super) issuer_keys_until: TimeMs,
+}
+
+/// A payer and an id. Payers from different chains may have used the same id.
+type OfPayer = (AccountId, PaymentId);
+
+/// What the final outcome of a pending payment changes.
+#[derive(Debug, Clone, Copy)]
+struct Pending {
+    tag: Option<u128>,
+    refund_of: Option<OfPayer>,
 }
 
 /// What must be equal in a repetition. The id, the key's period and a refund's proof may differ.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Request {
+pub struct Request {
     payment: Payment,
     key: Option<u128>,
     /// `None` for a refund.
@@ -50,11 +74,28 @@ impl Request {
 impl Chain {
     /// Forgets the keys, holds and refunded sums whose time is over.
     pub(super) fn expire_terms(&mut self) {
-        let time = self.block.time;
-        self.current.advance_refund_cutoff(time);
+        let (time, cutoff) = (self.block.time, self.refund_cutoff());
         self.terms.keys.retain(|_, key| time < key.until);
         self.terms.holds.retain(|_, hold| time < hold.until);
-        self.terms.refunded.retain(|_, refunded| refunded.paid > self.current.refund_cutoff);
+        self.terms.refunded.retain(|_, (refunded, _)| refunded.paid > cutoff);
+        if self.terms.drop_pages(time, cutoff) {
+            self.block.seen.push("sealed: page dropped");
+        }
+    }
+
+    /// The chain must have the keys and sums that slots left their giver with, unless they have
+    /// expired here.
+    pub(super) fn check_arrived(&self, keys: &[Key], sums: &[Refunded]) -> Result<(), Difference> {
+        let here = (self.id, self.block.height);
+        for key in keys.iter().filter(|key| self.block.time < key.until) {
+            let found = self.terms.keys.get(&key.scope.tag()).map(Key::moved);
+            expect(here, "a key of a slot that arrives", &Some(key.moved()), &found)?;
+        }
+        for sum in sums.iter().filter(|sum| sum.paid > self.refund_cutoff()) {
+            let found = self.terms.refunded.get(&(sum.payer, sum.id)).map(|(own, _)| own);
+            expect(here, "a refunded sum of a slot that arrives", &Some(sum), &found)?;
+        }
+        Ok(())
     }
 
     /// A known key answers first, then a known id.
@@ -68,21 +109,38 @@ impl Chain {
             return Err(OutcomeCode::Malformed.into());
         }
         let (id, request) = (signed.payment.id, Request::new(signed.payment, terms));
-        if let Some(receipt) = terms.key.and_then(|key| self.answer_by_key(signed, key, &request)) {
-            return Ok(receipt);
-        }
         let content = Content::WithTerms(Box::new(request.clone()));
-        match (self.ids.earlier_outcome(id, &content, self.block.time, &self.rules)?, terms.key) {
+        let item = Item::of_payment(&signed.payment, &content);
+        if let Some(key) = terms.key {
+            if self.shape.has_moves {
+                self.check_slot(item.account)?;
+            }
+            if let Some(receipt) = self.answer_by_key(signed, key, &request) {
+                return Ok(receipt);
+            }
+        }
+        let (has_new_key, further_legs) = (terms.key.is_some(), terms.further_legs());
+        self.check_ownership(Item { has_new_key, further_legs, ..item })?;
+        let new = terms.key.map(|key| (self.new_key(signed, key, request), key.keep_ms));
+        match (self.ids.earlier_outcome(id, &content, self.block.time, &self.rules)?, &new) {
             // The key of the id's first submission is another institution's.
             (Some(_), Some(_)) => return Err(OutcomeCode::IdReused.into()),
             (Some(known), None) => return Ok(replay(known.code, known.position)),
-            (None, Some(key)) => self.check_new_key(signed, key)?,
+            (None, Some((key, keep_ms))) => self.check_new_key(key, *keep_ms)?,
             (None, None) => {}
         }
         let receipt = self.run_purpose(signed, &terms.purpose).unwrap_or_else(Refused::receipt);
         self.ids.remember(id, content, receipt.code, self.block.position());
-        if let Some(key) = terms.key {
-            self.keep_key(signed, key, request, receipt.code);
+        if receipt.code.is_pending() {
+            let refund_of = match &terms.purpose {
+                Purpose::Refund(it) => it.original.record.parse().ok().map(|it| (it.debit, it.id)),
+                _ => None,
+            };
+            let tag = new.as_ref().map(|(key, _)| key.scope.tag());
+            self.terms.pending.insert(id, Pending { tag, refund_of });
+        }
+        if let Some((key, _)) = new {
+            self.keep_key(key, receipt.code);
         }
         Ok(receipt)
     }
@@ -124,14 +182,16 @@ impl Chain {
     pub(super) fn decide(&mut self, payment: &Payment, mut receipt: Receipt) {
         let position = self.block.late_position();
         self.ids.update(payment.id, receipt.code, position);
-        for key in self.terms.keys.values_mut().filter(|key| key.id == payment.id) {
+        let pending = self.terms.pending.remove(&payment.id);
+        let key = pending.and_then(|it| self.terms.keys.get_mut(&it.tag?));
+        if let Some(key) = key.filter(|key| key.id == payment.id) {
             (key.code, key.position) = (receipt.code, position);
         }
-        if let Some(original) = self.terms.waiting.remove(&payment.id) {
+        if let Some(original) = pending.and_then(|it| it.refund_of) {
             if receipt.code == OutcomeCode::Committed {
-                receipt = linked(receipt, Link::RefundOf(original));
-            } else if let Some(refunded) = self.terms.refunded.get_mut(&original) {
-                refunded.refunds.remove(&payment.id);
+                receipt = linked(receipt, Link::RefundOf(original.1));
+            } else if let Some((refunded, _)) = self.terms.refunded.get_mut(&original) {
+                refunded.sum -= payment.amount.get();
             }
         }
         self.block.late.push((PaymentRecord::from(payment), receipt));

@@ -3,9 +3,10 @@
 use tributary_chain::Message;
 use tributary_chain::message::{Transfer, TransferOutcome};
 use tributary_types::payment::Payment;
-use tributary_types::{ChainId, OutcomeCode, Position, Receipt};
+use tributary_types::{ChainId, OutcomeCode, PaymentId, PaymentRecord, Position, Receipt};
 
 use super::chain::{Chain, NO_ENTRY, Refused, SignedPayment, moved};
+use super::growth::Note;
 use super::payments::{check_available, check_shape};
 use super::rules::{TOTAL_MAX, UNANSWERED_MAX};
 
@@ -27,22 +28,35 @@ impl Chain {
         if credits > TOTAL_MAX || !self.may_owe(peer, payment.asset, amount) {
             return Err(OutcomeCode::AmountOverflow.into());
         }
-        let under_way = self.in_transit.entry(peer).or_default();
-        let channel = self.channels.get_mut(&peer).filter(|channel| channel.has_room_for_request());
-        let Some(channel) = channel.filter(|_| under_way.len() < UNANSWERED_MAX) else {
+        if !self.can_ask(peer) {
             return Err(OutcomeCode::LimitReached.into());
-        };
-        channel.send(Message::Transfer(Transfer { payment: *signed.record }));
-        under_way.push_back(*payment);
-        self.owe(peer, payment.asset, amount);
+        }
+        self.ask_for_credit(peer, payment);
         let previous_debit = self.debit(payment.debit, amount, self.block.position());
         Ok(moved(OutcomeCode::InTransit, previous_debit, NO_ENTRY))
+    }
+
+    fn can_ask(&self, peer: ChainId) -> bool {
+        self.channels.get(&peer).is_some_and(|channel| channel.has_room_for_request())
+            && self.in_transit.get(&peer).is_none_or(|open| open.len() < UNANSWERED_MAX)
+    }
+
+    fn ask_for_credit(&mut self, peer: ChainId, payment: &Payment) {
+        if let Some(channel) = self.channels.get_mut(&peer) {
+            channel.send(Message::Transfer(Transfer { payment: PaymentRecord::from(payment) }));
+        }
+        self.in_transit.entry(peer).or_default().push_back(*payment);
+        self.owe(peer, payment.asset, payment.amount.get());
     }
 
     /// Credits or refuses a transfer from another chain, and answers it.
     pub(super) fn take_transfer(&mut self, source: ChainId, transfer: &Transfer) -> Option<()> {
         let payment = transfer.payment.parse().ok()?;
         check_shape(&payment, self.is_hf()).ok()?;
+        if let Some(owner) = self.elsewhere(payment.credit).filter(|_| self.shape.has_moves) {
+            self.channels.get_mut(&source)?.send(Note::TransferMoved(payment.id, owner));
+            return Some(());
+        }
         let position = self.block.late_position();
         let receipt = match self.credit_transfer(source, &payment, position) {
             Ok(previous_credit) => moved(OutcomeCode::Committed, NO_ENTRY, previous_credit),
@@ -65,14 +79,52 @@ impl Chain {
         if payment.id != outcome.id || outcome.code.is_pending() {
             return None;
         }
-        let position = self.block.late_position();
-        let mut receipt = moved(outcome.code, NO_ENTRY, NO_ENTRY);
-        if outcome.code != OutcomeCode::Committed {
-            let amount = payment.amount.get();
-            self.be_owed(source, payment.asset, amount)?;
-            receipt.previous_debit = self.credit(payment.debit, amount, position);
+        if outcome.code == OutcomeCode::Committed {
+            self.decide(&payment, moved(outcome.code, NO_ENTRY, NO_ENTRY));
+            return Some(());
         }
-        self.decide(&payment, receipt);
+        self.return_money(source, &payment, outcome.code)
+    }
+
+    /// `source` says that the payee of the oldest transfer is on the chain `named`. The transfer goes
+    /// there while its id is in the window, and afterwards only where this chain's table leads.
+    pub(super) fn follow_payee(
+        &mut self,
+        source: ChainId,
+        id: PaymentId,
+        named: ChainId,
+    ) -> Option<()> {
+        let payment = self.in_transit.get_mut(&source)?.pop_front().filter(|it| it.id == id)?;
+        let Some(owner) = self.elsewhere(payment.credit) else {
+            return match self.credit_transfer(source, &payment, self.block.late_position()) {
+                Ok(previous) => {
+                    self.decide(&payment, moved(OutcomeCode::Committed, NO_ENTRY, previous));
+                    Some(())
+                }
+                Err(refused) => self.return_money(source, &payment, refused.code),
+            };
+        };
+        let next = match id.time() >= self.oldest_id() {
+            true => [named, source].into_iter().find(|peer| self.can_ask(*peer)),
+            false => Some(owner).filter(|owner| *owner != source && self.can_ask(*owner)),
+        };
+        let Some(next) = next else {
+            return self.return_money(source, &payment, OutcomeCode::TooManyWaiting);
+        };
+        self.be_owed(source, payment.asset, payment.amount.get())?;
+        self.ask_for_credit(next, &payment);
+        Some(())
+    }
+
+    fn return_money(
+        &mut self,
+        source: ChainId,
+        payment: &Payment,
+        code: OutcomeCode,
+    ) -> Option<()> {
+        self.be_owed(source, payment.asset, payment.amount.get())?;
+        let previous = self.credit(payment.debit, payment.amount.get(), self.block.late_position());
+        self.decide(payment, moved(code, previous, NO_ENTRY));
         Some(())
     }
 

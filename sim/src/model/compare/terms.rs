@@ -1,11 +1,12 @@
 //! Compares the rules, keys, holds and refunded sums of a ledger with the model.
 
 use tributary_ledger::{AccountHolds, Hold, KeyScope, Ledger, RefundedPayment, RulesView};
-use tributary_types::Amount;
 use tributary_types::payment::Payment;
+use tributary_types::{AccountId, Amount};
 
 use crate::model::chain::Chain;
 use crate::model::difference::{Difference, expect};
+use crate::model::terms::Refunded;
 
 impl Chain {
     /// Also compares the sizes of the tables, so the ledger has no entry that the model lacks.
@@ -14,35 +15,41 @@ impl Chain {
             version: self.current.version,
             since: self.current.since,
             limits: self.version().has_terms.then_some(self.current.limits),
-            keys: self.terms.keys.len() as u64,
+            keys: self.terms.stored_keys().count() as u64,
             holds: self.terms.holds.len() as u64,
-            refunded: self.terms.refunded.len() as u64,
+            refunded: self.terms.stored_sums().count() as u64,
         };
         expect((self.id, self.block.height), "the rules", &expected, &ledger.rules())
     }
 
+    /// The ledger must have all its sealed pages in memory.
     pub(super) fn compare_terms(&self, ledger: &Ledger) -> Result<(), Difference> {
         let here = (self.id, self.block.height);
         self.compare_rules(ledger)?;
-        for (scope, key) in &self.terms.keys {
+        for key in self.terms.keys.values() {
+            let scope = key.scope;
             let (debit, credit) = (scope.payer, scope.user.unwrap_or(scope.payer));
             let name = KeyScope { institution: scope.institution, debit, credit, hash: scope.hash };
             let found = ledger.kept_key(&name).map(|it| (it.id, it.code, it.position, it.until));
             let expected = (key.id, key.code, key.position, key.until);
-            expect(here, format_args!("key {scope:?}"), &Some(expected), &found)?;
+            // A chain shows no sealed entry of a slot that it does not own.
+            let is_shown = !key.is_sealed || !self.has_moved_away(credit);
+            expect(here, format_args!("key {scope:?}"), &is_shown.then_some(expected), &found)?;
         }
-        for known in self.terms.refunded.values() {
-            let Payment { id, debit: payer, credit: merchant, .. } = known.payment;
-            let refunded = Amount::new(known.sum());
-            let expected = RefundedPayment { id, payer, merchant, refunded, paid: known.paid };
-            expect(
-                here,
-                format_args!("refunds of {id}"),
-                &Some(expected),
-                &ledger.refunded(payer, id),
-            )?;
+        for (known, is_sealed) in self.terms.refunded.values() {
+            let Refunded { id, payer, merchant, sum, paid } = *known;
+            let expected =
+                RefundedPayment { id, payer, merchant, refunded: Amount::new(sum), paid };
+            let is_recent = paid > self.refund_cutoff_of(|slots| slots.has_user(payer));
+            let is_shown = !is_sealed || is_recent && !self.has_moved_away(payer);
+            let found = ledger.refunded(payer, id);
+            expect(here, format_args!("refunds of {id}"), &is_shown.then_some(expected), &found)?;
         }
         self.compare_holds(ledger)
+    }
+
+    fn has_moved_away(&self, account: AccountId) -> bool {
+        self.shape.has_moves && self.elsewhere(account).is_some()
     }
 
     fn compare_holds(&self, ledger: &Ledger) -> Result<(), Difference> {

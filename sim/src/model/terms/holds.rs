@@ -1,13 +1,15 @@
 //! Holds, captures and voids.
 
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, Link, OutcomeCode, PaymentId, Receipt, TimeMs};
+use tributary_types::{
+    AccountId, Amount, Link, OutcomeCode, PaymentId, Receipt, SlotRange, TimeMs,
+};
 
 use super::{check_period, linked};
 use crate::model::chain::{Chain, Refused, SignedPayment};
 use crate::model::payments::check_available;
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Hold {
     pub payment: Payment,
     pub rest: u128,
@@ -19,6 +21,16 @@ impl Chain {
     pub(in crate::model) fn held(&self, account: AccountId) -> u128 {
         let holds = self.terms.holds.values().filter(|hold| hold.payment.debit == account);
         holds.map(|hold| hold.rest).sum()
+    }
+
+    pub(in crate::model) fn keep_hold(&mut self, hold: Hold) {
+        self.terms.holds.insert((hold.payment.debit, hold.payment.id), hold);
+    }
+
+    /// Removes the holds of these slots, and returns them.
+    pub(in crate::model) fn give_holds(&mut self, slots: SlotRange) -> Vec<Hold> {
+        let given = self.terms.holds.extract_if(.., |(payer, _), _| slots.has_user(*payer));
+        given.map(|(_, hold)| hold).collect()
     }
 
     pub(super) fn hold(
@@ -40,7 +52,7 @@ impl Chain {
             return Err(OutcomeCode::LimitReached.into());
         }
         let until = self.block.time.plus_ms(duration_ms);
-        self.terms.holds.insert(payment.id, Hold { payment, rest: payment.amount.get(), until });
+        self.keep_hold(Hold { payment, rest: payment.amount.get(), until });
         Ok(Receipt::refused(OutcomeCode::Held, Amount::new(until.get().into())))
     }
 
@@ -52,9 +64,9 @@ impl Chain {
         if merchant.room < amount {
             return Err(OutcomeCode::AmountOverflow.into());
         }
-        self.terms.holds.remove(&id);
+        self.terms.holds.remove(&(payment.debit, id));
         if rest > 0 {
-            self.terms.holds.insert(id, Hold { rest, ..hold });
+            self.keep_hold(Hold { rest, ..hold });
         }
         Ok(linked(self.move_money(payment, self.block.position()), Link::CaptureOf(id)))
     }
@@ -65,14 +77,16 @@ impl Chain {
         if payment.amount != hold.payment.amount {
             return Err(OutcomeCode::HoldNotOpen.into());
         }
-        self.terms.holds.remove(&id);
+        self.terms.holds.remove(&(payment.debit, id));
         Ok(Receipt::refused(OutcomeCode::Voided, Amount::new(hold.rest)))
     }
 
-    /// The hold, if it has the accounts and the asset of `payment`.
+    /// The hold, if it has the accounts and the asset of `payment`. One that came with its slot in
+    /// this block may have ended.
     fn hold_between(&self, payment: &Payment, id: PaymentId) -> Result<Hold, Refused> {
         let sides = |it: &Payment| (it.debit, it.credit, it.asset);
-        match self.terms.holds.get(&id) {
+        match self.terms.holds.get(&(payment.debit, id)).filter(|hold| self.block.time < hold.until)
+        {
             Some(hold) if sides(&hold.payment) == sides(payment) => Ok(*hold),
             _ => Err(OutcomeCode::HoldNotOpen.into()),
         }

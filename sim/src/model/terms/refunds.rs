@@ -1,29 +1,33 @@
 //! Refunds that name their payment and bring its proof.
 
-use std::collections::BTreeMap;
-
 use tributary_chain::terms::{ProvedPayment, RefundTerms};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    Domain, Encode as _, Link, OutcomeCode, PaymentId, PaymentKind, Receipt, TimeMs,
+    AccountId, Domain, Encode as _, Link, OutcomeCode, PaymentId, PaymentKind, Receipt, SlotRange,
+    TimeMs,
 };
 
-use super::linked;
+use super::{TermsState, linked};
 use crate::model::chain::{Chain, Refused, SignedPayment};
 use crate::model::channel::is_certified;
+use crate::model::difference::Difference;
 
 /// A payment of which a refund was accepted.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Refunded {
-    pub payment: Payment,
+    pub id: PaymentId,
+    pub payer: AccountId,
+    pub merchant: AccountId,
+    /// Of its committed and waiting refunds.
+    pub sum: u128,
     pub paid: TimeMs,
-    /// The amounts of its committed and waiting refunds.
-    pub(super) refunds: BTreeMap<PaymentId, u128>,
 }
 
-impl Refunded {
-    pub fn sum(&self) -> u128 {
-        self.refunds.values().sum()
+impl TermsState {
+    /// All that takes room: the sums that are in no page, and every record of every page.
+    pub(in crate::model) fn stored_sums(&self) -> impl Iterator<Item = &Refunded> {
+        let unsealed = self.refunded.values().filter(|(_, is_sealed)| !is_sealed);
+        unsealed.map(|(sum, _)| sum).chain(self.sum_pages.iter().flatten())
     }
 }
 
@@ -35,10 +39,18 @@ impl Chain {
     ) -> Result<Receipt, Refused> {
         let (refund, paid) = (signed.payment, terms.original.header.time);
         let payment = self.payment_to_refund(&refund, &terms.original)?;
-        let known = self.terms.refunded.get(&payment.id).cloned();
-        let is_new = known.is_none();
-        let mut refunded = known.unwrap_or(Refunded { payment, paid, refunds: BTreeMap::new() });
-        let sum = refunded.sum();
+        let Payment { id, debit: payer, credit: merchant, .. } = payment;
+        let known = self.terms.refunded.get(&(payer, id)).copied();
+        if let Some((_, true)) = known {
+            let records = self.terms.sum_pages.iter().flatten();
+            self.block.seen.push(
+                match records.filter(|it| (it.payer, it.id) == (payer, id)).count() {
+                    1 => "sealed: a refunded sum counts",
+                    _ => "sealed: the newest of several sums counts",
+                },
+            );
+        }
+        let sum = known.map_or(0, |(known, _)| known.sum);
         if terms.refunded_before.is_some_and(|stated| stated.get() != sum) {
             return Err(Refused { code: OutcomeCode::RefundedTotalDiffers, detail: sum });
         }
@@ -46,18 +58,49 @@ impl Chain {
             let detail = payment.amount.get() - sum;
             return Err(Refused { code: OutcomeCode::RefundExceedsPayment, detail });
         }
-        let sponsors = self.terms.refunded.values().map(|it| it.payment.credit.institution());
-        let own = sponsors.filter(|sponsor| *sponsor == signed.batch.institution);
-        if is_new && own.count() as u64 >= self.current.limits.refunded_max {
+        let sponsors = self.terms.stored_sums().map(|it| it.merchant.institution());
+        let own = sponsors.filter(|sponsor| *sponsor == signed.batch.institution).count();
+        // A sealed sum needs a further record. For those the chain has the same room once more.
+        let limit = self.current.limits.refunded_max;
+        let limit = known.map_or(Some(limit), |(_, is_sealed)| is_sealed.then_some(2 * limit));
+        if limit.is_some_and(|limit| own as u64 >= limit) {
             return Err(OutcomeCode::LimitReached.into());
         }
         let receipt = self.pay(signed)?;
-        refunded.refunds.insert(refund.id, refund.amount.get());
-        self.terms.refunded.insert(payment.id, refunded);
-        if receipt.code == OutcomeCode::AwaitingFunds {
-            self.terms.waiting.insert(refund.id, payment.id);
+        let refunded = Refunded { id, payer, merchant, sum: sum + refund.amount.get(), paid };
+        self.terms.refunded.insert((payer, id), (refunded, false));
+        Ok(linked(receipt, Link::RefundOf(id)))
+    }
+
+    /// Removes the sums of these slots, and returns them.
+    pub(in crate::model) fn give_sums(&mut self, slots: SlotRange) -> Vec<Refunded> {
+        let given = self.terms.refunded.extract_if(.., |(payer, _), _| slots.has_user(*payer));
+        given.map(|(_, (sum, _))| sum).collect()
+    }
+
+    /// The rows of a message must be in a page, or among the sums that have just left: `given`.
+    pub(in crate::model) fn sums_to_send(
+        &mut self,
+        rows: &[Refunded],
+        given: &[Refunded],
+    ) -> Result<Vec<Refunded>, Difference> {
+        let is_sealed = |row: &Refunded| self.terms.sum_pages.iter().flatten().any(|it| it == row);
+        if let Some(row) = rows.iter().find(|row| !given.contains(row) && !is_sealed(row)) {
+            return Err(self.differs("a refunded sum that is sent", "one that is kept", row));
         }
-        Ok(linked(receipt, Link::RefundOf(payment.id)))
+        if rows.iter().any(is_sealed) {
+            self.block.seen.push("sealed: refunded sums are copied for a move");
+        }
+        Ok(rows.to_vec())
+    }
+
+    pub(in crate::model) fn take_sums(&mut self, sums: &[Refunded]) {
+        for sum in sums {
+            let before = self.terms.refunded.insert((sum.payer, sum.id), (*sum, false));
+            if before.is_some_and(|(before, _)| before != *sum) {
+                self.block.seen.push("sealed: a copied sum replaces an older one");
+            }
+        }
     }
 
     fn payment_to_refund(
@@ -77,11 +120,13 @@ impl Chain {
         {
             return Err(OutcomeCode::NotRefundable);
         }
-        let is_recent = proof.header.time > self.current.refund_cutoff;
+        let is_recent =
+            proof.header.time > self.refund_cutoff_of(|slots| slots.has_user(payment.debit));
         if is_recent { Ok(payment) } else { Err(OutcomeCode::RefundPeriodOver) }
     }
 
-    /// Whether a quorum of this chain signed a header that leads back to a first outcome.
+    /// Whether a quorum signed a header that leads back to a first outcome. Once slots move, that
+    /// can be of any chain.
     fn is_proved(&self, proof: &ProvedPayment) -> bool {
         let cluster = &self.rules.cluster;
         let mut signed = &proof.header;
@@ -94,10 +139,14 @@ impl Chain {
         // The tag of a payment, its record and its receipt, padded with zeros.
         let mut leaf = [vec![1], proof.record.to_bytes(), proof.receipt.to_bytes()].concat();
         leaf.resize(leaf.len().next_multiple_of(64), 0);
-        proof.header.chain == self.id
-            && !proof.receipt.replay
+        let sets = match self.channels.get(&proof.header.chain) {
+            _ if proof.header.chain == self.id => &self.validators.sets,
+            Some(channel) if self.shape.has_moves => &channel.sets,
+            _ => return false,
+        };
+        !proof.receipt.replay
             && proof.path.proves(&Domain::Outcome.hash(&leaf), &proof.tree)
             && Domain::Outcome.hash_value(&proof.tree) == proof.header.receipts_root
-            && is_certified(cluster, signed, &proof.certificate, &self.rules.chains[&self.id])
+            && sets.iter().any(|set| is_certified(cluster, signed, &proof.certificate, set))
     }
 }

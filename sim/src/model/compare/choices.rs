@@ -1,0 +1,118 @@
+//! Reads a ledger's [`Choices`] after a block.
+
+use tributary_chain::Message;
+use tributary_ledger::sealed::LogId;
+use tributary_ledger::shape::{AddedChain, Group};
+use tributary_ledger::{BlockOutcomes, KeptKey, Ledger, RefundedPayment};
+use tributary_routing::RouteTable;
+use tributary_types::Encode as _;
+use tributary_types::codec::{Decode, DecodeError, Reader, decode_exact};
+
+use crate::model::choices::{Choices, KeyRow, SealedRows, Told};
+use crate::model::growth::Note;
+use crate::model::terms::Refunded;
+use crate::model::{Difference, Model};
+
+impl Model {
+    /// `ledger` has just executed the block that the model gets next, and has all its sealed pages.
+    pub(super) fn choices_of(
+        &self,
+        ledger: &Ledger,
+        outcomes: &BlockOutcomes,
+    ) -> Result<Choices, Difference> {
+        let (id, height) = (ledger.chain(), ledger.header().height);
+        let malformed = |error: DecodeError| {
+            Difference::new(id, height, "a message or page", "well-formed", error.to_string())
+        };
+        let mut choices = Choices {
+            receipts: outcomes.receipts.clone(),
+            sent: [].into(),
+            routes: ledger.routes().clone(),
+            open_moves: ledger
+                .shape()
+                .iter()
+                .flat_map(|it| &it.moves)
+                .map(|it| it.number)
+                .collect(),
+            sealed: Vec::new(),
+        };
+        let Some(chain) = self.chains.get(&id) else { return Ok(choices) };
+        for status in ledger.channel_status() {
+            let before = chain.channels.get(&status.peer).map_or(0, |channel| channel.sent);
+            if status.sent > before {
+                let new = ledger.outgoing(status.peer, before, usize::MAX);
+                let new = new.into_iter().flat_map(|it| it.messages).map(|message| {
+                    let Message::Shape(bytes) = &message else { return Ok((message, None)) };
+                    let told = told(&bytes.0).map_err(malformed)?;
+                    Ok((message, Some(told)))
+                });
+                choices.sent.insert(status.peer, new.collect::<Result<_, Difference>>()?);
+            }
+        }
+        choices.sealed = new_pages(ledger, chain.terms.pages_sealed).map_err(malformed)?;
+        Ok(choices)
+    }
+}
+
+/// By the tag with which a message about the shape begins.
+fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
+    let mut reader = Reader::new(bytes);
+    let reader = &mut reader;
+    Ok(match u8::decode(reader)? {
+        1 => {
+            let added = AddedChain::decode(reader)?;
+            Told::Predicted(Note::Chain(added.id, added.validators))
+        }
+        2 => Told::Order(Note::Limits(Decode::decode(reader)?)),
+        3 => Told::Order(Note::Routes(Decode::decode(reader)?)),
+        4 => Told::Order(Note::Routes(<(Group, RouteTable)>::decode(reader)?.1)),
+        5 => {
+            let (group, routes) = <(Group, RouteTable)>::decode(reader)?;
+            Told::Order(Note::Give { number: group.number, slots: group.slots, routes })
+        }
+        7 | 8 => Told::Report(u64::decode(reader)?),
+        10 => Told::Accounts,
+        11 => Told::Holds,
+        12 => Told::Refunded(Vec::decode(reader)?.iter().map(refunded).collect()),
+        13 => Told::Keys(Vec::decode(reader)?.iter().map(key_row).collect::<Result<_, _>>()?),
+        14 => Told::HandOver,
+        15 => Told::Questions(u32::decode(reader)? as usize),
+        16 => Told::Answers(u32::decode(reader)? as usize),
+        17 => {
+            Told::Predicted(Note::TransferMoved(Decode::decode(reader)?, Decode::decode(reader)?))
+        }
+        18 => Told::Predicted(Note::Placement(Decode::decode(reader)?)),
+        6 | 9 | 19 | 20 => Told::Other,
+        tag => return Err(DecodeError::Invalid { what: "shape message", value: tag.into() }),
+    })
+}
+
+/// `known` is the number of pages that each log has had before.
+fn new_pages(ledger: &Ledger, known: [u64; 3]) -> Result<Vec<SealedRows>, DecodeError> {
+    let mut new = Vec::new();
+    for (_, page) in ledger.resident_sealed() {
+        let keys = || -> Result<Vec<_>, DecodeError> {
+            page.each_record().map(|record| key_row(&decode_exact(record)?)).collect()
+        };
+        let sums = page.each_record().map(|record| Ok(refunded(&decode_exact(record)?)));
+        new.push(match page.id.log {
+            log if page.id.number < known[log as usize] => continue,
+            LogId::Keys => SealedRows::Keys(keys()?),
+            LogId::References => SealedRows::References(keys()?),
+            LogId::Refunded => SealedRows::Refunded(sums.collect::<Result<_, DecodeError>>()?),
+        });
+    }
+    Ok(new)
+}
+
+/// A key's bytes begin with its tag.
+fn key_row(key: &KeptKey) -> Result<KeyRow, DecodeError> {
+    let tag = u128::decode(&mut Reader::new(&key.to_bytes()))?;
+    let KeptKey { institution, id, code, until, .. } = *key;
+    Ok(KeyRow { tag, institution, id, code, until })
+}
+
+const fn refunded(row: &RefundedPayment) -> Refunded {
+    let RefundedPayment { id, payer, merchant, refunded, paid } = *row;
+    Refunded { id, payer, merchant, sum: refunded.get(), paid }
+}

@@ -1,0 +1,115 @@
+//! A chain's validators: the operator's orders, and the two steps of each switch.
+
+use std::collections::BTreeMap;
+
+use tributary_chain::ValidatorSet;
+use tributary_chain::succession::{Succession, ValidatorChange, ValidatorOrder, ValidatorStep};
+use tributary_types::{ChainId, Hash, OutcomeCode, PublicKey};
+
+use super::chain::{Chain, Refused};
+use super::channel::is_signed_by_quorum;
+
+#[derive(Debug, Clone)]
+pub(super) struct Validators {
+    /// By their numbers.
+    pub(super) members: BTreeMap<u16, PublicKey>,
+    /// Every set that the chain has had, the present one last.
+    pub(super) sets: Vec<ValidatorSet>,
+    next_number: u16,
+    /// Counts orders and steps.
+    revision: u64,
+    change: Option<ValidatorChange>,
+    is_decided: bool,
+}
+
+impl Validators {
+    pub(super) fn new(first: ValidatorSet) -> Self {
+        let members: BTreeMap<_, _> = (0..).zip(first.keys().iter().copied()).collect();
+        let next_number = members.keys().last().map_or(0, |last| last + 1);
+        let (revision, change, is_decided) = Default::default();
+        Self { members, sets: vec![first], next_number, revision, change, is_decided }
+    }
+
+    pub(super) fn order(&mut self, order: ValidatorOrder) -> Result<(), Refused> {
+        let joining = self.change.and_then(|it| it.add).map(|new| new.number);
+        match order {
+            ValidatorOrder::Abort(number) => {
+                if joining != Some(number) && self.change.and_then(|it| it.remove) != Some(number) {
+                    return Ok(());
+                }
+                if self.is_decided {
+                    return Err(OutcomeCode::RegistryConflict.into());
+                }
+                self.change = None;
+            }
+            ValidatorOrder::Change(ValidatorChange { add, remove }) => {
+                let is_here = |it: &u16| self.members.contains_key(it) || joining == Some(*it);
+                let rest = ValidatorChange {
+                    add: add.filter(|new| self.members.get(&new.number) != Some(&new.key)),
+                    remove: remove.filter(|it| is_here(it) || *it >= self.next_number),
+                };
+                if rest.add.is_none() && rest.remove.is_none() || self.change == Some(rest) {
+                    return Ok(());
+                }
+                self.check(rest)?;
+                self.next_number += u16::from(rest.add.is_some());
+                self.change = Some(rest);
+            }
+        }
+        self.revision += 1;
+        Ok(())
+    }
+
+    fn check(&self, ValidatorChange { add, remove }: ValidatorChange) -> Result<(), OutcomeCode> {
+        if add.is_some_and(|new| new.key.is_weak()) {
+            return Err(OutcomeCode::WeakKey);
+        }
+        let has_key = |key| self.members.values().any(|known| *known == key);
+        let is_last = self.members.len() == 1 && add.is_none();
+        let conflicts = self.change.is_some()
+            || add.is_some_and(|new| new.number != self.next_number || has_key(new.key))
+            || remove.is_some_and(|number| is_last || !self.members.contains_key(&number));
+        if conflicts { Err(OutcomeCode::RegistryConflict) } else { Ok(()) }
+    }
+}
+
+impl Chain {
+    /// A step that does not fit has no effect. A replacement adds first, and removes afterwards.
+    pub(super) fn take_step(&mut self, step: &ValidatorStep) {
+        let own = &mut self.validators;
+        let (Some(change), Some(present)) = (own.change, own.sets.last()) else { return };
+        let mut next = own.members.clone();
+        match change.add {
+            Some(new) => _ = next.insert(new.number, new.key),
+            None => next.retain(|number, _| Some(*number) != change.remove),
+        }
+        match step {
+            ValidatorStep::Decide(revision) if !own.is_decided && *revision == own.revision => {}
+            ValidatorStep::Switch(succession)
+                if own.is_decided
+                    && succession.next.keys().iter().eq(next.values())
+                    && follows(&self.rules.cluster, self.id, present, succession) =>
+            {
+                let remove = change.remove.filter(|_| change.add.is_some());
+                own.change = remove.map(|_| ValidatorChange { add: None, remove });
+                own.members = next;
+                own.sets.push(succession.next.clone());
+            }
+            _ => return,
+        }
+        own.is_decided = !own.is_decided;
+        own.revision += 1;
+    }
+}
+
+/// Whether a quorum of a set has named the next one.
+pub(super) fn follows(
+    cluster: &Hash,
+    chain: ChainId,
+    before: &ValidatorSet,
+    succession: &Succession,
+) -> bool {
+    let hash = Succession::signing_hash(cluster, chain, &succession.next);
+    succession.next.version() == before.version() + 1
+        && is_signed_by_quorum(&hash, &succession.votes, before)
+}
