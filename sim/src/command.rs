@@ -51,6 +51,10 @@ struct Args {
     /// with upgrades unless given. It implies upgrades.
     #[arg(long)]
     growth: Option<bool>,
+    /// Whether keys and refunded sums fill tiny sealed pages; in a tenth of the runs with upgrades
+    /// unless given. It implies upgrades.
+    #[arg(long)]
+    sealing: Option<bool>,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -91,6 +95,7 @@ pub fn main() -> ExitCode {
         faulty_ms: args.virtual_time.map(|seconds| seconds * 1_000),
         upgrades: args.upgrades,
         growth: args.growth,
+        sealing: args.sealing,
         wide: args.wide,
         long: args.long,
         calm: args.calm,

@@ -24,7 +24,12 @@ const NEWEST_GENESIS: Chance = Chance::percent(15);
 const GROWTH: Chance = Chance::percent(25);
 /// Share of these whose genesis has the newest rules.
 const GROWS_AT_ONCE: Chance = Chance::percent(70);
-/// Longest id window of a run with growth, so that ids expire during moves.
+/// Share of runs with upgrades that fill sealed pages.
+const SEALING: Chance = Chance::percent(10);
+/// Longest mean time between two orders of a front-end in such a run.
+const SEALING_ORDER_MS_MAX: u64 = 70;
+/// Longest id window of a run with growth, so that ids expire during moves. With sealing too,
+/// because a key outlasts the window.
 const GROWTH_WINDOW_S_MAX: u64 = 20;
 /// Ticks are most of the work in a calm run, so they are as rare as in production.
 const CALM_TICK_MS: u64 = 50;
@@ -55,6 +60,8 @@ pub struct Scenario {
     pub upgrades: bool,
     /// Whether an operator adds chains and moves slots. Only with `upgrades`.
     pub growth: bool,
+    /// Whether sealed pages are tiny, and most orders fill or read them. Only with `upgrades`.
+    pub sealing: bool,
     pub limits: Limits,
     pub tick_ms: u64,
     /// Shortest election timeout, in ticks.
@@ -98,6 +105,7 @@ pub struct Overrides {
     pub faulty_ms: Option<u64>,
     pub upgrades: Option<bool>,
     pub growth: Option<bool>,
+    pub sealing: Option<bool>,
     /// Draw topologies of all sizes. Otherwise there are at least three chains of three replicas.
     pub wide: bool,
     /// Let some runs last many virtual minutes, most of them with pauses. Id windows pass, logs are
@@ -132,12 +140,13 @@ impl Scenario {
         let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES));
         let mut grows = root.fork("growth");
         let growth = given.growth.unwrap_or(grows.happens(GROWTH) && upgrades);
-        let upgrades = upgrades || growth;
+        let sealing = given.sealing.unwrap_or(root.fork("sealing").happens(SEALING) && upgrades);
+        let upgrades = upgrades || growth || sealing;
         let mut parameters = parameters(&mut root.fork("parameters"));
         if upgrades && rules.happens(NEWEST_GENESIS) || growth && grows.happens(GROWS_AT_ONCE) {
             parameters.rules = RULES_MAX;
         }
-        if growth {
+        if growth || sealing {
             parameters.id_window_back_ms = grows.between(5, GROWTH_WINDOW_S_MAX) * 1_000;
         }
         Self {
@@ -154,13 +163,14 @@ impl Scenario {
             parameters,
             upgrades,
             growth,
+            sealing,
             limits: limits(&mut root.fork("limits")),
             tick_ms: (shape.between(2, 5) * 10).max(if calm > 1 { CALM_TICK_MS } else { 0 }),
             election_ticks: u32::try_from(shape.between(10, 20)).unwrap_or(20),
             users: load.between(4, 8),
             // Splits need several merchants.
             merchants: load.between(1, 4) + if upgrades { 2 } else { 0 },
-            order_every_ms: load.between(40, 400),
+            order_every_ms: load.between(40, if sealing { SEALING_ORDER_MS_MAX } else { 400 }),
             calm,
             sleep: sleeps.then(|| Sleep {
                 awake_ms: sleep.between(2, 20) * 1_000,
@@ -188,11 +198,12 @@ impl Scenario {
         if let Some(profile) = &given.profile {
             command.push_str(&format!(" --faults {}", profile.name));
         }
-        if let Some(upgrades) = given.upgrades {
-            command.push_str(&format!(" --upgrades {upgrades}"));
-        }
-        if let Some(growth) = given.growth {
-            command.push_str(&format!(" --growth {growth}"));
+        let kinds =
+            [("upgrades", given.upgrades), ("growth", given.growth), ("sealing", given.sealing)];
+        for (name, is_on) in kinds {
+            if let Some(is_on) = is_on {
+                command.push_str(&format!(" --{name} {is_on}"));
+            }
         }
         if let Some(calm) = given.calm {
             command.push_str(&format!(" --calm {calm}"));

@@ -39,6 +39,8 @@ const BURST: Chance = Chance::percent(8);
 const BURST_ORDERS: u64 = 12;
 /// Share of orders with terms, in a run with upgrades.
 const WITH_TERMS: Chance = Chance::percent(55);
+/// Share of orders that fill and read sealed pages, in a run with sealing.
+const FOR_SEALING: Chance = Chance::percent(75);
 /// Share of orders that concern placement, in a run with growth.
 const PLACEMENT: Chance = Chance::percent(6);
 
@@ -125,6 +127,9 @@ impl Workload {
     }
 
     fn draw_order(&mut self, context: &mut Context) -> Option<Order> {
+        if context.scenario.sealing && self.prng.happens(FOR_SEALING) {
+            return self.draw_for_sealing(context);
+        }
         if context.scenario.growth && self.prng.happens(PLACEMENT) {
             return self.placement_order(context);
         }

@@ -27,6 +27,7 @@ const OLDER: Chance = Chance::percent(30);
 /// When the first order for each chain is due. Only the first front-end is the operator's.
 pub(super) fn schedule(client: u16, prng: &mut Prng, context: &Context) -> BTreeMap<ChainId, u64> {
     let latest_us = UPGRADE_US_MAX.min(context.scenario.faulty_ms * 1_000 / 2);
+    let latest_us = latest_us / if context.scenario.sealing { 2 } else { 1 };
     let chains = context.cluster.chains.iter().filter(|_| client == 0 && context.scenario.upgrades);
     chains.map(|chain| (*chain, prng.below(latest_us))).collect()
 }
@@ -45,7 +46,7 @@ impl Workload {
                 false => RETRY_US_MAX,
             };
             self.rules_due_us.insert(chain, context.now_us + self.prng.below(longest_us));
-            let action = self.set_rules(chain);
+            let action = self.set_rules(chain, context);
             let order = self.operation(context, chain, BANK, action);
             numbers.push(self.remember(order, context));
         }
@@ -65,12 +66,15 @@ impl Workload {
     /// A change of rules by an institution that is no operator, or sent to another chain.
     pub(super) fn wrong_rules_change(&mut self, context: &mut Context) -> Option<Order> {
         let chain = self.directory.some_chain(&mut self.prng)?;
-        let action = self.set_rules(chain);
+        let action = self.set_rules(chain, context);
         let (to, institution) = *self.prng.pick(&[(chain, SHOPS), (context.cluster.hf, BANK)])?;
         Some(self.operation(context, to, institution, action))
     }
 
-    fn set_rules(&mut self, chain: ChainId) -> Action {
+    fn set_rules(&mut self, chain: ChainId, context: &Context) -> Action {
+        if context.scenario.sealing {
+            return self.rules_for_sealing(chain);
+        }
         let (prng, usual) = (&mut self.prng, TermLimits::default());
         let mut draw = |small, usual| if prng.happens(SMALL) { prng.below(small) } else { usual };
         let limits = TermLimits {
@@ -84,5 +88,18 @@ impl Workload {
         let limits = (prng.below(5) > 0).then_some(limits);
         let version = if prng.happens(OLDER) { UPGRADED } else { RULES_MAX };
         Action::SetRules(SetRules { chain, version, limits })
+    }
+
+    /// With these limits a table seals from 17 to 33 entries on, two at a time. The lowest are reached.
+    fn rules_for_sealing(&mut self, chain: ChainId) -> Action {
+        let (prng, usual) = (&mut self.prng, TermLimits::default());
+        let mut count =
+            || if prng.happens(SMALL) { prng.between(20, 60) } else { prng.between(60, 2_048) };
+        let mut limits = TermLimits { keys_max: count(), refunded_max: count(), ..usual };
+        if prng.happens(SMALL) {
+            limits.refund_period_ms = prng.between(5_000, 15_000);
+        }
+        let version = if prng.happens(OLDER) { UPGRADED } else { RULES_MAX };
+        Action::SetRules(SetRules { chain, version, limits: Some(limits) })
     }
 }

@@ -2,20 +2,29 @@
 //! and aborts moves. It does not look whether an order contradicts an earlier one.
 
 use tributary_chain::Action;
+use tributary_chain::operation::{AssetEntry, RegistryChange};
 use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
-use tributary_ledger::shape::{ChainStatus, ShapeView};
+use tributary_ledger::shape::{ChainStatus, Move, ShapeView};
 use tributary_routing::plan;
-use tributary_types::{ChainId, Slot, SlotRange};
+use tributary_types::{AssetId, ChainId, Slot, SlotRange};
 
 use super::Workload;
 use crate::cluster::BANK;
 use crate::context::Context;
 use crate::orders::OrderNumber;
+use crate::prng::Chance;
 
 /// Longest time between two orders.
 const PAUSE_US_MAX: u64 = 1_600_000;
 /// In accounts per second. The low ones also make the groups small.
 const RATES: [u32; 4] = [5, 20, 5_000, 5_000];
+/// In a run with sealing, the share of orders that concern the slot which goes back and forth.
+const BACK_AND_FORTH: Chance = Chance::percent(70);
+/// In such a run, an asset is registered while a group moves. Its giver then declines, often after
+/// it has copied its pages.
+const NEW_ASSET: Chance = Chance::percent(50);
+/// The numbers of those assets.
+const ASSETS: (u64, u64) = (100, 199);
 
 impl Workload {
     /// The order that is due, if any. After the faults the operator only resumes moves.
@@ -24,15 +33,46 @@ impl Workload {
             return None;
         }
         let shape = context.growth.shape.clone()?;
-        self.shape_due_us = context.after_operator_pause(self.prng.below(PAUSE_US_MAX));
+        let pause_us = self.prng.below(PAUSE_US_MAX) / if context.scenario.sealing { 2 } else { 1 };
+        self.shape_due_us = context.after_operator_pause(pause_us);
         let paused = shape.moves.iter().find(|it| it.is_paused);
+        let is_sealing = context.scenario.sealing && !context.healing;
+        if is_sealing && shape.step.is_some() && self.prng.happens(NEW_ASSET) {
+            return self.new_asset(context);
+        }
         let change = if context.healing || paused.is_some() && self.prng.below(3) == 0 {
             ShapeChange::ResumeMove(paused?.number)
+        } else if is_sealing && self.prng.happens(BACK_AND_FORTH) {
+            self.back_and_forth(&shape, context)?
         } else {
             self.shape_change(&shape, context)?
         };
         let order = self.operation(context, context.cluster.hf, BANK, Action::ChangeShape(change));
         Some(self.remember(order, context))
+    }
+
+    fn new_asset(&mut self, context: &mut Context) -> Option<OrderNumber> {
+        let number = self.prng.between(ASSETS.0, ASSETS.1);
+        let (id, code) =
+            (AssetId::new(u32::try_from(number).ok()?), format!("X-{number}").parse().ok()?);
+        let action = Action::Register(RegistryChange::Asset(AssetEntry { id, code, scale: 2 }));
+        let order = self.operation(context, context.cluster.hf, BANK, action);
+        Some(self.remember(order, context))
+    }
+
+    /// Sends one busy slot to another chain of the genesis, or aborts its declined move. The next
+    /// order repeats that move, or begins one to a third chain.
+    fn back_and_forth(&mut self, shape: &ShapeView, context: &mut Context) -> Option<ShapeChange> {
+        let slot = self.directory.user(*context.cluster.users.last()?, 0)?.slot()?;
+        let has_slot = |it: &&Move| it.ranges.iter().any(|range| range.contains(slot));
+        if let Some(open) = shape.moves.iter().find(has_slot) {
+            return open.obstacle.map(|_| ShapeChange::AbortMove(open.number));
+        }
+        let others = context.cluster.users.iter().filter(|it| !shape.routes.owns(**it, slot));
+        let chain = **self.prng.pick(&others.collect::<Vec<_>>())?;
+        let ranges = vec![SlotRange { first: slot, last: slot, chain }];
+        context.growth.ordered.push((ranges.clone(), "growth: move completed"));
+        Some(ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second: 5_000 }))
     }
 
     fn shape_change(&mut self, shape: &ShapeView, context: &mut Context) -> Option<ShapeChange> {

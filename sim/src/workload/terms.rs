@@ -1,6 +1,7 @@
 //! Orders with terms: keys, refunds of payments, holds, captures, voids and splits.
 
 mod mistakes;
+mod sealing;
 
 use std::sync::Arc;
 

@@ -12,5 +12,6 @@ mod model_world;
 mod quick;
 mod quorum;
 mod regressions;
+mod sealing;
 mod seeds;
 mod upgrades;

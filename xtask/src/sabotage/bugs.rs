@@ -16,6 +16,8 @@ pub struct Bug {
     pub file: String,
     /// Whether only runs with growth can find it.
     pub needs_growth: bool,
+    /// Whether only runs with tiny sealed pages can find it.
+    pub needs_sealing: bool,
     /// The text to replace.
     find: String,
     /// The text with the bug.
@@ -57,6 +59,7 @@ fn parse(entry: &Value) -> Result<Bug> {
         name: field("name")?,
         file: field("file")?,
         needs_growth: entry.get("growth").and_then(Value::as_bool).unwrap_or(false),
+        needs_sealing: entry.get("sealing").and_then(Value::as_bool).unwrap_or(false),
         find: field("find")?,
         replace: field("replace")?,
     })

@@ -89,6 +89,7 @@ impl Hunter {
 fn failure(simulator: &Path, seed: u64, bug: &Bug) -> Result<Option<String>> {
     let mut child = Command::new(simulator)
         .args(["--seed", &seed.to_string(), "--growth", &bug.needs_growth.to_string()])
+        .args(["--sealing", &bug.needs_sealing.to_string()])
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
