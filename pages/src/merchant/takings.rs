@@ -101,6 +101,8 @@ impl Takings {
     ) -> Result<bool, AskError> {
         let told = self.told.entry(chain).or_default();
         told.retain(|time, _| before.contains_key(time));
+        // It is asked for again: if it has changed, a restore has lost payments.
+        let newest = told.pop_last();
         let asked = before.keys().filter(|time| !told.contains_key(time));
         let asked: Vec<_> = asked.copied().map(TimeMs::new).collect();
         let Some(answer) = client.history_totals(chain, merchant, &asked).await? else {
@@ -109,6 +111,10 @@ impl Takings {
         for (time, totals) in asked.iter().zip(&answer.value) {
             let received = Amount::new(totals.payments).into();
             told.insert(time.get(), Sum { received, payments: totals.payment_count });
+        }
+        if newest.is_some_and(|(time, sum)| told[&time] != sum) {
+            told.clear();
+            return Ok(false);
         }
         before.iter_mut().for_each(|(time, sum)| *sum = sum.plus(told[time]));
         told.retain(|time, _| *time <= answer.time.get());
