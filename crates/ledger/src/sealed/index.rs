@@ -162,12 +162,12 @@ mod tests {
 
     #[test]
     fn every_key_is_found_and_takes_less_than_16_bytes_while_pages_come_and_go() {
-        let (mut index, kept) = (PageIndex::new(IndexKey::FIXED), 60);
+        let (mut index, kept) = (PageIndex::new(IndexKey::FIXED), 60_u64);
         for page in 0..3 * kept {
             index.insert(page, keys(page, 4_096));
             if page >= kept {
                 index.remove(page - kept);
-                assert!(index.bytes() < 16 * 4_096 * kept as usize, "{}", index.bytes());
+                assert!((index.bytes() as u64) < 16 * 4_096 * kept, "{}", index.bytes());
             }
         }
         for page in (0..4 * kept).step_by(7) {
