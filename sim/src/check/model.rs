@@ -1,8 +1,8 @@
 //! Every outcome and every total is what the reference model predicts.
 //!
 //! In a run with upgrades, each chain has one more ledger here. It executes every block by itself,
-//! never restarts, and keeps all sealed pages in memory. The replicas must agree with it, so a wrong
-//! read from disk shows even if all of them make it. The model takes its choices from this ledger.
+//! never restarts, and keeps all sealed pages in memory. The replicas must agree with it, so a page
+//! that all of them miss shows too. The model takes its choices from this ledger.
 
 use std::collections::BTreeMap;
 

@@ -28,7 +28,6 @@ fn pages_answer_and_take_room_until_they_are_dropped() {
         "sealed: page dropped",
         "sealed: a key answers",
         "sealed: a reference answers",
-        "sealed: a key of older rules answers",
         "sealed: a key is new although a page has it",
         "sealed: a refunded sum counts",
         "sealed: the newest of several sums counts",
@@ -47,6 +46,7 @@ fn slots_with_pages_leave_and_return_and_their_moves_are_repeated() {
         "sealed: a slot returned to its old pages",
         "sealed: a group stays after its copy",
         "sealed: a copied sum replaces an older one",
+        "sealed: a key of older rules answers",
         "growth: order aborted",
     ];
     reach(wanted, true, 1..=30);
