@@ -248,6 +248,7 @@ impl Cluster {
             election_ticks: scenario.election_ticks,
             limits: scenario.limits,
             streams_snapshots: true,
+            keeps_sealed_on_disk: true,
             has_colliding_hashes: validator % 2 == 1,
             ..ReplicaConfig::new(chain, validator, validator_key(chain, validator))
         }

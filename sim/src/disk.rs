@@ -19,6 +19,7 @@ use tributary_chain::{Certificate, Header};
 use tributary_ledger::{Page, PageKey};
 use tributary_replica::Restored;
 use tributary_replica::store::{Checkpoint, HardState, LoadedLog, LogWrite};
+use tributary_testing::sealed::MemorySealed;
 use tributary_types::codec::{Decode, Encode, decode_exact};
 use tributary_types::{BlockHeight, ChainId};
 
@@ -70,6 +71,7 @@ struct Stored {
     /// A [`SavedState`].
     checkpoint: Option<Sealed>,
     pages: BTreeMap<PageKey, Vec<u8>>,
+    sealed_pages: MemorySealed,
     /// [`Certified`] values, oldest first.
     certified: VecDeque<(BlockHeight, Sealed)>,
     /// How many of them a crash cannot remove.
@@ -167,6 +169,9 @@ impl Disk {
             let kept = stored.certified_durable + prng.index(loose + 1);
             stored.certified.truncate(kept);
             stored.certified_durable = kept;
+            if stored.sealed_pages.ids().len() > 0 && prng.below(2) == 0 {
+                stored.sealed_pages.lose_index();
+            }
         }
     }
 
@@ -185,7 +190,9 @@ impl Disk {
         if complete {
             stored.pages.clear();
         }
-        for Page { key, bytes } in &checkpoint.pages {
+        let mut pages = checkpoint.pages.clone();
+        stored.sealed_pages.take_from(&mut pages);
+        for Page { key, bytes } in &pages {
             if bytes.is_empty() {
                 stored.pages.remove(key);
             } else {
@@ -202,6 +209,15 @@ impl Disk {
     #[must_use]
     pub fn pages(&self, chain: ChainId) -> Vec<Page> {
         self.chains.get(&chain).map(Stored::pages).unwrap_or_default()
+    }
+
+    #[must_use]
+    pub fn sealed(&self, chain: ChainId) -> Option<&MemorySealed> {
+        self.chains.get(&chain).map(|stored| &stored.sealed_pages)
+    }
+
+    pub fn sealed_mut(&mut self, chain: ChainId) -> &mut MemorySealed {
+        &mut self.chains.entry(chain).or_default().sealed_pages
     }
 
     pub fn certified(&mut self, header: Header, certificate: Certificate) {

@@ -101,9 +101,7 @@ impl Node {
             Effect::SaveCheckpoint { checkpoint, complete } => {
                 self.save(chain, checkpoint, complete, context);
             }
-            Effect::Sealed(job) => {
-                context.checks.violate("restart", format!("node {node} has no disk for {job:?}"));
-            }
+            Effect::Sealed(job) => self.begin_sealed_job(chain, job, context),
             Effect::LeaderChanged { leader, term } => {
                 let leader = leader.map_or(0, |leader| u64::from(leader) + 1);
                 context.note(place, chain.get(), "leader changed", [leader, term]);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tributary_chain::Delivery;
 use tributary_decisions::relay::cursor::Cursor;
 use tributary_ledger::RoutesProof;
+use tributary_replica::SealedJob;
 use tributary_types::ChainId;
 use tributary_wire::node::{NodeError, Submitted};
 use tributary_wire::router::{Outcome, RouterError};
@@ -69,6 +70,13 @@ pub enum Event {
     Saved {
         node: u16,
         life: u64,
+    },
+    /// A job on sealed pages ends, or finds that it lacks a page.
+    Sealed {
+        node: u16,
+        life: u64,
+        chain: ChainId,
+        job: SealedJob,
     },
     Start {
         node: u16,
@@ -158,6 +166,7 @@ impl Event {
             | Self::SnapshotPart { node, life, .. }
             | Self::Synced { node, life, .. }
             | Self::Saved { node, life }
+            | Self::Sealed { node, life, .. }
             | Self::SaveBeforeStop { node, life } => Some((*node, Some(*life))),
             _ => None,
         }
@@ -175,6 +184,7 @@ impl Event {
             Self::SnapshotPart { node, chain, .. } => (30, place(*node, chain.get())),
             Self::Synced { node, .. } => (4, place(*node, 0)),
             Self::Saved { node, .. } => (5, place(*node, 0)),
+            Self::Sealed { node, chain, .. } => (40, place(*node, chain.get())),
             Self::Start { node } => (6, place(*node, 0)),
             Self::End { node, .. } => (7, place(*node, 0)),
             Self::Call { node, call, .. } => (8, place(*node, 0) | *call << 32),

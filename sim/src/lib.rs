@@ -58,5 +58,6 @@ pub mod disk;
 pub mod network;
 pub mod prng;
 pub mod schedule;
+mod sealed;
 pub mod tally;
 pub mod trace;

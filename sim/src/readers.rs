@@ -6,6 +6,7 @@
 use tributary_chain::Batch;
 use tributary_chain::batch::SealedBatch;
 use tributary_decisions::rights::Reader;
+use tributary_ledger::sealed::Search;
 use tributary_ledger::{KeyScope, Ledger};
 use tributary_routing::route_account;
 use tributary_types::{AccountId, InstitutionId};
@@ -66,6 +67,7 @@ impl Readers {
         let account = *self.prng.pick(&[about.payment.debit, about.payment.credit])?;
         let hosted = nodes.iter().flat_map(|node| node.hosted.values());
         let ledgers = hosted.map(|it| it.replica.ledger()).filter(|it| has(it, account));
+        let ledgers = ledgers.filter(|it| !it.has_missing_sealed());
         let ledger = *self.prng.pick(&ledgers.collect::<Vec<_>>())?;
         let Question { query, value, mut topic } = self.some_question(&about, account, ledger)?;
         topic.has_moved = ledger.account(&account).is_some()
@@ -136,7 +138,8 @@ impl Readers {
                 let value = AnswerValue::Holds(ledger.holds_of(account, None, RECENT_MAX));
                 (Query::Holds { account, after: None }, value, Topic::of_accounts(&[account]))
             }
-            4 | 5 => match (ledger.hold(debit, id), ledger.refunded(debit, id)) {
+            4 | 5 => match (ledger.hold(debit, id), in_memory(&ledger.search_refunded(debit, id))?)
+            {
                 (Some(hold), _) => {
                     let topic = Topic::of_accounts(&[debit, hold.merchant]);
                     (Query::Hold(debit, id), AnswerValue::Hold(Some(hold)), topic)
@@ -150,7 +153,7 @@ impl Readers {
                 let (institution, hash) = about.key()?;
                 let scope = KeyScope { institution, debit, credit, hash };
                 let topic = Topic { submitter: Some(institution), ..Topic::of_accounts(&[]) };
-                (Query::Key(scope), AnswerValue::Key(ledger.kept_key(&scope)), topic)
+                (Query::Key(scope), AnswerValue::Key(in_memory(&ledger.search_key(&scope))?), topic)
             }
             7..9 => (Query::Outcome(id), AnswerValue::Payment(about.found()), of_payment),
             9..11 => {
@@ -161,6 +164,11 @@ impl Readers {
         };
         Some(Question { query, value, topic })
     }
+}
+
+/// The result of a search that needs no read from disk. Who may see it does not depend on that.
+fn in_memory<T: Copy>(search: &Search<T>) -> Option<Option<T>> {
+    search.finish(&[]).ok()
 }
 
 fn has(ledger: &Ledger, account: AccountId) -> bool {

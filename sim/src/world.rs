@@ -181,6 +181,7 @@ impl World {
             }
             Event::SnapshotPart { chain, .. } => node.snapshot_part(chain, context),
             Event::Synced { count, .. } => node.synced(count, context),
+            Event::Sealed { chain, job, .. } => node.do_sealed_job(chain, job, context),
             Event::Saved { .. } => node.saved(context),
             Event::Call { from, call, chain, ask, .. } => {
                 node.call(chain, from, call, ask, context)
