@@ -121,6 +121,7 @@ impl Fetch {
             usize::try_from(self.received.offset() + it)
                 .map_or(stream.len(), |it| it.min(stream.len()))
         });
+        self.received.expect_bytes(stream.len() as u64, self.task.bytes_max)?;
         self.received.push(&stream[begin..end])?;
         Ok(end == stream.len())
     }

@@ -133,6 +133,9 @@ pub struct Limits {
     /// Most bytes of entries that a chain's leader keeps, in memory and on disk, for a follower that
     /// fetches a snapshot. If more arrive before that is installed, the follower needs another one.
     pub log_snapshot_bytes: usize,
+    /// Most bytes of a snapshot that this node fetches. They are in memory before they can be verified,
+    /// so a value below the free memory protects the node from a faulty leader.
+    pub snapshot_bytes_max: u64,
 }
 
 impl Default for Limits {
@@ -154,6 +157,7 @@ impl Default for Limits {
             checkpoint_after_blocks: replica.checkpoint_after_blocks,
             log_tail_bytes: None,
             log_snapshot_bytes: replica.log_snapshot_bytes,
+            snapshot_bytes_max: replica.snapshot_bytes_max,
         }
     }
 }
@@ -174,6 +178,9 @@ impl Limits {
             Some((key, _)) => Err(invalid(key, "must not be 0")),
             None if self.checkpoint_after_blocks == 0 => {
                 Err(invalid("limits.checkpoint_after_blocks", "must not be 0"))
+            }
+            None if self.snapshot_bytes_max == 0 => {
+                Err(invalid("limits.snapshot_bytes_max", "must not be 0"))
             }
             None if self.request_bytes_max < 2 * FRAME_BYTES_MAX => {
                 let least = 2 * FRAME_BYTES_MAX;

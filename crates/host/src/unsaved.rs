@@ -29,6 +29,7 @@ impl Limits {
             log_tail_bytes: self.log_tail_bytes.unwrap_or(checkpoint_after_bytes / 4),
             log_lag_bytes: checkpoint_after_bytes,
             log_snapshot_bytes: self.log_snapshot_bytes,
+            snapshot_bytes_max: self.snapshot_bytes_max,
             ..alone
         }
     }

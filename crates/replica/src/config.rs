@@ -78,6 +78,8 @@ pub struct Limits {
     pub log_lag_bytes: usize,
     /// The same for a follower that gets a streamed snapshot, until it has caught up.
     pub log_snapshot_bytes: usize,
+    /// Most bytes of a streamed snapshot. They are in memory before they can be verified.
+    pub snapshot_bytes_max: u64,
     /// Checkpoints have only the changed rows of a table with at least this many rows.
     pub large_table_rows: usize,
     /// Ticks after which a snapshot without an answer or progress counts as lost and is sent again.
@@ -101,6 +103,7 @@ impl Default for Limits {
             log_tail_bytes: 16 << 20,
             log_lag_bytes: 64 << 20,
             log_snapshot_bytes: 1 << 30,
+            snapshot_bytes_max: 64 << 30,
             large_table_rows: LARGE_TABLE_ROWS,
             snapshot_install_ticks_max: 600,
         }

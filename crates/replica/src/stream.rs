@@ -65,6 +65,8 @@ pub struct SnapshotFetch {
     pub index: u64,
     /// The header that the pages must match.
     pub header: Header,
+    /// For [`ReceivedPages::expect_bytes`].
+    pub bytes_max: u64,
     number: u64,
     genesis: Arc<Genesis>,
     index_key: IndexKey,
@@ -207,6 +209,7 @@ impl Replica {
             from,
             index,
             header: offer.header.clone(),
+            bytes_max: self.config.limits.snapshot_bytes_max,
             number: self.streams.fetches,
             genesis: Arc::clone(&self.genesis),
             index_key: self.config.index_key(),

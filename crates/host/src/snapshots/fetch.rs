@@ -14,6 +14,8 @@ use crate::measure::SnapshotMetrics;
 /// The fetch fails if no part comes for this long.
 const STALL_MAX: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// The leader answers a failure with a new checkpoint, so it learns of one only after this pause.
+const FAILURE_DELAY: Duration = Duration::from_secs(2);
 
 /// The part from an offset on; `None` if the snapshot is not kept.
 pub type PartResult = Result<Option<SnapshotPart>, String>;
@@ -25,9 +27,13 @@ pub async fn run<F: Future<Output = PartResult>>(
 ) -> FetchedSnapshot {
     let (chain, height, began) = (task.header.chain, task.header.height, Instant::now());
     tracing::info!(%chain, %height, "fetching a snapshot");
-    let pages = match pages(request, STALL_MAX, &SnapshotMetrics::new(chain)).await {
+    let pages = match pages(request, task.bytes_max, STALL_MAX, &SnapshotMetrics::new(chain)).await
+    {
         Ok(pages) => pages,
-        Err(reason) => return task.fail(reason),
+        Err(reason) => {
+            sleep(FAILURE_DELAY).await;
+            return task.fail(reason);
+        }
     };
     let bytes: usize = pages.iter().map(|page| page.bytes.len()).sum();
     let seconds = began.elapsed().as_secs();
@@ -43,6 +49,7 @@ pub async fn run<F: Future<Output = PartResult>>(
 
 async fn pages<F: Future<Output = PartResult>>(
     mut request: impl FnMut(u64) -> F,
+    bytes_max: u64,
     stall_max: Duration,
     metrics: &SnapshotMetrics,
 ) -> Result<Vec<Page>, String> {
@@ -50,6 +57,7 @@ async fn pages<F: Future<Output = PartResult>>(
     loop {
         let SnapshotPart { total_bytes, bytes } =
             part(&mut request, received.offset(), stall_max).await?;
+        received.expect_bytes(total_bytes, bytes_max)?;
         received.push(&bytes)?;
         let missing = total_bytes.saturating_sub(received.offset());
         metrics.fetched(bytes.len(), missing);
@@ -102,7 +110,7 @@ mod tests {
             offsets.push(offset);
             std::future::ready(result)
         };
-        let fetched = pages(request, stall_max, &SnapshotMetrics::new(ChainId::new(1))).await;
+        let fetched = pages(request, 100, stall_max, &SnapshotMetrics::new(ChainId::new(1))).await;
         (fetched.map(|pages| assert_eq!(pages, [page])), offsets)
     }
 
@@ -114,6 +122,15 @@ mod tests {
     async fn a_fetch_goes_on_where_its_connection_was_lost() {
         let fetched = fetch(STALL_MAX, |request| (request == 2).then(lost)).await;
         assert_eq!(fetched, (Ok(()), vec![0, 10, 20, 20, 30]));
+    }
+
+    #[tokio::test]
+    async fn a_sender_cannot_send_more_than_the_limit_or_than_it_stated() {
+        let part = |total_bytes| Ok(Some(SnapshotPart { total_bytes, bytes: vec![7] }));
+        let (result, _) = fetch(STALL_MAX, |_| Some(part(101))).await;
+        assert!(result.unwrap_err().ends_with("limits.snapshot_bytes_max allows 100"));
+        let (result, _) = fetch(STALL_MAX, |request| (request > 0).then(|| part(36))).await;
+        assert_eq!(result.unwrap_err(), "its length changes from 35 to 36 bytes");
     }
 
     #[tokio::test]

@@ -15,6 +15,7 @@ pub struct ReceivedPages {
     /// The beginning of the next page.
     partial: Vec<u8>,
     offset: u64,
+    total_bytes: Option<u64>,
 }
 
 impl ReceivedPages {
@@ -24,12 +25,33 @@ impl ReceivedPages {
         self.offset
     }
 
+    /// The sender states the length of the stream. No later part may go beyond it.
+    ///
+    /// # Errors
+    /// It is above `bytes_max`, or the sender has stated another one before.
+    pub fn expect_bytes(&mut self, total_bytes: u64, bytes_max: u64) -> Result<(), String> {
+        if total_bytes > bytes_max {
+            return Err(format!(
+                "it has {total_bytes} bytes, and limits.snapshot_bytes_max allows {bytes_max}"
+            ));
+        }
+        match *self.total_bytes.get_or_insert(total_bytes) {
+            first if first == total_bytes => Ok(()),
+            first => Err(format!("its length changes from {first} to {total_bytes} bytes")),
+        }
+    }
+
     /// Adds the next part of the stream.
     ///
     /// # Errors
-    /// A page is empty or too long, or there are too many.
+    /// A page is empty or too long, there are too many, or the stream is longer than stated.
     pub fn push(&mut self, part: &[u8]) -> Result<(), String> {
         self.offset += part.len() as u64;
+        if let Some(total_bytes) = self.total_bytes.filter(|total| self.offset > *total) {
+            return Err(format!(
+                "it is longer than the {total_bytes} bytes that its sender states"
+            ));
+        }
         self.partial.extend_from_slice(part);
         let mut rest = &self.partial[..];
         while let Ok((key, length)) = page_head(rest) {
@@ -91,6 +113,19 @@ mod tests {
         for part_bytes in 1..=stream.len() {
             assert_eq!(receive(&stream, part_bytes).unwrap(), pages);
         }
+    }
+
+    #[test]
+    fn a_stream_has_one_length_within_the_limit() {
+        let mut received = ReceivedPages::default();
+        let error = received.expect_bytes(15, 14).unwrap_err();
+        assert_eq!(error, "it has 15 bytes, and limits.snapshot_bytes_max allows 14");
+        received.expect_bytes(14, 14).unwrap();
+        received.push(&page(5).to_bytes()).unwrap();
+        let error = received.expect_bytes(28, 100).unwrap_err();
+        assert_eq!(error, "its length changes from 14 to 28 bytes");
+        let error = received.push(&[0]).unwrap_err();
+        assert_eq!(error, "it is longer than the 14 bytes that its sender states");
     }
 
     #[test]
