@@ -65,7 +65,7 @@ fn record() -> EpochsProof {
     let Header { chain, height, time, parent, .. } = *ledger.header();
     let restore = Restore { backup: ShortId(1), cuts: vec![Cut { chain, height, time }] };
     ledger.execute_restore(&restore).expect("it is the first restore");
-    let epochs = vec![Epoch { restore, nonce: parent, began: time }];
+    let epochs = Epoch::append(&[], restore, parent, time);
     let start = EpochStart { epochs: epochs.clone(), hf_block: None };
     let body = EpochStep::Begin(Box::new(start)).into_body();
     let header = ledger.execute(&body, Body::root_of_bytes(&body.to_bytes())).header;

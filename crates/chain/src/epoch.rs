@@ -23,7 +23,7 @@ use crate::header::Header;
 use crate::shape::SHAPE_MESSAGE_BYTES_MAX;
 use crate::succession::ValidatorStep;
 
-/// Most bytes of all epochs, so that they fit one message. With 16 chains that is 900 restores.
+/// Most bytes of all epochs, so that they fit one message. With 16 chains that is 850 restores.
 pub const EPOCHS_BYTES_MAX: usize = SHAPE_MESSAGE_BYTES_MAX - 8;
 /// Of [`Header::body_root`], this many bytes can be the id of an epoch.
 pub(crate) const ID_BYTES: usize = size_of::<u64>();
@@ -62,13 +62,15 @@ canonical!(Restore { backup: ShortId, cuts: Vec<Cut> });
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Epoch {
+    /// The hash of the epoch before it, or [`Hash::ZERO`]. So an id stands for all epochs up to its own.
+    pub previous: Hash,
     pub restore: Restore,
     /// The random number. The HF chain's leader draws it.
     pub nonce: Hash,
     /// By that leader's clock.
     pub began: TimeMs,
 }
-canonical!(Epoch { restore: Restore, nonce: Hash, began: TimeMs });
+canonical!(Epoch { previous: Hash, restore: Restore, nonce: Hash, began: TimeMs });
 
 /// What a chain knows of its restores. It is empty if there was none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -157,10 +159,28 @@ impl Restore {
 }
 
 impl Epoch {
+    /// The `earlier` epochs, and a new one after them.
+    #[must_use]
+    pub fn append(earlier: &[Self], restore: Restore, nonce: Hash, began: TimeMs) -> Vec<Self> {
+        let previous = earlier.last().map_or(Hash::ZERO, Self::hash);
+        [earlier, &[Self { previous, restore, nonce, began }]].concat()
+    }
+
+    /// Whether each names the one before it, and the first names none.
+    #[must_use]
+    pub fn are_linked(all: &[Self]) -> bool {
+        let before = [Hash::ZERO].into_iter().chain(all.iter().map(Self::hash));
+        all.iter().zip(before).all(|(epoch, hash)| epoch.previous == hash)
+    }
+
     /// No two epochs have the same id.
     #[must_use]
     pub fn id(&self) -> ShortId {
-        ShortId::of(&Domain::Epoch.hash_value(self))
+        ShortId::of(&self.hash())
+    }
+
+    fn hash(&self) -> Hash {
+        Domain::Epoch.hash_value(self)
     }
 }
 
@@ -238,11 +258,13 @@ impl EpochStep {
 }
 
 impl EpochStart {
-    /// Whether this is the header of the block in which the HF chain began the last of `epochs`.
+    /// Whether this is the header of the block in which the HF chain began the last of `epochs`. A
+    /// leader can put any list into a later block, but only the true one leads to the header's id.
     #[must_use]
     pub fn is_in(epochs: &[Epoch], header: &Header) -> bool {
         let start = Self { epochs: epochs.to_vec(), hf_block: None };
-        epochs.last().is_some_and(|last| last.id().is_in(header))
+        Epoch::are_linked(epochs)
+            && epochs.last().is_some_and(|last| last.id().is_in(header))
             && header.has_body(&EpochStep::Begin(Box::new(start)).into_body().to_bytes())
     }
 }

@@ -79,8 +79,8 @@ impl EpochStarter {
         let genesis = &self.cluster.genesis;
         let start = if self.chain.chain == genesis.hf_chain() {
             let nonce = Hash::from_bytes(rand::random());
-            let epoch = Epoch { restore: restore.clone(), nonce, began: wall_clock() };
-            EpochStart { epochs: [begun, &[epoch]].concat(), hf_block: None }
+            let epochs = Epoch::append(begun, restore.clone(), nonce, wall_clock());
+            EpochStart { epochs, hf_block: None }
         } else {
             let topology = Arc::clone(&self.topology.borrow());
             let mut nodes = Nodes::new(&topology, self.endpoint.clone());
@@ -138,7 +138,7 @@ impl NodeEpochs {
                 continue;
             };
             let Some(own) = own else { return };
-            match epochs_of(link).await {
+            match epochs_of(link, &own).await {
                 None => sleep(RETRY_PAUSE).await,
                 Some(Some(found)) if !own.agree_with(&found) => {
                     let reason = format!(
@@ -160,11 +160,11 @@ impl NodeEpochs {
 }
 
 /// `None` without an answer. A program that does not know the question runs no restored chain.
-async fn epochs_of(link: &PeerLink) -> Option<Option<Epochs>> {
+async fn epochs_of(link: &PeerLink, own: &Epochs) -> Option<Option<Epochs>> {
     if link.is_of_first_release().await.ok()? {
         return Some(Some(Epochs::default()));
     }
-    let request = link.request(tributary_wire::encode(&NodeRequest::Epochs));
+    let request = link.request(tributary_wire::encode(&NodeRequest::Epochs(own.clone())));
     match timeout(ASK_WAIT, request).await.ok()? {
         Err(RequestError::Refused(_)) => Some(Some(Epochs::default())),
         reply => match tributary_wire::decode(&reply.ok()?).ok()? {

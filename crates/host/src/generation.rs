@@ -46,10 +46,17 @@ pub struct Generations {
     /// `None` until this process has raised the number.
     to_tell: watch::Sender<Option<Generation>>,
     first_answer: Notify,
-    /// Whether each peer of the start has answered. A later one knows nothing of earlier runs.
-    has_answered: BTreeMap<String, AtomicBool>,
+    /// The peers of the start. A later one knows nothing of earlier runs.
+    peers: BTreeMap<String, Peer>,
     /// Locked while the file is written.
     of_peers: Mutex<BTreeMap<String, Generation>>,
+}
+
+#[derive(Default)]
+struct Peer {
+    has_answered: AtomicBool,
+    /// Each of its processes tells that first, so this holds also if it is restored while this one runs.
+    is_of_other_backup: AtomicBool,
 }
 
 /// Signs and verifies the generations of one node.
@@ -70,15 +77,14 @@ impl Generations {
     pub fn load(checked: &Checked) -> Result<Arc<Self>, DataDirError> {
         let data_dir = checked.config.data_dir.clone();
         let durable = data_dir::generation(&data_dir)?;
-        let peers =
-            checked.peers().into_iter().map(|node| (node.name.clone(), AtomicBool::new(false)));
+        let peers = checked.peers().into_iter().map(|node| (node.name.clone(), Peer::default()));
         Ok(Arc::new(Self {
             signer: Signer::of(checked),
             at_start: (!checked.is_replacement()?).then_some(durable),
             durable: Mutex::new(durable),
             to_tell: watch::Sender::new(None),
             first_answer: Notify::new(),
-            has_answered: peers.collect(),
+            peers: peers.collect(),
             of_peers: Mutex::new(data_dir::peer_generations(&data_dir)?),
             data_dir,
         }))
@@ -119,9 +125,22 @@ impl Generations {
         }
     }
 
-    /// Whether this peer's frames must be ignored for now.
-    pub fn awaits(&self, peer: &str) -> bool {
-        self.has_answered.get(peer).is_some_and(|it| !it.load(Ordering::Acquire))
+    /// Otherwise this peer's frames must be ignored for now.
+    pub fn hears(&self, peer: &str) -> bool {
+        self.peers.get(peer).is_none_or(|it| {
+            it.has_answered.load(Ordering::Acquire)
+                && !it.is_of_other_backup.load(Ordering::Acquire)
+        })
+    }
+
+    pub fn note_backup(&self, peer: &str, differs: bool) {
+        if let Some(peer) = self.peers.get(peer) {
+            peer.is_of_other_backup.store(differs, Ordering::Release);
+        }
+    }
+
+    fn awaits(&self, peer: &str) -> bool {
+        self.peers.get(peer).is_some_and(|it| !it.has_answered.load(Ordering::Acquire))
     }
 
     /// Stores what a peer tells. Returns what was stored before.
@@ -132,6 +151,10 @@ impl Generations {
     ) -> Result<Option<Generation>, String> {
         if told.is_some_and(|told| i64::try_from(told.number).is_err()) {
             return Err("the generation is out of range".to_owned());
+        }
+        // A peer tells its generation only once it agrees, or if it has lost its disk.
+        if told.is_some() {
+            self.note_backup(peer, false);
         }
         let (this, peer) = (Arc::clone(self), peer.to_owned());
         let stored = spawn_blocking(move || {
@@ -189,8 +212,8 @@ impl Generations {
                 _ => {}
             }
         }
-        if let Some(has_answered) = self.has_answered.get(&peer) {
-            has_answered.store(true, Ordering::Release);
+        if let Some(known) = self.peers.get(&peer) {
+            known.has_answered.store(true, Ordering::Release);
         }
         self.first_answer.notify_one();
         let mut to_tell = self.to_tell.subscribe();
@@ -273,5 +296,24 @@ mod tests {
         assert_eq!(signer(b"a", &[1]).verified(Some(Generation { number: 8, ..signed })), None);
         assert_eq!(signer(b"a", &[2]).verified(Some(signed)), None);
         assert_eq!(signer(b"b", &[1]).verified(Some(signed)), None);
+    }
+
+    #[test]
+    fn a_peer_that_comes_back_from_another_backup_is_no_longer_heard() {
+        let peer = Peer { has_answered: AtomicBool::new(true), ..Peer::default() };
+        let generations = Generations {
+            data_dir: PathBuf::new(),
+            signer: Signer { cluster: Hash::ZERO, keys: Vec::new() },
+            at_start: None,
+            durable: Mutex::new(0),
+            to_tell: watch::Sender::new(None),
+            first_answer: Notify::new(),
+            peers: [("a".to_owned(), peer)].into(),
+            of_peers: Mutex::default(),
+        };
+        for differs in [false, true, false] {
+            generations.note_backup("a", differs);
+            assert_eq!(generations.hears("a"), !differs);
+        }
     }
 }

@@ -73,13 +73,12 @@ impl Ledger {
         self.core.epochs()
     }
 
-    /// `None` while the state is too young to tell: it is new, or waits for a lost disk's content.
+    /// `None` while the state is too young to tell: it has no block, or is that of an added chain
+    /// whose copy may be incomplete. Only its first slots show that the copy is complete.
     #[must_use]
     pub fn known_epochs(&self) -> Option<&Epochs> {
-        let hf_chain = self.core.rules.hf_chain;
-        let waits_for_copy =
-            self.core.shape.has_moves() && self.core.channels.received(hf_chain) == 0;
-        let is_young = self.header.height.get() == 0 || waits_for_copy;
+        let never_had_slots = !self.core.shape.keeps_floats() && self.chains_needed() == 0;
+        let is_young = self.header.height.get() == 0 || never_had_slots;
         Some(self.epochs()).filter(|epochs| !is_young || !epochs.is_empty())
     }
 
@@ -103,8 +102,8 @@ impl Ledger {
         &mut self,
         restore: &Restore,
     ) -> Result<(Vec<u8>, BlockResult), EpochError> {
-        let next = Epoch { restore: restore.clone(), nonce: Hash::ZERO, began: TimeMs::new(0) };
-        check_size(&[&self.epochs().begun[..], &[next]].concat())?;
+        let begun = &self.epochs().begun;
+        check_size(&Epoch::append(begun, restore.clone(), Hash::ZERO, TimeMs::new(0)))?;
         self.core.epochs.change().epochs.awaited = Some(restore.clone());
         let body = EpochStep::Restored(restore.clone()).into_body();
         let bytes = body.to_bytes();
@@ -131,6 +130,7 @@ impl Ledger {
         let awaited = awaited.as_ref().ok_or(EpochError::NotAwaited)?;
         let (_, earlier) = (start.epochs.split_last())
             .filter(|(last, earlier)| last.restore == *awaited && earlier.starts_with(begun))
+            .filter(|_| Epoch::are_linked(&start.epochs))
             .ok_or(EpochError::OtherRestore)?;
         check_size(&start.epochs)?;
         let Core { rules, channels, .. } = &self.core;
@@ -207,16 +207,17 @@ impl Core {
         }
     }
 
-    /// A chain that was restored itself knows them already.
+    /// `header` is that of the delivery. A list that does not end with its epoch has waited in the
+    /// outbox across a restore, and a longer one follows. A chain that was restored itself needs none.
     pub(crate) fn learn_epochs(
         &mut self,
-        source: ChainId,
+        header: &Header,
         begun: Vec<Epoch>,
     ) -> Result<(), RuleBroken> {
-        if self.rules.kind == ChainKind::Hf || source != self.rules.hf_chain {
+        if self.rules.kind == ChainKind::Hf || header.chain != self.rules.hf_chain {
             return Err(RuleBroken("epochs from another chain than the HF chain"));
         }
-        if self.epochs().is_empty() {
+        if self.epochs().is_empty() && begun.last().is_some_and(|last| last.id().is_in(header)) {
             self.epochs.change().epochs.begun = begun;
         }
         Ok(())

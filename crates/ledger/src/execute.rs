@@ -22,7 +22,7 @@ mod read_ahead;
 pub(crate) mod rules_change;
 
 use tributary_chain::{Action, Batch, Body, Delivery, Header, InboxError, Message, Operation};
-use tributary_types::{Amount, ChainId, Hash, OutcomeCode, Position, Receipt};
+use tributary_types::{Amount, Hash, OutcomeCode, Position, Receipt};
 
 use crate::execute::block::{Block, block_time};
 use crate::execute::movement::Movement;
@@ -146,7 +146,7 @@ impl Ledger {
         self.core.channels.change_inbox(source, |inbox| inbox.follow_successions(&examined));
         self.core.keep_former_sets(source, &examined.replaced);
         for (applied, message) in delivery.messages.iter().skip(examined.skip).enumerate() {
-            if let Err(RuleBroken(rule)) = self.receive(block, source, message) {
+            if let Err(RuleBroken(rule)) = self.receive(block, &delivery.header, message) {
                 let channels = &mut self.core.channels;
                 channels.change_inbox(source, |inbox| {
                     inbox.freeze_for_broken_rule(delivery, &examined, applied);
@@ -163,15 +163,15 @@ impl Ledger {
     fn receive(
         &mut self,
         block: &mut Block,
-        source: ChainId,
+        header: &Header,
         message: &Message,
     ) -> Result<(), RuleBroken> {
-        let core = &mut self.core;
+        let (core, source) = (&mut self.core, header.chain);
         match (message, &mut self.chain_state) {
             (Message::ValidatorSet(next), _) => core.channels.rotate(source, next.clone()),
             (Message::Shape(bytes), chain_state) => match (ShapeMessage::of(bytes)?, chain_state) {
                 (ShapeMessage::NewValidators(_), _) => Ok(()),
-                (ShapeMessage::Epochs(begun), _) => core.learn_epochs(source, begun),
+                (ShapeMessage::Epochs(begun), _) => core.learn_epochs(header, begun),
                 (message, ChainState::User(user)) => {
                     user.receive_shape(core, block, source, message)
                 }

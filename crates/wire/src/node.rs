@@ -82,8 +82,8 @@ pub enum NodeRequestOf<B> {
     /// From nodes that host the chain: asks for the next bytes of a snapshot that the replica has
     /// offered. `index` is its raft index.
     SnapshotPart { chain: ChainId, index: u64, offset: u64 },
-    /// From nodes: asks from which backup the node's data are restored.
-    Epochs,
+    /// From nodes: tells from which backup the caller's data are restored, and asks the same.
+    Epochs(Epochs),
     /// From nodes that host the chain: asks for sealed pages. Any replica answers. The caller must
     /// check their hashes.
     SealedPages { chain: ChainId, pages: Vec<Canonical<SealedInfo>> },

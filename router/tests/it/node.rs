@@ -233,7 +233,7 @@ impl Handler for Node {
             | NodeRequest::Outgoing { .. }
             | NodeRequest::SnapshotPart { .. }
             | NodeRequest::Cluster
-            | NodeRequest::Epochs
+            | NodeRequest::Epochs(_)
             | NodeRequest::SealedPages { .. }
             | NodeRequest::Generation(_)
             | NodeRequest::Blocks { .. } => {

@@ -54,6 +54,19 @@ impl Place {
         let Some((_, id)) = self.epoch else { return epochs.begun.first() };
         epochs.begun.iter().skip_while(|epoch| epoch.id() != id).nth(1)
     }
+
+    /// For a place in lost blocks: up to this height, its reader has surely seen the cluster's blocks.
+    /// An abandoned epoch with the cut of a known one is from the same backup. Any other may have parted
+    /// from the cluster's at any cut, so its reader rather gets events again than misses one.
+    fn last_kept(&self, epochs: &Epochs, chain: ChainId) -> Option<BlockHeight> {
+        let cut_of = |epoch: &Epoch| epoch.restore.cut(chain).height;
+        let mut cuts = epochs.begun.iter().map(cut_of);
+        match (self.next_epoch(epochs), self.epoch) {
+            (None, Some((began, _))) if cuts.clone().any(|cut| cut == began) => Some(began),
+            (None, Some((began, _))) => cuts.next().map(|lowest| lowest.min(began)),
+            (next, _) => next.map(cut_of),
+        }
+    }
 }
 
 pub(super) fn after_block(height: BlockHeight) -> Position {
@@ -99,15 +112,14 @@ impl EventCursor {
             if *place == Place::new(epochs, chain, place.at) {
                 continue;
             }
-            let Some(epoch) = place.next_epoch(epochs).or(epochs.begun.last()) else {
+            let (Some(last), Some(kept)) = (epochs.begun.last(), place.last_kept(epochs, chain))
+            else {
                 let reason = "the cursor is from after a restore, but the cluster knows of none";
                 return Err(AskError::Refused(reason.to_owned()));
             };
-            let cut = epoch.restore.cut(chain);
-            let is_abandoned = place.next_epoch(epochs).is_none();
-            let began = place.epoch.filter(|_| is_abandoned).map_or(cut.height, |it| it.0);
-            *place = Place::new(epochs, chain, place.at.min(after_block(cut.height.min(began))));
-            first.get_or_insert((epoch.clone(), cut));
+            *place = Place::new(epochs, chain, place.at.min(after_block(kept)));
+            let epoch = place.next_epoch(epochs).unwrap_or(last);
+            first.get_or_insert((epoch.clone(), epoch.restore.cut(chain)));
         }
         let Some((epoch, cut)) = first else { return Ok(()) };
         Err(AskError::LostCursor(Box::new(LostCursor { epoch, cut, resume })))
@@ -157,12 +169,12 @@ pub(super) mod tests {
 
     /// Chain 1 is cut at these heights, which are also their times.
     pub(in crate::read) fn cut_at(heights: &[u64]) -> Epochs {
-        let epoch = |&height: &u64| {
+        let append = |earlier: Vec<Epoch>, &height: &u64| {
             let (chain, time) = (ChainId::new(1), TimeMs::new(height));
             let cuts = vec![Cut { chain, height: BlockHeight::new(height), time }];
-            Epoch { restore: Restore { backup: ShortId(1), cuts }, nonce: Hash::ZERO, began: time }
+            Epoch::append(&earlier, Restore { backup: ShortId(1), cuts }, Hash::ZERO, time)
         };
-        Epochs { begun: heights.iter().map(epoch).collect(), awaited: None }
+        Epochs { begun: heights.iter().fold(Vec::new(), append), awaited: None }
     }
 
     #[test]
@@ -194,9 +206,10 @@ pub(super) mod tests {
             (format!("1_1.21.0.10.{first}"), "kept".to_owned()),
             (format!("1_1.22.0.10.{first}"), format!("1_1.21.0.10.{first}")),
             (format!("1_1.22.0.20.{second}"), "kept".to_owned()),
-            // Of abandoned epochs: from the last backup, and from an older one.
+            // Of abandoned epochs: from the last backup, from an older one, and from one between.
             ("1_1.30.0.20.7".to_owned(), format!("1_1.21.0.10.{first}")),
             ("1_1.30.0.5.7".to_owned(), "1_1.6.0".to_owned()),
+            ("1_1.30.0.15.7".to_owned(), "1_1.11.0".to_owned()),
             // The chain was added in the lost blocks.
             ("1_1.4.0_7.3.0".to_owned(), "1_1.4.0_7.1.0".to_owned()),
         ] {

@@ -37,9 +37,10 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
         | (NodeRequest::Blocks { .. }, Role::Node | Role::Auditor)
         | (NodeRequest::SnapshotPart { .. }, Role::Node)
         | (NodeRequest::SealedPages { .. }, Role::Node)
-        | (NodeRequest::Cluster | NodeRequest::Generation(_) | NodeRequest::Epochs, Role::Node) => {
-            Ok(())
-        }
+        | (
+            NodeRequest::Cluster | NodeRequest::Generation(_) | NodeRequest::Epochs(_),
+            Role::Node,
+        ) => Ok(()),
         (
             NodeRequest::MerchantQuery { merchant, .. }
             | NodeRequest::QueryOfChains { merchant: Some(merchant), .. },

@@ -160,8 +160,12 @@ impl Server {
                 self.snapshot_part(caller, self.chain(chain)?, index, offset).await
             }
             NodeRequest::Cluster => Ok(NodeReply::Cluster(self.cluster.hash)),
-            NodeRequest::Epochs => match NodeEpochs::of(self.chains.values()).get() {
-                Ok(epochs) => Ok(NodeReply::Epochs(epochs)),
+            NodeRequest::Epochs(told) => match NodeEpochs::of(self.chains.values()).get() {
+                Ok(own) => {
+                    let differs = own.as_ref().is_some_and(|own| !own.agree_with(&told));
+                    self.generations.note_backup(&caller.name, differs);
+                    Ok(NodeReply::Epochs(own))
+                }
                 Err(Starting) => Err(NodeError::Unavailable("the node is starting".to_owned())),
             },
             NodeRequest::Generation(told) => {
@@ -266,7 +270,7 @@ impl Server {
             Err(reason) => return Err(reason),
         };
         let message: PeerMessage = decode_shared(&frame.message).map_err(|e| e.to_string())?;
-        if self.generations.awaits(&peer.name) {
+        if !self.generations.hears(&peer.name) {
             return Ok(());
         }
         if !chain.put_peer(PeerInput::Message { from: frame.from, message }) {

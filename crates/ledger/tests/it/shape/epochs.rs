@@ -38,7 +38,7 @@ impl World {
     fn begin_on_hf_chain(&mut self, nonce: u8) -> EpochStart {
         let known = self.ledger(HF).epochs().clone();
         let (restore, nonce) = (known.awaited.unwrap(), Hash::from_bytes([nonce; 32]));
-        let epochs = [known.begun, vec![Epoch { restore, nonce, began: self.now }]].concat();
+        let epochs = Epoch::append(&known.begun, restore, nonce, self.now);
         self.begin(HF, &EpochStart { epochs: epochs.clone(), hf_block: None });
         let (header, certificate) = (self.ledger(HF).header().clone(), self.certificate(HF));
         let hf_block = Some(CertifiedBlock { header, descendants: Vec::new(), certificate });
@@ -177,6 +177,48 @@ fn a_chain_learns_the_epoch_if_it_joins_across_a_restore_or_after_it() {
 }
 
 #[test]
+fn a_joining_chain_passes_over_the_epochs_that_have_waited_for_it_across_a_restore() {
+    let (mut world, _, _) = scene();
+    world.restore_and_begin(&world.ledgers.clone(), 1);
+    world.order(adding(NEW));
+    world.restore_and_begin(&world.ledgers.clone(), 2);
+    world.start(NEW);
+    world.relay();
+    assert_eq!(world.ledger(NEW).epochs().begun.len(), 2);
+    assert_eq!(world.shape().added[0].status, ChainStatus::Active);
+}
+
+#[test]
+fn a_chain_with_a_part_of_its_copy_does_not_say_that_it_was_never_restored() {
+    let (mut world, _, _) = scene();
+    world.order(adding(NEW));
+    world.restore_and_begin(&world.ledgers.clone(), 1);
+    world.start(NEW);
+    assert_eq!(world.deliver(NEW, world.delivery_after(HF, NEW, 0, 0)), Ok(1));
+    assert_eq!(world.ledger(NEW).known_epochs(), None);
+}
+
+#[test]
+fn a_leader_cannot_have_another_list_of_epochs_certified() {
+    let (mut world, _, _) = scene();
+    world.restore_and_begin(&world.ledgers.clone(), 1);
+    world.restore_from(&world.ledgers.clone());
+    let [first, second] = world.begin_on_hf_chain(2).epochs.try_into().unwrap();
+    let invented = Epoch { nonce: Hash::ZERO, ..first.clone() };
+    for epochs in [vec![second.clone()], vec![first, invented, second]] {
+        world.begin(HF, &EpochStart { epochs: epochs.clone(), hf_block: None });
+        let (header, certificate) = (world.ledger(HF).header().clone(), world.certificate(HF));
+        let hf_block = CertifiedBlock { header, descendants: Vec::new(), certificate };
+        let start = EpochStart { epochs: epochs.clone(), hf_block: Some(hf_block.clone()) };
+        assert_eq!(world.ledger(ONE).admit_epoch(&start), Err(EpochError::OtherRestore));
+        let CertifiedBlock { header, descendants, certificate } = hf_block;
+        let block = BlockProof { header, descendants, certificate, shape: None };
+        let verified = EpochsProof { epochs, block }.verify(&world.genesis);
+        assert!(matches!(verified, Err(ProofError::Epochs)));
+    }
+}
+
+#[test]
 fn the_record_of_the_epochs_refuses_a_lost_proof_offline() {
     let (mut world, _, _) = scene();
     let (kept, backup) = (world.tick(ONE).header, world.ledgers.clone());
@@ -201,6 +243,6 @@ fn the_headers_after_a_restore_never_change() {
     world.relay();
     assert_eq!(
         world.tick(HF).header.hash(&world.genesis.hash()).to_string(),
-        "66aef61f5365fc215ac246cf959bd475c1c025e03af9b738295f858d7d2d847e"
+        "50b4415f8bd3c5e4fd170ebcb166b96928c7cd8cf692006e438254f3fb6da09c"
     );
 }
