@@ -15,7 +15,7 @@ use crate::import::{Import, READS_MAX, State};
 use crate::items::{Item, OPENING, ROW, SECOND_KEY, content_of_row};
 use crate::journal::{Entry, Journal};
 use crate::keys::{CHUNK_ITEMS, Kept, Keys};
-use crate::restored::{Doubts, paid_by_keys};
+use crate::restored::{Doubts, note_on_old_programs, paid_by_keys};
 use crate::rows::{Rows, unpadded};
 use crate::source::shown;
 
@@ -36,6 +36,8 @@ pub struct Earlier {
     pub formers: Vec<Trace>,
     /// The bookings that payments without an identity were taken for.
     pub identified: HashMap<PaymentId, Identity>,
+    /// For the report, if the journal is believed although the cluster cannot tell of restores.
+    pub note: Option<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -108,6 +110,9 @@ pub async fn read_journal(
             journal.finish(entry.id, code)?;
         }
         earlier.take(reference, Entry { outcome, ..*entry }, rows, accounts);
+    }
+    if earlier.rows.contains(&Found::Paid) {
+        earlier.note = note_on_old_programs(client).await?;
     }
     Ok((journal, earlier))
 }

@@ -106,7 +106,8 @@ impl Import {
             import.rows.bad.sort_by_key(|bad| bad.record);
             import.mark_used_accounts();
             import.plan_funding(settings.opening_customers, settings.opening_merchants).await?;
-            let notes = [import.note_on_large_refunds(), import.check_room()?];
+            let notes =
+                [import.note_on_large_refunds(), import.check_room()?, import.earlier.note.take()];
             import.rows.notes.extend(notes.into_iter().flatten());
             import.journal.get_mut().sync()?;
             Ok(import)

@@ -6,8 +6,8 @@
 
 use std::collections::{HashMap, HashSet};
 
-use anyhow::Result;
-use tributary_client::{Amount, Client, PaymentId, ShortId};
+use anyhow::{Context as _, Result};
+use tributary_client::{Amount, AskError, Client, PaymentId, ShortId};
 
 use crate::accounts::Account;
 use crate::earlier::row_of;
@@ -53,6 +53,16 @@ impl Doubts {
     /// The mark, if the journal lacks it, and the entries to ask about.
     pub fn finish(self) -> (Option<String>, Vec<(String, Entry)>) {
         (self.missing_mark, self.entries.into_iter().flatten().collect())
+    }
+}
+
+/// [`Client::epochs`] takes a router or node that knows no epochs for a cluster without restores.
+pub async fn note_on_old_programs(client: &Client) -> Result<Option<String>> {
+    let note = "The router or the nodes are too old to tell of a restore from a backup. If there was \
+                one, rows that count as paid before may be lost: upgrade them, and repeat the import.";
+    match client.prove_epochs().await {
+        Err(AskError::Refused(_)) => Ok(Some(note.to_owned())),
+        answer => answer.map(|_| None).context("asking about restores"),
     }
 }
 
