@@ -34,6 +34,8 @@ pub struct Archive {
     pub unpaid: Vec<ArchivedPayment>,
     /// Outcomes of all other kinds of payments.
     pub others: Vec<ArchivedPayment>,
+    /// Committed payments to merchants in blocks that a restore has lost.
+    pub lost: Vec<ArchivedPayment>,
 }
 
 #[derive(Default)]

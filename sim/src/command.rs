@@ -55,6 +55,9 @@ struct Args {
     /// unless given. It implies upgrades.
     #[arg(long)]
     sealing: Option<bool>,
+    /// Restore all nodes from a backup, and let liars bring the blocks that were lost.
+    #[arg(long, conflicts_with_all = ["growth", "sealing"])]
+    restores: bool,
     /// Print everything that happens.
     #[arg(long)]
     trace: bool,
@@ -96,6 +99,7 @@ pub fn main() -> ExitCode {
         upgrades: args.upgrades,
         growth: args.growth,
         sealing: args.sealing,
+        restores: args.restores,
         wide: args.wide,
         long: args.long,
         calm: args.calm,

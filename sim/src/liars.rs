@@ -31,6 +31,13 @@ pub struct Memory {
     seen: clients::Seen,
 }
 
+impl Memory {
+    /// The last true deliveries that relays have carried.
+    pub fn take_deliveries(&mut self) -> Vec<Arc<Delivery>> {
+        std::mem::take(&mut self.deliveries)
+    }
+}
+
 /// Sometimes flips a bit of what a relay or client sends. Returns whether it did.
 pub fn garble(bytes: &mut [u8], context: &mut Context) -> bool {
     let chance = context.scenario.profile.liars.client;

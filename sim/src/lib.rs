@@ -47,6 +47,7 @@ pub mod faults;
 pub mod liars;
 pub mod mistakes;
 pub mod profile;
+mod restore;
 
 pub mod auditor;
 pub mod check;

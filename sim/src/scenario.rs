@@ -9,6 +9,7 @@ use tributary_replica::Limits;
 
 use crate::prng::{Chance, Prng};
 use crate::profile::Profile;
+use crate::restore::RESTORE_MS;
 
 /// Share of long runs, if long runs are allowed.
 const LONG: Chance = Chance::percent(10);
@@ -62,6 +63,9 @@ pub struct Scenario {
     pub growth: bool,
     /// Whether sealed pages are tiny, and most orders fill or read them. Only with `upgrades`.
     pub sealing: bool,
+    /// When a backup is taken from which all nodes are restored, if they are. Not with `growth` or
+    /// `sealing`.
+    pub backup_at_ms: Option<u64>,
     pub limits: Limits,
     pub tick_ms: u64,
     /// Shortest election timeout, in ticks.
@@ -106,6 +110,8 @@ pub struct Overrides {
     pub upgrades: Option<bool>,
     pub growth: Option<bool>,
     pub sealing: Option<bool>,
+    /// Restore the cluster from a backup. It excludes growth and sealing.
+    pub restores: bool,
     /// Draw topologies of all sizes. Otherwise there are at least three chains of three replicas.
     pub wide: bool,
     /// Let some runs last many virtual minutes, most of them with pauses. Id windows pass, logs are
@@ -138,9 +144,10 @@ impl Scenario {
         let sleeps = given.long && sleep.happens(PAUSES[usize::from(!is_long)]);
         let mut rules = root.fork("rules");
         let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES));
+        let may_vary = upgrades && !given.restores;
         let mut grows = root.fork("growth");
-        let growth = given.growth.unwrap_or(grows.happens(GROWTH) && upgrades);
-        let sealing = given.sealing.unwrap_or(root.fork("sealing").happens(SEALING) && upgrades);
+        let growth = given.growth.unwrap_or(grows.happens(GROWTH) && may_vary);
+        let sealing = given.sealing.unwrap_or(root.fork("sealing").happens(SEALING) && may_vary);
         let upgrades = upgrades || growth || sealing;
         let mut parameters = parameters(&mut root.fork("parameters"));
         if upgrades && rules.happens(NEWEST_GENESIS) || growth && grows.happens(GROWS_AT_ONCE) {
@@ -149,7 +156,7 @@ impl Scenario {
         if growth || sealing {
             parameters.id_window_back_ms = grows.between(5, GROWTH_WINDOW_S_MAX) * 1_000;
         }
-        Self {
+        let scenario = Self {
             seed,
             chains: chains.max(2),
             replicas: given.replicas.unwrap_or(replicas).max(1),
@@ -164,6 +171,7 @@ impl Scenario {
             upgrades,
             growth,
             sealing,
+            backup_at_ms: None,
             limits: limits(&mut root.fork("limits")),
             tick_ms: (shape.between(2, 5) * 10).max(if calm > 1 { CALM_TICK_MS } else { 0 }),
             election_ticks: u32::try_from(shape.between(10, 20)).unwrap_or(20),
@@ -176,7 +184,15 @@ impl Scenario {
                 awake_ms: sleep.between(2, 20) * 1_000,
                 asleep_ms: sleep.between(5, 90) * 1_000,
             }),
-        }
+        };
+        if given.restores && !growth && !sealing { scenario.with_restore() } else { scenario }
+    }
+
+    /// The backup is early, because two twins of the run repeat all that comes before it.
+    fn with_restore(self) -> Self {
+        let at_ms = self.quiet_ms + Prng::new(self.seed).fork("backup").between(2_000, 7_000);
+        let faulty_ms = self.faulty_ms.max(at_ms) + RESTORE_MS;
+        Self { backup_at_ms: Some(at_ms), faulty_ms, ..self }
     }
 
     #[must_use]
@@ -207,6 +223,9 @@ impl Scenario {
         }
         if let Some(calm) = given.calm {
             command.push_str(&format!(" --calm {calm}"));
+        }
+        if given.restores {
+            command.push_str(" --restores");
         }
         if given.wide {
             command.push_str(" --wide");

@@ -34,6 +34,8 @@ pub struct World {
     pub(crate) clients: Vec<Client>,
     readers: Readers,
     pub(crate) fault_prng: Prng,
+    /// The random numbers of epochs.
+    pub(crate) nonces: Prng,
     /// Nodes whose clock is far off, or was until recently.
     pub(crate) wrong_clocks: BTreeSet<u16>,
     /// Nodes whose stored data has a flipped bit. They come back only with a new disk.
@@ -64,6 +66,7 @@ impl World {
             clients,
             readers,
             fault_prng,
+            nonces: Prng::new(0),
             wrong_clocks: BTreeSet::new(),
             damaged: BTreeSet::new(),
             healed_at_us: None,
@@ -114,8 +117,10 @@ impl World {
     /// violation.
     pub fn run(&mut self) -> Result<(), Violation> {
         let faulty_us = self.context.scenario.faulty_ms * 1_000;
-        self.run_until(self.context.scenario.quiet_ms * 1_000)?;
-        self.schedule_faults();
+        self.run_to_first_fault()?;
+        if let Some(at_ms) = self.context.scenario.backup_at_ms {
+            self.run_through_restore(at_ms * 1_000)?;
+        }
         self.run_until(faulty_us)?;
         self.heal();
         self.run_until(faulty_us + HEAL_US_MAX)?;
@@ -128,7 +133,13 @@ impl World {
         self.verdict()
     }
 
-    fn run_until(&mut self, end_us: u64) -> Result<(), Violation> {
+    pub(crate) fn run_to_first_fault(&mut self) -> Result<(), Violation> {
+        self.run_until(self.context.scenario.quiet_ms * 1_000)?;
+        self.schedule_faults();
+        Ok(())
+    }
+
+    pub(crate) fn run_until(&mut self, end_us: u64) -> Result<(), Violation> {
         while self.healed_at_us.is_none()
             && self.context.schedule.next_at_us().is_some_and(|at_us| at_us <= end_us)
         {
@@ -261,6 +272,7 @@ impl World {
             let unsynced = self.context.disk(node.number).unsynced();
             self.context.checks.inspect_queues("unsynced writes", unsynced, UNSYNCED_MAX);
         }
+        self.offer_epochs();
         self.readers.act(&self.nodes, &mut self.context);
         let scheduled = self.context.schedule.len();
         self.context.checks.inspect_queues("scheduled events", scheduled, SCHEDULED_MAX);

@@ -72,7 +72,7 @@ impl Agreement {
         Err(format!("node {node} chain {chain} height {height}: {header:?}, executed {executed:?}"))
     }
 
-    fn executed_at(&self, chain: ChainId, height: BlockHeight) -> Option<&(Header, Hash)> {
+    pub fn executed_at(&self, chain: ChainId, height: BlockHeight) -> Option<&(Header, Hash)> {
         let index = usize::try_from(height.get().checked_sub(1)?).ok()?;
         self.chains.get(&chain)?.get(index)
     }

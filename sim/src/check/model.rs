@@ -22,12 +22,15 @@ pub struct Predicted {
     /// after every block.
     every: u64,
     blocks: u64,
+    /// The model knows no epochs, so it follows a run only up to a restore.
+    pub is_stopped: bool,
 }
 
 impl Predicted {
     pub fn new(cluster: &Cluster, has_upgrades: bool, every: u64) -> Result<Self, String> {
         let model = Model::new(Rules::from(&cluster.genesis));
-        let mut predicted = Self { model, in_memory: BTreeMap::new(), every, blocks: 0 };
+        let mut predicted =
+            Self { model, in_memory: BTreeMap::new(), every, blocks: 0, is_stopped: false };
         for chain in cluster.chains.iter().filter(|_| has_upgrades) {
             predicted.add_ledger(&cluster.genesis, *chain)?;
         }
@@ -48,6 +51,9 @@ impl Predicted {
         outcomes: &BlockOutcomes,
         tally: &mut Tally,
     ) -> Result<(), String> {
+        if self.is_stopped {
+            return Ok(());
+        }
         let followed = match self.in_memory.get_mut(&header.chain) {
             None => self.model.follow(body, header, outcomes).map(drop),
             Some(ledger) => {
@@ -72,6 +78,9 @@ impl Predicted {
 
     /// Compares the newest state of a chain: its channels always, the rest sometimes.
     pub fn state(&mut self, ledger: &Ledger) -> Result<(), String> {
+        if self.is_stopped {
+            return Ok(());
+        }
         self.blocks += 1;
         if self.blocks.is_multiple_of(self.every) {
             return self.whole(ledger);
@@ -81,6 +90,9 @@ impl Predicted {
 
     /// Compares the whole state of a chain.
     pub fn whole(&self, ledger: &Ledger) -> Result<(), String> {
+        if self.is_stopped {
+            return Ok(());
+        }
         let with_pages = self.in_memory.get(&ledger.chain()).unwrap_or(ledger);
         self.model.compare_apart(ledger, with_pages).map_err(|difference| difference.to_string())
     }

@@ -5,7 +5,7 @@ use tributary_ledger::Ledger;
 use tributary_replica::ReplicaStatus;
 use tributary_replica::peer::ChangeNotice;
 use tributary_replica::store::Checkpoint;
-use tributary_types::ChainId;
+use tributary_types::{BlockHeight, ChainId};
 
 use super::{Checks, durability};
 use crate::disk::Disk;
@@ -45,6 +45,17 @@ impl Checks {
     #[must_use]
     pub fn signers(&self, header: &Header) -> Option<&[u16]> {
         Some(&self.validators.signers(header)?.numbers)
+    }
+
+    /// The header that replicas have executed at this height.
+    #[must_use]
+    pub fn header(&self, chain: ChainId, height: BlockHeight) -> Option<&Header> {
+        self.agreement.executed_at(chain, height).map(|(header, _)| header)
+    }
+
+    /// All nodes are restored from a backup.
+    pub fn restored(&mut self) {
+        self.predicted.is_stopped = true;
     }
 
     pub fn damage(&mut self, node: u16, chain: ChainId) {

@@ -12,6 +12,7 @@ use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, Detail, PaymentKind, PaymentRecord};
 
 use super::{ORDER_KINDS, OrderKind, Workload, asset_of};
+use crate::archive::Archive;
 use crate::clock::true_time;
 use crate::cluster::BANK;
 use crate::context::Context;
@@ -77,7 +78,14 @@ impl Workload {
     }
 
     fn refund_payment(&mut self, context: &mut Context) -> Option<Order> {
-        let paid = self.mostly_recent(&context.archive.paid)?;
+        let Archive { paid, lost, .. } = &context.archive;
+        let paid = match !lost.is_empty() && self.prng.below(2) == 0 {
+            true => {
+                context.trace.count("restore: refund of a lost payment");
+                self.prng.pick(lost)?
+            }
+            false => self.mostly_recent(paid)?,
+        };
         Some(self.refund_of(context, &paid.payment, paid.proof()?))
     }
 

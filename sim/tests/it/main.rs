@@ -12,6 +12,7 @@ mod model_world;
 mod quick;
 mod quorum;
 mod regressions;
+mod restores;
 mod sealing;
 mod seeds;
 mod upgrades;

@@ -18,6 +18,8 @@ pub struct Bug {
     pub needs_growth: bool,
     /// Whether only runs with tiny sealed pages can find it.
     pub needs_sealing: bool,
+    /// Whether only runs with a restore can find it.
+    pub needs_restore: bool,
     /// The text to replace.
     find: String,
     /// The text with the bug.
@@ -60,6 +62,7 @@ fn parse(entry: &Value) -> Result<Bug> {
         file: field("file")?,
         needs_growth: entry.get("growth").and_then(Value::as_bool).unwrap_or(false),
         needs_sealing: entry.get("sealing").and_then(Value::as_bool).unwrap_or(false),
+        needs_restore: entry.get("restore").and_then(Value::as_bool).unwrap_or(false),
         find: field("find")?,
         replace: field("replace")?,
     })

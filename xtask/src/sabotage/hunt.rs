@@ -87,9 +87,11 @@ impl Hunter {
 
 /// The checker that fails at a seed; `None` if none does.
 fn failure(simulator: &Path, seed: u64, bug: &Bug) -> Result<Option<String>> {
+    let kinds =
+        [format!("--growth={}", bug.needs_growth), format!("--sealing={}", bug.needs_sealing)];
     let mut child = Command::new(simulator)
-        .args(["--seed", &seed.to_string(), "--growth", &bug.needs_growth.to_string()])
-        .args(["--sealing", &bug.needs_sealing.to_string()])
+        .args(["--seed", &seed.to_string()])
+        .args(if bug.needs_restore { vec!["--restores".to_owned()] } else { kinds.into() })
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())

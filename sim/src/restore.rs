@@ -1,0 +1,227 @@
+//! The whole cluster is restored from a backup, and liars have kept the blocks that were lost.
+//!
+//! A run is a function of its seed. So the lost blocks come from two twins of the run, which are the
+//! same up to the backup. One goes on without a restore. The other is restored too, with another random
+//! number. The checkers of the run itself never see those blocks, so whatever comes of them is a
+//! violation.
+//!
+//! ```text
+//!            ┌─▶ a twin goes on ───────────────▶ lost
+//!  backup ───┼─▶ a twin is restored, goes on ──▶ lost
+//!            └─▶ the run is restored, and gets what was lost
+//! ```
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tributary_chain::certificate::Vote;
+use tributary_chain::epoch::{CertifiedBlock, Cut, Epoch, EpochStart, Restore, ShortId};
+use tributary_chain::{Certificate, Delivery, Header};
+use tributary_ledger::Ledger;
+use tributary_replica::store::Checkpoint;
+use tributary_replica::{CertifiedHeader, ExecutedBlock, PeerMessage};
+use tributary_types::{ChainId, Domain, Encode as _};
+
+use crate::archive::ArchivedPayment;
+use crate::check::{Violation, Witness};
+use crate::clock::true_time;
+use crate::cluster::validator_key;
+use crate::disk::Disk;
+use crate::event::{Ask, Event};
+use crate::prng::{Chance, Prng};
+use crate::trace::Place;
+use crate::world::World;
+
+/// The nodes stay down until no message of theirs is on its way or waits for a paused process.
+const DOWN_US: u64 = 6_000_000;
+/// How long the twins run, and the liars lie, while the nodes are up.
+const UP_US: u64 = 6_000_000;
+/// The time with faults that a restore adds to a run.
+pub const RESTORE_MS: u64 = (DOWN_US + UP_US) / 1_000;
+const STEP_US: u64 = 10_000;
+const FORGES_START: Chance = Chance::percent(50);
+
+type Backup = BTreeMap<ChainId, Ledger>;
+
+#[derive(Default)]
+struct Lost {
+    deliveries: Vec<Arc<Delivery>>,
+    payments: Vec<ArchivedPayment>,
+}
+
+impl World {
+    /// Runs with faults up to the restore, and through it.
+    pub(crate) fn run_through_restore(&mut self, at_us: u64) -> Result<(), Violation> {
+        let Some(backup) = self.run_to_backup(at_us)? else { return Ok(()) };
+        let mut lost = Lost::default();
+        for is_restored in [false, true] {
+            let twin = Self::new(self.context.scenario.clone(), false);
+            let twin = twin.map_err(|text| Violation { checker: "epochs", text })?;
+            twin.run_as_twin(at_us, is_restored, &mut lost)?;
+        }
+        self.restore(backup, 1)?;
+        self.context.archive.lost = lost.payments;
+        let mut prng = Prng::new(self.context.scenario.seed).fork("lost");
+        self.run_steps(DOWN_US + UP_US, |world| world.bring_lost(&lost.deliveries, &mut prng))
+    }
+
+    fn run_as_twin(
+        mut self,
+        at_us: u64,
+        is_restored: bool,
+        lost: &mut Lost,
+    ) -> Result<(), Violation> {
+        self.run_to_first_fault()?;
+        let Some(backup) = self.run_to_backup(at_us)? else { return Ok(()) };
+        let cuts = restore_of(&backup);
+        let is_lost = |header: &Header| header.height > cuts.cut(header.chain).height.next();
+        if is_restored {
+            self.restore(backup, 2)?;
+        }
+        self.run_steps(if is_restored { DOWN_US + UP_US } else { UP_US }, |twin| {
+            let carried = twin.context.lies.take_deliveries().into_iter();
+            lost.deliveries.extend(carried.filter(|it| is_lost(&it.header)));
+        })?;
+        let paid = self.context.archive.paid.into_iter();
+        lost.payments.extend(paid.filter(|it| it.proof().is_some_and(|it| is_lost(&it.header))));
+        Ok(())
+    }
+
+    fn run_steps(&mut self, for_us: u64, mut act: impl FnMut(&mut Self)) -> Result<(), Violation> {
+        for _ in 0..for_us / STEP_US {
+            self.run_until(self.context.now_us + STEP_US)?;
+            self.offer_epochs();
+            act(self);
+        }
+        Ok(())
+    }
+
+    /// Waits until a running replica of each chain has the chain's newest block. `None` if too little
+    /// of the time with faults is left by then.
+    fn run_to_backup(&mut self, at_us: u64) -> Result<Option<Backup>, Violation> {
+        let last_us = (self.context.scenario.faulty_ms - RESTORE_MS) * 1_000;
+        for step in at_us / STEP_US..=last_us / STEP_US {
+            self.run_until(step * STEP_US)?;
+            let newest = |chain: &ChainId| {
+                let height = self.context.checks.height(*chain);
+                let replicas = self.nodes.iter().filter_map(|node| node.hosted.get(chain));
+                let mut ledgers = replicas.map(|hosted| hosted.replica.ledger());
+                Some((*chain, ledgers.find(|it| it.header().height == height)?))
+            };
+            let all: Option<Vec<_>> = self.context.cluster.chains.iter().map(newest).collect();
+            if let Some(all) = all {
+                return Ok(Some(all.into_iter().map(|(id, it)| (id, it.clone())).collect()));
+            }
+        }
+        Ok(None)
+    }
+
+    /// As `backup restore` on every machine. `attempt` changes the epoch's random number.
+    fn restore(&mut self, backup: Backup, attempt: u64) -> Result<(), Violation> {
+        let (restore, context) = (restore_of(&backup), &mut self.context);
+        context.note(Place::World, 0, "restore: all nodes", [attempt, 0]);
+        context.checks.restored();
+        self.nonces = Prng::new(context.scenario.seed).fork_nth("nonces", attempt);
+        self.damaged.clear();
+        for node in &mut self.nodes {
+            node.end(context);
+            node.is_dead = false;
+            context.checks.replaced(node.number);
+            *context.disk(node.number) = Disk::default();
+            context.disk(node.number).installed_at_us = context.now_us + DOWN_US;
+            context.after(DOWN_US, Event::Start { node: node.number });
+        }
+        for (chain, mut ledger) in backup {
+            let executed = ledger.execute_restore(&restore);
+            let (body, result) = executed
+                .map_err(|error| Violation { checker: "epochs", text: error.to_string() })?;
+            let (header, outcomes) = (result.header, result.outcomes);
+            let block = ExecutedBlock { header: header.clone(), body: body.into(), outcomes };
+            let (now, disks) = (true_time(context.now_us), &context.disks);
+            let witness = Witness { node: 0, now, ledger: &ledger, disks };
+            context.checks.executed(&block, &witness, &context.cluster);
+            if context.scenario.upgrades {
+                context.archive.executed(&block, &ledger, context.now_us);
+            }
+            let (index, pages) = (header.height.get(), ledger.take_all_pages());
+            let checkpoint = Checkpoint { index, term: 1, header, pages };
+            for validator in 0..context.cluster.replicas() {
+                context.disk(context.cluster.home(chain, validator)).save(chain, &checkpoint, true);
+            }
+        }
+        self.relays.iter_mut().for_each(|relay| relay.restart(context));
+        Ok(())
+    }
+
+    /// As the hosts of leaders do. Sometimes a lying node of the HF chain has changed the number.
+    pub(crate) fn offer_epochs(&mut self) {
+        let mut offers = Vec::new();
+        for node in self.nodes.iter().filter(|it| it.paused_until_us <= self.context.now_us) {
+            let leaders = node.hosted.values().filter(|hosted| hosted.replica.is_leader());
+            let awaited =
+                leaders.map(|it| (it.chain, it.replica.ledger().epochs().awaited.clone()));
+            offers.extend(awaited.filter_map(|(chain, it)| Some((node.number, chain, it?))));
+        }
+        for (node, chain, restore) in offers {
+            let nonce = Domain::Epoch.hash_value(&self.nonces.below(u64::MAX));
+            let mut is_forged = false;
+            let start = if chain == self.context.cluster.hf {
+                // The same in the twin, so that only the number tells the epochs apart.
+                let began = restore.cut(chain).time;
+                EpochStart { epochs: Epoch::append(&[], restore, nonce, began), hf_block: None }
+            } else {
+                let Some(mut start) = self.start_by_hf_chain() else { continue };
+                is_forged = self.nonces.happens(FORGES_START);
+                start.epochs.iter_mut().filter(|_| is_forged).for_each(|it| it.nonce = nonce);
+                start
+            };
+            self.with_node(node, |node, context| {
+                node.input(chain, context, |hosted, context| {
+                    if hosted.replica.handle_epoch_start(start).is_err() && is_forged {
+                        context.trace.count("restore: forged epoch refused");
+                    }
+                });
+            });
+        }
+    }
+
+    /// `None` until a leader of the HF chain has begun the epoch.
+    fn start_by_hf_chain(&self) -> Option<EpochStart> {
+        let cluster = &self.context.cluster;
+        let mut replicas = self.nodes.iter().filter_map(|node| node.hosted.get(&cluster.hf));
+        let view = replicas.find(|it| it.replica.is_leader())?.replica.ledger().epochs_view();
+        let header = self.context.checks.header(cluster.hf, view.since)?.clone();
+        let hash = header.hash(&cluster.hash);
+        let vote = |index| Vote::sign(index, &validator_key(cluster.hf, index), &hash);
+        let certificate = Certificate::new((0..cluster.replicas()).map(vote).collect());
+        let hf_block = Some(CertifiedBlock { header, descendants: Vec::new(), certificate });
+        Some(EpochStart { epochs: view.epochs.begun, hf_block })
+    }
+
+    /// A relay delivers a lost delivery. Validators get the lost header of their own height.
+    fn bring_lost(&mut self, lost: &[Arc<Delivery>], prng: &mut Prng) {
+        let (context, replicas) = (&mut self.context, self.nodes.iter().flat_map(|it| &it.hosted));
+        let delivery = prng.pick(lost);
+        for (&chain, hosted) in replicas {
+            let node = context.cluster.home(chain, hosted.validator);
+            if let Some(delivery) = delivery.filter(|it| it.leaf.peer == chain) {
+                let (call, ask) = (context.next_call(), Ask::Deliver(delivery.to_bytes().into()));
+                context.after(0, Event::Call { node, from: Place::Relay(0), call, chain, ask });
+            }
+            let own = (chain, hosted.replica.ledger().header().height);
+            if let Some(found) = lost.iter().find(|it| (it.header.chain, it.header.height) == own) {
+                let (header, certificate) = (found.header.clone(), found.certificate.clone());
+                let bytes =
+                    PeerMessage::Certified(CertifiedHeader { header, certificate }).to_bytes();
+                let from = context.cluster.placed_after(chain, hosted.validator);
+                context.trace.count("restore: lost header sent");
+                context.after(0, Event::Peer { node, chain, from, bytes, garbled: false });
+            }
+        }
+    }
+}
+
+fn restore_of(backup: &Backup) -> Restore {
+    let cut = |&Header { chain, height, time, .. }: &Header| Cut { chain, height, time };
+    Restore { backup: ShortId(1), cuts: backup.values().map(Ledger::header).map(cut).collect() }
+}
