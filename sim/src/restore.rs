@@ -18,6 +18,7 @@ use tributary_chain::certificate::Vote;
 use tributary_chain::epoch::{CertifiedBlock, Cut, Epoch, EpochStart, Restore, ShortId};
 use tributary_chain::{Certificate, Delivery, Header};
 use tributary_ledger::Ledger;
+use tributary_ledger::sealed::{LogId, SealedInfo, SealedPage};
 use tributary_replica::store::Checkpoint;
 use tributary_replica::{CertifiedHeader, ExecutedBlock, PeerMessage};
 use tributary_types::{ChainId, Domain, Encode as _};
@@ -26,9 +27,11 @@ use crate::archive::ArchivedPayment;
 use crate::check::{Violation, Witness};
 use crate::clock::true_time;
 use crate::cluster::validator_key;
+use crate::context::Context;
 use crate::disk::Disk;
 use crate::event::{Ask, Event};
 use crate::prng::{Chance, Prng};
+use crate::sealed::copies;
 use crate::trace::Place;
 use crate::world::World;
 
@@ -105,7 +108,8 @@ impl World {
             let newest = |chain: &ChainId| {
                 let height = self.context.checks.height(*chain);
                 let replicas = self.nodes.iter().filter_map(|node| node.hosted.get(chain));
-                let mut ledgers = replicas.map(|hosted| hosted.replica.ledger());
+                let ledgers = replicas.map(|hosted| hosted.replica.ledger());
+                let mut ledgers = ledgers.filter(|it| !it.has_missing_sealed());
                 Some((*chain, ledgers.find(|it| it.header().height == height)?))
             };
             let all: Option<Vec<_>> = self.context.cluster.chains.iter().map(newest).collect();
@@ -122,6 +126,7 @@ impl World {
         context.note(Place::World, 0, "restore: all nodes", [attempt, 0]);
         context.checks.restored();
         self.nonces = Prng::new(context.scenario.seed).fork_nth("nonces", attempt);
+        let sealed: Vec<_> = backup.values().map(|it| sealed_pages(it, context)).collect();
         self.damaged.clear();
         for node in &mut self.nodes {
             node.end(context);
@@ -131,7 +136,7 @@ impl World {
             context.disk(node.number).installed_at_us = context.now_us + DOWN_US;
             context.after(DOWN_US, Event::Start { node: node.number });
         }
-        for (chain, mut ledger) in backup {
+        for ((chain, mut ledger), sealed) in backup.into_iter().zip(sealed) {
             let executed = ledger.execute_restore(&restore);
             let (body, result) = executed
                 .map_err(|error| Violation { checker: "epochs", text: error.to_string() })?;
@@ -146,7 +151,9 @@ impl World {
             let (index, pages) = (header.height.get(), ledger.take_all_pages());
             let checkpoint = Checkpoint { index, term: 1, header, pages };
             for validator in 0..context.cluster.replicas() {
-                context.disk(context.cluster.home(chain, validator)).save(chain, &checkpoint, true);
+                let disk = context.disk(context.cluster.home(chain, validator));
+                sealed.iter().for_each(|page| disk.sealed_mut(chain).put(page.clone()));
+                disk.save(chain, &checkpoint, true);
             }
         }
         self.relays.iter_mut().for_each(|relay| relay.restart(context));
@@ -219,6 +226,14 @@ impl World {
             }
         }
     }
+}
+
+/// A real restore makes them again. The ledger has only those in memory that no disk has yet.
+fn sealed_pages(ledger: &Ledger, context: &Context) -> Vec<SealedPage> {
+    let logs = [LogId::Keys, LogId::References, LogId::Refunded].into_iter();
+    let stored =
+        |page: SealedInfo| copies(ledger.chain(), &page, context).next().map(|(_, it)| it.clone());
+    logs.flat_map(|log| ledger.sealed_pages(log)).filter_map(stored).collect()
 }
 
 fn restore_of(backup: &Backup) -> Restore {

@@ -103,7 +103,7 @@ impl Node {
 }
 
 /// The nodes whose disks have this page undamaged.
-fn copies<'a>(
+pub(crate) fn copies<'a>(
     chain: ChainId,
     page: &'a SealedInfo,
     context: &'a Context,
