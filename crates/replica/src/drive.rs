@@ -58,6 +58,10 @@ impl Replica {
             self.finish_block();
         } else if self.snapshot_queue.take_due() {
             self.send_due_snapshots();
+        } else if self.sealed.has_backlog()
+            && let Some(work) = self.engine.poll()
+        {
+            self.start_work(work);
         } else if self.unfinished_work.executes() && !self.sealed.blocks_execution() {
             if let Err(fatality) = self.commit_next() {
                 self.stop(fatality);

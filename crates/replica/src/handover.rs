@@ -112,6 +112,14 @@ impl Replica {
         Some(is_due)
     }
 
+    /// Hands over at once to a follower that would lead. False if there is none.
+    pub(crate) fn hand_over_if_accepted(&mut self) -> bool {
+        let accepts = |it: &u16| matches!(self.offer_of(*it), Offer::Accepts | Offer::Asks);
+        let members = &self.ledger.validators().numbers;
+        let successor = members.iter().copied().find(accepts);
+        successor.inspect(|successor| self.engine.transfer_leadership_to(*successor)).is_some()
+    }
+
     fn order(&mut self, attempt: Attempt) {
         self.handover.attempt = Some(Attempt { is_ordered: true, ..attempt });
         self.engine.transfer_leadership_to(attempt.successor);

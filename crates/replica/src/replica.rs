@@ -316,11 +316,12 @@ impl Replica {
     }
 
     /// Whether so much of the log waits to be executed that the host should pass no more inputs:
-    /// they would only wait in memory. A replica that waits for sealed pages needs its inputs.
+    /// they would only wait in memory. A replica that waits for sealed pages needs its inputs,
+    /// also while it executes what has queued up meanwhile.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         self.engine.unapplied_bytes() > self.config.limits.unexecuted_bytes_max
-            && !self.sealed.blocks_execution()
+            && !(self.sealed.blocks_execution() || self.sealed.has_backlog())
     }
 
     /// Whether little work is due: at most `bytes` of the log wait to be executed, no checkpoint is

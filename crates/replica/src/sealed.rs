@@ -8,7 +8,8 @@
 //! ```
 //!
 //! While execution waits, consensus goes on: the replica votes and confirms entries, and a snapshot
-//! can replace its state. But it does not stand for election while it lacks pages.
+//! can replace its state. While it lacks pages, it stands for election only if no other replica
+//! becomes leader, which happens if its log is the longest. It then hands over as soon as it can.
 //!
 //! Pages are loaded only for a state that is durable. Loading writes the host's index, and a start
 //! from an older state must not find later records there.
@@ -84,6 +85,8 @@ pub(crate) struct SealedWork {
     missing: u64,
     /// For how long execution has waited for the current job.
     waited_ms: u64,
+    /// Whether many entries have queued up while pages were lacking, and are not executed yet.
+    has_backlog: bool,
     /// Raft index of a received state that is not durable yet.
     installing: Option<u64>,
     /// Checkpoints that are being saved: one, and rarely received ones after it.
@@ -137,6 +140,11 @@ impl SealedWork {
     /// Whether execution waits for more than a usual read.
     pub const fn lacks_pages(&self) -> bool {
         self.missing > 0 || self.waited_ms >= STALL_MS
+    }
+
+    /// Whether consensus comes before execution, which would keep it waiting for too long.
+    pub const fn has_backlog(&self) -> bool {
+        self.has_backlog
     }
 
     pub const fn missing(&self) -> u64 {
@@ -247,18 +255,25 @@ impl Replica {
 
     /// `passed_ms` have passed since the last call.
     pub(crate) fn watch_sealed(&mut self, passed_ms: u64) {
-        if self.sealed.blocks_execution() {
-            self.sealed.waited_ms += passed_ms;
+        let sealed = &mut self.sealed;
+        if sealed.blocks_execution() {
+            sealed.waited_ms += passed_ms;
         }
-        self.engine.stand_aside(self.sealed.lacks_pages());
-        if self.sealed.waited_ms >= STALL_MS {
+        sealed.has_backlog = (sealed.has_backlog || sealed.lacks_pages())
+            && self.engine.unapplied_bytes() > self.config.limits.unexecuted_bytes_max;
+        self.engine.stand_aside(sealed.lacks_pages());
+        if !self.is_leader() || !self.sealed.lacks_pages() {
+            return;
+        }
+        // A follower that declines may lack pages too. But it may also be only drained.
+        if !self.hand_over_if_accepted() && self.sealed.waited_ms >= STALL_MS {
             self.hand_over();
         }
     }
 
     /// Whether the log must not grow, because execution waits. The log is in memory too.
     pub(crate) fn refuses_entries(&self) -> bool {
-        self.sealed.blocks_execution()
+        (self.sealed.blocks_execution() || self.sealed.has_backlog)
             && (self.sealed.waited_ms >= STUCK_MS
                 || self.engine.unapplied_bytes() > self.config.limits.waiting_log_bytes_max)
     }

@@ -318,7 +318,9 @@ impl Replica {
             return;
         };
         let VerifiedSnapshot { header, certificate, ledger, pages, .. } = verified_snapshot;
-        let replaced = std::mem::replace(&mut self.ledger, ledger);
+        let mut replaced = std::mem::replace(&mut self.ledger, ledger);
+        // Loading all pages again could take so long that the replica needs the next snapshot.
+        self.ledger.take_loaded_sealed(&mut replaced);
         self.streams.replaced = self.config.streams_snapshots.then_some(replaced);
         self.follow_validators();
         if self.is_stopped() {

@@ -19,6 +19,7 @@ use tributary_wire::node::Submitted;
 use super::capture::Captures;
 use super::chain_metrics::ChainMetrics;
 use super::effects::Progress;
+use super::evaluate::resident_pages;
 use super::input::{
     AsOf, Completion, DeliveryResult, Found, PeerInput, ReplySender, Request, StateRead,
 };
@@ -367,6 +368,9 @@ impl ChainDriver {
                 self.answer(reply, Ok(owners));
             }
             Request::BeginEpoch { start, reply } => self.begin_epoch(*start, reply),
+            Request::ResidentPages { pages, reply } => {
+                self.answer(reply, Ok(resident_pages(self.replica.ledger(), &pages)));
+            }
             Request::CertificateWanted => self.replica.handle_certificate_wanted(),
             Request::Messages { range, reply } => self.answer(reply, Ok(self.messages(range))),
         }

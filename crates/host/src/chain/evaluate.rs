@@ -1,6 +1,7 @@
 //! Reads that the state alone answers: pure functions of the ledger.
 
 use tributary_decisions::rights::Reader;
+use tributary_ledger::sealed::{SealedInfo, SealedPage};
 use tributary_ledger::{Ledger, MerchantView};
 use tributary_wire::RefusalCause;
 use tributary_wire::node::NodeError;
@@ -56,6 +57,13 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
         StateRead::RoutesProof => Found::RoutesProof(ProofCapture::of_routes(ledger).map(Box::new)),
     };
     Ok((as_of, found))
+}
+
+/// The first of these sealed pages, up to one that is not in memory.
+pub fn resident_pages(ledger: &Ledger, wanted: &[SealedInfo]) -> Vec<SealedPage> {
+    let resident: Vec<_> = ledger.resident_sealed().filter(|(it, _)| wanted.contains(it)).collect();
+    let find = |page| resident.iter().find(|(it, _)| it == page).map(|(_, page)| page.clone());
+    wanted.iter().map_while(find).collect()
 }
 
 /// Refuses a read of an account that has left this chain, or that a placement rule gave another id.

@@ -8,6 +8,7 @@ use tokio::sync::{oneshot, watch};
 use tributary_chain::channel::OutboxSlice;
 use tributary_chain::epoch::EpochStart;
 use tributary_chain::{Batch, Delivery};
+use tributary_ledger::sealed::{SealedInfo, SealedPage};
 use tributary_types::{AccountId, ChainId, PublicKey};
 use tributary_wire::node::{NodeError, Submitted};
 
@@ -104,6 +105,14 @@ impl ChainHandle {
     pub async fn begin_epoch(&self, start: EpochStart) -> Result<(), NodeError> {
         let start = Box::new(start);
         self.call(|reply| Request::BeginEpoch { start, reply }, stopping()).await
+    }
+
+    /// The first of these sealed pages, as far as they are in memory. Any replica answers.
+    pub async fn resident_pages(
+        &self,
+        pages: Vec<SealedInfo>,
+    ) -> Result<Vec<SealedPage>, NodeError> {
+        self.call(|reply| Request::ResidentPages { pages, reply }, stopping()).await
     }
 
     /// Has the last executed block certified. The certificate is published.

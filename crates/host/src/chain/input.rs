@@ -14,7 +14,7 @@ use tributary_chain::epoch::EpochStart;
 use tributary_chain::{Batch, Delivery};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::proof::{RoutesProofParts, ShapeProofParts, StateProofParts};
-use tributary_ledger::sealed::{self, SealedPage, Search};
+use tributary_ledger::sealed::{self, SealedInfo, SealedPage, Search};
 use tributary_ledger::{KeptKey, RefundedPayment};
 use tributary_replica::PeerMessage;
 use tributary_types::{AccountId, BlockHeight, ChainId, PaymentId, Position, PublicKey, TimeMs};
@@ -94,6 +94,11 @@ pub enum Request {
         start: Box<EpochStart>,
         /// An error if the ledger would refuse it.
         reply: ReplySender<()>,
+    },
+    /// The first of these sealed pages, as far as they are in memory.
+    ResidentPages {
+        pages: Vec<SealedInfo>,
+        reply: ReplySender<Vec<SealedPage>>,
     },
     /// Have the last executed block certified, if it is not yet. There is no reply: the
     /// certificate is published.

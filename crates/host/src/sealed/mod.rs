@@ -17,14 +17,14 @@ mod jobs;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tributary_ledger::sealed::{Found, Read, SealedInfo, SealedPage};
 use tributary_replica::store::StorageFault;
 use tributary_storage::{SealedFault, SealedPages};
 use tributary_types::ChainId;
-use tributary_wire::node::{NodeError, SEALED_PAGES_PER_REPLY_MAX, SealedRecords};
+use tributary_wire::node::{NodeError, SEALED_PAGES_PER_REPLY_MAX};
 
 pub use self::jobs::SealedJobs;
 
@@ -45,12 +45,16 @@ pub const SEALED_THREADS: usize = BLOCK_THREADS + QUERY_THREADS + 2;
 /// Time limit of a query's reads. Shorter than routers wait for a reply.
 const QUERY_WAIT: Duration = Duration::from_millis(2_000);
 
+/// One of the [`QUERY_THREADS`]. The blocking work holds it, because that goes on after its caller has
+/// given up. The chain's own jobs need none.
+type ThreadPermit = Option<Arc<OwnedSemaphorePermit>>;
+
 /// The sealed pages of one chain, on this disk and at its peers.
 pub struct ChainPages {
     chain: ChainId,
     store: SealedPages,
     fetcher: Fetcher,
-    query_threads: Semaphore,
+    query_threads: Arc<Semaphore>,
     metrics: SealedMetrics,
 }
 
@@ -66,7 +70,7 @@ impl ChainPages {
             chain,
             store,
             fetcher: Fetcher::new(chain, peers, refusals),
-            query_threads: Semaphore::new(QUERY_THREADS),
+            query_threads: Arc::new(Semaphore::new(QUERY_THREADS)),
             metrics: SealedMetrics::new(chain),
         }
     }
@@ -79,10 +83,7 @@ impl ChainPages {
         if reads.is_empty() {
             return Ok(Vec::new());
         }
-        let read = async {
-            let _thread = self.query_threads.acquire().await;
-            self.read(reads).await
-        };
+        let read = async { self.read(reads, self.query_thread().await).await };
         let reason = match timeout(QUERY_WAIT, read).await {
             Ok(Ok(found)) => return Ok(found),
             Ok(Err(fault)) => fault.to_string(),
@@ -96,18 +97,18 @@ impl ChainPages {
     ///
     /// # Errors
     /// [`NodeError::Refused`] for too many pages; [`NodeError::Unavailable`] if the disk fails.
-    pub async fn serve(&self, pages: Vec<SealedInfo>) -> Result<Vec<SealedRecords>, NodeError> {
+    pub async fn serve(&self, pages: Vec<SealedInfo>) -> Result<Vec<SealedPage>, NodeError> {
         if pages.len() > SEALED_PAGES_PER_REPLY_MAX {
             let reason = format!("a request has at most {SEALED_PAGES_PER_REPLY_MAX} sealed pages");
             return Err(NodeError::Refused(reason));
         }
-        let _thread = self.query_threads.acquire().await;
-        let (chain, store) = (self.chain, self.store.clone());
+        let (chain, store, thread) = (self.chain, self.store.clone(), self.query_thread().await);
         let served = blocking(move || {
+            let _thread = thread;
             let mut served = Vec::new();
             for page in &pages {
                 match store.page(chain, page) {
-                    Ok(page) => served.push(SealedRecords(page.records.into())),
+                    Ok(page) => served.push(page),
                     Err(SealedFault::Lacks { .. }) => break,
                     Err(SealedFault::Storage(fault)) => return Err(fault),
                 }
@@ -117,12 +118,16 @@ impl ChainPages {
         served.await.map_err(|fault| NodeError::Unavailable(fault.to_string()))
     }
 
+    async fn query_thread(&self) -> ThreadPermit {
+        Arc::clone(&self.query_threads).acquire_owned().await.ok().map(Arc::new)
+    }
+
     async fn read_for_block(self: Arc<Self>, reads: Vec<Read>) -> Result<Vec<Found>, StorageFault> {
         let (started, mut parts) = (Instant::now(), JoinSet::new());
         let share = reads.len().div_ceil(BLOCK_THREADS).max(THREAD_READS_MIN);
         for (place, reads) in reads.chunks(share).map(<[Read]>::to_vec).enumerate() {
             let pages = Arc::clone(&self);
-            parts.spawn(async move { (place, pages.read(reads).await) });
+            parts.spawn(async move { (place, pages.read(reads, None).await) });
         }
         let mut parts = parts.join_all().await;
         parts.sort_unstable_by_key(|(place, _)| *place);
@@ -131,9 +136,13 @@ impl ChainPages {
         Ok(parts.into_iter().flatten().collect())
     }
 
-    async fn read(&self, reads: Vec<Read>) -> Result<Vec<Found>, StorageFault> {
+    async fn read(
+        &self,
+        reads: Vec<Read>,
+        thread: ThreadPermit,
+    ) -> Result<Vec<Found>, StorageFault> {
         self.metrics.read(reads.len());
-        self.each(reads, SealedPages::read, |_| Vec::new()).await
+        self.each(reads, SealedPages::read, |_| Vec::new(), thread).await
     }
 
     /// Returns the pages that the ledger has to index.
@@ -142,7 +151,8 @@ impl ChainPages {
         let following = |rest: &[SealedInfo]| {
             rest.iter().skip(1).take(SEALED_PAGES_PER_REPLY_MAX - 1).copied().collect()
         };
-        Ok(self.each(pages, SealedPages::load, following).await?.into_iter().flatten().collect())
+        let loaded = self.each(pages, SealedPages::load, following, None).await?;
+        Ok(loaded.into_iter().flatten().collect())
     }
 
     /// Does `work` for each item in order, on a blocking thread. If that lacks a page, the page is
@@ -152,12 +162,15 @@ impl ChainPages {
         items: Vec<I>,
         work: fn(&SealedPages, ChainId, &I) -> Result<T, SealedFault>,
         further: fn(&[I]) -> Vec<SealedInfo>,
+        thread: ThreadPermit,
     ) -> Result<Vec<T>, StorageFault> {
         let (chain, items) = (self.chain, Arc::new(items));
         let (mut results, mut fetched_for) = (Vec::with_capacity(items.len()), None);
         loop {
             let (store, shared, first) = (self.store.clone(), Arc::clone(&items), results.len());
+            let held = thread.clone();
             let (done, ended) = blocking(move || {
+                let _thread = held;
                 let mut done = Vec::new();
                 let mut rest = shared[first..].iter();
                 let ended = rest.try_for_each(|it| work(&store, chain, it).map(|it| done.push(it)));
@@ -176,7 +189,8 @@ impl ChainPages {
             let wanted = [vec![page], further(&items[results.len()..])].concat();
             let (store, pages) = (self.store.clone(), self.fetcher.fetch(&wanted, &reason).await);
             self.metrics.fetched(pages.len());
-            blocking(move || store.put(chain, &pages)).await?;
+            let held = thread.clone();
+            blocking(move || store.put(chain, &pages).map(|()| drop(held))).await?;
         }
     }
 }

@@ -31,7 +31,7 @@ use tributary_service::{Topology, wall_clock};
 use tributary_transport::{FairLimit, FairPermit, Handler, Identity, Role};
 use tributary_types::ChainId;
 use tributary_types::codec::decode_shared;
-use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
+use tributary_wire::node::{NodeError, NodeReply, NodeRequest, SealedRecords};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::Query;
 use tributary_wire::{Canonical, RefusalCause, released};
@@ -201,8 +201,14 @@ impl Server {
             return Err(query::denied(caller, "the sealed pages of a chain that it does not host"));
         }
         let _permit = self.waiter(caller, chain)?;
-        let pages = pages.into_iter().map(|Canonical(page)| page).collect();
-        Ok(NodeReply::SealedPages(handle.sealed.serve(pages).await?))
+        let pages: Vec<_> = pages.into_iter().map(|Canonical(page)| page).collect();
+        let mut served = handle.sealed.serve(pages.clone()).await?;
+        if served.is_empty() {
+            // The caller's state may come from a later checkpoint than this replica has saved.
+            served = handle.resident_pages(pages).await?;
+        }
+        let records = served.into_iter().map(|page| SealedRecords(page.records.into()));
+        Ok(NodeReply::SealedPages(records.collect()))
     }
 
     async fn query(

@@ -50,11 +50,19 @@ fn operation(action: Action) -> Vec<Operation> {
 
 impl Scene {
     fn new(replicas: u16) -> Self {
-        let mut cluster = Cluster::new(replicas);
+        Self::on(Cluster::new(replicas))
+    }
+
+    /// The nodes that do not run yet save checkpoints often.
+    fn on(mut cluster: Cluster) -> Self {
         cluster.limits.checkpoint_after_blocks = 4;
         cluster.limits.log_tail_bytes = Some(0);
         cluster.limits.checkpoint_after_bytes = Some(16 << 10);
-        (0..=usize::from(replicas)).for_each(|node| cluster.start(node));
+        for node in 0..cluster.nodes.len() {
+            if cluster.nodes[node].is_none() {
+                cluster.start(node);
+            }
+        }
         cluster.submit(&open_and_issue(&cluster.genesis, 0..3));
         let limits = TermLimits { keys_max: 1_024, refunded_max: 1_024, ..TermLimits::default() };
         let rules = Action::SetRules(SetRules { chain: CHAIN, version: 8, limits: Some(limits) });
@@ -240,6 +248,30 @@ fn pages_come_from_peers_after_damage_and_after_the_loss_of_each_disk() {
         let reply = crate::cluster::Peer { cluster: &scene.cluster, link }.ask(&request);
         assert!(matches!(reply, Ok(NodeReply::Error(_))), "{name}: {reply:?}");
     }
+}
+
+/// As when a leader dies whose snapshot a follower has just installed.
+#[test]
+fn a_peer_serves_the_pages_that_it_has_only_in_memory() {
+    let mut cluster = Cluster::new(3);
+    cluster.start(2);
+    let mut scene = Scene::on(cluster);
+    let height = scene.cluster.query(&Query::Books).height;
+    let status = NodeRequest::Query { chain: CHAIN, query: Query::Status };
+    for node in [0, 2].map(|node| scene.cluster.router(node)) {
+        eventually("the replica has executed everything", || {
+            matches!(node.ask(&status), Ok(NodeReply::Answer(it)) if it.height >= height)
+                .then_some(())
+        });
+    }
+    scene.cluster.wait_until_ready();
+    scene.cluster.stop(0);
+    scene.cluster.kill(1);
+    fs::remove_dir_all(scene.sealed(0)).unwrap();
+    scene.cluster.start(0);
+    scene.cluster.wait_until_ready();
+    assert!(scene.file(0, "refunded").exists());
+    scene.check(3);
 }
 
 #[test]

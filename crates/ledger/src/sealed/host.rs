@@ -131,6 +131,27 @@ impl Ledger {
         if self.is_elsewhere(account) { TimeMs::new(u64::MAX) } else { time }
     }
 
+    /// For a state that was just restored, and replaces another one of the same host: takes over the
+    /// index of the [`LogId::Keys`] pages that both have and that the host has on its disk. These are no
+    /// longer missing here. They are missing in `replaced` instead.
+    pub fn take_loaded_sealed(&mut self, replaced: &mut Self) {
+        let log = self.core.terms.sealed.log_mut(LogId::Keys);
+        let old = replaced.core.terms.sealed.log_mut(LogId::Keys);
+        if log.missing.len() + log.resident.len() < log.pages.len() {
+            return;
+        }
+        std::mem::swap(&mut log.index, &mut old.index);
+        for (number, entry) in &old.pages {
+            let is_on_disk = old.missing.insert(*number) && old.resident(*number).is_none();
+            let is_same = log.pages.get(number).is_some_and(|it| it.hash == entry.hash);
+            if !(is_on_disk && is_same && log.missing.remove(number)) {
+                log.index.remove(*number);
+            }
+        }
+        let resident: Vec<_> = log.resident.values().map(|it| it.page.clone()).collect();
+        resident.iter().for_each(|page| log.add_to_index(page));
+    }
+
     /// The memory of the index, and of the pages that are not released.
     #[must_use]
     pub fn sealed_memory_bytes(&self) -> usize {

@@ -15,6 +15,9 @@ use super::engine::{Engine, raft_id};
 /// Ticks after which a candidate repeats its request for votes. The others may have refused because
 /// they had not yet learned that the leader has ended.
 const ASK_AGAIN_TICKS: usize = 2;
+/// A node that stands aside waits for this many of the shortest election timeouts. If no leader has
+/// appeared by then, its own log may be the only one that can win.
+const ASIDE_TIMEOUTS: usize = 8;
 
 impl Engine {
     /// One tick has passed.
@@ -24,8 +27,8 @@ impl Engine {
     /// has those before the snapshot. The node still counts the ticks without a leader, so it votes
     /// for others in time.
     ///
-    /// A node whose disk was lost ([`super::disk_recovery`]) does not stand either, nor does one
-    /// that [stands aside](Engine::stand_aside).
+    /// A node whose disk was lost ([`super::disk_recovery`]) does not stand either. One that
+    /// [stands aside](Engine::stand_aside) waits longer.
     ///
     /// A candidate that is not elected stands again after half the timeout: the votes were split,
     /// or some voter had heard the last leader a little later.
@@ -45,14 +48,18 @@ impl Engine {
         self.count_silent_ticks();
     }
 
-    /// While this is set, the node votes but stands for no election. A leader goes on leading.
+    /// While this is set, the node votes, but stands for election long after the others. A leader
+    /// goes on leading.
     pub const fn stand_aside(&mut self, stands_aside: bool) {
         self.stands_aside = stands_aside;
     }
 
     pub(super) fn may_stand(&self) -> bool {
-        let leads = self.raw.raft.state == StateRole::Leader;
-        !self.unpersisted.is_installing() && (leads || !self.stands_aside)
+        let raft = &self.raw.raft;
+        let waits = self.stands_aside
+            && raft.state != StateRole::Leader
+            && raft.election_elapsed < ASIDE_TIMEOUTS * self.config.election_ticks as usize;
+        !self.unpersisted.is_installing() && !waits
     }
 
     /// The process of a validator has ended. If that validator led, this node acts as if it had

@@ -78,7 +78,7 @@ pub(crate) struct Engine {
     pub(super) unpersisted: Unpersisted,
     /// The term whose leader's process has ended, as the network reported.
     pub(super) ended_leader_term: Option<u64>,
-    /// Whether this node does not stand for election, because it could not execute.
+    /// Whether this node lets the others stand for election first, because it could not execute.
     pub(super) stands_aside: bool,
     pub(super) leader_commit: LeaderCommit,
     pub(super) progress: Progress,

@@ -5,11 +5,11 @@ use tributary_chain::operation::{Action, Operation};
 use tributary_chain::set_rules::{SetRules, TermLimits};
 use tributary_chain::terms::{CallerKey, PaymentTerms, Purpose, Terms};
 use tributary_ledger::sealed::LogId;
-use tributary_replica::{Limits, ReplicaConfig, Reply, RequestId};
+use tributary_replica::{Limits, ReplicaConfig, Reply, RequestId, SealedJob};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, PaymentKind, Receipt, Reference};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Event};
 use crate::fixture::{BANK, CHAIN, POUND, START, bank_key, config, customer, id};
 
 const HOUR_MS: u64 = 3_600_000;
@@ -153,7 +153,7 @@ fn damaged_pages_come_from_a_peer() {
 }
 
 #[test]
-fn a_follower_that_waits_confirms_entries_and_does_not_stand_for_election() {
+fn a_follower_that_waits_confirms_entries_and_leads_only_to_hand_over() {
     let limits = Limits { log_tail_bytes: 1 << 20, log_lag_bytes: 1 << 20, ..limits() };
     let (mut cluster, leader) = with_keys_on_disk(limits, 3);
     let (waiting, other) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -168,8 +168,10 @@ fn a_follower_that_waits_confirms_entries_and_does_not_stand_for_election() {
     // Only the waiting one has the whole log now.
     cluster.crash(leader);
     cluster.restart(other);
-    cluster.run(2_000);
+    cluster.run(600);
     assert_eq!(cluster.leader(), None);
+    cluster.run_until("it leads", |it| it.leader() == Some(waiting));
+    cluster.run_until("it has handed over", |it| it.leader() == Some(other));
     cluster.disk(waiting).is_sealed_slow = false;
     check_all_replay(&mut cluster);
 }
@@ -204,7 +206,43 @@ fn a_snapshot_replaces_the_state_of_a_follower_that_has_waited_too_long() {
     assert!(before.log_last > before.applied);
     pass_blocks(&mut cluster, 12);
     cluster.run_until("it has a newer state", |it| it.height(waiting) > before.height.get());
-    assert!(cluster.replica(waiting).status().missing_sealed_pages > 10);
+    let ledger = cluster.replica(waiting).ledger();
+    assert!(ledger.has_missing_sealed());
+    assert!(ledger.missing_sealed().all(|it| it.id.log.is_long()), "it keeps its index of keys");
+    cluster.disk(waiting).is_sealed_slow = false;
+    check_all_replay(&mut cluster);
+}
+
+#[test]
+fn a_follower_takes_inputs_while_it_executes_what_has_queued_up_during_a_load() {
+    let limits = Limits { unexecuted_bytes_max: 500, log_lag_bytes: 1 << 20, ..limits() };
+    let (mut cluster, leader) = with_keys_on_disk(limits, 7);
+    let waiting = (leader + 1) % 3;
+    cluster.crash(waiting);
+    cluster.disk(waiting).is_sealed_slow = true;
+    cluster.restart(waiting);
+    pass_blocks(&mut cluster, 12);
+    let status = cluster.replica(waiting).status();
+    assert!(status.log_last >= status.applied + 12, "{status:?}");
+    // The replica gets the last pages here, and nothing polls its effects.
+    while cluster.replica(waiting).status().lacks_sealed_pages {
+        let job = cluster.events.values().find_map(|(node, _, event)| match event {
+            Event::Sealed(job) if *node == waiting => Some(job.clone()),
+            _ => None,
+        });
+        let Some(SealedJob::Load { number, pages }) = job else { panic!("{job:?}") };
+        cluster
+            .events
+            .retain(|_, it| !matches!(it, (node, _, Event::Sealed(_)) if *node == waiting));
+        let store = &mut cluster.disk(waiting).sealed;
+        let loaded: Vec<_> = pages.iter().filter_map(|it| store.load(it).unwrap()).collect();
+        cluster.act_alone(waiting, |replica| replica.handle_sealed_loaded(number, &loaded));
+        if cluster.replica(waiting).status().lacks_sealed_pages {
+            cluster.carry_out(waiting);
+        }
+    }
+    assert!(cluster.replica(waiting).is_about_to_execute());
+    assert!(!cluster.replica(waiting).is_behind());
     cluster.disk(waiting).is_sealed_slow = false;
     check_all_replay(&mut cluster);
 }
