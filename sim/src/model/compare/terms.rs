@@ -32,8 +32,10 @@ impl Chain {
             let name = KeyScope { institution: scope.institution, debit, credit, hash: scope.hash };
             let found = ledger.kept_key(&name).map(|it| (it.id, it.code, it.position, it.until));
             let expected = (key.id, key.code, key.position, key.until);
-            // A chain shows no sealed entry of a slot that it does not own.
-            let is_shown = !key.is_sealed || !self.has_moved_away(credit);
+            // A chain shows no sealed entry of a slot that it does not own. Nor does it show one that
+            // had expired when it arrived, in this block.
+            let is_live = self.block.time < key.until;
+            let is_shown = !key.is_sealed || is_live && !self.has_moved_away(credit);
             expect(here, format_args!("key {scope:?}"), &is_shown.then_some(expected), &found)?;
         }
         for (known, is_sealed) in self.terms.refunded.values() {
