@@ -230,7 +230,7 @@ impl World {
 
 /// A real restore makes them again. The ledger has only those in memory that no disk has yet.
 fn sealed_pages(ledger: &Ledger, context: &Context) -> Vec<SealedPage> {
-    let logs = [LogId::Keys, LogId::References, LogId::Refunded].into_iter();
+    let logs = LogId::ALL.into_iter();
     let stored =
         |page: SealedInfo| copies(ledger.chain(), &page, context).next().map(|(_, it)| it.clone());
     logs.flat_map(|log| ledger.sealed_pages(log)).filter_map(stored).collect()

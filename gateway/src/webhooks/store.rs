@@ -49,7 +49,7 @@ pub struct Webhook {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<KeyUse>,
     /// A receiver from release 0.2 knows only the events of payments.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub takes_notices: bool,
 }
 
