@@ -65,6 +65,7 @@ Event = TypedDict("Event", {
     "cursor": 'str',
     "data": 'Payment',
     "id": 'str',
+    "restore": NotRequired['Restore'],
     "timestamp": 'str',
     "type": 'str',
 })
@@ -278,6 +279,8 @@ Problem = TypedDict("Problem", {
     "first_id": NotRequired['str | None'],
     "id": NotRequired['str | None'],
     "other_legs": NotRequired['list[OtherLeg] | None'],
+    "restore": NotRequired['Restore'],
+    "resume": NotRequired['str | None'],
     "type": 'str',
     "url": NotRequired['str | None'],
 })
@@ -295,6 +298,18 @@ ProblemType = TypedDict("ProblemType", {
 
 ProofFile = TypedDict("ProofFile", {
     "outcome": 'dict[str, Any]',
+})
+
+Restore = TypedDict("Restore", {
+    "backup": 'str',
+    "cuts": 'list[RestoreCut]',
+    "epoch": 'str',
+})
+
+RestoreCut = TypedDict("RestoreCut", {
+    "chain": 'int',
+    "height": 'int',
+    "time": 'str',
 })
 
 Split = TypedDict("Split", {

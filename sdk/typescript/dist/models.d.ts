@@ -51,6 +51,7 @@ export interface Event {
     cursor: string;
     data: Payment;
     id: string;
+    restore?: Restore;
     timestamp: string;
     type: string;
 }
@@ -238,6 +239,8 @@ export interface Problem {
     first_id?: string | null;
     id?: string | null;
     other_legs?: Array<OtherLeg> | null;
+    restore?: Restore;
+    resume?: string | null;
     type: string;
     url?: string | null;
 }
@@ -252,6 +255,16 @@ export interface ProblemType {
 }
 export interface ProofFile {
     outcome: Record<string, unknown>;
+}
+export interface Restore {
+    backup: string;
+    cuts: Array<RestoreCut>;
+    epoch: string;
+}
+export interface RestoreCut {
+    chain: number;
+    height: number;
+    time: string;
 }
 export interface Split {
     id: string;

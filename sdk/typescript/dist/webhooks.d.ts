@@ -3,7 +3,10 @@ import type { Event } from "./models.js";
 export declare class SignatureError extends Error {
     name: string;
 }
-/** `body` is the bytes as they arrived. An event can arrive twice: remember its `id`. */
+/**
+ * `body` is the bytes as they arrived. An event can arrive twice: remember its `id`. Look at its
+ * `type` first: `cluster.restored` has no `data`.
+ */
 export declare function verifyWebhook(secret: string, headers: Headers | Record<string, string | string[] | undefined>, body: Uint8Array | string, { toleranceSeconds }?: {
     toleranceSeconds?: number | undefined;
 }): Event;

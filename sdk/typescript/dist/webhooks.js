@@ -5,7 +5,10 @@ import { decode } from "./transport.js";
 export class SignatureError extends Error {
     name = "SignatureError";
 }
-/** `body` is the bytes as they arrived. An event can arrive twice: remember its `id`. */
+/**
+ * `body` is the bytes as they arrived. An event can arrive twice: remember its `id`. Look at its
+ * `type` first: `cluster.restored` has no `data`.
+ */
 export function verifyWebhook(secret, headers, body, { toleranceSeconds = 300 } = {}) {
     const key = Buffer.from(secret.replace(/^whsec_/, ""), "base64");
     if (!key.length)

@@ -63,6 +63,7 @@ export interface Event {
   cursor: string;
   data: Payment;
   id: string;
+  restore?: Restore;
   timestamp: string;
   type: string;
 }
@@ -276,6 +277,8 @@ export interface Problem {
   first_id?: string | null;
   id?: string | null;
   other_legs?: Array<OtherLeg> | null;
+  restore?: Restore;
+  resume?: string | null;
   type: string;
   url?: string | null;
 }
@@ -293,6 +296,18 @@ export interface ProblemType {
 
 export interface ProofFile {
   outcome: Record<string, unknown>;
+}
+
+export interface Restore {
+  backup: string;
+  cuts: Array<RestoreCut>;
+  epoch: string;
+}
+
+export interface RestoreCut {
+  chain: number;
+  height: number;
+  time: string;
 }
 
 export interface Split {
