@@ -55,8 +55,8 @@ fn a_slot_that_the_second_release_has_filled_is_named_and_moves_after_the_upgrad
     cluster.says(&format!("chain drain {giver} --dry-run"), 0, &[]);
     cluster.says(&format!("chain drain {giver} --rate 1000000"), 0, &["has no accounts"]);
     assert_eq!(chain_of_walk_in(), receiver);
-    cluster.says(&format!("refund {paid} 7.01"), 1, &["7.00 GBP is left"]);
-    cluster.says(&format!("refund {paid} 7.00"), 0, &["committed 7.00"]);
+    cluster.says(&format!("refund {paid} 7.01 --refunded-before 300"), 1, &["7.00 GBP is left"]);
+    cluster.says(&format!("refund {paid} 7.00 --refunded-before 300"), 0, &["committed 7.00"]);
     // Without its journal, only the chain knows what was paid.
     let paths = fs::read_dir(cluster.path()).expect("listed").map(|it| it.expect("a file").path());
     let journals: Vec<_> = paths.filter(|path| shown(path).ends_with(".import-journal")).collect();
