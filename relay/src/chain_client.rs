@@ -47,16 +47,6 @@ pub enum AskError {
     Refused { chain: ChainId, error: NodeError },
 }
 
-/// Why a channel has to begin again.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum Failure {
-    #[error(transparent)]
-    NoAnswer(#[from] AskError),
-    /// An answer came, and is of no use.
-    #[error("{0}")]
-    Unusable(String),
-}
-
 impl ChainClient {
     /// `links` must be ascending by validator. A checked topology has at least one.
     #[must_use]

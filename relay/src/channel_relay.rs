@@ -5,7 +5,6 @@
 //! meanwhile, so a busy channel needs few, large deliveries.
 
 use std::convert::Infallible;
-use std::fmt::Display;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,7 +19,7 @@ use tributary_types::ChainId;
 use tributary_wire::node::{NodeReply, NodeRequest};
 use tributary_wire::query::{AnswerValue, Query};
 
-use crate::chain_client::{ChainClient, Failure};
+use crate::chain_client::ChainClient;
 use crate::destination::{DeliveryResult, PendingDelivery};
 use crate::health::ChannelHealth;
 
@@ -54,8 +53,8 @@ impl ChannelRelay {
         // The channels start at different replicas, so that every replica is asked.
         let mut turn = usize::from(self.destination.chain().get());
         loop {
-            let Err(failure) = self.deliver_until_error(&mut turn, &mut backoff).await;
-            self.health.record(&failure);
+            let Err(reason) = self.deliver_until_error(&mut turn, &mut backoff).await;
+            self.health.failed(&reason);
             turn = turn.wrapping_add(1);
             pause(&mut backoff).await;
         }
@@ -67,7 +66,7 @@ impl ChannelRelay {
         &mut self,
         source_turn: &mut usize,
         backoff: &mut Backoff,
-    ) -> Result<Infallible, Failure> {
+    ) -> Result<Infallible, String> {
         let mut destination_turn = *source_turn;
         let mut cursor = self.read_cursor(Some(destination_turn)).await?;
         let mut leader_checked = Instant::now();
@@ -85,7 +84,7 @@ impl ChannelRelay {
                     destination_turn = destination_turn.wrapping_add(1);
                     match self.read_cursor(Some(destination_turn)).await {
                         Ok(current) => cursor = current,
-                        Err(failure) => self.health.record(&failure),
+                        Err(reason) => self.health.failed(&reason),
                     }
                     leader_checked = Instant::now();
                     continue;
@@ -94,7 +93,7 @@ impl ChannelRelay {
             if cursor.is_behind(&delivery) {
                 cursor = self.read_cursor(None).await?;
             }
-            match self.verifier.verify(&delivery).map_err(unusable)? {
+            match self.verifier.verify(&delivery).map_err(|error| error.to_string())? {
                 Verdict::Certified => {}
                 Verdict::UnknownValidators => self.health.unverified(),
             }
@@ -108,7 +107,7 @@ impl ChannelRelay {
                 }
             }
             if !cursor.is_new(&delivery) {
-                return Err(unusable("the source sent only what the destination already has"));
+                return Err("the source sent only what the destination already has".to_owned());
             }
             let received = self.deliver(delivery.clone()).await?;
             cursor = cursor.after(&delivery, received);
@@ -120,7 +119,7 @@ impl ChannelRelay {
 
     /// Asks the destination chain which messages it has. With `turn`, that replica is asked first,
     /// and then the leader that it names. Otherwise the last known leader is asked first.
-    async fn read_cursor(&self, turn: Option<usize>) -> Result<Cursor, Failure> {
+    async fn read_cursor(&self, turn: Option<usize>) -> Result<Cursor, String> {
         let source = self.source.chain();
         let chain = self.destination.chain();
         let query = if self.is_source_added { Query::AllChannels } else { Query::Channels };
@@ -129,22 +128,22 @@ impl ChannelRelay {
             Some(turn) => self.destination.seek_leader(turn, &request).await,
             None => self.destination.ask_leader(&request).await,
         };
-        let channels = match reply? {
+        let channels = match reply.map_err(|error| error.to_string())? {
             NodeReply::Answer(answer) => match answer.value {
                 AnswerValue::Channels(channels) => channels,
-                _ => return Err(wrong_type(chain)),
+                _ => return Err(format!("chain {chain} sent a reply of the wrong type")),
             },
-            _ => return Err(wrong_type(chain)),
+            _ => return Err(format!("chain {chain} sent a reply of the wrong type")),
         };
         let cursor = cursor_of(&channels, source)
-            .ok_or_else(|| unusable(format!("chain {chain} has no channel with chain {source}")))?;
+            .ok_or_else(|| format!("chain {chain} has no channel with chain {source}"))?;
         self.health.destination_answered(cursor);
         Ok(cursor)
     }
 
     /// Asks a replica of the source chain for everything after `cursor`. `None` if nothing was sent
     /// within [`OUTGOING_WAIT_MS`].
-    async fn outgoing(&self, cursor: Cursor, turn: usize) -> Result<Option<Delivery>, Failure> {
+    async fn outgoing(&self, cursor: Cursor, turn: usize) -> Result<Option<Delivery>, String> {
         let request = NodeRequest::Outgoing {
             chain: self.source.chain(),
             peer: self.destination.chain(),
@@ -153,30 +152,22 @@ impl ChannelRelay {
             wait_ms: OUTGOING_WAIT_MS,
         };
         let reply = self.source.ask_one(turn, &request, OUTGOING_WAIT_MS).await;
-        match reply? {
+        match reply.map_err(|error| error.to_string())? {
             NodeReply::Outgoing(found) => {
                 self.health.source_answered();
                 Ok(found.map(|delivery| delivery.0))
             }
-            _ => Err(wrong_type(self.source.chain())),
+            _ => Err(format!("chain {} sent a reply of the wrong type", self.source.chain())),
         }
     }
 
     async fn deliver(&self, delivery: Delivery) -> DeliveryResult {
         let (result_sender, result) = oneshot::channel();
-        let ended = || unusable("the task that delivers to the destination has ended");
+        let ended = || "the task that delivers to the destination has ended".to_owned();
         let pending = PendingDelivery { delivery, result_sender };
         self.delivery_queue.send(pending).await.map_err(|_| ended())?;
         result.await.map_err(|_| ended())?
     }
-}
-
-fn unusable(reason: impl Display) -> Failure {
-    Failure::Unusable(reason.to_string())
-}
-
-fn wrong_type(chain: ChainId) -> Failure {
-    unusable(format!("chain {chain} sent a reply of the wrong type"))
 }
 
 fn cursor_of(channels: &[ChannelStatus], source: ChainId) -> Option<Cursor> {

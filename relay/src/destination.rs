@@ -11,7 +11,7 @@ use tributary_types::Encode as _;
 use tributary_wire::node::{DELIVERIES_PER_REQUEST_MAX, NodeReply, NodeRequest};
 use tributary_wire::{Canonical, MESSAGE_BYTES_MAX};
 
-use crate::chain_client::{ChainClient, Failure};
+use crate::chain_client::ChainClient;
 
 /// Most deliveries that wait for one chain. Each channel has at most one.
 pub const DELIVERY_QUEUE_MAX: usize = 1_024;
@@ -21,7 +21,7 @@ const REQUEST_BYTES_MAX: usize = MESSAGE_BYTES_MAX / 2;
 
 /// Number of the last message that the destination has after the delivery, or why the delivery
 /// failed.
-pub type DeliveryResult = Result<u64, Failure>;
+pub type DeliveryResult = Result<u64, String>;
 
 /// A delivery that waits to be sent.
 #[derive(Debug)]
@@ -61,14 +61,9 @@ async fn send(chain: &ChainClient, joined: Vec<PendingDelivery>) {
     let count = result_senders.len();
     let request = NodeRequest::Deliver { chain: chain.chain(), deliveries };
     let results = match chain.ask_leader(&request).await {
-        Ok(NodeReply::Delivered(results)) if results.len() == count => {
-            results.into_iter().map(|result| result.map_err(Failure::Unusable)).collect()
-        }
-        Ok(_) => {
-            let reason = "the reply does not match the deliveries".to_owned();
-            vec![Err(Failure::Unusable(reason)); count]
-        }
-        Err(error) => vec![Err(error.into()); count],
+        Ok(NodeReply::Delivered(results)) if results.len() == count => results,
+        Ok(_) => vec![Err("the reply does not match the deliveries".to_owned()); count],
+        Err(error) => vec![Err(error.to_string()); count],
     };
     for (result_sender, result) in result_senders.into_iter().zip(results) {
         if result_sender.send(result).is_err() {

@@ -10,7 +10,7 @@ use tributary_service::wall_clock;
 use tributary_transport::{Outage, RefusalLog};
 use tributary_types::{ChainId, TimeMs};
 
-use crate::chain_client::{AskError, Failure, SILENT};
+use crate::chain_client::SILENT;
 
 /// Every metric, with its meaning. All have the labels `source` and `destination`.
 pub const HELP: &[(&str, &str)] = &[
@@ -77,19 +77,13 @@ impl ChannelHealth {
         }
     }
 
-    pub(crate) fn record(&self, failure: &Failure) {
-        let Failure::NoAnswer(AskError::Silent { .. }) = failure else {
-            return self.failed(&failure.to_string());
-        };
-        self.failures.increment(1);
-        // Silence is logged by the links, and by the alarm if it lasts.
-        tracing::debug!("{}: {failure}", self.name());
-    }
-
-    /// Counts and logs a failure.
+    /// Silence is logged by the links, and by the alarm if it lasts.
     pub fn failed(&self, reason: &str) {
         self.failures.increment(1);
-        self.log.problem(&self.name(), reason);
+        match reason.contains(SILENT) {
+            true => tracing::debug!("{}: {reason}", self.name()),
+            false => self.log.problem(&self.name(), reason),
+        }
     }
 
     pub fn source_answered(&self) {
@@ -126,10 +120,10 @@ impl ChannelHealth {
             answered.is_none_or(|at| now.duration_since(at) > Duration::from_millis(SILENCE_MS_MAX))
         };
         if silent(state.source_answered) {
-            return Some(format!("chain {} {SILENT}", self.source));
+            return Some(format!("chain {} does not answer", self.source));
         }
         let is_silent = silent(state.destination_answered);
-        is_silent.then(|| format!("chain {} {SILENT}", self.destination))
+        is_silent.then(|| format!("chain {} does not answer", self.destination))
     }
 
     /// A relay learns of messages only while both chains answer. So silence raises the alarm too.
