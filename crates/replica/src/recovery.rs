@@ -1,12 +1,13 @@
 //! Restores the ledger from a checkpoint, and checks that replay gives the certified header again.
 
-use tributary_chain::Header;
+use tributary_chain::{Body, Header};
 use tributary_ledger::{Genesis, IndexKey, Ledger};
+use tributary_types::codec::decode_exact;
 use tributary_types::{BlockHeight, ChainId, Hash};
 
 use crate::config::StartError;
 use crate::effect::Fatality;
-use crate::store::Checkpoint;
+use crate::store::{Checkpoint, LoadedLog};
 
 pub(crate) fn recover_ledger(
     genesis: &Genesis,
@@ -20,6 +21,19 @@ pub(crate) fn recover_ledger(
     let height = checkpoint.header.height;
     Ledger::restore_keyed(genesis, chain, checkpoint.header, &checkpoint.pages, index_key)
         .map_err(|error| StartError::Checkpoint { height, error })
+}
+
+/// Decodes the committed entries after the one with the index `executed`. A replica that must first load
+/// sealed pages executes them only after its start, which must still fail for such a log.
+pub(crate) fn check_bodies(log: &LoadedLog, executed: u64) -> Result<(), Fatality> {
+    let replayed = executed + 1..=log.hard_state.commit;
+    let mut entries = log.entries.iter().filter(|entry| replayed.contains(&entry.index));
+    entries.try_for_each(|entry| match decode_exact::<Body>(&entry.data) {
+        Err(error) if !entry.data.is_empty() => {
+            Err(Fatality::Undecodable { index: entry.index, error })
+        }
+        _ => Ok(()),
+    })
 }
 
 /// Compares an executed header with the certified one of the same height.

@@ -50,7 +50,7 @@ use crate::handover::Handover;
 use crate::membership::Membership;
 use crate::pending::{InFlight, Pending};
 use crate::reads::Reads;
-use crate::recovery::{check_replay, recover_ledger};
+use crate::recovery::{check_bodies, check_replay, recover_ledger};
 use crate::sealed::SealedWork;
 use crate::snapshot::{SnapshotQueue, VerifiedSnapshot};
 use crate::stream::Streams;
@@ -134,6 +134,9 @@ impl Replica {
         config.check_identity(validators, restored.recovering_lost_disk)?;
         let certified = restored.certified.as_ref().map(|(header, _)| header);
         let (log, lost_disk) = (restored.log, restored.recovering_lost_disk);
+        if ledger.has_missing_sealed() {
+            check_bodies(&log, executed.index)?;
+        }
         let (engine, repair) =
             Engine::restore(&config, &ledger, executed, log, certified, lost_disk)?;
         let cluster = *ledger.cluster();
