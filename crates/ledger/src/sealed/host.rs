@@ -62,13 +62,6 @@ impl Ledger {
         log.pages.keys().map(|number| log.info(*number))
     }
 
-    /// `None` if the state has no such page.
-    #[must_use]
-    pub fn sealed_info(&self, id: SealedId) -> Option<SealedInfo> {
-        let log = self.core.terms.sealed.log(id.log);
-        log.pages.contains_key(&id.number).then(|| log.info(id.number))
-    }
-
     /// The pages that are in memory, by log.
     pub fn resident_sealed(&self) -> impl Iterator<Item = (SealedInfo, SealedPage)> {
         self.core.terms.sealed.logs.iter().flat_map(|log| {
