@@ -1,4 +1,4 @@
-//! What a follower checks of a snapshot besides its pages: its header, and who has signed that.
+//! What a follower checks of a snapshot besides its pages: its header, and the signatures of that.
 
 use tributary_chain::{Certificate, Header, ValidatorSet};
 use tributary_ledger::Ledger;
