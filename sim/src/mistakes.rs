@@ -5,7 +5,7 @@
 
 use tributary_chain::Certificate;
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
-use tributary_ledger::{ChainKind, Genesis};
+use tributary_ledger::{ChainKind, Genesis, Page, PageKey};
 use tributary_replica::{ReplicaConfig, Restored};
 use tributary_routing::RouteTable;
 use tributary_routing::placement::{PLACEMENT_RULES_MAX, PlacementRule};
@@ -19,6 +19,8 @@ const START_MISTAKES: u64 = 18;
 const GENESIS_MISTAKES: u64 = 11;
 /// A height that no chain ever reaches.
 const HEIGHT_BEYOND: u64 = 1 << 50;
+/// A table's patches have the page numbers from here on.
+const FIRST_PATCH_PAGE: u32 = 1 << 31;
 
 /// Makes a random mistake and names it; `None` if the stored data does not allow it.
 pub fn at_start(
@@ -45,7 +47,10 @@ fn in_checkpoint(drawn: u64, restored: &mut Restored, prng: &mut Prng) -> Option
         5 => checkpoint.header.chain = ChainId::new(checkpoint.header.chain.get() + 1),
         6 => checkpoint.header.height = BlockHeight::new(HEIGHT_BEYOND),
         7 => {
-            checkpoint.pages.get(page)?;
+            checkpoint
+                .pages
+                .get(page)
+                .filter(|it| !may_be_superseded(it.key, &checkpoint.pages))?;
             checkpoint.pages.remove(page);
         }
         8 => {
@@ -60,6 +65,14 @@ fn in_checkpoint(drawn: u64, restored: &mut Restored, prng: &mut Prng) -> Option
         }
     }
     Some("another checkpoint")
+}
+
+/// Whether this is the oldest or the newest patch of a table. Other pages may have all its rows, and
+/// then the state is the same without it.
+fn may_be_superseded(key: PageKey, pages: &[Page]) -> bool {
+    let has = |number| pages.iter().any(|page| page.key == PageKey { number, ..key });
+    let is_patch = key.number >= FIRST_PATCH_PAGE && has(0);
+    is_patch && !(has(key.number - 1) && has(key.number.saturating_add(1)))
 }
 
 fn in_log(drawn: u64, restored: &mut Restored, prng: &mut Prng) -> Option<&'static str> {
@@ -194,4 +207,18 @@ pub fn in_placement(prng: &mut Prng) -> (&'static str, Vec<PlacementRule>) {
         }
     };
     (what, vec![rule; count])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_patches_at_both_ends_may_be_superseded() {
+        let numbers = [0, 1, FIRST_PATCH_PAGE + 4, FIRST_PATCH_PAGE + 5, FIRST_PATCH_PAGE + 6];
+        let page = |number| Page { key: PageKey { section: 2, number }, bytes: vec![7].into() };
+        let pages = numbers.map(page);
+        let found = pages.each_ref().map(|it| may_be_superseded(it.key, &pages));
+        assert_eq!(found, [false, false, true, false, true]);
+    }
 }
