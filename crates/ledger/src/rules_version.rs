@@ -17,6 +17,8 @@ pub const RULES_OF_NEW_GENESIS: u64 = 5;
 pub const RULES_OF_ADDED_CHAIN: u64 = 7;
 /// The first version that knows the alias of a key. Routers send none to older chains.
 pub const RULES_WITH_KEY_ALIASES: u64 = 8;
+/// The first version with sealed pages, and so with moves of slots that have any number of keys.
+pub const RULES_WITH_SEALED_PAGES: u64 = 8;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 
@@ -77,7 +79,7 @@ impl RulesVersion {
             has_shape: version >= 7,
             has_key_aliases: version >= RULES_WITH_KEY_ALIASES,
             keeps_refunded_users_open: version >= 8,
-            has_sealed_pages: version >= 8,
+            has_sealed_pages: version >= RULES_WITH_SEALED_PAGES,
         }
     }
 }

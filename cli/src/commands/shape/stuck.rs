@@ -7,6 +7,7 @@ use anyhow::Result;
 use tributary_client::{
     AccountId, ChainId, Client, Move, Obstacle, ShapeView, Slot, SlotRange, StuckCause, StuckSlot,
 };
+use tributary_ledger::rules_version::RULES_WITH_SEALED_PAGES;
 use tributary_routing::routing_account;
 
 use crate::commands::if_known;
@@ -14,8 +15,6 @@ use crate::names::HurriedLabels;
 
 /// The search ends once it has found this many slots.
 const SLOTS_MAX: usize = 16;
-/// The first version of the rules under which a slot moves with any number of keys and holds.
-const RULES_FOR_LARGE_SLOTS: u64 = 8;
 
 /// The slots of an order that cannot move.
 #[derive(Default)]
@@ -92,7 +91,7 @@ pub async fn why_never(
             let is_new = |chain| {
                 rules
                     .iter()
-                    .any(|it| it.chain == chain && it.value.version >= RULES_FOR_LARGE_SLOTS)
+                    .any(|it| it.chain == chain && it.value.version >= RULES_WITH_SEALED_PAGES)
             };
             let mut steps = shape.routes.misplaced(rest);
             steps.find(|(giver, slots)| is_new(*giver) && !is_new(slots.chain)).map(|(_, slots)| {
