@@ -237,7 +237,7 @@ impl Replica {
             self.snapshot_queue.set_due();
             self.answer_reads();
             self.release_sealed();
-            self.ledger.prepare_checkpoint(self.config.limits.large_table_rows);
+            self.ledger.work_ahead(self.config.limits.large_table_rows);
             if !self.reserves_checkpoint() {
                 self.save_checkpoint_if_due();
             }

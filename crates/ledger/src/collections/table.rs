@@ -5,7 +5,9 @@
 //! above. So the cost depends on the changed rows, not on the size of the table.
 //!
 //! Nothing else reads all rows of a large table either. Its index grows in steps, it keeps the sums
-//! for the books up to date, and checkpoints get its changed rows as patches.
+//! for the books up to date, and checkpoints get its changed rows as patches. Its rows are also
+//! hashed in small steps between state roots, because nearly each of their tree nodes is a wait for
+//! memory.
 
 mod row_hints;
 
@@ -26,6 +28,11 @@ use crate::state::page::LARGE_TABLE_ROWS;
 
 /// This many leaves are hashed before they are written to the tree.
 const RUN_ROWS: usize = 8_192;
+/// A large table is hashed ahead when it has this many times fewer changed rows than make it large.
+const AHEAD_STEP_DIVISOR: usize = 1_024;
+/// Between two state roots, about this part of the rows is hashed ahead. More would share so many
+/// tree nodes that hashing them in steps costs several times as much.
+const AHEAD_SHARE_DIVISOR: usize = 64;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Table<R> {
@@ -33,8 +40,10 @@ pub(crate) struct Table<R> {
     index: Index,
     growth: Growth,
     tree: DenseTree,
-    /// Rows changed since the last commit.
+    /// Rows changed since they were last hashed.
     touched: NumberSet,
+    /// Number of rows hashed since the last commit.
+    hashed_ahead: usize,
     unsaved: Unsaved,
     /// In a large table, the sums of the rows that are not in `touched`.
     untouched_sums: Option<Box<Sums>>,
@@ -48,6 +57,7 @@ impl<R: Booked> Table<R> {
             growth: Growth::default(),
             tree: DenseTree::default(),
             touched: NumberSet::default(),
+            hashed_ahead: 0,
             unsaved: Unsaved::new(R::ROWS_PER_PAGE),
             untouched_sums: None,
         }
@@ -181,13 +191,31 @@ impl<R: Booked> Table<R> {
         &self.rows
     }
 
-    /// Number of rows changed since the last commit.
+    /// Number of rows that the next commit must hash.
     pub(crate) const fn touched(&self) -> usize {
         self.touched.len()
     }
 
     /// Updates the tree.
     pub(crate) fn commit(&mut self) -> TreeCommitment {
+        self.hashed_ahead = 0;
+        self.hash_touched()
+    }
+
+    /// Updates the tree before the commit, if the table has `large_rows` and that is worth it. Returns
+    /// whether it did.
+    pub(crate) fn hash_ahead(&mut self, large_rows: usize) -> bool {
+        let is_due = self.rows.len() >= large_rows
+            && self.touched.len() > large_rows / AHEAD_STEP_DIVISOR
+            && self.hashed_ahead <= self.rows.len() / AHEAD_SHARE_DIVISOR;
+        if is_due {
+            self.hashed_ahead += self.touched.len();
+            self.hash_touched();
+        }
+        is_due
+    }
+
+    fn hash_touched(&mut self) -> TreeCommitment {
         let touched = self.touched.take_sorted();
         for run in touched.chunks(RUN_ROWS) {
             let mut leaves = Leaves::new(R::DOMAIN, run.len());

@@ -7,7 +7,7 @@
 //! see [`Ledger::restore`].
 //!
 //! Payments change nearly every page of a large table. So its checkpoints have the changed rows in
-//! further pages, called patches: see [`Ledger::prepare_checkpoint`].
+//! further pages, called patches: see [`Ledger::work_ahead`].
 
 mod bytes;
 mod page_buffer;
@@ -94,13 +94,20 @@ impl Ledger {
         self.core.rules.state.get().version >= 8
     }
 
-    /// Does a small part of the work of [`Ledger::take_dirty_pages`] now. Call it after each block. From
-    /// then on, the tables with at least `large_rows` are saved as patches, if
-    /// [`Ledger::allows_patches`]. [`Ledger::restore`] reads those like other pages.
-    pub fn prepare_checkpoint(&mut self, large_rows: usize) {
-        if self.allows_patches() && self.header.has_state_root() {
-            self.each_part(|_, part, _| part.prepare_pages(large_rows));
-        }
+    /// Does a small part of the work of the next state root and of [`Ledger::take_dirty_pages`] now,
+    /// for the tables with at least `large_rows`. Call it after each block. It changes no result.
+    ///
+    /// From then on these tables are saved as patches, if [`Ledger::allows_patches`].
+    /// [`Ledger::restore`] reads those like other pages.
+    pub fn work_ahead(&mut self, large_rows: usize) {
+        let (has_state_root, allows_patches) =
+            (self.header.has_state_root(), self.allows_patches());
+        self.each_part(|_, part, _| {
+            let is_committed = has_state_root || part.hash_ahead(large_rows);
+            if is_committed && allows_patches {
+                part.prepare_pages(large_rows);
+            }
+        });
     }
 
     fn take_prepared_pages(&mut self) -> Vec<Page> {

@@ -56,6 +56,12 @@ pub(crate) trait Part {
     /// Whether the part's hashes and indexes match its content. The part must be committed.
     fn is_consistent(&self) -> bool;
 
+    /// Does the work of the next commit so far, if the part has `large_rows` and that is worth it.
+    /// Returns whether it did. The part then counts as committed.
+    fn hash_ahead(&mut self, _large_rows: usize) -> bool {
+        false
+    }
+
     /// Encodes pages for the next checkpoint, if the part has `large_rows`. It must be committed.
     fn prepare_pages(&mut self, _large_rows: usize) {}
 

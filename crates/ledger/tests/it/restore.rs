@@ -116,7 +116,7 @@ fn large_tables_are_saved_as_patches_from_version_8_on() {
             world.settle();
             for chain in world.chains() {
                 assert!(world.tick(chain).header.has_state_root());
-                world.ledgers.get_mut(&chain).unwrap().prepare_checkpoint(1);
+                world.ledgers.get_mut(&chain).unwrap().work_ahead(1);
                 let keys = world.checkpoint(chain).into_iter().map(|page| page.key);
                 patched.extend(keys.filter(|key| key.section < 5 && key.number >= 1 << 31));
                 if round % 4 == 3 {
@@ -128,6 +128,28 @@ fn large_tables_are_saved_as_patches_from_version_8_on() {
         let sections: BTreeSet<_> = patched.iter().map(|it| it.section).collect();
         assert_eq!(Vec::from_iter(sections), if version == 8 { vec![2, 3, 4] } else { vec![] });
     }
+}
+
+#[test]
+fn a_large_table_is_hashed_between_state_roots_with_the_same_result() {
+    let mut world = World::new(1);
+    let users: Vec<_> = (0..1_200).map(|it| world.open(&format!("user{it}"), ONE, 5)).collect();
+    world.tick(ONE);
+    let payments = users.chunks(2).map(|it| world.payment(PaymentKind::Transfer, it[0], it[1], 1));
+    let items: Vec<_> = payments.map(|it| Item::Pay(PaymentRecord::from(&it))).collect();
+    world.submit(ONE, &items);
+    let next_root = world.now.plus_ms(1_000);
+    let ledger = world.ledgers.get_mut(&ONE).unwrap();
+    ledger.work_ahead(2_000);
+    assert!(ledger.has_much_to_hash(next_root), "a small table waits for the state root");
+    ledger.work_ahead(1_000);
+    assert!(!ledger.has_much_to_hash(next_root));
+
+    world.pay(ONE, PaymentKind::Transfer, users[0], users[1], 1);
+    let header = world.tick(ONE).header;
+    let mut plain = Ledger::genesis(&world.genesis, ONE).unwrap();
+    assert_eq!(world.replay_into(ONE, &mut plain), header.hash(&world.genesis.hash()));
+    world.ledger(ONE).clone().validate().unwrap();
 }
 
 #[test]

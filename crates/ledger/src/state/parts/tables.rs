@@ -20,6 +20,10 @@ impl<R: Booked + Clone> Part for Rows<'_, R> {
         self.1(root, self.0.commit());
     }
 
+    fn hash_ahead(&mut self, large_rows: usize) -> bool {
+        self.0.hash_ahead(large_rows)
+    }
+
     fn pages(&self) -> Vec<u32> {
         (0..self.0.page_count()).collect()
     }

@@ -38,7 +38,7 @@ impl DiskReplica {
         self.ledger.supply(answers).unwrap();
         let result = self.ledger.execute(body, root);
         // Its tables are saved as patches, like large ones.
-        self.ledger.prepare_checkpoint(1);
+        self.ledger.work_ahead(1);
         // So a search also meets pages in memory beside those on disk.
         let height = result.header.height;
         if !height.get().is_multiple_of(3) {
