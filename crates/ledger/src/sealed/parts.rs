@@ -115,7 +115,15 @@ impl Part for Records<'_> {
             log.missing.remove(&page.id.number);
             log.keep(Resident { page, bytes, height: BlockHeight::new(u64::MAX) });
         }
-        Ok(())
+        // The index on disk takes pages in their order, and the missing ones first. It would skip an
+        // older page, whose records would then look absent.
+        let oldest = log.resident.iter().min_by_key(|(_, it)| it.page.id.number);
+        match oldest.zip(log.missing.last()).filter(|_| log.id.is_long()) {
+            Some(((number, it), newest_missing)) if it.page.id.number < *newest_missing => {
+                Err((*number, format!("the later sealed page {newest_missing} is missing")))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn is_consistent(&self) -> bool {

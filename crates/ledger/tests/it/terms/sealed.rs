@@ -230,6 +230,32 @@ fn wrong_answers_and_pages_are_refused() {
     assert!(!ledger.has_missing_sealed());
 }
 
+/// A lying leader chooses which sealed pages its snapshot has.
+#[test]
+fn a_state_has_no_page_of_a_long_log_without_the_later_ones() {
+    let mut scene = Scene::with_small_pages();
+    scene.upgrade_to(8);
+    scene.pay_keys("row", 22, 30 * DAY_MS);
+    let ledger = scene.world.ledger(ONE);
+    let header = ledger.header().clone();
+    let sealed: Vec<_> =
+        ledger.sealed_pages(LogId::References).map(|it| it.id.page_key()).collect();
+    assert_eq!(sealed.len(), 3);
+    let all = scene.world.all_pages(ONE);
+    let restore_without = |left_out: &[usize]| {
+        let mut pages = all.clone();
+        pages.retain(|page| left_out.iter().all(|place| page.key != sealed[*place]));
+        Ledger::restore_keyed(&scene.world.genesis, ONE, header.clone(), &pages, IndexKey::FIXED)
+    };
+    for oldest in [&[][..], &[0], &[0, 1], &[0, 1, 2]] {
+        assert_eq!(restore_without(oldest).unwrap().missing_sealed().count(), oldest.len());
+    }
+    for later in [&[1][..], &[2], &[0, 2], &[1, 2]] {
+        let error = restore_without(later).unwrap_err().to_string();
+        assert!(error.contains("the later sealed page"), "{later:?}: {error}");
+    }
+}
+
 #[test]
 fn keys_and_times_are_found_in_the_bytes_of_records() {
     let (mut scene, scope) = with_sealed_key();
