@@ -1,15 +1,17 @@
 //! The index of the long logs: a RocksDB of its own, which is opened when it is first needed.
 //!
 //! ```text
-//! chain, log, record's key → of the records with that key the one that expires last, and its page
-//! chain, log               → the newest page in the index
+//! chain, log, record's key  → of the records with that key the one that expires last, and its page
+//! chain, log, page's number → the page's hash
+//! chain, log                → the newest page in the index
 //! ```
 //!
 //! A page enters the index together with that mark, in one write. There is no write-ahead log: a
 //! crash takes the last pages and their marks, and the next start adds them again. The whole index
 //! is derived from the pages, so a damaged one is deleted and built again.
 //!
-//! Compactions leave out the records that have expired.
+//! Compactions leave out the records that have expired. The hashes stay: with 200 new records a second
+//! they take about 100 MB a year.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -23,14 +25,14 @@ use rocksdb::{
     WriteBatch, WriteOptions,
 };
 use tributary_files::{PUBLIC_MODE, create_directory};
-use tributary_ledger::sealed::{Found, LogId, RecordKey, SealedId, SealedPage};
+use tributary_ledger::sealed::{Found, LogId, RecordKey, SealedId, SealedInfo, SealedPage};
 use tributary_replica::Retained;
 use tributary_replica::store::StorageFault;
 use tributary_types::{ChainId, TimeMs};
 
 use super::log_key;
 use crate::database::engine_options;
-use crate::fault::{corrupt, io_fault, rocksdb_fault, rocksdb_read_fault};
+use crate::fault::{corrupt, io_fault, rocksdb_read_fault};
 use crate::values;
 
 const ENGINE_DIRECTORY: &str = "index";
@@ -62,18 +64,26 @@ impl SealedIndex {
         Self { directory: directory.to_owned(), rocksdb, writer, expired }
     }
 
-    /// Whether this page, or a newer one of its log, has been added.
-    pub(super) fn has(&self, chain: ChainId, id: SealedId) -> Result<bool, StorageFault> {
-        let mark = self.find(&log_key(chain, id.log), 0)?;
-        Ok(mark.is_some_and(|mark| mark.page >= id.number))
+    /// Whether this page has been added. If the index has gone past its number without it, the index
+    /// counts as damaged: a snapshot has replaced blocks that a lying leader committed only here.
+    pub(super) fn has(&self, chain: ChainId, page: &SealedInfo) -> Result<bool, StorageFault> {
+        let (SealedId { log, number }, hash) = (page.id, page.hash.as_bytes());
+        if self.find(&log_key(chain, log), 0)?.is_none_or(|mark| mark.page < number) {
+            return Ok(false);
+        }
+        if self.find(&page_key(chain, page.id), hash.len())?.is_some_and(|it| it.records == hash) {
+            return Ok(true);
+        }
+        let reason = format!("it does not have the sealed page {number} of chain {chain}'s state");
+        Err(self.noted(corrupt(self.describe(), reason)))
     }
 
     /// Adds a page, unless [`SealedIndex::has`] it. So pages enter in their order, and of records
     /// that expire together the newest stays.
     pub(super) fn add(&self, chain: ChainId, page: &SealedPage) -> Result<(), StorageFault> {
-        let (rocksdb, log) = (self.rocksdb()?, page.id.log);
+        let (rocksdb, log, info) = (self.rocksdb()?, page.id.log, page.info());
         let _writer = self.writer.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.has(chain, page.id)? {
+        if self.has(chain, &info)? {
             return Ok(());
         }
         let mut batch = WriteBatch::default();
@@ -91,11 +101,13 @@ impl SealedIndex {
                 put(&key, record);
             }
         }
+        put(&page_key(chain, page.id), info.hash.as_bytes());
         put(&log_key(chain, log), &[]);
         let mut options = WriteOptions::default();
         options.disable_wal(true);
         let written = rocksdb.write_opt(batch, &options);
-        written.map_err(|error| self.noted(rocksdb_fault(self.describe(), &error)))
+        // A write also reports what a compaction could not read.
+        written.map_err(|error| self.noted(rocksdb_read_fault(self.describe(), &error)))
     }
 
     pub(super) fn get(
@@ -182,6 +194,10 @@ fn record_key(chain: ChainId, log: LogId, (high, low): RecordKey) -> Vec<u8> {
     [&log_key(chain, log)[..], &high.to_be_bytes(), &low.to_be_bytes()].concat()
 }
 
+fn page_key(chain: ChainId, id: SealedId) -> Vec<u8> {
+    [&log_key(chain, id.log)[..], &id.number.to_be_bytes()].concat()
+}
+
 /// The page's number and the record. A mark has no record.
 fn open_value<'a>(
     key: &[u8],
@@ -196,7 +212,7 @@ fn open_value<'a>(
     }
 }
 
-/// False for a mark, and for a damaged value: a read must find that, and not nothing.
+/// False for a mark, for a hash, and for a damaged value: a read must find that, and not nothing.
 fn has_expired(expired: &Expired, key: &[u8], stored: &[u8]) -> bool {
     let expired = expired.read().unwrap_or_else(PoisonError::into_inner);
     key.first_chunk::<3>().and_then(|start| expired.get(start)).is_some_and(|(log, through)| {
@@ -248,6 +264,6 @@ mod tests {
             records.iter().map(is_kept).collect::<Vec<_>>()
         };
         assert_eq!([kept(one), kept(two)], [[false, false, true], [true; 3]]);
-        assert!(index.has(one, page.id).unwrap());
+        assert!(index.has(one, &page.info()).unwrap());
     }
 }

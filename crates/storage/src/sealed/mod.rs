@@ -123,7 +123,7 @@ impl SealedPages {
         if !page.id.log.is_long() {
             return self.page(chain, page).map(Some);
         }
-        if self.index.has(chain, page.id).map_err(SealedFault::Storage)? {
+        if self.index.has(chain, page).map_err(SealedFault::Storage)? {
             // A start must not read hundreds of gigabytes. Damage shows when the page is read.
             let is_there = self.files.check_length(chain, page.id);
             is_there.map_err(|fault| SealedFault::of_page(page, fault))?;

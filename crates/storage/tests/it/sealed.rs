@@ -155,6 +155,24 @@ fn a_damaged_index_gives_no_answer_and_is_built_again_at_the_next_start() {
 }
 
 #[test]
+fn an_index_with_another_page_or_a_later_one_is_built_again() {
+    let log = LogId::Refunded;
+    for number in [7, 8] {
+        let (directory, page) = (tempfile::tempdir().unwrap(), sample_page(log, 7, 5..9));
+        let store = open(directory.path());
+        put_and_load(&store, &sample_page(log, number, 0..5));
+        let fault = StorageFault::from(store.load(chain(1), &page.info()).unwrap_err());
+        assert!(fault.to_string().contains("does not have the sealed page 7"), "{fault}");
+        drop(store);
+        let store = open(directory.path());
+        put_and_load(&store, &page);
+        let has =
+            |record| !store.read(chain(1), &by_index(log, record)).unwrap().records.is_empty();
+        assert_eq!([has(0), has(5)], [false, true]);
+    }
+}
+
+#[test]
 fn pruning_removes_only_files_without_a_retained_page() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(directory.path());
