@@ -1,9 +1,9 @@
 //! Fetches sealed pages from the other replicas of a chain. It believes a page only if that has the
 //! hash which the state names.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use tokio::time::{sleep, timeout};
 use tributary_ledger::sealed::{SealedInfo, SealedPage};
@@ -20,14 +20,33 @@ const RETRY_WAIT_MIN: Duration = Duration::from_millis(50);
 const RETRY_WAIT_MAX: Duration = Duration::from_secs(2);
 /// A page that no peer has is logged again after this many rounds, which take about a minute.
 const ROUNDS_PER_LOG: u64 = 32;
+/// A peer that was not asked for this long gets another chance.
+const SPEED_KEPT: Duration = Duration::from_secs(30);
 
 pub(super) struct Fetcher {
     chain: ChainId,
     peers: Box<dyn Fn() -> Vec<PeerArchive> + Send + Sync>,
     /// Logs forged pages.
     refusals: Arc<Refusals>,
-    /// Index of the peer to ask first: the one that served last.
-    first_peer: AtomicUsize,
+    speeds: Mutex<PeerSpeeds>,
+}
+
+/// By the peer's name: how long its last reply took for each page, and when it came. The fastest peer
+/// is asked first, so one that serves just before the time limit cannot keep this replica behind.
+#[derive(Default)]
+struct PeerSpeeds(BTreeMap<String, (Duration, Instant)>);
+
+impl PeerSpeeds {
+    fn note(&mut self, peer: String, pages: usize, asked: Instant, now: Instant) {
+        let per_page = (now - asked).checked_div(u32::try_from(pages).unwrap_or(u32::MAX));
+        self.0.retain(|_, (_, at)| now - *at < SPEED_KEPT);
+        self.0.insert(peer, (per_page.unwrap_or(Duration::MAX), now));
+    }
+
+    /// Zero if it is not known.
+    fn time_per_page(&self, peer: &str) -> Duration {
+        self.0.get(peer).map_or(Duration::ZERO, |(per_page, _)| *per_page)
+    }
 }
 
 impl Fetcher {
@@ -36,7 +55,7 @@ impl Fetcher {
         peers: Box<dyn Fn() -> Vec<PeerArchive> + Send + Sync>,
         refusals: Arc<Refusals>,
     ) -> Self {
-        Self { chain, peers, refusals, first_peer: AtomicUsize::new(0) }
+        Self { chain, peers, refusals, speeds: Mutex::default() }
     }
 
     /// The first of these pages and perhaps some that follow it, however long that takes. `reason`
@@ -45,11 +64,13 @@ impl Fetcher {
         let (chain, mut wait, mut round) = (self.chain, RETRY_WAIT_MIN, 0);
         tracing::debug!(%chain, "a sealed page will be fetched: {reason}");
         loop {
-            let (peers, first) = ((self.peers)(), self.first_peer.load(Ordering::Relaxed));
-            for turn in (first..first + peers.len()).map(|turn| turn % peers.len()) {
-                let pages = self.ask(&peers[turn], wanted).await;
+            let mut peers = (self.peers)();
+            peers.sort_by_cached_key(|peer| self.speeds().time_per_page(&peer.name()));
+            for peer in &peers {
+                let asked = Instant::now();
+                let pages = self.ask(peer, wanted).await;
+                self.speeds().note(peer.name(), pages.len(), asked, Instant::now());
                 if !pages.is_empty() {
-                    self.first_peer.store(turn, Ordering::Relaxed);
                     return pages;
                 }
             }
@@ -59,6 +80,11 @@ impl Fetcher {
             sleep(wait).await;
             (wait, round) = (RETRY_WAIT_MAX.min(2 * wait), round + 1);
         }
+    }
+
+    /// No panic leaves the map half changed, so poisoning is ignored.
+    fn speeds(&self) -> MutexGuard<'_, PeerSpeeds> {
+        self.speeds.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn ask(&self, peer: &PeerArchive, wanted: &[SealedInfo]) -> Vec<SealedPage> {
@@ -96,6 +122,21 @@ mod tests {
     use tributary_testing::sealed::sample_page;
 
     use super::*;
+
+    #[test]
+    fn a_slow_peer_is_not_kept_and_a_failed_one_gets_another_chance() {
+        let (mut speeds, begin) = (PeerSpeeds::default(), Instant::now());
+        let mut first_after = |peer: &str, pages, from_ms, to_ms| {
+            let at = |ms| begin + Duration::from_millis(ms);
+            speeds.note(peer.to_owned(), pages, at(from_ms), at(to_ms));
+            ["slow", "fast"].into_iter().min_by_key(|it| speeds.time_per_page(it)).unwrap()
+        };
+        assert_eq!(first_after("slow", 1, 0, 2_900), "fast");
+        assert_eq!(first_after("fast", 8, 2_900, 3_500), "fast");
+        assert_eq!(first_after("fast", 0, 3_500, 3_501), "slow");
+        assert_eq!(first_after("slow", 1, 30_000, 32_900), "slow");
+        assert_eq!(first_after("slow", 1, 32_900, 35_800), "fast");
+    }
 
     #[test]
     fn only_the_wanted_pages_in_their_order_are_believed() {
