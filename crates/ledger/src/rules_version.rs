@@ -60,6 +60,9 @@ pub(crate) struct RulesVersion {
     /// Keys and refunded sums leave their tables in sealed pages, and are copied ahead of a move.
     /// References have room of their own, and the limits are higher.
     pub(crate) has_sealed_pages: bool,
+    /// No replica can run release 0.1 or 0.2, which know neither patches nor streamed snapshots.
+    /// Execution does not depend on this.
+    pub(crate) allows_patches: bool,
 }
 
 impl RulesVersion {
@@ -80,6 +83,7 @@ impl RulesVersion {
             has_key_aliases: version >= RULES_WITH_KEY_ALIASES,
             keeps_refunded_users_open: version >= 8,
             has_sealed_pages: version >= RULES_WITH_SEALED_PAGES,
+            allows_patches: version >= 8,
         }
     }
 }

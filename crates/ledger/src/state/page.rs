@@ -87,11 +87,10 @@ impl Ledger {
         pages
     }
 
-    /// Whether the rules are such that no replica can run release 0.1 or 0.2, or return to them. These
-    /// know neither patches nor streamed snapshots.
+    /// Whether the rules allow patches and streamed snapshots.
     #[must_use]
     pub const fn allows_patches(&self) -> bool {
-        self.core.rules.state.get().version >= 8
+        self.core.rules.version.allows_patches
     }
 
     /// Does a small part of the work of the next state root and of [`Ledger::take_dirty_pages`] now,
