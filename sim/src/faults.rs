@@ -5,12 +5,16 @@
 //! spare, also after an ordered change of validators. A new disk is installed only when no message is on its way any more that was sent with
 //! the old one. Everything else may strike at once.
 
+use std::collections::BTreeMap;
+
+use tributary_replica::store::Checkpoint;
 use tributary_types::ChainId;
 
 use crate::context::Context;
 use crate::disk::{ActiveDiskFaults, Disk, Part};
 use crate::event::Event;
 use crate::liars::has_lying_validators;
+use crate::mistakes::has_same_state;
 use crate::node::Node;
 use crate::profile::{Fault, Profile};
 use crate::trace::Place;
@@ -258,22 +262,35 @@ impl World {
     }
 
     /// Ends a node and flips a bit in its checkpoint, log or archive, if its chains can do without
-    /// the node. It must refuse to start from this data.
+    /// the node. It must refuse to start from this data, unless the bit is in an outdated row.
     fn flip_bit(&mut self) {
         let may = |node: &u16| !self.damaged.contains(node) && self.can_spare(*node);
         let candidates: Vec<u16> = (0..self.context.cluster.node_count()).filter(may).collect();
         let Some(node) = self.fault_prng.pick(&candidates).copied() else { return };
         self.with_node(node, Node::end);
-        let prng = &mut self.fault_prng;
-        let flipped =
-            self.context.disks.get_mut(usize::from(node)).and_then(|disk| disk.flip_bit(prng));
-        if let Some((chain, part)) = flipped {
-            self.damaged.insert(node);
-            self.context.checks.damage(node, chain);
-            self.context.note(Place::Node(node), chain.get(), part_name(part), [0, 0]);
+        let before = self.checkpoints(node);
+        if let Some((chain, part)) = self.context.disk(node).flip_bit(&mut self.fault_prng) {
+            let genesis = self.nodes[usize::from(node)].genesis(&self.context);
+            let is_outdated = part == Part::Page
+                && (before.get(&chain).zip(self.checkpoints(node).get(&chain)))
+                    .is_some_and(|(before, after)| has_same_state(genesis, before, after));
+            let what = if is_outdated { "a bit flips in an outdated row" } else { part_name(part) };
+            self.context.note(Place::Node(node), chain.get(), what, [0, 0]);
+            if !is_outdated {
+                self.damaged.insert(node);
+                self.context.checks.damage(node, chain);
+            }
         }
         let delay_us = self.fault_prng.below(LASTS_US_MAX);
         self.context.after(delay_us, Event::Start { node });
+    }
+
+    /// Those that a start of the node would find.
+    fn checkpoints(&self, node: u16) -> BTreeMap<ChainId, Checkpoint> {
+        let disk = &self.context.disks[usize::from(node)];
+        let of =
+            |(chain, _): &(ChainId, u16)| Some((*chain, disk.restored(*chain).ok()?.checkpoint?));
+        self.context.cluster.hosted(node).iter().filter_map(of).collect()
     }
 
     /// Replaces the disk of a node whose chains can do without its data.

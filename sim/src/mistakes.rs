@@ -5,7 +5,8 @@
 
 use tributary_chain::Certificate;
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
-use tributary_ledger::{ChainKind, Genesis, Page, PageKey};
+use tributary_ledger::{ChainKind, Genesis, IndexKey, Ledger};
+use tributary_replica::store::Checkpoint;
 use tributary_replica::{ReplicaConfig, Restored};
 use tributary_routing::RouteTable;
 use tributary_routing::placement::{PLACEMENT_RULES_MAX, PlacementRule};
@@ -19,12 +20,11 @@ const START_MISTAKES: u64 = 18;
 const GENESIS_MISTAKES: u64 = 11;
 /// A height that no chain ever reaches.
 const HEIGHT_BEYOND: u64 = 1 << 50;
-/// A table's patches have the page numbers from here on.
-const FIRST_PATCH_PAGE: u32 = 1 << 31;
 
 /// Makes a random mistake and names it; `None` if the stored data does not allow it.
 pub fn at_start(
     config: &mut ReplicaConfig,
+    genesis: &Genesis,
     restored: &mut Restored,
     prng: &mut Prng,
 ) -> Option<&'static str> {
@@ -34,24 +34,30 @@ pub fn at_start(
         2 => config.limits.in_flight_blocks_max = 0,
         3 => config.key = strangers_key(9),
         4 => config.validator = 99,
-        drawn @ 5..=10 => return in_checkpoint(drawn, restored, prng),
+        drawn @ 5..=10 => return in_checkpoint(drawn, genesis, restored, prng),
         drawn => return in_log(drawn, restored, prng),
     }
     Some("wrong settings")
 }
 
-fn in_checkpoint(drawn: u64, restored: &mut Restored, prng: &mut Prng) -> Option<&'static str> {
+fn in_checkpoint(
+    drawn: u64,
+    genesis: &Genesis,
+    restored: &mut Restored,
+    prng: &mut Prng,
+) -> Option<&'static str> {
     let checkpoint = restored.checkpoint.as_mut()?;
     let page = prng.index(checkpoint.pages.len());
     match drawn {
         5 => checkpoint.header.chain = ChainId::new(checkpoint.header.chain.get() + 1),
         6 => checkpoint.header.height = BlockHeight::new(HEIGHT_BEYOND),
         7 => {
-            checkpoint
-                .pages
-                .get(page)
-                .filter(|it| !may_be_superseded(it.key, &checkpoint.pages))?;
+            let whole = checkpoint.clone();
+            checkpoint.pages.get(page)?;
             checkpoint.pages.remove(page);
+            if has_same_state(genesis, &whole, checkpoint) {
+                return None;
+            }
         }
         8 => {
             let twice = checkpoint.pages.get(page)?.clone();
@@ -67,12 +73,15 @@ fn in_checkpoint(drawn: u64, restored: &mut Restored, prng: &mut Prng) -> Option
     Some("another checkpoint")
 }
 
-/// Whether this is the oldest or the newest patch of a table. Other pages may have all its rows, and
-/// then the state is the same without it.
-fn may_be_superseded(key: PageKey, pages: &[Page]) -> bool {
-    let has = |number| pages.iter().any(|page| page.key == PageKey { number, ..key });
-    let is_patch = key.number >= FIRST_PATCH_PAGE && has(0);
-    is_patch && !(has(key.number - 1) && has(key.number.saturating_add(1)))
+/// Whether both can be restored, and then have the same rows. A page or a patch may have outdated rows,
+/// and a change of only those changes nothing.
+pub fn has_same_state(genesis: &Genesis, one: &Checkpoint, other: &Checkpoint) -> bool {
+    let [one, other] = [one, other].map(|Checkpoint { header, pages, .. }| {
+        let ledger =
+            Ledger::restore_keyed(genesis, header.chain, header.clone(), pages, IndexKey::FIXED);
+        ledger.ok().map(|mut ledger| ledger.all_pages())
+    });
+    one.is_some() && one == other
 }
 
 fn in_log(drawn: u64, restored: &mut Restored, prng: &mut Prng) -> Option<&'static str> {
@@ -207,18 +216,4 @@ pub fn in_placement(prng: &mut Prng) -> (&'static str, Vec<PlacementRule>) {
         }
     };
     (what, vec![rule; count])
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_patches_at_both_ends_may_be_superseded() {
-        let numbers = [0, 1, FIRST_PATCH_PAGE + 4, FIRST_PATCH_PAGE + 5, FIRST_PATCH_PAGE + 6];
-        let page = |number| Page { key: PageKey { section: 2, number }, bytes: vec![7].into() };
-        let pages = numbers.map(page);
-        let found = pages.each_ref().map(|it| may_be_superseded(it.key, &pages));
-        assert_eq!(found, [false, false, true, false, true]);
-    }
 }

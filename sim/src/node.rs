@@ -140,7 +140,7 @@ impl Node {
     }
 
     /// A node of an added chain has a birth file too.
-    fn genesis<'a>(&self, context: &'a Context) -> &'a Genesis {
+    pub(crate) fn genesis<'a>(&self, context: &'a Context) -> &'a Genesis {
         let is_added = context.cluster.added_chain_of(self.number).is_some();
         context.growth.birth.as_ref().filter(|_| is_added).unwrap_or(&context.cluster.genesis)
     }
@@ -154,7 +154,9 @@ impl Node {
         }
         let (chain, mut restored) = (config.chain, restored.clone());
         let identity = (config.validator, config.key.public());
-        let Some(mistake) = mistakes::at_start(&mut config, &mut restored, &mut prng) else {
+        let genesis = self.genesis(context);
+        let Some(mistake) = mistakes::at_start(&mut config, genesis, &mut restored, &mut prng)
+        else {
             return;
         };
         // A stored state may not know a later validator yet, and forgets one that has left.
@@ -163,7 +165,7 @@ impl Node {
         if !is_known && identity != (config.validator, config.key.public()) {
             return;
         }
-        match Replica::new(config, self.genesis(context), restored) {
+        match Replica::new(config, genesis, restored) {
             Ok(_) => {
                 let text = format!("node {} starts chain {chain} with {mistake}", self.number);
                 context.checks.violate("restart", text);

@@ -123,3 +123,12 @@ fn a_new_validator_lost_its_disk_while_another_was_behind() {
     // `survives_with` wants three chains, and this run has two.
     assert_eq!(run(&Scenario::draw(6, &given), false).unwrap().failure, None);
 }
+
+/// A bug of the checker. It wanted a start to fail although the damage had touched only rows that a
+/// later patch replaces. Seed 63 removed such a patch, and seed 2 flipped a bit in such a row.
+#[test]
+fn damage_to_outdated_rows_changes_no_state() {
+    let given = Overrides { growth: Some(true), sealing: Some(true), ..Overrides::default() };
+    survives_with(63, &given);
+    survives_with(2, &Overrides { calm: NonZero::new(24), ..given });
+}
