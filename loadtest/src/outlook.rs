@@ -20,6 +20,8 @@ use tributary_service::{Topology, with_causes};
 
 /// A shorter load has no forecast.
 const DURATION_MIN: Duration = Duration::from_secs(3);
+/// In a shorter load, memory grows mostly because the nodes fill their buffers.
+const MEMORY_DURATION_MIN: Duration = Duration::from_secs(60);
 /// A node is asked this often in each period of the window, and at least at this interval.
 const SAMPLES_PER_PERIOD: u32 = 2;
 const SAMPLE_INTERVAL_MAX: Duration = Duration::from_secs(15);
@@ -39,6 +41,7 @@ pub struct NodeWatch {
     stop: watch::Sender<bool>,
     tasks: JoinSet<(String, Result<Vec<NodeForecast>, String>)>,
     gaps: Vec<String>,
+    duration: Duration,
 }
 
 impl Outlook {
@@ -70,7 +73,7 @@ impl Nodes {
 
     pub fn watch(&self, begin: Instant, duration: Duration) -> NodeWatch {
         let (stop, stopped) = watch::channel(false);
-        let mut watch = NodeWatch { stop, tasks: JoinSet::new(), gaps: Vec::new() };
+        let mut watch = NodeWatch { stop, tasks: JoinSet::new(), gaps: Vec::new(), duration };
         match &self.0 {
             _ if duration < DURATION_MIN => {}
             Err(reason) => watch.gaps.push(format!("none, because {reason}")),
@@ -104,6 +107,10 @@ impl NodeWatch {
         }
         if !forecasts.is_empty() && !forecasts.iter().any(|it| it.forecast.resource.is_memory()) {
             self.gaps.push("none for memory and limits: the nodes do not tell them".to_owned());
+        } else if !forecasts.is_empty() && self.duration < MEMORY_DURATION_MIN {
+            forecasts.retain(|it| !it.forecast.resource.is_memory());
+            let least = span(MEMORY_DURATION_MIN.as_secs());
+            self.gaps.push(format!("none for memory in a load of less than {least}"));
         }
         Ok(Outlook { forecasts, gaps: self.gaps })
     }

@@ -139,9 +139,10 @@ fn keys_holds_and_refunds_pass_through_sdk_and_gateway() {
             // Each committed payment or capture brings a penny, and each refund takes one.
             let committed = result["outcomes"]["committed"].as_u64().unwrap();
             assert_eq!(money_of_merchants(&cluster) - before, committed - 2 * refunds);
-            let mut forecasts = result["outlook"]["forecasts"].as_array().unwrap().iter();
-            let keys_grow = forecasts.any(|forecast| forecast["resource"] == "keys");
-            keys_grow && refunds > 0 && result["outcomes"]["voided"].is_u64()
+            let forecasts = result["outlook"]["forecasts"].as_array().unwrap();
+            let has = |resource| forecasts.iter().any(|forecast| forecast["resource"] == resource);
+            assert!(!has("memory"), "three seconds tell nothing of memory");
+            has("keys") && refunds > 0 && result["outcomes"]["voided"].is_u64()
         });
     }
 
