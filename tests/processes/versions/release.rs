@@ -45,13 +45,14 @@ pub fn unpack(archive: &Path, folder: &Path) {
 #[derive(Debug, Clone)]
 pub struct Programs {
     folder: PathBuf,
+    environment: Vec<(&'static str, String)>,
 }
 
 impl Programs {
     /// The programs of this checkout.
     pub fn today() -> Self {
         let folder = program().parent().expect("programs are in a folder").to_owned();
-        Self { folder: folder.canonicalize().expect("the folder exists") }
+        Self::at(&folder.canonicalize().expect("the folder exists"))
     }
 
     /// The programs of a release, unpacked into `scratch`. Where they are missing, the test counts
@@ -59,12 +60,17 @@ impl Programs {
     #[track_caller]
     pub fn released(release: Release, scratch: &Path) -> Option<Self> {
         unpack(&release.file(".tar.xz")?, scratch);
-        Some(Self { folder: scratch.join(release.commit) })
+        Some(Self::at(&scratch.join(release.commit)))
     }
 
     /// The programs in a folder.
     pub fn at(folder: &Path) -> Self {
-        Self { folder: folder.to_owned() }
+        Self { folder: folder.to_owned(), environment: Vec::new() }
+    }
+
+    /// They run with the clock of this cluster.
+    pub fn with_clock_of(self, cluster: &Cluster) -> Self {
+        Self { environment: cluster.environment.clone(), ..self }
     }
 
     pub fn folder(&self) -> &Path {
@@ -86,6 +92,7 @@ impl Programs {
         }
         let mut command = Command::new(program);
         command.env("TRIBUTARY_CLUSTER", directory).args(arguments).stdin(Stdio::null());
+        command.envs(self.environment.iter().cloned());
         command
     }
 

@@ -1,5 +1,5 @@
-//! The cluster that 411897f stored: today's programs open it, say the same, go on with its key, hold
-//! and split, and restore its backup.
+//! The cluster that 411897f stored: today's programs open it, say the same, switch its rules under
+//! load, go on with its key, hold and split, and restore its backup.
 //!
 //! Its hold, its time for refunds and its certificates end. So all programs run with a clock that is
 //! set to the night in which it was stored.
@@ -12,10 +12,11 @@ use tributary_client::RULES_MAX;
 use tributary_service::Topology;
 
 use super::gateway::{Gateway, SERVE};
+use super::load::Load;
 use super::release::{Programs, SECOND};
 use super::stored::{read_json, unpack_cluster};
 use super::terms::movements;
-use crate::cluster::{Cluster, shown, text};
+use crate::cluster::{Cluster, shown};
 use crate::kept::{check_csv, check_json};
 
 /// 2026-12-27T00:00:00Z, ten minutes after it was stopped.
@@ -34,7 +35,14 @@ fn data_of_the_second_release_open_go_on_and_come_back_from_their_backup() {
     nothing_is_paid_again(&cluster, &said);
     let versions = |cluster: &Cluster| column(&cluster.json(&["rules"]), "version");
     assert_eq!(versions(&cluster), [7; 4]);
+    let [released, today] =
+        [Programs::released(SECOND, &said).expect("a release"), Programs::today()]
+            .map(|programs| programs.with_clock_of(&cluster));
+    let load = Load::start(cluster.path(), &released, &today);
+    load.wait_for_payments();
     cluster.says("rules upgrade", 0, &[]);
+    load.wait_for_payments();
+    load.finish([&released, &today]);
     assert_eq!(versions(&cluster), [RULES_MAX; 4]);
     nothing_is_paid_again(&cluster, &said);
     go_on(&cluster, &said);
@@ -50,19 +58,12 @@ fn data_of_the_second_release_open_go_on_and_come_back_from_their_backup() {
     check_said(&cluster, &said);
     nothing_is_paid_again(&cluster, &said);
     go_on(&cluster, &said);
-    the_release_pays_and_verifies(&cluster, &said);
+    the_release_pays_and_verifies(&cluster, &released, &said);
 }
 
 /// In the epoch that the restore has begun.
-fn the_release_pays_and_verifies(cluster: &Cluster, said: &Path) {
-    let released = Programs::released(SECOND, said).expect("a release");
-    let run = |line: &str| {
-        let arguments: Vec<_> = line.split(' ').collect();
-        let mut command = released.command("tributary", cluster.path(), &arguments);
-        let output = command.envs(cluster.environment.iter().cloned()).output().expect("it runs");
-        assert!(output.status.success(), "{line}: {}", released.failure(&output));
-        text(&output.stdout)
-    };
+fn the_release_pays_and_verifies(cluster: &Cluster, released: &Programs, said: &Path) {
+    let run = |line: &str| released.run(cluster.path(), &line.split(' ').collect::<Vec<_>>());
     let paid: Value = serde_json::from_str(&run("--output json pay ann shop 2.00")).expect("JSON");
     let (id, proof) = (paid["id"].as_str().expect("an id"), cluster.path().join("proof.json"));
     for read in [format!("payment {id}"), "merchant shop".to_owned()] {
