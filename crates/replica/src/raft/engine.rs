@@ -33,6 +33,7 @@ use super::log::{CommittedEntries, MemoryLog};
 use super::messages::add_outgoing;
 use super::sent_snapshots::SentSnapshots;
 use super::unpersisted::{Step, Unpersisted};
+use super::voters::SWITCH_ENTRY;
 use crate::config::ReplicaConfig;
 use crate::engine::{LogPosition, Outgoing, Role, Work};
 use crate::store::{HardState, LogEntry, LogWrite};
@@ -283,10 +284,12 @@ impl Engine {
 
     /// Puts a step's snapshot, entries and hard state into the log in memory, and returns the same
     /// for the disk. A step that only advances the commit index writes nothing: the next write
-    /// carries it.
+    /// carries it. The exception is the commit of a change of the validators.
     fn stage_write(&mut self, ready: &mut Ready, work: &mut Work) -> Option<LogWrite> {
         let mut write = LogWrite { chain: self.config.chain, ..LogWrite::default() };
-        let must_write = ready.must_sync();
+        // After a restart without this commit, an election would need a quorum of the former validators.
+        let switches = ready.committed_entries().iter().any(|it| it.entry_type == SWITCH_ENTRY);
+        let must_write = ready.must_sync() || switches;
         let store = self.raw.mut_store();
         let metadata = ready.snapshot().get_metadata();
         if metadata.index > 0 {

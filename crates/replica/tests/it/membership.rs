@@ -147,6 +147,23 @@ fn a_dead_validator_is_replaced_and_the_chain_then_survives_another_death() {
 }
 
 #[test]
+fn a_power_cut_does_not_bring_back_the_quorum_from_before_a_switch() {
+    let mut cluster = upgraded(4, 0, config);
+    cluster.crash(3);
+    assert_eq!(cluster.operate(&change(None, Some(3))), OutcomeCode::Committed);
+    cluster.await_members(&[0, 1, 2]);
+    cluster.run(300);
+    for number in 0..3 {
+        cluster.crash(number);
+        // The archive is durable only with the next checkpoint.
+        cluster.disk(number).certified = None;
+    }
+    (0..2).for_each(|number| cluster.restart(number));
+    cluster.commit(1);
+    cluster.check_members_have(&[0, 1]);
+}
+
+#[test]
 fn a_validator_that_never_comes_or_has_another_key_gets_no_vote_and_blocks_nothing() {
     let mut cluster = upgraded(3, 0, config);
     cluster.operate(&change(Some(3), Some(0)));
