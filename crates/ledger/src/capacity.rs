@@ -36,7 +36,7 @@ pub struct TableFill {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Capacity {
     pub keys: Option<TableFill>,
-    /// Keys that are kept for more than three days. Before version 8 they are among `keys`.
+    /// Keys that are kept for more than 25 hours. Before version 8 they are among `keys`.
     pub references: Option<TableFill>,
     pub holds: Option<TableFill>,
     pub refunded: Option<TableFill>,

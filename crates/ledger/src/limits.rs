@@ -58,8 +58,9 @@ pub const REFUNDED_MAX: usize = 1 << 23;
 /// Most open holds of one chain from version 8 on. Slots that arrive can bring as many again.
 pub const HOLDS_OF_CHAIN_MAX: usize = 1 << 25;
 /// From version 8 on, a key that is kept longer than this after the time of its payment's id is a
-/// reference. References have room of their own.
-pub const SHORT_KEY_MS_MAX: u64 = 3 * 24 * 3_600 * 1_000;
+/// reference. References have room of their own. A page lasts as long as its latest key, so with a
+/// higher bound a few longer keys would keep all keys of a day.
+pub const SHORT_KEY_MS_MAX: u64 = 25 * 3_600 * 1_000;
 /// A table seals entries once it has this many for one log. Small limits lower this threshold.
 pub const UNSEALED_MAX: usize = 1 << 18;
 /// One block seals no further page of a log after this many entries: more than it can add.

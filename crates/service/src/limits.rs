@@ -56,10 +56,10 @@ limits! {
     KEYS "keys": "keys", "payments with a new key",
         "Raise the limit with `tributary rules set --keys-max N`";
     ALL_KEYS "all_keys": "keys of all institutions", "payments with a new key", SPREAD;
-    REFERENCES "references": "keys that are kept for more than three days",
+    REFERENCES "references": "keys that are kept for more than 25 hours",
         "new such keys, as of an import",
         "Raise the limit with `tributary rules set --keys-max N`";
-    ALL_REFERENCES "all_references": "keys of all institutions that are kept for more than three days",
+    ALL_REFERENCES "all_references": "keys of all institutions that are kept for more than 25 hours",
         "new such keys, as of an import", SPREAD;
     HOLDS "holds": "open holds", "new holds",
         "Raise the limit with `tributary rules set --holds-max N`";

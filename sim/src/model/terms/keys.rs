@@ -13,7 +13,7 @@ use crate::model::difference::Difference;
 use crate::model::ids::is_kept;
 
 /// A key that lasts longer than this after the time of its id is a reference.
-const SHORT_KEY_MS_MAX: u64 = 3 * 86_400_000;
+const SHORT_KEY_MS_MAX: u64 = 25 * 3_600_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Scope {

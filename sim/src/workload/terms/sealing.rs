@@ -13,7 +13,7 @@ use crate::workload::{OrderKind, Workload};
 
 const DAY_MS: u64 = 86_400_000;
 /// The second and third are on both sides of the border between keys and references.
-const LONG_KEYS_MS: [u64; 4] = [DAY_MS, 3 * DAY_MS - 1_000, 3 * DAY_MS, 400 * DAY_MS];
+const LONG_KEYS_MS: [u64; 4] = [DAY_MS, DAY_MS / 24 * 25 - 1_000, DAY_MS / 24 * 25, 400 * DAY_MS];
 /// A key is kept beyond the end of the run.
 const LONG: Chance = Chance::percent(60);
 /// A refund names one of the first payments of the run, so these get many sums.

@@ -162,7 +162,7 @@ fn references_do_not_take_the_room_of_other_keys() {
     scene.upgrade_to(8);
     scene.limit(|it| it.keys_max = 40);
     let refused = |all: Vec<Receipt>| all.iter().filter(|it| it.code == TooManyKeys).count();
-    for (prefix, keep_ms) in [("row", 400 * DAY_MS), ("key", DAY_MS)] {
+    for (prefix, keep_ms) in [("row", 2 * DAY_MS), ("key", DAY_MS)] {
         assert_eq!(refused(scene.pay_keys(prefix, 30, keep_ms)), 0);
         assert_eq!(refused(scene.pay_keys(prefix, 45, keep_ms)), 5);
     }
