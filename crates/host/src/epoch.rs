@@ -52,6 +52,7 @@ impl EpochStarter {
                 if epochs.is_some() {
                     return Ok(());
                 }
+                self.ask_for_added_chain().await;
                 sleep(LOOK_INTERVAL).await;
                 continue;
             };
@@ -62,6 +63,27 @@ impl EpochStarter {
                 sleep(OBSTACLE_PAUSE).await;
             }
             sleep(LOOK_INTERVAL).await;
+        }
+    }
+
+    /// The leader of an added chain takes no delivery before it has this answer.
+    async fn ask_for_added_chain(&self) {
+        let (genesis, known) = (&self.cluster.genesis, &self.chain.published.epochs_of_hf_chain);
+        if genesis.added_chain(self.chain.chain).is_none()
+            || known.get().is_some()
+            || self.chain.check_leads().is_err()
+        {
+            return;
+        }
+        let topology = Arc::clone(&self.topology.borrow());
+        let mut nodes = Nodes::new(&topology, self.endpoint.clone());
+        match nodes.epochs(genesis.hf_chain(), |found| found.awaited.is_none()).await {
+            // A program that does not know the question runs no restored chain.
+            Ok(view) => _ = known.get_or_init(|| view.map(|it| it.epochs).unwrap_or_default()),
+            Err(error) => {
+                tracing::warn!("chain {} cannot learn the epochs: {error}", self.chain.chain);
+                sleep(OBSTACLE_PAUSE).await;
+            }
         }
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Instant;
 
 use tributary_chain::epoch::Epochs;
@@ -24,6 +24,8 @@ pub struct Published {
     ledger: Mutex<Option<Arc<LedgerReport>>>,
     waiting_inputs: AtomicUsize,
     epochs: Mutex<Option<Arc<Epochs>>>,
+    /// The HF chain's epochs, for an added chain whose own state cannot tell yet.
+    pub epochs_of_hf_chain: OnceLock<Epochs>,
     /// The last reason why the awaited epoch has not begun.
     epoch_obstacle: Mutex<Option<String>>,
 }

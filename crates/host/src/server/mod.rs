@@ -136,7 +136,8 @@ impl Server {
                 Ok(NodeReply::Submitted(submitted))
             }
             NodeRequest::Deliver { chain, deliveries } => {
-                let results = deliver::deliver(self.chain(chain)?, deliveries).await?;
+                let results =
+                    deliver::deliver(self.chain(chain)?, &self.cluster.genesis, deliveries).await?;
                 Ok(NodeReply::Delivered(results))
             }
             NodeRequest::Outgoing { chain, peer, after, acknowledged, wait_ms } => {
