@@ -184,9 +184,14 @@ impl PaymentCursor {
         if Self::new(self.starts.clone(), epochs) == *self {
             return Ok(());
         }
+        let cuts = epochs.last_restore().into_iter().flat_map(|restore| &restore.cuts);
+        let cuts = cuts.filter(|cut| self.starts.iter().any(|start| start.0 == cut.chain));
+        let points: Vec<_> =
+            cuts.map(|cut| format!(", at block {} of chain {}", cut.height, cut.chain)).collect();
         Err(AskError::Refused(format!(
-            "the cursor is in blocks that the cluster does not have, which is {epochs}: begin the list \
-             again"
+            "the cursor is in blocks that the cluster does not have, which is {epochs}{}: begin the \
+             list again",
+            points.concat()
         )))
     }
 }
@@ -252,6 +257,7 @@ mod tests {
         let epochs = crate::read::event_cursor::tests::cut_at(&[10]);
         let holds = |text: &str| text.parse::<PaymentCursor>().unwrap().check(&epochs).is_ok();
         let lost: PaymentCursor = "1.b.11.0".parse().unwrap();
+        assert!(lost.check(&epochs).unwrap_err().to_string().contains("at block 10 of chain 1:"));
         let new = PaymentCursor::new(lost.starts, &epochs).to_string();
         assert_eq!(new, format!("1.b.11.0_e{}", epochs.begun[0].id()));
         let all = ["1.b.10.4", "1.b.11.0", &new, "1.b.11.0_e0000000000000007"];
