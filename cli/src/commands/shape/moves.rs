@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::json;
@@ -17,11 +18,14 @@ use tributary_routing::{RouteTable, plan};
 
 use super::drains::{Drains, Wish, emptied};
 use super::orders::{Options, check_rules, order, read, upgrade_added_chains, user_chains, watch};
-use super::stuck::{Stuck, why_never};
+use super::stuck::{Stuck, why_frozen, why_never};
 use crate::commands::word;
 use crate::connect::CLOCK_OFFSET_MAX;
 use crate::exit::tell;
 use crate::output::{Format, Rows, print};
+
+/// A frozen channel may keep a move from any attempt, so a waiting command looks for one this often.
+const FROZEN_LOOK_INTERVAL: Duration = Duration::from_secs(30);
 
 pub enum Wanted {
     Share(ChainId),
@@ -163,6 +167,9 @@ pub async fn run(
     let changes = shape.routes.misplaced(future.user_ranges());
     let own = changes.filter(|(from, slots)| [*from, slots.chain].contains(&chain));
     let awaited: Vec<_> = own.map(|(_, slots)| slots).collect();
+    if let Some(reason) = why_frozen(client, &shape, &ranges).await? {
+        bail!("this order would not finish.\n{reason}");
+    }
     if options.dry_run {
         return show_plan(client, root, &shape, &ranges, format).await;
     }
@@ -211,18 +218,27 @@ async fn check_clocks(client: &Client, ranges: &[SlotRange]) -> Result<()> {
 async fn wait_until_moved(client: &Client, root: &Path, awaited: &[SlotRange]) -> Result<()> {
     // An obstacle from before this command may be gone by the next attempt.
     let (mut rest, mut last_attempt, mut failure) = (Vec::new(), None, None);
+    let (mut declines, mut looked_at) = (0, Instant::now());
     watch(async || {
         let shape = read(client).await?.value;
         rest = shape.routes.misplaced(awaited).map(|(_, slots)| slots).collect();
         let is_awaited = |slots: &SlotRange| rest.iter().any(|it| it.within(*slots).is_some());
         let open = shape.moves.iter().find(|open| open.ranges.iter().any(is_awaited));
         let Some(open) = open else { return Ok(None) };
-        if last_attempt.replace(open.not_before).is_some_and(|last| last != open.not_before) {
-            match why_never(client, root, &shape, open, &rest).await {
-                Ok(reasons) => failure = reasons.map(|it| (open.number, it)),
-                // A chain that is away for a moment must not end the command.
-                Err(error) => tell(&format!("warning: cannot tell why it waits: {error:#}")),
-            }
+        let reasons =
+            if last_attempt.replace(open.not_before).is_some_and(|it| it != open.not_before) {
+                declines = if open.obstacle.is_some() { declines + 1 } else { 0 };
+                why_never(client, root, &shape, open, &rest, declines).await
+            } else if looked_at.elapsed() >= FROZEN_LOOK_INTERVAL {
+                looked_at = Instant::now();
+                why_frozen(client, &shape, &rest).await
+            } else {
+                Ok(None)
+            };
+        match reasons {
+            Ok(reasons) => failure = reasons.map(|it| (open.number, it)),
+            // A chain that is away for a moment must not end the command.
+            Err(error) => tell(&format!("warning: cannot tell why it waits: {error:#}")),
         }
         Ok(failure.is_none().then(|| progress::of_move(&shape, open).to_string()))
     })

@@ -1,12 +1,13 @@
 //! Says why an order to move slots cannot finish, so that its command ends instead of waiting.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use anyhow::Result;
 use tributary_client::{
     AccountId, ChainId, Client, Move, Obstacle, ShapeView, Slot, SlotRange, StuckCause, StuckSlot,
 };
+use tributary_ledger::ChannelStatus;
 use tributary_ledger::rules_version::RULES_WITH_SEALED_PAGES;
 use tributary_routing::routing_account;
 
@@ -15,6 +16,8 @@ use crate::names::HurriedLabels;
 
 /// The search ends once it has found this many slots.
 const SLOTS_MAX: usize = 16;
+/// A receiver also counts as full if its answer is late, or while it seals what it has got.
+const DECLINES_AS_FULL_MAX: u32 = 10;
 
 /// The slots of an order that cannot move.
 #[derive(Default)]
@@ -63,14 +66,45 @@ impl Stuck {
     }
 }
 
-/// Why no more of `rest` will move, after a chain has declined a group of this move. `None` if some of
-/// it may still move.
+/// Why these slots cannot move at all: their giver, their receiver or the HF chain takes no messages of
+/// one of the others.
+pub async fn why_frozen(
+    client: &Client,
+    shape: &ShapeView,
+    ranges: &[SlotRange],
+) -> Result<Option<String>> {
+    let hf_chain = client.genesis().hf_chain();
+    let steps = shape.routes.misplaced(ranges).map(|(giver, slots)| [giver, slots.chain, hf_chain]);
+    let steps: BTreeSet<_> = steps.collect();
+    for chain in steps.iter().flatten().copied().collect::<BTreeSet<_>>() {
+        let channels = client.admin().channels(chain).await?.value;
+        if let Some(peer) = frozen_partner(&steps, chain, &channels) {
+            return Ok(Some(format!(
+                "Chain {chain} takes no messages of chain {peer}, which has broken a rule."
+            )));
+        }
+    }
+    Ok(None)
+}
+
+fn frozen_partner(
+    steps: &BTreeSet<[ChainId; 3]>,
+    chain: ChainId,
+    channels: &[ChannelStatus],
+) -> Option<ChainId> {
+    let mut frozen = channels.iter().filter(|it| it.frozen.is_some()).map(|it| it.peer);
+    frozen.find(|peer| steps.iter().any(|step| step.contains(&chain) && step.contains(peer)))
+}
+
+/// Why no more of `rest` will move, after chains have declined `declines` groups of this move in a row.
+/// `None` if some of it may still move.
 pub async fn why_never(
     client: &Client,
     root: &Path,
     shape: &ShapeView,
     open: &Move,
     rest: &[SlotRange],
+    declines: u32,
 ) -> Result<Option<String>> {
     Ok(match open.obstacle {
         Some(Obstacle::Contradiction) => Some("The chains disagree about their slots.".to_owned()),
@@ -94,12 +128,16 @@ pub async fn why_never(
                     .any(|it| it.chain == chain && it.value.version >= RULES_WITH_SEALED_PAGES)
             };
             let mut steps = shape.routes.misplaced(rest);
-            steps.find(|(giver, slots)| is_new(*giver) && !is_new(slots.chain)).map(|(_, slots)| {
-                format!(
+            Some(match steps.find(|(giver, slots)| is_new(*giver) && !is_new(slots.chain)) {
+                Some((_, slots)) => format!(
                     "Chain {} has older rules, under which it takes only small slots. Run \
                      `tributary rules upgrade`.",
                     slots.chain
-                )
+                ),
+                None if declines < DECLINES_AS_FULL_MAX => return Ok(None),
+                None => "The receiving chain has no room for more accounts, keys or holds. \
+                         `tributary status` names its full limit."
+                    .to_owned(),
             })
         }
         Some(Obstacle::Channel | Obstacle::NewAsset) | None => None,
@@ -136,4 +174,22 @@ fn reason(giver: ChainId, stuck: &StuckSlot, account: Option<String>) -> String 
         }
     };
     format!("Slot {} cannot leave chain {giver}: {why}.", stuck.slot)
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_types::BlockHeight;
+
+    use super::*;
+
+    #[test]
+    fn only_a_frozen_channel_within_one_step_stops_an_order() {
+        let steps = BTreeSet::from([[1, 2, 9], [1, 3, 9]].map(|step| step.map(ChainId::new)));
+        let stops = |(chain, peer)| {
+            let (peer, frozen) = (ChainId::new(peer), Some(BlockHeight::new(5)));
+            let channel = ChannelStatus { peer, sent: 0, acknowledged: 0, received: 0, frozen };
+            frozen_partner(&steps, ChainId::new(chain), &[channel]).is_some()
+        };
+        assert_eq!([(2, 1), (9, 3), (2, 3), (1, 4)].map(stops), [true, true, false, false]);
+    }
 }
