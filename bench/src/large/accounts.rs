@@ -26,6 +26,7 @@ fn steady_load(bench: &mut Workbench, row: &'static str, accounts: usize) -> Res
     let load = bench.load(&format!("{accounts} accounts"), &["--rate", &rate]);
     let load = Load { accounts, seconds, ..load };
     let processes = prepared.cluster.processes()?;
+    super::wait_for_preferred_leaders(&processes)?;
     let at_start = terms(&processes)?;
     bench.open(&mut prepared, &load)?;
     let before = terms(&processes)?;

@@ -28,6 +28,7 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     let load = Load { seconds: LOAD_SECONDS, ..keyed(bench, "lost", &["--rate", &rate]) };
     bench.open(&mut prepared, &load)?;
     let mut others = prepared.cluster.processes()?;
+    super::wait_for_preferred_leaders(&others)?;
     let follower = others.remove(find_follower(&others)?);
     let folder = prepared.cluster.directory().join(&follower.name);
     // Without its directory, the node refuses to start.

@@ -8,6 +8,7 @@ pub mod keys;
 pub mod lost_disk;
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, value_parser};
@@ -22,6 +23,8 @@ const CHAIN: &str = "1";
 /// The durations of the loads that fill a chain with keys. Each is judged before the next begins.
 const FILL_SECONDS_MIN: u64 = 1;
 const FILL_SECONDS_MAX: u64 = 60;
+const HAND_OVER_WAIT: Duration = Duration::from_secs(180);
+const HAND_OVER_POLL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone, Copy, Default, Args)]
 #[command(next_help_heading = "Sizes of the rows keys, accounts and lost")]
@@ -98,6 +101,24 @@ fn elections_since(
         eprintln!("{elections} elections: the logs are in {}", folder.display());
     }
     Ok(elections)
+}
+
+/// A new cluster hands each chain over to its preferred leader after a minute. That raises the term too.
+fn wait_for_preferred_leaders(processes: &[Process]) -> Result<()> {
+    let deadline = Instant::now() + HAND_OVER_WAIT;
+    for process in processes {
+        while waits_to_lead(&process.status()?) {
+            ensure!(Instant::now() < deadline, "{} does not become leader", process.name);
+            std::thread::sleep(HAND_OVER_POLL);
+        }
+    }
+    Ok(())
+}
+
+/// In a cluster of three validators that never changed, chain N prefers validator N modulo 3.
+fn waits_to_lead(status: &Value) -> bool {
+    let mut replicas = status["node"]["replicas"].as_object().into_iter().flatten();
+    replicas.any(|(chain, it)| it["leader"].as_u64() != chain.parse().ok().map(|it: u64| it % 3))
 }
 
 /// The sum of the Raft terms of all chains, as these processes know them. An election raises it.
