@@ -45,7 +45,7 @@ impl World {
         EpochStart { epochs, hf_block }
     }
 
-    fn restore_and_begin(&mut self, backup: &Backup, nonce: u8) -> EpochStart {
+    pub(super) fn restore_and_begin(&mut self, backup: &Backup, nonce: u8) -> EpochStart {
         self.restore_from(backup);
         let start = self.begin_on_hf_chain(nonce);
         self.chains().into_iter().filter(|it| *it != HF).for_each(|it| self.begin(it, &start));

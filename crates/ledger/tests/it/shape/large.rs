@@ -293,3 +293,25 @@ fn nothing_is_copied_while_a_transfer_of_the_slot_stays_open() {
     scene.finish();
     scene.assert_replays(TWO, 100);
 }
+
+#[test]
+fn a_restore_at_any_step_of_a_copy_loses_no_key_of_the_backup() {
+    for rounds in 0..8 {
+        let mut scene = Scene::new(8, SLOT);
+        for chain in [ONE, TWO] {
+            let limits = Some(TermLimits { keys_max: 1_000, ..TermLimits::default() });
+            scene.world.act(chain, Action::SetRules(SetRules { chain, version: 8, limits }));
+        }
+        for first in (0..600).step_by(4) {
+            scene.pay_all(ONE, (first..first + 4).map(reference));
+        }
+        assert!(scene.world.ledger(ONE).sealed_pages(LogId::References).count() > 128);
+        scene.order(TWO);
+        (0..rounds).for_each(|_| scene.round());
+        let backup = scene.world.ledgers.clone();
+        scene.finish();
+        scene.world.restore_and_begin(&backup, 1);
+        scene.finish();
+        scene.assert_replays(TWO, 600);
+    }
+}
