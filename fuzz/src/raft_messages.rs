@@ -5,6 +5,7 @@ use tributary_chain::certificate::Vote;
 use tributary_replica::{
     CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, HeaderVote, KnownMembers,
     PeerMessage, RaftMessage, ReceivedPages, ShutdownNotice, SnapshotOffer, SnapshotProgress,
+    SnapshotRequest,
 };
 use tributary_types::codec::decode_exact;
 use tributary_types::{Encode, Hash};
@@ -55,6 +56,7 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
     samples.extend(snapshots().into_iter().flatten());
     let progress = SnapshotProgress { index: 12, has_failed: false };
     samples.push(PeerMessage::SnapshotProgress(progress).to_bytes());
+    samples.push(PeerMessage::SnapshotRequest(SnapshotRequest { applied: 12 }).to_bytes());
     samples
 }
 

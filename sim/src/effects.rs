@@ -188,6 +188,10 @@ impl Node {
         if let PeerMessage::Change(notice) = &message {
             context.checks.change_notice(chain, notice);
         }
+        if let PeerMessage::SnapshotRequest(request) = &message {
+            let place = Place::Node(self.number);
+            context.note(place, chain.get(), "requests snapshot", [request.applied, 0]);
+        }
         let bytes = message.to_bytes();
         context.checks.sent(chain, self.number, &bytes, &context.disks);
         let (here, there) = (Place::Node(self.number), Place::Node(home));

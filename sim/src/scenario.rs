@@ -277,6 +277,7 @@ fn limits(prng: &mut Prng) -> Limits {
     Limits {
         log_lag_bytes: 2 * limits.log_tail_bytes,
         log_snapshot_bytes: 20_000,
+        waiting_log_bytes_max: 16_000,
         large_table_rows: usize::try_from(prng.between(0, 40)).unwrap_or(0),
         ..limits
     }

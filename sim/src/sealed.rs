@@ -1,5 +1,6 @@
 //! Does a replica's jobs on sealed pages, as the real host does. Reads come late, fail and end the
 //! process, or find a damaged page, which then comes from the disk of a node that can be reached.
+//! Rarely no node serves it for a while, and the replica must ask for a later state.
 
 use tributary_ledger::sealed::{Read, SealedInfo, SealedPage};
 use tributary_replica::SealedJob;
@@ -17,6 +18,13 @@ const LATE_US_MAX: u64 = 300_000;
 const DAMAGED: Chance = Chance::percent(5);
 /// The time to ask the peers for a page.
 const FETCH_US_MAX: u64 = 20_000;
+/// One of this many jobs needs a page that no node serves, …
+const JOBS_PER_UNSERVED: u64 = 101;
+/// … during this part of each period, …
+const UNSERVED_US: u64 = 15_000_000;
+const UNSERVED_PERIOD_US: u64 = 20_000_000;
+/// … and asks again after at most this long.
+const RETRY_US_MAX: u64 = 1_000_000;
 
 impl Node {
     pub(crate) fn begin_sealed_job(&self, chain: ChainId, job: SealedJob, context: &mut Context) {
@@ -31,15 +39,31 @@ impl Node {
                 context.note(self.place(), chain.get(), "sealed read fails", [0, 0]);
                 return self.crash(context);
             }
+            if self.is_unserved(&job, context) {
+                return self.lack_page(chain, job, context);
+            }
             self.damage_a_page(chain, &job, context);
         }
         if let Err(lacking) = self.try_sealed_job(chain, &job, context) {
-            if let Some(page) = self.fetch(chain, &lacking, context) {
-                context.note(self.place(), chain.get(), "fetches a page", [page.id.number, 0]);
-                context.disk(self.number).sealed_mut(chain).put(page);
-            }
+            let Some(page) = self.fetch(chain, &lacking, context) else {
+                return self.lack_page(chain, job, context);
+            };
+            context.note(self.place(), chain.get(), "fetches a page", [page.id.number, 0]);
+            context.disk(self.number).sealed_mut(chain).put(page);
             self.do_later(chain, job, FETCH_US_MAX, context);
         }
+    }
+
+    fn is_unserved(&self, job: &SealedJob, context: &Context) -> bool {
+        let SealedJob::Read { number, .. } = job else { return false };
+        let offset = context.scenario.seed % JOBS_PER_UNSERVED + 67 * u64::from(self.number);
+        (number + offset).is_multiple_of(JOBS_PER_UNSERVED)
+            && context.now_us % UNSERVED_PERIOD_US < UNSERVED_US
+    }
+
+    fn lack_page(&mut self, chain: ChainId, job: SealedJob, context: &mut Context) {
+        self.do_later(chain, job, RETRY_US_MAX, context);
+        self.input(chain, context, |it, _| it.replica.handle_sealed_unavailable());
     }
 
     fn do_later(&self, chain: ChainId, job: SealedJob, delay_us_max: u64, context: &mut Context) {

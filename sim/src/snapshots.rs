@@ -10,6 +10,7 @@ use tributary_types::{ChainId, Encode};
 use crate::context::Context;
 use crate::event::Event;
 use crate::node::Node;
+use crate::prng::Chance;
 use crate::trace::Place;
 
 /// Kept checkpoints of one replica. A fetch of an older one fails.
@@ -20,6 +21,7 @@ const PARTS: u64 = 4;
 const PART_US_MAX: u64 = 60_000;
 /// A fetch fails after this many lost parts in a row.
 const LOST_PARTS_MAX: u32 = 10;
+const DAMAGED: Chance = Chance::percent(10);
 
 /// The streams of all kept checkpoints: by node and chain, then by raft index.
 pub type KeptSnapshots = BTreeMap<(u16, ChainId), BTreeMap<u64, Arc<[u8]>>>;
@@ -77,7 +79,7 @@ impl Node {
                 return self.await_part(chain, context);
             }
             Ok(true) => match fetch.received.finish() {
-                Ok(pages) => fetch.task.verify(pages),
+                Ok(pages) => fetch.task.verify(perhaps_damaged(pages, context)),
                 Err(reason) => fetch.task.fail(reason),
             },
             Err(reason) => fetch.task.fail(reason),
@@ -98,6 +100,20 @@ impl Node {
                 .after(delay_us, Event::SnapshotPart { node: self.number, life: self.life, chain });
         }
     }
+}
+
+/// The sender's disk or the sender itself sometimes changes a bit.
+fn perhaps_damaged(mut pages: Vec<Page>, context: &mut Context) -> Vec<Page> {
+    let prng = &mut context.liar_prng;
+    if !context.healing && !pages.is_empty() && prng.happens(DAMAGED) {
+        let place = prng.index(pages.len());
+        let mut bytes = pages[place].bytes.to_bytes().into_owned();
+        let byte = prng.index(bytes.len());
+        bytes[byte] ^= 1;
+        pages[place].bytes = bytes.into();
+        context.trace.count("streamed snapshot: damaged");
+    }
+    pages
 }
 
 impl Fetch {

@@ -242,7 +242,8 @@ impl SharedParts<'_> {
         let missing = Arc::new(MissingBlocks::default());
         let network = self.follower.dial(place, peer_sender.clone());
         let (store, others) = (self.storage.database.sealed(), Box::new(network.archives()));
-        let sealed = ChainPages::new(place.chain, store, others, Arc::clone(&self.refusals));
+        let refusals = Arc::clone(&self.refusals);
+        let sealed = ChainPages::new(place.chain, store, others, refusals, completed.clone());
         let outputs = Outputs {
             log: Arc::clone(&self.log),
             log_jobs: self.log_jobs.clone(),

@@ -41,6 +41,19 @@ impl UnfinishedWork {
     pub(crate) fn executes(&self) -> bool {
         self.waiting.is_some() || !self.committed.is_empty()
     }
+
+    /// The waiting entries up to this one. `None` if it is not among them.
+    pub(crate) fn through(&self, position: LogPosition) -> Option<Vec<&Committed>> {
+        let later = self.committed.iter().map_while(|entry| entry.as_ref().ok());
+        let all = self.waiting.iter().map(|(entry, _)| entry).chain(later);
+        let entries: Vec<_> = all.take_while(|it| it.position.index <= position.index).collect();
+        (entries.last()?.position == position).then_some(entries)
+    }
+
+    /// Drops the first `count` waiting entries, at least one.
+    pub(crate) fn skip(&mut self, count: usize) {
+        self.committed.drain(..count - usize::from(self.waiting.take().is_some()));
+    }
 }
 
 impl Replica {
@@ -84,10 +97,9 @@ impl Replica {
             self.send(message);
         }
         if let Some(position) = work.install {
-            self.install(position);
             // The new state includes the entries that still waited.
             self.unfinished_work = UnfinishedWork::default();
-            self.begin_sealed(Some(position.index));
+            self.install(position);
         }
         for (number, write) in work.writes {
             self.emit(Effect::Persist(number, write));

@@ -187,8 +187,7 @@ impl Replica {
         }
         let waits = !self.pending.is_queue_empty();
         let needs_provable = (self.reads.want_provable()
-            || self.snapshot_queue.needs_provable_state()
-                && !self.ledger.header().has_state_root())
+            || self.snapshot_queue.needs_block_after(self.ledger.header()))
             && !self.in_flight.iter().any(|block| block.body.is_time_only());
         if !idle && !waits && !needs_provable {
             return false;

@@ -21,6 +21,7 @@
 //! handle_space_wanted()                         the log's files take too much space
 //! handle_snapshot_sent(to: u16)                 answers Effect::SendSnapshot
 //! handle_snapshot_failed(to: u16)               answers it too
+//! handle_sealed_unavailable()                   no other replica serves a sealed page
 //! handle_sealed_read(number, Vec<Found>)        answers SealedJob::Read
 //! handle_sealed_loaded(number, &[SealedPage])   answers SealedJob::Load
 //! handle_certificate_wanted()                   a reader waits for a proof
@@ -78,7 +79,7 @@ pub use lead::{ITEM_BYTES_MAX, RETRY_AFTER_MS};
 pub use peer::{
     CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, DiskRecoveryRequest, HeaderVote,
     KnownMembers, PeerMessage, RaftStatus, ShutdownNotice, SnapshotMessage, SnapshotOffer,
-    SnapshotProgress,
+    SnapshotProgress, SnapshotRequest,
 };
 pub use replica::Replica;
 pub use sealed::{Retained, SealedJob};

@@ -42,6 +42,8 @@ pub enum PeerMessage {
     SnapshotOffer(Box<SnapshotOffer>),
     /// The answer to it, repeated while the follower works on the snapshot.
     SnapshotProgress(SnapshotProgress),
+    /// A follower cannot execute its log, because no replica has a sealed page that it needs.
+    SnapshotRequest(SnapshotRequest),
 }
 canonical_enum!(PeerMessage, "peer message", {
     1 => Raft(RaftMessage),
@@ -56,6 +58,7 @@ canonical_enum!(PeerMessage, "peer message", {
     10 => DiskRecoveryMembers((DiskRecoveryReply, KnownMembers)),
     11 => SnapshotOffer(Box<SnapshotOffer>),
     12 => SnapshotProgress(SnapshotProgress),
+    13 => SnapshotRequest(SnapshotRequest),
 });
 
 /// A validator stops. Until its next clock notice it takes over no leadership and does not vote.
@@ -232,6 +235,14 @@ pub struct SnapshotProgress {
 }
 canonical!(SnapshotProgress { index: u64, has_failed: bool });
 
+/// The sender asks its leader for a later state than its own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SnapshotRequest {
+    /// Raft index of the sender's state.
+    pub applied: u64,
+}
+canonical!(SnapshotRequest { applied: u64 });
+
 #[cfg(test)]
 mod tests {
     use tributary_ledger::PageKey;
@@ -259,7 +270,7 @@ mod tests {
         Vote::sign(1, &SigningKey::from_seed([1; 32]), &header().hash(&Hash::ZERO))
     }
 
-    fn samples() -> [PeerMessage; 12] {
+    fn samples() -> [PeerMessage; 13] {
         let height = BlockHeight::new(2);
         let header_hash = header().hash(&Hash::ZERO);
         let page = Page { key: PageKey { section: 1, number: 2 }, bytes: vec![3; 100].into() };
@@ -279,6 +290,7 @@ mod tests {
                 certificate: Some(Certificate::new(vec![vote()])),
             })),
             PeerMessage::SnapshotProgress(SnapshotProgress { index: 8, has_failed: true }),
+            PeerMessage::SnapshotRequest(SnapshotRequest { applied: 8 }),
             snapshot(Some(Certificate::new(vec![vote()]))),
             PeerMessage::Certified(CertifiedHeader {
                 header: header(),

@@ -8,8 +8,9 @@
 //! ```
 //!
 //! While execution waits, consensus goes on: the replica votes and confirms entries, and a snapshot
-//! can replace its state. While it lacks pages, it stands for election only if no other replica
-//! becomes leader, which happens if its log is the longest. It then hands over as soon as it can.
+//! can replace its state. It asks for one if no other replica has a page. While it lacks pages, it
+//! stands for election only if no other replica becomes leader, which happens if its log is the
+//! longest. It then hands over as soon as it can.
 //!
 //! Pages are loaded only for a state that is durable. Loading writes the host's index, and a start
 //! from an older state must not find later records there.
@@ -30,9 +31,6 @@ const LOADED_PAGES_MAX: usize = 16;
 const FOUND_PAGES_MAX: usize = 256;
 /// After waiting this long for one job, a replica lacks pages. If it leads, it hands over.
 const STALL_MS: u64 = 5_000;
-/// After waiting this long for one job, a replica takes no more entries. Perhaps its peers have
-/// deleted the page. The leader's log then moves past this replica, which gets a newer state.
-const STUCK_MS: u64 = 60_000;
 /// Milliseconds of block time for which a dropped page stays, for replicas that are behind.
 const GRACE_MS: u64 = 3_600_000;
 /// Most checkpoints that wait for the end of their grace. Further ones are skipped.
@@ -134,12 +132,18 @@ struct Grace {
 impl SealedWork {
     /// Whether the next entry cannot be executed yet.
     pub fn blocks_execution(&self) -> bool {
-        self.missing > 0 || self.reading.as_ref().is_some_and(|it| it.found.is_none())
+        let is_reading = self.reading.as_ref().is_some_and(|it| it.found.is_none());
+        self.missing > 0 || is_reading || self.installing.is_some()
+    }
+
+    /// Whether one job has kept execution waiting for far longer than usual.
+    pub const fn is_stalled(&self) -> bool {
+        self.waited_ms >= STALL_MS
     }
 
     /// Whether execution waits for more than a usual read.
     pub const fn lacks_pages(&self) -> bool {
-        self.missing > 0 || self.waited_ms >= STALL_MS
+        self.missing > 0 || self.is_stalled()
     }
 
     /// Whether consensus comes before execution, which would keep it waiting for too long.
@@ -256,7 +260,7 @@ impl Replica {
     /// `passed_ms` have passed since the last call.
     pub(crate) fn watch_sealed(&mut self, passed_ms: u64) {
         let sealed = &mut self.sealed;
-        if sealed.blocks_execution() {
+        if sealed.blocks_execution() && sealed.installing.is_none() {
             sealed.waited_ms += passed_ms;
         }
         sealed.has_backlog = (sealed.has_backlog || sealed.lacks_pages())
@@ -266,7 +270,7 @@ impl Replica {
             return;
         }
         // A follower that declines may lack pages too. But it may also be only drained.
-        if !self.hand_over_if_accepted() && self.sealed.waited_ms >= STALL_MS {
+        if !self.hand_over_if_accepted() && self.sealed.is_stalled() {
             self.hand_over();
         }
     }
@@ -274,8 +278,7 @@ impl Replica {
     /// Whether the log must not grow, because execution waits. The log is in memory too.
     pub(crate) fn refuses_entries(&self) -> bool {
         (self.sealed.blocks_execution() || self.sealed.has_backlog)
-            && (self.sealed.waited_ms >= STUCK_MS
-                || self.engine.unapplied_bytes() > self.config.limits.waiting_log_bytes_max)
+            && self.engine.unapplied_bytes() > self.config.limits.waiting_log_bytes_max
     }
 
     /// Begins the next [`SealedJob::Load`], if none is under way.

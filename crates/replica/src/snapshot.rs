@@ -20,11 +20,13 @@
 //! can run, it is one in memory instead, and is sent as one message.
 
 mod checks;
+mod requests;
 
 use std::collections::BTreeMap;
 
 use tributary_chain::{Certificate, Header};
 use tributary_ledger::{Ledger, Page};
+use tributary_types::BlockHeight;
 
 use crate::effect::{Effect, Fatality, PeerError};
 use crate::engine::{LogPosition, RaftMessage};
@@ -55,6 +57,8 @@ pub(crate) struct SnapshotQueue {
     awaiting_certificate: Option<State>,
     /// The certificate of that header, once there is one.
     proof: Option<Certificate>,
+    /// The height of the last state that was sent without a proof.
+    unproved: Option<BlockHeight>,
     /// Whether a snapshot may have become ready to send.
     is_due: bool,
 }
@@ -106,10 +110,15 @@ impl SnapshotQueue {
     pub fn needs_provable_state(&self) -> bool {
         !self.followers.is_empty() && self.awaiting_certificate.is_none()
     }
+
+    /// Whether a proof needs a further block. A follower signs no header that it has only installed.
+    pub fn needs_block_after(&self, last: &Header) -> bool {
+        self.needs_provable_state() && !last.has_state_root() || self.unproved == Some(last.height)
+    }
 }
 
 impl Replica {
-    /// The engine asks for a snapshot for a follower.
+    /// A follower needs a snapshot.
     pub(crate) fn send_snapshot(&mut self, to: u16, announcement: RaftMessage) {
         if self.is_leader() {
             self.begin_stream(to);
@@ -188,6 +197,7 @@ impl Replica {
             return;
         }
         let Some(state) = self.state() else { return };
+        self.snapshot_queue.unproved = Some(state.header.height);
         for (to, announcement) in followers {
             self.send_state(to, announcement, &state, None);
             // The follower still waits for a state with a proof.
@@ -262,8 +272,17 @@ impl Replica {
         self.take_verified(position, offer, ledger, pages)
     }
 
-    /// The position of the offered state, if the engine wants it and its header is acceptable. The
-    /// engine answers the announcement of a state that it does not want.
+    /// The position of the announced state, if the log or the execution needs it.
+    pub(crate) fn wanted_snapshot(
+        &self,
+        announcement: &RaftMessage,
+    ) -> Result<Option<LogPosition>, PeerError> {
+        let for_log = self.engine.wanted_snapshot(announcement)?;
+        Ok(for_log.or_else(|| self.position_to_skip_to(announcement)))
+    }
+
+    /// The position of the offered state, if it is wanted and its header is acceptable. The engine
+    /// answers the announcement of a state that is not wanted.
     pub(crate) fn examine_offer(
         &mut self,
         from: u16,
@@ -272,12 +291,17 @@ impl Replica {
         if !self.engine.admits_snapshot(from, &offer.raft)? {
             return Ok(None);
         }
+        if self.sealed.has_backlog() && self.wanted_snapshot(&offer.raft)?.is_none() {
+            // A repeated offer must not make the replica execute its whole backlog at once.
+            self.engine.receive_snapshot(offer.raft.clone(), self.ledger.validators())?;
+            return Ok(None);
+        }
         // Execute first what was committed before this message.
         self.drive();
         if self.is_stopped() {
             return Ok(None);
         }
-        let position = self.engine.wanted_snapshot(&offer.raft)?;
+        let position = self.wanted_snapshot(&offer.raft)?;
         if position.is_some() {
             self.check_header(&offer.header, offer.votes().as_ref())?;
         } else {
@@ -302,12 +326,13 @@ impl Replica {
         self.verified_snapshot =
             Some(VerifiedSnapshot { position, header, certificate, ledger, pages });
         self.drive();
+        let result = result.and_then(|()| self.skip_to_verified());
         self.verified_snapshot = None;
         result
     }
 
-    /// Replaces the ledger by the state that came with the last announcement. The engine has reset
-    /// its log to it.
+    /// Replaces the ledger by the state that came with the last announcement. No earlier entry waits to
+    /// be executed.
     pub(crate) fn install(&mut self, position: LogPosition) {
         let Some(verified_snapshot) = self
             .verified_snapshot
@@ -334,5 +359,6 @@ impl Replica {
         if let Some(certificate) = certificate {
             self.emit(Effect::Certified { header, certificate });
         }
+        self.begin_sealed(Some(index));
     }
 }

@@ -271,10 +271,11 @@ impl Replica {
     /// Ticks have passed.
     pub(crate) fn continue_streams(&mut self) {
         self.send_due_offers();
-        let (now_ms, engine) = (self.now_ms(), &self.engine);
-        self.streams.incoming.take_if(|incoming| match &incoming.offer {
-            Some(offer) => !matches!(engine.wanted_snapshot(&offer.raft), Ok(Some(_))),
-            None => !engine.is_installing(),
+        let now_ms = self.now_ms();
+        let incoming = self.streams.incoming.take();
+        self.streams.incoming = incoming.filter(|incoming| match &incoming.offer {
+            Some(offer) => matches!(self.wanted_snapshot(&offer.raft), Ok(Some(_))),
+            None => self.engine.is_installing(),
         });
         let interval_ms = u64::from(self.config.heartbeat_ticks) * self.config.tick_ms;
         if let Some(incoming) = &mut self.streams.incoming

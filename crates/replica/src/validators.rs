@@ -43,6 +43,7 @@ impl Replica {
             PeerMessage::Snapshot(message) => self.receive_snapshot(from, *message)?,
             PeerMessage::SnapshotOffer(offer) => self.receive_offer(from, *offer)?,
             PeerMessage::SnapshotProgress(progress) => self.receive_progress(from, progress),
+            PeerMessage::SnapshotRequest(request) => self.receive_snapshot_request(from, request),
             PeerMessage::ShutdownNotice(ShutdownNotice) => {
                 self.gone.insert(from);
             }

@@ -336,6 +336,7 @@ impl ChainDriver {
             Completion::SnapshotFetched => self.take_fetched_snapshot(),
             Completion::SealedRead(job, found) => self.replica.handle_sealed_read(job, found),
             Completion::SealedLoaded(job, pages) => self.replica.handle_sealed_loaded(job, &pages),
+            Completion::SealedUnavailable => self.replica.handle_sealed_unavailable(),
         }
     }
 

@@ -40,6 +40,8 @@ pub enum Completion {
     SealedRead(u64, Vec<sealed::Found>),
     /// The sealed pages of the job with this number are on disk. The ledger has to index these.
     SealedLoaded(u64, Vec<SealedPage>),
+    /// All other replicas were asked for a sealed page in vain.
+    SealedUnavailable,
 }
 
 /// An input from another validator of the chain.

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use crossbeam_channel::Sender;
 use tokio::time::{sleep, timeout};
 use tributary_ledger::sealed::{SealedInfo, SealedPage};
 use tributary_types::ChainId;
 use tributary_wire::Canonical;
 use tributary_wire::node::{NodeReply, NodeRequest, SealedRecords};
 
+use crate::chain::Completion;
 use crate::network::PeerArchive;
 use crate::server::refusals::Refusals;
 
@@ -29,6 +31,8 @@ pub(super) struct Fetcher {
     /// Logs forged pages.
     refusals: Arc<Refusals>,
     speeds: Mutex<PeerSpeeds>,
+    /// Tells the chain's thread that no peer has a page.
+    done: Sender<Completion>,
 }
 
 /// By the peer's name: how long its last reply took for each page, and when it came. The fastest peer
@@ -54,8 +58,9 @@ impl Fetcher {
         chain: ChainId,
         peers: Box<dyn Fn() -> Vec<PeerArchive> + Send + Sync>,
         refusals: Arc<Refusals>,
+        done: Sender<Completion>,
     ) -> Self {
-        Self { chain, peers, refusals, speeds: Mutex::default() }
+        Self { chain, peers, refusals, speeds: Mutex::default(), done }
     }
 
     /// The first of these pages and perhaps some that follow it, however long that takes. `reason`
@@ -76,6 +81,10 @@ impl Fetcher {
             }
             if round % ROUNDS_PER_LOG == 0 {
                 tracing::warn!(%chain, "no other replica serves a sealed page yet: {reason}");
+            }
+            // The queue's room is for answers that come only once. The next round repeats this one.
+            if self.done.is_empty() && self.done.try_send(Completion::SealedUnavailable).is_err() {
+                tracing::debug!(%chain, "the chain's thread was not told of a lacking page");
             }
             sleep(wait).await;
             (wait, round) = (RETRY_WAIT_MAX.min(2 * wait), round + 1);

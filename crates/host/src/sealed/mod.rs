@@ -17,6 +17,7 @@ mod jobs;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crossbeam_channel::Sender;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -30,6 +31,7 @@ pub use self::jobs::SealedJobs;
 
 use self::fetch::Fetcher;
 use crate::archive::backfill::blocking;
+use crate::chain::Completion;
 use crate::measure::SealedMetrics;
 use crate::network::PeerArchive;
 use crate::server::refusals::Refusals;
@@ -65,11 +67,12 @@ impl ChainPages {
         store: SealedPages,
         peers: Box<dyn Fn() -> Vec<PeerArchive> + Send + Sync>,
         refusals: Arc<Refusals>,
+        done: Sender<Completion>,
     ) -> Self {
         Self {
             chain,
             store,
-            fetcher: Fetcher::new(chain, peers, refusals),
+            fetcher: Fetcher::new(chain, peers, refusals, done),
             query_threads: Arc::new(Semaphore::new(QUERY_THREADS)),
             metrics: SealedMetrics::new(chain),
         }

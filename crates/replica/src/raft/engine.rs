@@ -261,6 +261,7 @@ impl Engine {
         (role != self.role).then(|| {
             self.role = role;
             self.offers.forget_followers();
+            self.sent_snapshots.requested.clear();
             role
         })
     }

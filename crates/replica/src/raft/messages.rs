@@ -69,6 +69,17 @@ impl Engine {
         Ok(is_wanted.then_some(LogPosition { index: metadata.index, term: metadata.term }))
     }
 
+    /// The position of a snapshot that this node's leader announces, if the log has that entry and it
+    /// is not executed.
+    pub fn unapplied_position(&self, announcement: &RaftMessage) -> Option<LogPosition> {
+        let (raft, message) = (&self.raw.raft, &announcement.0);
+        let metadata = message.get_snapshot().get_metadata();
+        let (index, term) = (metadata.index, metadata.term);
+        let is_of_leader = (message.term, message.from) == (raft.term, raft.leader_id);
+        (is_of_leader && index > self.last_applied().index && raft.raft_log.match_term(index, term))
+            .then_some(LogPosition { index, term })
+    }
+
     /// Takes the announcement of a snapshot. `validators` are those of its verified state if it is
     /// wanted, and otherwise those of the executed state.
     ///

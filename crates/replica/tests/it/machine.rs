@@ -152,6 +152,8 @@ impl Cluster {
             let of_peer = |node: u16| self.nodes[usize::from(node)].disk.sealed.page(&lacking).ok();
             if let Some(page) = self.live().into_iter().find_map(of_peer).cloned() {
                 self.disk(validator).sealed.put(page);
+            } else {
+                self.act(validator, Replica::handle_sealed_unavailable);
             }
         }
         self.after(SEALED_MS, validator, Event::Sealed(job));

@@ -28,7 +28,9 @@ fn limits() -> Limits {
 
 /// Three replicas whose first keys are on disk, and their leader.
 fn with_keys_on_disk(limits: Limits, seed: u64) -> (Cluster, u16) {
-    let of = |node| ReplicaConfig { limits, keeps_sealed_on_disk: true, ..config(node) };
+    let (keeps_sealed_on_disk, streams_snapshots) = (true, true);
+    let of =
+        |node| ReplicaConfig { limits, keeps_sealed_on_disk, streams_snapshots, ..config(node) };
     let mut cluster = Cluster::with_configs((0..3).map(of).collect(), seed);
     cluster.commit(0);
     let limits = Some(TermLimits { keys_max: 1_024, ..TermLimits::default() });
@@ -90,6 +92,12 @@ fn pass_blocks(cluster: &mut Cluster, count: u64) {
         cluster.commit(1_000 + cluster.next_request);
     }
     cluster.run(200);
+}
+
+fn pass_to(cluster: &mut Cluster, minutes: i64) {
+    (0..3).for_each(|node| cluster.set_wall_skew_ms(node, minutes * 60_000));
+    cluster.run(1_000);
+    pass_blocks(cluster, 9);
 }
 
 fn repeat_all(cluster: &mut Cluster, leader: u16) -> RequestId {
@@ -254,15 +262,43 @@ fn dropped_pages_are_deleted_after_their_grace() {
         cluster.disk(leader).sealed.ids().filter(|id| id.log == log).count()
     };
     let before = [LogId::Keys, LogId::References].map(|log| on_disk(&mut cluster, log));
-    let pass_to = |cluster: &mut Cluster, minutes: i64| {
-        (0..3).for_each(|node| cluster.set_wall_skew_ms(node, minutes * 60_000));
-        cluster.run(1_000);
-        pass_blocks(cluster, 9);
-    };
     pass_to(&mut cluster, 61);
     assert_eq!(cluster.replica(leader).ledger().sealed_pages(LogId::Keys).count(), 0);
     assert_eq!(on_disk(&mut cluster, LogId::Keys), before[0]);
     pass_to(&mut cluster, 125);
     assert_eq!(on_disk(&mut cluster, LogId::Keys), 0);
     assert_eq!(on_disk(&mut cluster, LogId::References), before[1]);
+}
+
+#[test]
+fn a_follower_skips_to_a_later_state_if_all_have_lost_a_page_that_is_dropped_by_now() {
+    for loses_a_disk in [false, true] {
+        let limits = Limits { log_lag_bytes: 1 << 20, ..limits() };
+        let (mut cluster, leader) = with_keys_on_disk(limits, 8);
+        let (waiting, other) = ((leader + 1) % 3, (leader + 2) % 3);
+        cluster.crash(waiting);
+        cluster.disk(waiting).is_sealed_slow = true;
+        cluster.restart(waiting);
+        pass_to(&mut cluster, 61);
+        (0..3).for_each(|node| cluster.disk(node).sealed.prune(LogId::Keys, u64::MAX, START));
+        cluster.disk(waiting).is_sealed_slow = false;
+        if loses_a_disk {
+            cluster.lose_disk(other);
+            cluster.restart(other);
+        }
+        cluster.run_until("it executes", |it| !it.replica(waiting).status().lacks_sealed_pages);
+        cluster.settle();
+        assert!(!cluster.disk(other).recovering_lost_disk);
+
+        cluster.crash_torn(waiting);
+        cluster.restart(waiting);
+        let batch = keyed(&cluster, 0..2);
+        let replays: Vec<_> = receipts(&mut cluster, &batch).iter().map(|it| it.replay).collect();
+        assert_eq!(replays, [false, true], "only the key that was kept for an hour has expired");
+        cluster.settle();
+        assert_eq!(
+            cluster.replica(waiting).ledger().header(),
+            cluster.replica(leader).ledger().header()
+        );
+    }
 }
