@@ -394,6 +394,14 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryOldRules",alertstate="firing"})
         eval_time: 61m
         exp_samples: [{labels: '{chain="2",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_chain_open_recoveries{chain="1"}', values: "0x3"}
+      - {series: 'tributary_chain_open_recoveries{chain="2"}', values: "0 1x2"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryKeyRecovery",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{chain="2",severity="page"}', value: 1}]
   # A certificate that has ended goes on paging.
   - interval: 1m
     input_series:

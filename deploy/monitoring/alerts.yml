@@ -137,6 +137,12 @@ groups:
         annotations:
           summary: "The rules of chain {{ $labels.chain }} are too old for keys and holds, or older than those of another chain."
           description: "Run `tributary rules upgrade` once every program is upgraded."
+      - alert: TributaryKeyRecovery
+        expr: max by (chain) (tributary_chain_open_recoveries) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "A proposal would replace all keys of a member."
+          description: "Run `tributary proposals`. If the member has not asked for it, it must object within the delay."
       - alert: TributaryChainStuck
         expr: >-
           max by (chain) (tributary_chain_commits) == 0

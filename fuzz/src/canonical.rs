@@ -1,13 +1,17 @@
 //! Formats that are hashed or signed. Each value has exactly one encoding, so encoding a decoded
 //! value returns the same bytes.
 
+use tributary_chain::charter::{Adoption, CharterChange, Member, MemberKeys, Requirements};
 use tributary_chain::epoch::{CertifiedBlock, EpochStart, EpochStep};
-use tributary_chain::{Batch, Body, Certificate, Delivery, Header, Message, ValidatorSet};
+use tributary_chain::resolution::{Ballot, Resolution};
+use tributary_chain::{
+    Action, Batch, Body, Certificate, Delivery, Header, Message, Operation, ValidatorSet,
+};
 use tributary_decisions::relay::verify::{Verdict, Verifier};
 use tributary_ledger::proof::{BlockProof, EpochsProof};
 use tributary_ledger::{BlockOutcomes, DeliveryCheck, Ledger};
 use tributary_types::codec::{Decode, decode_exact};
-use tributary_types::{Encode, PaymentRecord, Receipt};
+use tributary_types::{Encode, PaymentRecord, Receipt, SigningKey};
 
 use crate::samples::WORLD;
 
@@ -54,7 +58,24 @@ fn sampled_batches() -> impl Iterator<Item = &'static Batch> {
 }
 
 pub(crate) fn batches() -> Vec<Vec<u8>> {
-    encoded(sampled_batches())
+    [encoded(sampled_batches()), vec![batch_with_ballot().to_bytes()]].concat()
+}
+
+fn batch_with_ballot() -> Batch {
+    let (genesis, key) = (&WORLD.genesis, SigningKey::from_seed([9; 32]));
+    let (bank, chain, time) = (&genesis.institutions[0], genesis.hf_chain(), genesis.created);
+    let member = Member { institution: bank.id, name: bank.name, governing_key: key.public() };
+    let members = vec![MemberKeys { member, batch_keys: bank.keys.clone() }];
+    let (requirements, validators) = (Requirements::usual(2, 3), vec![(chain, genesis.hash())]);
+    let actions = vec![CharterChange::Adopt(Adoption { members, requirements, validators }).into()];
+    let resolution =
+        Resolution { actions, charter: 0, epoch: None, drafted: time, expires: time, nonce: 1 };
+    let action =
+        Action::Vote(Box::new(Ballot::sign(&genesis.hash(), chain, resolution, true, &key)));
+    let first = sampled_batches().find_map(|batch| batch.operations.first());
+    let mut batch = Batch::empty(chain, bank.id);
+    batch.operations.extend(first.map(|first| Operation { id: first.id, action }));
+    batch.signed(&genesis.hash(), &key)
 }
 
 /// If a chain accepts messages of a delivery, or a relay finds it certified, a quorum must have

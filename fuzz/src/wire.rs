@@ -257,6 +257,8 @@ fn queries() -> Vec<Query> {
         Query::Totals { merchant: account, times: vec![<_>::default()], last: <_>::default() },
         Query::AccountIds(vec![account]),
         Query::Epochs,
+        Query::Governance(None),
+        Query::Acts(3),
         Query::VoidedHolds(vec![tributary_types::Position::NONE]),
         Query::StuckSlots(tributary_types::SlotRange {
             first: tributary_types::Slot::new(0).expect("a slot"),

@@ -11,7 +11,9 @@ use tributary_types::{
     InstitutionId, PaymentId, PublicKey, Reader, canonical, canonical_enum,
 };
 
+use crate::charter::CharterChange;
 use crate::placement::PlaceAccount;
+use crate::resolution::Ballot;
 use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
 use crate::succession::{ChangeValidators, ValidatorOrder};
@@ -82,6 +84,10 @@ pub enum Action {
     PlaceAccount(PlaceAccount),
     /// Any chain: adds or removes one of its validators.
     ChangeValidators(ChangeValidators),
+    /// HF chain: adopts or changes the charter.
+    ChangeCharter(Box<CharterChange>),
+    /// Any chain: records a member's decision about a resolution.
+    Vote(Box<Ballot>),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -94,6 +100,8 @@ canonical_enum!(Action, "action", {
     8 => ChangeShape(ShapeChange),
     9 => PlaceAccount(PlaceAccount),
     10 => ChangeValidators(ChangeValidators),
+    11 => ChangeCharter(Box<CharterChange>),
+    12 => Vote(Box<Ballot>),
 });
 
 /// The properties of an action that routers, ledger and SDK go by: see [`Action::info`].
@@ -112,10 +120,12 @@ pub enum Target {
     User(AccountId),
     /// A merchant, on the HF chain, by the institution that sponsors it.
     Merchant(AccountId),
-    /// The whole cluster, on the HF chain, by an operator.
+    /// The whole cluster, on the HF chain, by an operator or by a resolution.
     Cluster,
-    /// The chain that the action names, by an operator.
+    /// The chain that the action names, by an operator or by a resolution.
     Chain(ChainId),
+    /// The proposals of the chain that the action names. A governing key's signature gives the right.
+    Proposals(ChainId),
 }
 
 /// What an action means for the payments that follow it.
@@ -136,7 +146,7 @@ impl Action {
     pub const fn info(&self) -> ActionInfo<'_> {
         use Effect::{AllowsPayments, OpensUser, Other};
         use RegistryChange::{AddKey, Asset, Institution, RevokeKey};
-        use Target::{Chain, Cluster, Merchant, User};
+        use Target::{Chain, Cluster, Merchant, Proposals, User};
         let (first_rules, target, effect) = match self {
             Self::OpenAccount(open) => (1, User(open.account), OpensUser(open)),
             Self::PlaceAccount(place) => (7, User(place.open.account), OpensUser(&place.open)),
@@ -164,6 +174,8 @@ impl Action {
                 chain,
                 order: ValidatorOrder::Change(_) | ValidatorOrder::Abort(_),
             }) => (7, Chain(*chain), Other),
+            Self::ChangeCharter(_) => (8, Cluster, AllowsPayments),
+            Self::Vote(ballot) => (8, Proposals(ballot.chain), Other),
         };
         ActionInfo { first_rules, target, effect }
     }
@@ -183,7 +195,10 @@ impl Action {
     /// The chain of an action that names its chain itself.
     #[must_use]
     pub const fn named_chain(&self) -> Option<ChainId> {
-        if let Target::Chain(chain) = self.info().target { Some(chain) } else { None }
+        match self.info().target {
+            Target::Chain(chain) | Target::Proposals(chain) => Some(chain),
+            Target::User(_) | Target::Merchant(_) | Target::Cluster => None,
+        }
     }
 
     /// Whether programs of release 0.1 can decode it.

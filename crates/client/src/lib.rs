@@ -194,6 +194,11 @@ pub use read::totals::{MerchantFunds, MerchantTotals, MovementSums, Unsettled};
 pub use tributary_decisions::sdk::undecided::{ItemError, ItemResult};
 pub use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, Verdict};
 
+/// The charter of a consortium.
+pub use tributary_chain::charter::{
+    ActionClass, Adoption, Charter, CharterChange, CharterError, Member, MemberKeys, Requirement,
+    Requirements,
+};
 /// Restores from a backup.
 pub use tributary_chain::epoch::{Cut, Epoch, Epochs, LostBlock, Restore, ShortId};
 /// Operations and what they contain.
@@ -202,6 +207,7 @@ pub use tributary_chain::operation::{
     RegistryChange, SetFloat,
 };
 pub use tributary_chain::placement::{Placement, PlacementEntry};
+pub use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 pub use tributary_chain::set_rules::{SetRules, TermLimits};
 pub use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
 pub use tributary_chain::succession::{
@@ -211,6 +217,9 @@ pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};
 pub use tributary_chain::{Batch, ValidatorSet};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
 pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
+pub use tributary_ledger::governance::{
+    Act, GovernanceView, Needed, Proposal, RecordedVote, Standing,
+};
 #[doc(hidden)]
 pub use tributary_ledger::party;
 pub use tributary_ledger::proof::{

@@ -132,6 +132,8 @@ impl Reader {
             | AnswerValue::Shape(_)
             | AnswerValue::Validators(_)
             | AnswerValue::Epochs(_)
+            | AnswerValue::Governance(_)
+            | AnswerValue::Acts(_)
             | AnswerValue::ShapeProof(_)
             | AnswerValue::Blocks(_)
             | AnswerValue::BlockProof(_)

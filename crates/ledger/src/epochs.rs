@@ -23,16 +23,13 @@ use tributary_types::{
     Amount, BlockHeight, ChainId, Encode as _, Hash, OutcomeCode, Receipt, TimeMs, canonical,
 };
 
-use crate::collections::hashed::Hashed;
 use crate::genesis::ChainKind;
 use crate::ledger::{BlockResult, Ledger};
 use crate::outcome::{BlockOutcomes, receipts_root};
 use crate::refusal::RuleBroken;
 use crate::resharding::ShapeMessage;
 use crate::state::Core;
-use crate::state::parts::{InvalidPage, Pages, Part};
-use crate::state::restore::decode_single;
-use crate::state::roots::Root;
+use crate::state::parts::Optional;
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct EpochState {
@@ -225,36 +222,8 @@ impl Core {
 }
 
 /// One page, from the first restore on.
-impl Part for Hashed<EpochState> {
-    fn commit(&mut self, root: &mut Root) {
-        if !self.get().epochs.is_empty() {
-            Hashed::commit(self).encode(&mut root.terms);
-        }
-    }
-
-    fn pages(&self) -> Vec<u32> {
-        if self.get().epochs.is_empty() { Vec::new() } else { vec![0] }
-    }
-
-    fn take_dirty_pages(&mut self) -> Vec<u32> {
-        if self.take_dirty() { self.pages() } else { Vec::new() }
-    }
-
-    fn encode_page(&self, _number: u32, out: &mut Vec<u8>) {
-        self.get().encode(out);
-    }
-
-    fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
-        if !pages.is_empty() {
-            *self = Self::new(decode_single(&pages)?);
-            if self.get().epochs.is_empty() {
-                return Err((0, "the page has no restore".to_owned()));
-            }
-        }
-        Ok(())
-    }
-
-    fn is_consistent(&self) -> bool {
-        Hashed::is_consistent(self)
+impl Optional for EpochState {
+    fn is_absent(&self) -> bool {
+        self.epochs.is_empty()
     }
 }

@@ -172,6 +172,7 @@ impl Ledger {
             (Message::Shape(bytes), chain_state) => match (ShapeMessage::of(bytes)?, chain_state) {
                 (ShapeMessage::NewValidators(_), _) => Ok(()),
                 (ShapeMessage::Epochs(begun), _) => core.learn_epochs(header, begun),
+                (ShapeMessage::CharterTaken(_), ChainState::Hf(_)) => core.confirm_chain(header),
                 (message, ChainState::User(user)) => {
                     user.receive_shape(core, block, source, message)
                 }
@@ -286,9 +287,14 @@ impl Ledger {
         let (id, action, institution) = (operation.id, &operation.action, batch.institution);
         let item = || Item::operation(id, action, content, institution);
         self.once(block, id, content, item, |Self { core, chain_state, .. }, block| {
+            let mandate = core.mandate(action, block.time);
+            core.check_operation(institution, action, mandate.is_some())?;
             match chain_state {
                 ChainState::User(user) => user.operate(core, institution, action, block.time)?,
                 ChainState::Hf(hf) => hf.operate(core, institution, action, block.time)?,
+            }
+            if let Some(mandate) = mandate {
+                core.use_mandate(mandate, operation, block);
             }
             if let Action::SetRules(set) = action {
                 block.rules_changes.push(*set);

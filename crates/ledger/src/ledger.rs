@@ -112,6 +112,10 @@ pub enum AdmissionError {
         "chains, validators and slots are fixed until an operator runs `tributary rules upgrade`"
     )]
     FixedShape,
+    #[error("the rules know no charter until an operator runs `tributary rules upgrade`")]
+    NoCharters,
+    #[error("this chain is joining, and has not heard from the HF chain yet")]
+    NoRegistry,
 }
 
 impl Ledger {
@@ -240,6 +244,12 @@ impl Ledger {
         if !self.registry().has_key(institution, &key) {
             return Err(AdmissionError::UnknownKey { institution, key });
         }
+        // Until then an added chain has the keys and the operator of the genesis, which may have lapsed.
+        if !self.core.shape.keeps_floats()
+            && self.core.channels.received(self.core.rules.hf_chain) == 0
+        {
+            return Err(AdmissionError::NoRegistry);
+        }
         self.admit_new_forms(batch)
     }
 
@@ -248,10 +258,14 @@ impl Ledger {
     fn admit_new_forms(&self, batch: &Batch) -> Result<(), AdmissionError> {
         for operation in &batch.operations {
             if let Action::SetRules(_) = operation.action {
-                let checked = self.core.check_operation(batch.institution, &operation.action);
+                // Only the block's time can tell whether a resolution allows it.
+                let checked = self.core.check_operation(batch.institution, &operation.action, true);
                 checked.map_err(|refusal| AdmissionError::RulesChange(refusal.code))?;
             } else if !self.core.has_action(&operation.action) {
-                return Err(AdmissionError::FixedShape);
+                return Err(match operation.action {
+                    Action::Vote(_) | Action::ChangeCharter(_) => AdmissionError::NoCharters,
+                    _ => AdmissionError::FixedShape,
+                });
             }
         }
         let (chain, version) = (self.chain(), self.core.rules.state.get().version);

@@ -13,6 +13,7 @@
 //! | [`terms`] | keys, holds, refunds of payments, and splits |
 //! | [`sealed`] | how keys and refunded sums leave memory |
 //! | [`resharding`] | how chains join and slots move |
+//! | [`governance`] | the charter, and the resolutions that replace the operator |
 //! | [`state`] | the parts of the state, with their roots, pages, restore and validation |
 //! | [`collections`] | the tables and queues of which those parts are built |
 
@@ -24,6 +25,7 @@ mod hf;
 mod user;
 
 pub mod epochs;
+pub mod governance;
 mod resharding;
 pub mod sealed;
 mod terms;

@@ -61,6 +61,16 @@ pub const HOLDS_OF_CHAIN_MAX: usize = 1 << 25;
 /// reference. References have room of their own. A page lasts as long as its latest key, so with a
 /// higher bound a few longer keys would keep all keys of a day.
 pub const SHORT_KEY_MS_MAX: u64 = 25 * 3_600 * 1_000;
+/// Most bytes of a resolution: more than a move of all slots, or the largest adoption.
+pub const RESOLUTION_BYTES_MAX: usize = 128 << 10;
+/// A resolution expires at most 180 days after its first ballot.
+pub const RESOLUTION_MS_MAX: u64 = 180 * 86_400_000;
+/// One member's room for proposals on a chain: about 160 usual ones.
+pub const PROPOSALS_BYTES_MAX: usize = 256 << 10;
+/// Further room, so that a member can always replace a stolen key.
+pub const PROPOSALS_BYTES_FOR_OWN_KEYS: usize = 128 << 10;
+/// A proposal takes its room for at least a day. That limits how fast the log of acts can grow.
+pub const PROPOSAL_KEPT_MS_MIN: u64 = 86_400_000;
 /// A table seals entries once it has this many for one log. Small limits lower this threshold.
 pub const UNSEALED_MAX: usize = 1 << 18;
 /// One block seals no further page of a log after this many entries: more than it can add.

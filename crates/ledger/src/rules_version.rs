@@ -19,6 +19,8 @@ pub const RULES_OF_ADDED_CHAIN: u64 = 7;
 pub const RULES_WITH_KEY_ALIASES: u64 = 8;
 /// The first version with sealed pages, and so with moves of slots that have any number of keys.
 pub const RULES_WITH_SEALED_PAGES: u64 = 8;
+/// The first version that takes ballots, and so can adopt a charter.
+pub const RULES_WITH_CHARTERS: u64 = 8;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 

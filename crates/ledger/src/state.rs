@@ -27,6 +27,7 @@ use crate::collections::index_key::IndexKey;
 use crate::collections::table::Table;
 use crate::epochs::EpochState;
 use crate::genesis::{Genesis, GenesisError};
+use crate::governance::{ActLog, Governance};
 use crate::resharding::ShapeState;
 use crate::state::account::Account;
 use crate::state::channels::Channels;
@@ -46,6 +47,8 @@ pub(crate) struct Core {
     pub(crate) terms: TermsState,
     pub(crate) shape: ShapeState,
     pub(crate) epochs: Hashed<EpochState>,
+    pub(crate) governance: Hashed<Governance>,
+    pub(crate) acts: ActLog,
 }
 
 impl Core {
@@ -80,6 +83,8 @@ impl Core {
             channels: Channels::new(chain, inboxes),
             terms: TermsState::new(index_key),
             epochs: Hashed::new(EpochState::default()),
+            governance: Hashed::new(Governance::default()),
+            acts: ActLog::default(),
             shape: ShapeState::new(
                 genesis.added_chain(chain).is_some(),
                 rules.first_validators.clone(),
@@ -96,9 +101,13 @@ impl Core {
             && self.channels.inbox(peer).is_some_and(|inbox| inbox.evidence().is_some())
     }
 
-    /// Refuses a header of another epoch, and messages that this chain's rules do not know yet.
+    /// Refuses a header of another epoch or of a chain that the charter excludes, and messages that this
+    /// chain's rules do not know yet.
     pub(crate) fn check_kinds(&self, delivery: &Delivery) -> Result<(), InboxError> {
         self.check_epoch(&delivery.header)?;
+        if !self.governance.get().hears(delivery.source()) {
+            return Err(InboxError::UnknownSource(delivery.source()));
+        }
         let is_known = |it| self.rules.version.has_shape || !matches!(it, &Message::Shape(_));
         let is_usual = self.rules.version.has_shape || delivery.certificate.successions.is_empty();
         if is_usual && delivery.messages.iter().all(is_known) {

@@ -136,6 +136,13 @@ impl Validators {
         Some((ValidatorSet::new(self.set.version() + 1, keys).ok()?, numbers))
     }
 
+    /// Whether a change is done or under way, so that an order of it would have no effect.
+    #[must_use]
+    pub fn has_ordered(&self, change: ValidatorChange) -> bool {
+        let rest = self.rest_of(change);
+        (rest.add, rest.remove) == (None, None) || self.change == Some(rest)
+    }
+
     /// What is not done yet of a change.
     fn rest_of(&self, change: ValidatorChange) -> ValidatorChange {
         ValidatorChange {
@@ -193,10 +200,10 @@ impl Core {
         let now = self.shape.validators.get();
         let change = match order.order {
             ValidatorOrder::Change(change) => {
-                let rest = now.rest_of(change);
-                if (rest.add, rest.remove) == (None, None) || now.change == Some(rest) {
+                if now.has_ordered(change) {
                     return Ok(());
                 }
+                let rest = now.rest_of(change);
                 now.check(rest)?;
                 Some(rest)
             }
@@ -215,6 +222,19 @@ impl Core {
         validators.next_number += u16::from(validators.joining().is_some());
         validators.revision += 1;
         Ok(())
+    }
+
+    /// Drops all of the open change but a decided switch. Returns whether the set will stay as it is.
+    pub(crate) fn cut_validator_change_short(&mut self) -> bool {
+        let validators = self.shape.validators.change();
+        match &mut validators.change {
+            None => {}
+            Some(change) if validators.is_decided => {
+                change.remove = change.remove.filter(|_| change.add.is_none())
+            }
+            Some(_) => (validators.change, validators.revision) = (None, validators.revision + 1),
+        }
+        validators.change.is_none()
     }
 
     /// Runs at the end of a block. A step that does not fit the state has no effect: an abort may

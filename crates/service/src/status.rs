@@ -119,6 +119,11 @@ pub struct LedgerReport {
     pub validators_most: usize,
     /// The chains whose messages it no longer takes, because they have broken a rule.
     pub frozen: Vec<ChainId>,
+    pub has_charter: bool,
+    /// Proposals that can still pass, or have passed and are not carried out.
+    pub open_proposals: usize,
+    /// The members whose keys such a proposal would replace.
+    pub recoveries: Vec<String>,
     /// Of a limit for each institution or other chain, only the fullest ones.
     pub limits: Vec<LimitUse>,
 }

@@ -116,6 +116,15 @@ impl Page<'_> {
         let rules = all().filter_map(|(chain, ledger)| Some((chain, ledger.rules_in_use?)));
         let help = "The version of the rules, of the HF chain and of each chain with slots.";
         self.many("tributary_chain_rules_version", help, rules);
+        let open = all().map(|(chain, ledger)| (chain, ledger.open_proposals));
+        self.many(
+            "tributary_chain_open_proposals",
+            "Proposals that may still be carried out.",
+            open,
+        );
+        let recoveries = all().map(|(chain, ledger)| (chain, ledger.recoveries.len()));
+        let help = "Members whose keys an open proposal would replace.";
+        self.many("tributary_chain_open_recoveries", help, recoveries);
     }
 
     fn forecasts(&mut self, forecasts: &[Forecast]) {

@@ -208,6 +208,10 @@ domains! {
     Restore = "tributary 2026 restore v1",
     /// An epoch. Its id is the beginning of this hash.
     Epoch = "tributary 2026 epoch v1",
+    /// A resolution of a charter's members. Its id is the beginning of this hash.
+    Resolution = "tributary 2026 resolution v1",
+    /// A member's decision about a resolution. Its governing key signs this hash.
+    Ballot = "tributary 2026 ballot v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

@@ -5,6 +5,7 @@ use std::slice;
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
+use tributary_ledger::governance::{Act, GovernanceView};
 use tributary_ledger::proof::{BlockProof, OutcomeProof, RoutesProof, ShapeProof, StateProof};
 use tributary_ledger::shape::{ShapeView, StuckSlots};
 use tributary_ledger::{
@@ -13,8 +14,8 @@ use tributary_ledger::{
 };
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, AccountName, AssetId, BlockHeight, ChainId, InstitutionId, PaymentId, Position,
-    Receipt, SlotRange, TimeMs,
+    AccountId, AccountName, AssetId, BlockHeight, ChainId, Hash, InstitutionId, PaymentId,
+    Position, Receipt, SlotRange, TimeMs,
 };
 
 use crate::blocks::{BlockView, BlocksFrom, WantedRows};
@@ -146,6 +147,10 @@ pub enum Query {
     AccountIds(Vec<AccountId>),
     /// The cluster's restores, as this chain knows them.
     Epochs,
+    /// The charter, and one page of this chain's proposals after this hash.
+    Governance(Option<Hash>),
+    /// One page of this chain's administrative acts, after this many.
+    Acts(u64),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -237,6 +242,8 @@ impl Query {
             | Self::Shape
             | Self::Validators
             | Self::Epochs
+            | Self::Governance(_)
+            | Self::Acts(_)
             | Self::ProveRoutes
             | Self::ProveShape
             | Self::ProveBlock(_) => (Readers::All, Asked),
@@ -311,6 +318,8 @@ pub enum AnswerValue {
     /// account instead. The chain of that id tells whether it exists.
     AccountIds(Vec<Option<AccountId>>),
     Epochs(Box<EpochsView>),
+    Governance(Box<GovernanceView>),
+    Acts(Vec<Act>),
 }
 
 /// One page of events.

@@ -8,22 +8,32 @@
 //! - A client passes the error of a read through [`node_error`] or [`router_error`].
 //!
 //! Both forms mean the same for a payment: this attempt was not executed.
+//!
+//! Those programs are also refused the proof of an operation that they could not decode.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tributary_ledger::proof::OutcomeSubject;
 
 use crate::node::{NodeError, NodeReply};
+use crate::query::{Answer, AnswerValue};
 use crate::refusal::RefusalCause;
 use crate::router::{RouterError, RouterReply};
 use crate::{decode, encode};
 
-/// The first byte of `NodeReply::Error` and of `RouterReply::Error`. No other reply is decoded.
-const ERROR_TAG: u8 = 5;
+/// The first bytes of `Answer` and `Error`, in `NodeReply` and `RouterReply`. No other reply is decoded.
+const REWORDED_TAGS: [u8; 2] = [3, 5];
+/// The newest rules that a released program knows.
+const RELEASED_RULES: u64 = 7;
+const NEWER_PROOF: &str = "the proof of this operation needs programs that know rules version 8";
 
 /// An encoded [`NodeReply`] in the form that released programs know.
 #[must_use]
 pub fn node_reply(reply: Vec<u8>) -> Vec<u8> {
     reword(reply, |decoded| match decoded {
+        NodeReply::Answer(answer) if has_newer_proof(&answer) => {
+            NodeReply::Error(NodeError::Refused(NEWER_PROOF.to_owned()))
+        }
         NodeReply::Error(NodeError::RefusedFor(cause)) => {
             NodeReply::Error(NodeError::Refused(cause.to_string()))
         }
@@ -35,6 +45,9 @@ pub fn node_reply(reply: Vec<u8>) -> Vec<u8> {
 #[must_use]
 pub fn router_reply(reply: Vec<u8>) -> Vec<u8> {
     reword(reply, |decoded| match decoded {
+        RouterReply::Answer(answer) if has_newer_proof(&answer) => {
+            RouterReply::Error(RouterError::Refused(NEWER_PROOF.to_owned()))
+        }
         RouterReply::Error(error) => RouterReply::Error(as_text(error)),
         other => other,
     })
@@ -68,10 +81,16 @@ pub fn router_error(error: RouterError) -> RouterError {
 }
 
 fn reword<T: Serialize + DeserializeOwned>(reply: Vec<u8>, change: fn(T) -> T) -> Vec<u8> {
-    if reply.first() != Some(&ERROR_TAG) {
+    if !reply.first().is_some_and(|tag| REWORDED_TAGS.contains(tag)) {
         return reply;
     }
     decode(&reply).map_or(reply, |decoded| encode(&change(decoded)))
+}
+
+fn has_newer_proof(answer: &Answer) -> bool {
+    let AnswerValue::OutcomeProof(Some(proof)) = &answer.value else { return false };
+    let OutcomeSubject::Operation(operation) = &proof.subject else { return false };
+    operation.action.info().first_rules > RELEASED_RULES
 }
 
 fn cause(text: &str) -> Option<RefusalCause> {

@@ -92,6 +92,8 @@ fn action_name(action: &Action) -> &'static str {
         Action::Register(_) => "action register",
         Action::SetRules(_) => "action set rules",
         Action::ChangeValidators(_) => "action change validators",
+        Action::ChangeCharter(_) => "action change charter",
+        Action::Vote(_) => "action vote",
         Action::ChangeShape(_) => "action change shape",
         Action::PlaceAccount(_) => "action place account",
     }

@@ -1,12 +1,14 @@
 //! Fixed sample values: one for every kind of operation and message.
 
 use tributary_chain::batch::OwnerSignature;
+use tributary_chain::charter::{Adoption, CharterChange, Member, MemberKeys, Requirements};
 use tributary_chain::message::{Fund, FundRequest, MerchantNotice, Transfer, TransferOutcome};
 use tributary_chain::operation::{
     AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, OpenAccount, OpenMerchant,
     RegistryChange, SetFloat, SetStatus,
 };
 use tributary_chain::placement::PlaceAccount;
+use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 use tributary_chain::set_rules::SetRules;
 use tributary_chain::shape::{ShapeBytes, ShapeChange};
 use tributary_chain::succession::{
@@ -17,7 +19,7 @@ use tributary_chain::{
 };
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountClass, AccountId, Amount, AssetId, BlockHeight, ChainId, Domain, InstitutionId,
+    AccountClass, AccountId, Amount, AssetId, BlockHeight, ChainId, Domain, Hash, InstitutionId,
     OutcomeCode, PaymentId, PaymentKind, PaymentRecord, Reference, Slot, TimeMs,
 };
 
@@ -103,7 +105,32 @@ pub fn actions() -> Vec<Action> {
                 remove: Some(1),
             }),
         }),
+        Action::ChangeCharter(Box::new(adoption())),
+        Action::Vote(Box::new(ballot())),
     ]
+}
+
+fn adoption() -> CharterChange {
+    let (institution, governing_key) = (InstitutionId::new(7), signing_key(5).public());
+    let member = Member { institution, name: "bank".parse().unwrap(), governing_key };
+    CharterChange::Adopt(Adoption {
+        members: vec![MemberKeys { member, batch_keys: vec![signing_key(6).public()] }],
+        requirements: Requirements::usual(2, 3),
+        validators: vec![(ChainId::new(2), Hash::ZERO)],
+    })
+}
+
+fn ballot() -> Ballot {
+    let actions = vec![AdminAction::ChangeShape(ShapeChange::PauseMove(4))];
+    let resolution = Resolution {
+        actions,
+        charter: 1,
+        epoch: None,
+        drafted: TimeMs::new(7),
+        expires: TimeMs::new(8),
+        nonce: 9,
+    };
+    Ballot::sign(&Hash::ZERO, ChainId::new(2), resolution, true, &signing_key(5))
 }
 
 /// Those of the first release, so that the golden batch stays the same.

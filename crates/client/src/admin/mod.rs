@@ -4,6 +4,7 @@ pub(crate) mod blocks;
 pub(crate) mod books;
 pub(crate) mod chains;
 pub(crate) mod channels;
+pub(crate) mod charter;
 pub(crate) mod clock;
 pub(crate) mod opening;
 pub(crate) mod operations;

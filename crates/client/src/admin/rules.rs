@@ -134,13 +134,17 @@ impl Admin<'_> {
     /// # Errors
     /// [`RulesError`].
     pub async fn upgrade_rules(self) -> Result<Vec<RulesChanged>, RulesError> {
+        self.order_rules(&self.orders_for_upgrade().await?).await
+    }
+
+    /// What [`Admin::upgrade_rules`] would order. Under a charter, a resolution must have these.
+    ///
+    /// # Errors
+    /// Those of [`Admin::check_rules_known`].
+    pub async fn orders_for_upgrade(self) -> Result<Vec<SetRules>, RulesError> {
         self.check_rules_known().await?;
-        let mut changed = Vec::new();
-        for old in self.rules().await?.into_iter().filter(|it| it.value.version < RULES_MAX) {
-            let set = SetRules { chain: old.chain, version: RULES_MAX, limits: None };
-            changed.push(self.set_rules(set).await?);
-        }
-        Ok(changed)
+        let old = self.rules().await?.into_iter().filter(|it| it.value.version < RULES_MAX);
+        Ok(old.map(|it| SetRules { chain: it.chain, version: RULES_MAX, limits: None }).collect())
     }
 
     /// An added chain begins with version 7 of the rules. This switches such chains to the version
@@ -182,16 +186,38 @@ impl Admin<'_> {
         self,
         change: impl Fn(&mut TermLimits),
     ) -> Result<Vec<RulesChanged>, RulesError> {
-        let mut changed = Vec::new();
+        self.order_rules(&self.orders_for_limits(change).await?).await
+    }
+
+    /// What [`Admin::change_limits`] would order. Under a charter, a resolution must have these.
+    ///
+    /// # Errors
+    /// [`RulesError`] if a chain does not answer, or has no such limits yet.
+    pub async fn orders_for_limits(
+        self,
+        change: impl Fn(&mut TermLimits),
+    ) -> Result<Vec<SetRules>, RulesError> {
+        let mut orders = Vec::new();
         for AsOf { chain, value, .. } in self.rules().await? {
             let mut limits = value.limits.ok_or(RulesError::NotUpgraded(chain))?;
             change(&mut limits);
             if Some(limits) != value.limits {
                 // A chain keeps its newer version, and every router can decode this one.
                 let version = *SETTABLE_VERSIONS.start();
-                let set = SetRules { chain, version, limits: Some(limits) };
-                changed.push(self.set_rules(set).await?);
+                orders.push(SetRules { chain, version, limits: Some(limits) });
             }
+        }
+        Ok(orders)
+    }
+
+    /// Sends such orders to their chains, one after the other.
+    ///
+    /// # Errors
+    /// [`RulesError::Operation`] for the first that fails. Those before it stay in force.
+    pub async fn order_rules(self, orders: &[SetRules]) -> Result<Vec<RulesChanged>, RulesError> {
+        let mut changed = Vec::new();
+        for set in orders {
+            changed.push(self.set_rules(*set).await?);
         }
         Ok(changed)
     }

@@ -144,6 +144,8 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         Query::Shape => AnswerValue::Shape(ledger.shape().map(Box::new)),
         Query::StuckSlots(slots) => AnswerValue::StuckSlots(ledger.stuck_slots(*slots)),
         Query::Validators => AnswerValue::Validators(Box::new(ledger.validators_view())),
+        Query::Governance(after) => AnswerValue::Governance(Box::new(ledger.governance(*after))),
+        Query::Acts(skipped) => AnswerValue::Acts(ledger.acts(*skipped)),
         Query::Epochs => AnswerValue::Epochs(Box::new(ledger.epochs_view())),
         Query::Channels => {
             let all = ledger.channel_status().into_iter();

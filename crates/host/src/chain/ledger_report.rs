@@ -1,8 +1,10 @@
 //! Reads from a chain's state what its operator must know: validators, frozen channels, and limits.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use tributary_chain::charter::CharterChange;
 use tributary_ledger::capacity::{Capacity, Fill};
 use tributary_ledger::{ChainKind, Ledger};
 use tributary_service::limits::{Limit, LimitUse};
@@ -41,7 +43,17 @@ impl LedgerReporter {
         let (rules, ranges) = (ledger.rules(), ledger.routes().user_ranges());
         let is_in_use =
             ledger.kind() == ChainKind::Hf || ranges.iter().any(|it| it.chain == ledger.chain());
+        let open = ledger.proposals(wall_clock());
+        let open: Vec<_> = open.filter(|it| !it.0.is_used && it.1.requirement.is_some()).collect();
+        let actions = open.iter().flat_map(|(proposal, _)| &proposal.resolution.actions);
+        let recoveries = actions.filter_map(|action| match action.charter_change()? {
+            CharterChange::Recover(keys) => Some(keys.member.name.to_string()),
+            _ => None,
+        });
         let report = LedgerReport {
+            has_charter: ledger.charter().is_some(),
+            open_proposals: open.len(),
+            recoveries: recoveries.collect::<BTreeSet<_>>().into_iter().collect(),
             lacks_terms: rules.limits.is_none(),
             rules_in_use: is_in_use.then_some(rules.version),
             validators: ledger.validators().numbers.clone(),

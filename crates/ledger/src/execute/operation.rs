@@ -15,6 +15,7 @@ use crate::state::rules::Rules;
 impl Core {
     /// Checks what the action's row in [`Action::info`] declares: that it runs on this chain, that
     /// the rules have it, and that `institution` may order it. The code of each action relies on this.
+    /// `is_resolved` tells whether a resolution allows it.
     ///
     /// # Errors
     /// `wrong_chain`, `malformed`, `unauthorized`, and those of [`check_account`].
@@ -22,12 +23,13 @@ impl Core {
         &self,
         institution: InstitutionId,
         action: &Action,
+        is_resolved: bool,
     ) -> Result<(), Refusal> {
         let (rules, target) = (&self.rules, action.info().target);
         let is_right_kind = match target {
             Target::User(_) => rules.kind == ChainKind::User,
             Target::Merchant(_) | Target::Cluster => rules.kind == ChainKind::Hf,
-            Target::Chain(_) => true,
+            Target::Chain(_) | Target::Proposals(_) => true,
         };
         if !is_right_kind {
             return Err(OutcomeCode::WrongChain.into());
@@ -40,9 +42,17 @@ impl Core {
             Target::Merchant(account) => {
                 check_account(rules, institution, account, AccountClass::Hf)
             }
-            Target::Chain(chain) if chain != rules.chain => Err(OutcomeCode::WrongChain.into()),
+            Target::Chain(chain) | Target::Proposals(chain) if chain != rules.chain => {
+                Err(OutcomeCode::WrongChain.into())
+            }
+            Target::Proposals(_) => Ok(()),
             Target::Chain(_) | Target::Cluster => {
-                let has_right = self.registry.get().is_operator(institution);
+                let needs_resolution = self.governance.get().charter.is_some()
+                    || matches!(action, Action::ChangeCharter(_));
+                let has_right = match needs_resolution {
+                    true => is_resolved,
+                    false => self.registry.get().is_operator(institution),
+                };
                 if has_right { Ok(()) } else { Err(OutcomeCode::Unauthorized.into()) }
             }
         }

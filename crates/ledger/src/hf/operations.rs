@@ -13,10 +13,9 @@ use crate::hf::HfChain;
 use crate::refusal::Refusal;
 use crate::state::Core;
 use crate::state::merchant::Merchant;
-use crate::state::registry::RegistryError;
 
 impl HfChain {
-    /// Executes an operation whose id was checked.
+    /// Executes an operation that has passed [`Core::check_operation`].
     ///
     /// # Errors
     /// [`Refusal`]. Then nothing is changed.
@@ -27,7 +26,6 @@ impl HfChain {
         action: &Action,
         time: TimeMs,
     ) -> Result<(), Refusal> {
-        core.check_operation(institution, action)?;
         match action {
             Action::OpenMerchant(open) => self.open_merchant(core, open),
             Action::SetMerchantStatus(set) => self.set_status(core, set),
@@ -37,6 +35,8 @@ impl HfChain {
             Action::SetRules(_) => Ok(()),
             Action::ChangeValidators(order) => core.change_validators(order),
             Action::ChangeShape(change) => self.change_shape(core, change, time),
+            Action::ChangeCharter(change) => core.change_charter(change),
+            Action::Vote(ballot) => core.vote(institution, ballot, time),
             Action::OpenAccount(_) | Action::PlaceAccount(_) | Action::SetAccountStatus(_) => {
                 Err(OutcomeCode::WrongChain.into())
             }
@@ -109,13 +109,12 @@ impl Merchant {
 }
 
 fn register(core: &mut Core, change: &RegistryChange) -> Result<(), Refusal> {
-    let registry = core.registry.get();
-    let changes = registry.check(change).map_err(|error| match error {
-        RegistryError::Limit { .. } => OutcomeCode::LimitReached,
-        RegistryError::WeakKey(_) => OutcomeCode::WeakKey,
-        _ => OutcomeCode::RegistryConflict,
-    })?;
-    if changes {
+    if let (RegistryChange::AddKey(added), Some(charter)) = (change, &core.governance.get().charter)
+        && charter.holder_of(&added.key).is_some()
+    {
+        return Err(OutcomeCode::RegistryConflict.into());
+    }
+    if core.registry.get().check(change)? {
         core.announce(&Message::Registry(change.clone()))?;
         core.change_registry(change);
     }

@@ -18,7 +18,7 @@ use crate::state::Core;
 /// Merchants fill an outbox only this far, which leaves room for announcements.
 const COPY_MESSAGES_MAX: usize = OUTBOX_REQUESTS_MAX / 4;
 const _: () = assert!(
-    2 + CHAINS_MAX + ASSETS_MAX + INSTITUTIONS_MAX + PLACEMENT_RULES_MAX < OUTBOX_REQUESTS_MAX
+    3 + CHAINS_MAX + ASSETS_MAX + INSTITUTIONS_MAX + PLACEMENT_RULES_MAX < OUTBOX_REQUESTS_MAX
 );
 
 impl Core {
@@ -66,6 +66,7 @@ impl Core {
 
     fn copy_registry(&mut self, chain: ChainId) {
         self.send_epochs(chain);
+        self.send_charter(chain);
         let registry = self.registry.get();
         let chains = self.shape.added.get().iter().cloned().map(ShapeMessage::Chain);
         let placement = self.shape.placement.get().iter().cloned().map(ShapeMessage::Placement);
@@ -86,6 +87,7 @@ impl HfChain {
             let received = core.channels.outbox(chain).map_or(0, Outbox::acknowledged_sequence);
             if last_message.is_some_and(|last| last <= received)
                 && core.channels.can_send_request(chain)
+                && !core.governance.get().unapproved().contains(&chain)
             {
                 // From here on the operator sets the limits on the chain itself.
                 core.channels.send(chain, ShapeMessage::Limits(*core.rules.limits()).into());

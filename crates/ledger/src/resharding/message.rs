@@ -10,6 +10,7 @@ use tributary_types::codec::{Encode as _, decode_exact};
 use tributary_types::{ChainId, PaymentId, Slot, TimeMs, canonical, canonical_enum};
 
 use super::former_owners::{FormerOwner, IdQuestion};
+use crate::governance::CharterNotice;
 use crate::refusal::RuleBroken;
 use crate::shape::{AddedChain, Group, IdUse, Obstacle};
 use crate::state::account::Account;
@@ -24,6 +25,8 @@ pub(crate) enum ShapeMessage {
     Placement(PlacementEntry),
     /// To a joining chain, if the cluster was ever restored.
     Epochs(Vec<Epoch>),
+    /// From the adoption on.
+    Charter(CharterNotice),
     /// This and `Give` have the table before the step.
     Expect((Group, RouteTable)),
     Give((Group, RouteTable)),
@@ -34,6 +37,9 @@ pub(crate) enum ShapeMessage {
     /// With the last slot, and the number of accounts.
     Given((u64, (Slot, u32))),
     Taken((u64, Slot)),
+
+    /// To the HF chain, with the version of the first charter: no validator changes without the members.
+    CharterTaken(u64),
 
     // From giver to receiver, in this order. Accounts ascend.
     Accounts(Vec<Account>),
@@ -75,6 +81,8 @@ canonical_enum!(ShapeMessage, "shape message", {
     18 => Placement(PlacementEntry),
     19 => NewValidators(u64),
     20 => Room((u64, u64)),
+    21 => Charter(CharterNotice),
+    22 => CharterTaken(u64),
     64 => Epochs(Vec<Epoch>),
 });
 

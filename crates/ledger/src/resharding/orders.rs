@@ -54,6 +54,7 @@ impl HfChain {
         let added = AddedChain { id, validators, created: time, status: ChainStatus::Joining };
         core.announce(&ShapeMessage::Chain(added.clone()).into())?;
         core.add_chain(added);
+        core.await_confirmation(new);
         self.last_statements.change().0.insert(id, LastStatement::default());
         let joining = Joining { chain: id, copied: None, last_message: None };
         core.shape.plan.change().joining.push(joining);
@@ -62,10 +63,17 @@ impl HfChain {
 }
 
 impl Core {
+    /// Whether a chain is joining, or slots are to move.
+    pub(crate) const fn has_open_orders(&self) -> bool {
+        let plan = self.shape.plan.get();
+        !plan.joining.is_empty() || !plan.moves.is_empty() || plan.step.is_some()
+    }
+
     fn cancel_chain(&mut self, chain: ChainId) -> Result<(), Refusal> {
         if self.shape.status(chain).is_none_or(|status| status == ChainStatus::Active) {
             return Err(OutcomeCode::RegistryConflict.into());
         }
+        self.exclude_chain(chain)?;
         self.end_joining(chain, ChainStatus::Cancelled);
         Ok(())
     }

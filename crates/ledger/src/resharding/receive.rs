@@ -50,6 +50,8 @@ impl UserChain {
             | ShapeMessage::Routes(_)
             | ShapeMessage::Placement(_)
             | ShapeMessage::Epochs(_)
+            | ShapeMessage::Charter(_)
+            | ShapeMessage::CharterTaken(_)
             | ShapeMessage::Expect(_)
             | ShapeMessage::Give(_)
             | ShapeMessage::Ready(_)
@@ -65,7 +67,7 @@ impl UserChain {
     fn receive_order(
         &mut self,
         core: &mut Core,
-        block: &Block,
+        block: &mut Block,
         message: ShapeMessage,
     ) -> Result<(), RuleBroken> {
         let own = core.rules.chain;
@@ -74,6 +76,7 @@ impl UserChain {
             ShapeMessage::Limits(limits) if !core.shape.keeps_floats() => {
                 core.rules.set_state(RulesState { limits, ..*core.rules.state.get() });
             }
+            ShapeMessage::Charter(notice) => core.learn_charter(notice, block)?,
             ShapeMessage::Placement(entry) => core.learn_placement(entry)?,
             ShapeMessage::Routes(routes) => self.learn_routes(core, block, &routes),
             ShapeMessage::Expect((group, routes)) if group.slots.chain == own => {

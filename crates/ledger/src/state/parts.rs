@@ -14,6 +14,8 @@ mod tables;
 
 use std::borrow::Cow;
 
+pub(crate) use self::singles::Optional;
+
 use self::singles::{RulesPart, ShapePart, Single, Small};
 use self::tables::{Entries, Rows};
 use crate::collections::unsaved::Prepared;
@@ -112,6 +114,8 @@ impl Core {
             terms,
             shape,
             epochs,
+            governance,
+            acts,
         } = self;
         let TermsState { keys, holds, refunded, pending, sealed, giving, issuer_keys_until } =
             terms;
@@ -142,6 +146,8 @@ impl Core {
             }
         }
         visit(section::EPOCHS, epochs, Stays);
+        visit(section::GOVERNANCE, governance, Stays);
+        visit(section::ACTS, acts, Stays);
     }
 }
 
@@ -223,4 +229,8 @@ pub(crate) mod section {
     pub(crate) const SEALED_PAGES: u8 = 22;
     /// One page, from the first restore on.
     pub(crate) const EPOCHS: u8 = 32;
+    /// One page, from the first ballot or charter on.
+    pub(crate) const GOVERNANCE: u8 = 33;
+    /// By the number of the act.
+    pub(crate) const ACTS: u8 = 34;
 }

@@ -10,9 +10,10 @@ use tributary_chain::operation::{
     AssetEntry, INSTITUTION_KEYS_MAX, InstitutionEntry, InstitutionKey, RegistryChange,
 };
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
-use tributary_types::{AssetCode, AssetId, InstitutionId, PublicKey};
+use tributary_types::{AssetCode, AssetId, InstitutionId, OutcomeCode, PublicKey};
 
 use crate::limits::{ASSETS_MAX, INSTITUTIONS_MAX};
+use crate::refusal::Refusal;
 
 /// The registry after one block.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -139,6 +140,17 @@ impl Registry {
         }
     }
 
+    /// The registry with these entries in the place of those of the same institutions.
+    pub(crate) fn with_entries(&self, entries: &[InstitutionEntry]) -> Result<Self, RegistryError> {
+        let mut after = self.clone();
+        for entry in entries {
+            after.institutions.remove(&entry.id);
+            after.check_institution(entry)?;
+            after.institutions.insert(entry.id, entry.clone());
+        }
+        Ok(after)
+    }
+
     fn check_asset(&self, entry: &AssetEntry) -> Result<bool, RegistryError> {
         if let Some(known) = self.assets.get(&entry.id) {
             return if known == entry {
@@ -203,7 +215,7 @@ impl Registry {
         self.institutions.get(&id).ok_or(RegistryError::UnknownInstitution(id))
     }
 
-    fn owner_of(&self, key: &PublicKey) -> Option<InstitutionId> {
+    pub(crate) fn owner_of(&self, key: &PublicKey) -> Option<InstitutionId> {
         self.institutions.values().find(|entry| entry.keys.contains(key)).map(|entry| entry.id)
     }
 
@@ -216,6 +228,16 @@ impl Registry {
                 RegistryError::KeyTaken(key.key)
             }
         }
+    }
+}
+
+impl From<RegistryError> for Refusal {
+    fn from(error: RegistryError) -> Self {
+        Self::from(match error {
+            RegistryError::Limit { .. } => OutcomeCode::LimitReached,
+            RegistryError::WeakKey(_) => OutcomeCode::WeakKey,
+            _ => OutcomeCode::RegistryConflict,
+        })
     }
 }
 

@@ -11,7 +11,7 @@ use crate::state::account::Account;
 use crate::user::UserChain;
 
 impl UserChain {
-    /// Executes an operation whose id was checked.
+    /// Executes an operation that has passed [`Core::check_operation`].
     ///
     /// # Errors
     /// [`Refusal`]. Then nothing is changed, except that a [`PlaceAccount`] may reserve its name.
@@ -22,7 +22,6 @@ impl UserChain {
         action: &Action,
         time: TimeMs,
     ) -> Result<(), Refusal> {
-        core.check_operation(institution, action)?;
         match action {
             Action::OpenAccount(open) => open_account(core, open, time),
             Action::PlaceAccount(place) => place_account(core, place, time),
@@ -30,7 +29,9 @@ impl UserChain {
             // It takes effect at the end of the block.
             Action::SetRules(_) => Ok(()),
             Action::ChangeValidators(order) => core.change_validators(order),
+            Action::Vote(ballot) => core.vote(institution, ballot, time),
             Action::OpenMerchant(_)
+            | Action::ChangeCharter(_)
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)
             | Action::ChangeShape(_)

@@ -1,5 +1,6 @@
 //! Chains that join, and slots that move.
 
+mod charter;
 mod epochs;
 mod ids;
 mod joining;

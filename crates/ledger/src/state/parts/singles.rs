@@ -146,6 +146,45 @@ impl Part for ShapePart<'_> {
     }
 }
 
+/// A small value that has neither hash nor page until it is first used. It never becomes absent again.
+pub(crate) trait Optional: Encode + Decode {
+    fn is_absent(&self) -> bool;
+}
+
+impl<T: Optional> Part for Hashed<T> {
+    fn commit(&mut self, root: &mut Root) {
+        if !self.get().is_absent() {
+            Hashed::commit(self).encode(&mut root.terms);
+        }
+    }
+
+    fn pages(&self) -> Vec<u32> {
+        page_if(!self.get().is_absent())
+    }
+
+    fn take_dirty_pages(&mut self) -> Vec<u32> {
+        page_if(self.take_dirty() && !self.get().is_absent())
+    }
+
+    fn encode_page(&self, _number: u32, out: &mut Vec<u8>) {
+        self.get().encode(out);
+    }
+
+    fn restore(&mut self, pages: Pages<'_>) -> Result<(), InvalidPage> {
+        if !pages.is_empty() {
+            *self = Self::new(decode_single(&pages)?);
+            if self.get().is_absent() {
+                return Err((0, "a value that was never used has no page".to_owned()));
+            }
+        }
+        Ok(())
+    }
+
+    fn is_consistent(&self) -> bool {
+        Hashed::is_consistent(self)
+    }
+}
+
 fn page_if(condition: bool) -> Vec<u32> {
     if condition { vec![0] } else { Vec::new() }
 }

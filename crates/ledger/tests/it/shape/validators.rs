@@ -13,7 +13,7 @@ use tributary_types::{Encode as _, InstitutionId, PublicKey};
 
 use super::*;
 
-fn change(chain: ChainId, add: Option<u16>, remove: Option<u16>) -> ValidatorOrder {
+pub(super) fn change(chain: ChainId, add: Option<u16>, remove: Option<u16>) -> ValidatorOrder {
     let add = add.map(|number| NewValidator { number, key: validator_key(chain, number).public() });
     ValidatorOrder::Change(ValidatorChange { add, remove })
 }
@@ -23,7 +23,11 @@ impl World {
         self.ledger(chain).validators().clone()
     }
 
-    fn order_validators(&mut self, chain: ChainId, order: ValidatorOrder) -> OutcomeCode {
+    pub(super) fn order_validators(
+        &mut self,
+        chain: ChainId,
+        order: ValidatorOrder,
+    ) -> OutcomeCode {
         self.act(chain, Action::ChangeValidators(ChangeValidators { chain, order }))
     }
 
@@ -32,7 +36,7 @@ impl World {
         self.restart(chain);
     }
 
-    fn decide(&mut self, chain: ChainId) {
+    pub(super) fn decide(&mut self, chain: ChainId) {
         self.step(chain, ValidatorStep::Decide(self.validators(chain).revision));
     }
 
@@ -46,7 +50,7 @@ impl World {
         Succession { next, votes: (0..).zip(&now.numbers).take(count).map(vote).collect() }
     }
 
-    fn carry_out_change(&mut self, chain: ChainId) {
+    pub(super) fn carry_out_change(&mut self, chain: ChainId) {
         while self.validators(chain).change.is_some() {
             self.decide(chain);
             let succession = self.succession(chain, self.validators(chain).set.quorum());

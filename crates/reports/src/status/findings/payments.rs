@@ -42,6 +42,13 @@ fn of_ledger(view: &ChainView) -> Vec<Finding> {
     let (chain, near) = (view.chain, ledger.limits.iter().filter(|it| it.is_near()));
     let mut findings: Vec<_> = near.map(|it| of_chain_limit(view, it)).collect();
     findings.extend(ledger.frozen.iter().map(|source| frozen_channel(*source, chain)));
+    findings.extend(ledger.recoveries.iter().map(|member| {
+        let text = format!(
+            "a proposal would replace all keys of {member}. If {member} has not asked for that, it must \
+             object."
+        );
+        Finding::warning(format!("recovery {member}"), text).with_command("tributary proposals")
+    }));
     let (now, most) = (ledger.validators.len(), ledger.validators_most);
     if now < VALIDATORS_MIN && most >= VALIDATORS_MIN {
         let count = if now == 1 { "1 validator".to_owned() } else { format!("{now} validators") };

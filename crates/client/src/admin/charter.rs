@@ -1,0 +1,72 @@
+//! The charter of a consortium: its proposals, the members' ballots, and the log of their acts.
+//!
+//! Once a resolution has passed, send its action by the usual call, such as [`Admin::apply`].
+
+use tributary_chain::Action;
+use tributary_chain::resolution::Ballot;
+use tributary_ledger::governance::{Act, GovernanceView};
+use tributary_types::{ChainId, Hash};
+use tributary_wire::query::{AnswerValue, Query};
+
+use crate::admin::operations::operation;
+use crate::{Admin, AsOf, AskError, OperationError};
+
+impl Admin<'_> {
+    /// The charter, and all proposals for actions of this chain.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer. Programs of release 0.2 refuse the request.
+    pub async fn governance(self, chain: ChainId) -> Result<AsOf<GovernanceView>, AskError> {
+        let (mut all, mut after) = (self.governance_page(chain, None).await?, None);
+        loop {
+            let last = all.value.proposals.last().map(|(proposal, _)| proposal.hash);
+            if last <= after {
+                return Ok(all);
+            }
+            after = last;
+            all.value.proposals.extend(self.governance_page(chain, after).await?.value.proposals);
+        }
+    }
+
+    /// All actions that this chain has executed by resolution, oldest first.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn acts(self, chain: ChainId) -> Result<Vec<Act>, AskError> {
+        let mut all = Vec::new();
+        loop {
+            let query = Query::Acts(all.len() as u64);
+            let page = self.client.read_as(chain, query, "acts", |value| match value {
+                AnswerValue::Acts(acts) => Some(acts),
+                _ => None,
+            });
+            match page.await?.value {
+                acts if acts.is_empty() => return Ok(all),
+                acts => all.extend(acts),
+            }
+        }
+    }
+
+    /// Has a chain record a ballot. A repeated one changes nothing. After the adoption, any
+    /// institution can send the ballot of any member.
+    ///
+    /// # Errors
+    /// [`OperationError`]. The code is `unauthorized` if the key has no vote in this, or the resolution
+    /// has expired. It is `registry_conflict` after the member's objection, or after the action.
+    pub async fn vote(self, ballot: Ballot) -> Result<(), OperationError> {
+        self.commit_operation(operation(Action::Vote(Box::new(ballot)))).await.map(drop)
+    }
+
+    async fn governance_page(
+        self,
+        chain: ChainId,
+        after: Option<Hash>,
+    ) -> Result<AsOf<GovernanceView>, AskError> {
+        let query = Query::Governance(after);
+        let page = self.client.read_as(chain, query, "the charter", |value| match value {
+            AnswerValue::Governance(view) => Some(*view),
+            _ => None,
+        });
+        page.await
+    }
+}
