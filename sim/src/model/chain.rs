@@ -23,7 +23,7 @@ use super::holder::{Account, Merchant, Proxy};
 use super::ids::{Content, Ids};
 use super::operations::user_of;
 use super::registry::Registry;
-use super::rules::{OWED_MAX, Rules, VERSION_OF_ADDED_CHAIN};
+use super::rules::{Rules, VERSION_OF_ADDED_CHAIN};
 use super::settlement::Settlement;
 use super::terms::TermsState;
 use super::validators::Validators;
@@ -331,49 +331,6 @@ impl Chain {
         let mut found: Vec<_> = found.map(|(id, proxy)| (proxy.number, *id)).collect();
         found.sort_unstable();
         found.into_iter().map(|(_, id)| id).collect()
-    }
-
-    /// Whether this chain may owe `peer` this amount more.
-    pub(super) fn may_owe(&self, peer: ChainId, asset: AssetId, amount: u128) -> bool {
-        let owed = self.owed.get(&(peer, asset)).zip(i128::try_from(amount).ok());
-        let after = owed.and_then(|(owed, amount)| owed.checked_add(amount));
-        after.is_some_and(|after| after <= OWED_MAX)
-    }
-
-    /// Increases what this chain owes `peer`, if that is allowed. Returns whether it was.
-    pub(super) fn owe(&mut self, peer: ChainId, asset: AssetId, amount: u128) -> bool {
-        let may = self.may_owe(peer, asset, amount);
-        if let (true, Some(owed), Ok(amount)) =
-            (may, self.owed.get_mut(&(peer, asset)), i128::try_from(amount))
-        {
-            *owed += amount;
-        }
-        may
-    }
-
-    /// Increases what `peer` owes this chain.
-    pub(super) fn be_owed(&mut self, peer: ChainId, asset: AssetId, amount: u128) -> Option<()> {
-        let owed = self.owed.get_mut(&(peer, asset))?;
-        *owed = owed.checked_sub(i128::try_from(amount).ok()?)?;
-        Some(())
-    }
-
-    pub(super) fn change_registry(&mut self, change: &RegistryChange) {
-        self.registry.apply(change);
-        self.open_own_accounts();
-    }
-
-    /// An issuer account for each institution and asset, and a control account for each peer and asset.
-    pub(super) fn open_own_accounts(&mut self) {
-        for asset in self.registry.assets.keys().copied() {
-            for institution in self.registry.institutions.keys().copied() {
-                let issuer = AccountId::issuer(institution, asset, self.id);
-                self.accounts.entry(issuer).or_insert_with(|| Account::open(asset, None));
-            }
-            for peer in self.channels.keys().copied() {
-                self.owed.entry((peer, asset)).or_insert(0);
-            }
-        }
     }
 }
 

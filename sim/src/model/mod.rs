@@ -27,6 +27,7 @@ pub mod holder;
 pub mod ids;
 mod merchants;
 mod operations;
+mod own_accounts;
 mod payments;
 mod refunds;
 mod registry;
