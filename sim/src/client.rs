@@ -96,6 +96,10 @@ impl Client {
         if !context.healing && !sleeps && self.open.len() < OPEN_ORDERS_MAX {
             orders.extend(self.workload.new_orders(context));
         }
+        for once in self.workload.charter_orders(&mut orders, context).chunks(SUBMISSION_ORDERS_MAX)
+        {
+            self.submit(once.to_vec(), context);
+        }
         for order in orders {
             self.open.insert(order, Progress { next_us: context.now_us, ..Progress::default() });
         }
@@ -218,9 +222,12 @@ impl Client {
                 call.undecided.handle_failure(&[0], &RoundFailure::Unknown("no answer".to_owned()));
             }
         }
-        if orders.is_empty() {
-            return;
+        if !orders.is_empty() {
+            self.submit(orders, context);
         }
+    }
+
+    fn submit(&mut self, orders: Vec<OrderNumber>, context: &mut Context) {
         let router =
             u16::try_from(self.prng.below(u64::from(context.scenario.routers))).unwrap_or(0);
         let (from, to) = (Place::Client(self.number), Place::Router(router));

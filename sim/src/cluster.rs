@@ -19,6 +19,8 @@ pub const EURO: AssetId = AssetId::new(2);
 /// The operator of the cluster. It sponsors most accounts.
 pub const BANK: InstitutionId = InstitutionId::new(7);
 pub const SHOPS: InstitutionId = InstitutionId::new(8);
+/// The number of the batch key that the operator gives to [`SHOPS`] before a charter.
+pub const PLANTED_KEY: u16 = 1;
 
 const PLANNED_MAX: u64 = 3;
 const NEVER_UP: Chance = Chance::percent(25);
@@ -72,6 +74,11 @@ pub fn owner_key(number: u32) -> SigningKey {
 #[must_use]
 pub fn strangers_key(number: u32) -> SigningKey {
     key(4, number, 0)
+}
+
+#[must_use]
+pub fn governing_key(number: u64) -> SigningKey {
+    key(5, u32::try_from(number).unwrap_or(u32::MAX), 0)
 }
 
 fn key(purpose: u8, number: u32, part: u16) -> SigningKey {

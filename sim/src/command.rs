@@ -55,8 +55,11 @@ struct Args {
     /// unless given. It implies upgrades.
     #[arg(long)]
     sealing: Option<bool>,
+    /// Let the institutions adopt a charter and pass resolutions. It implies upgrades.
+    #[arg(long)]
+    charter: bool,
     /// Restore all nodes from a backup, and let liars bring the blocks that were lost.
-    #[arg(long, conflicts_with_all = ["growth", "sealing"])]
+    #[arg(long, conflicts_with_all = ["growth", "sealing", "charter"])]
     restores: bool,
     /// Print everything that happens.
     #[arg(long)]
@@ -99,6 +102,7 @@ pub fn main() -> ExitCode {
         upgrades: args.upgrades,
         growth: args.growth,
         sealing: args.sealing,
+        charter: args.charter,
         restores: args.restores,
         wide: args.wide,
         long: args.long,

@@ -63,6 +63,8 @@ pub struct Scenario {
     pub growth: bool,
     /// Whether sealed pages are tiny, and most orders fill or read them. Only with `upgrades`.
     pub sealing: bool,
+    /// Whether the institutions adopt a charter. Only with `upgrades`.
+    pub charter: bool,
     /// When a backup is taken from which all nodes are restored, if they are. Not with `growth` or
     /// `sealing`.
     pub backup_at_ms: Option<u64>,
@@ -110,6 +112,8 @@ pub struct Overrides {
     pub upgrades: Option<bool>,
     pub growth: Option<bool>,
     pub sealing: Option<bool>,
+    /// Adopt a charter. It implies upgrades, and excludes a restore.
+    pub charter: bool,
     /// Restore the cluster from a backup. It excludes growth and sealing.
     pub restores: bool,
     /// Draw topologies of all sizes. Otherwise there are at least three chains of three replicas.
@@ -143,7 +147,7 @@ impl Scenario {
         let mut sleep = root.fork("sleep");
         let sleeps = given.long && sleep.happens(PAUSES[usize::from(!is_long)]);
         let mut rules = root.fork("rules");
-        let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES));
+        let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES)) || given.charter;
         let may_vary = upgrades && !given.restores;
         let mut grows = root.fork("growth");
         let growth = given.growth.unwrap_or(grows.happens(GROWTH) && may_vary);
@@ -171,6 +175,7 @@ impl Scenario {
             upgrades,
             growth,
             sealing,
+            charter: given.charter,
             backup_at_ms: None,
             limits: limits(&mut root.fork("limits")),
             tick_ms: (shape.between(2, 5) * 10).max(if calm > 1 { CALM_TICK_MS } else { 0 }),
@@ -185,7 +190,8 @@ impl Scenario {
                 asleep_ms: sleep.between(5, 90) * 1_000,
             }),
         };
-        if given.restores && !growth && !sealing { scenario.with_restore() } else { scenario }
+        let restores = given.restores && !growth && !sealing && !given.charter;
+        if restores { scenario.with_restore() } else { scenario }
     }
 
     /// The backup is early, because two twins of the run repeat all that comes before it.
@@ -223,6 +229,9 @@ impl Scenario {
         }
         if let Some(calm) = given.calm {
             command.push_str(&format!(" --calm {calm}"));
+        }
+        if given.charter {
+            command.push_str(" --charter");
         }
         if given.restores {
             command.push_str(" --restores");

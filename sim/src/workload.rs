@@ -4,6 +4,7 @@
 //! The workload does not predict outcomes. The reference model does.
 
 mod accounts;
+mod charter;
 mod mistakes;
 mod operations;
 mod operator;
@@ -57,6 +58,7 @@ pub struct Workload {
     /// When the operator next looks at the shape.
     shape_due_us: u64,
     validators_due_us: u64,
+    members: charter::Members,
     has_opened: bool,
     has_issued: bool,
 }
@@ -98,6 +100,7 @@ impl Workload {
             rules_due_us: operator::schedule(client, &mut prng.fork("operator"), context),
             shape_due_us: 0,
             validators_due_us: 0,
+            members: charter::Members::default(),
             has_opened: false,
             has_issued: false,
         }

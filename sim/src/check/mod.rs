@@ -9,14 +9,14 @@
 //! | agreement | replicas execute equal headers at every height; block time never goes back |
 //! | time | one wrong clock cannot move block time into the future |
 //! | certificates | a certificate is for an executed header, signed by a quorum of its set |
-//! | validators | they change by an operator's order, one at a time; a quorum signs the next set |
+//! | validators | they change by an order or a resolution, one at a time; a quorum signs the next set |
 //! | once | an id moves money at most once; a replay returns the first outcome |
 //! | once per payer | an id is decided once for each payer, over all chains |
 //! | places | an account is live in exactly one place, with the totals that its outcomes give |
 //! | names | a name has one account, whatever placement rules come and end |
 //! | order | the payments of one payer in one request execute in that order |
 //! | status | the SDK's verdict on a payment is what its chain decided |
-//! | rules | only the operator changes the rules; no block before the upgrade contains terms |
+//! | rules | only the operator or a resolution changes the rules; no block before the upgrade contains terms |
 //! | keys | a key executes once while it is kept; other content is refused |
 //! | refunds | the refunds of a payment never exceed it, and it was committed |
 //! | holds | captures never exceed a hold; held money is not spent; holds end |
@@ -232,17 +232,20 @@ impl Checks {
         self.check("once", once);
         let accounts = self.accounts.executed(header, &body, &block.outcomes, &mut self.tally);
         self.report(accounts);
+        let predicted = self.predicted.executed(header, &body, &block.outcomes, &mut self.tally);
+        let authority = self.predicted.authority(header.chain);
         if let Some(terms) = self.terms.get_mut(&header.chain) {
-            let checked = terms.executed(header, &body, &block.outcomes, &mut self.tally);
+            let checked =
+                terms.executed(header, &body, &block.outcomes, &authority, &mut self.tally);
             self.report(checked);
         }
         let members = self.validators.present(header.chain).into_iter().flat_map(|it| &it.numbers);
         let nodes = members.map(|number| cluster.home(header.chain, *number)).collect();
         let told = self.acknowledged.executed(header, &block.body, &block.outcomes, nodes, disks);
         self.check("acknowledged", told);
-        let validators = self.validators.executed(header, &body, &block.outcomes, &mut self.tally);
+        let validators =
+            self.validators.executed(header, &body, &block.outcomes, &authority, &mut self.tally);
         self.report(validators.map_err(Violation::at("validators", header)));
-        let predicted = self.predicted.executed(header, &body, &block.outcomes, &mut self.tally);
         self.check("model", predicted);
         self.concluded.executed(header, &body, &block.outcomes);
         self.auditor.executed(block);

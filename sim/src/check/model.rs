@@ -10,8 +10,9 @@ use tributary_chain::{Body, Header};
 use tributary_ledger::{BlockOutcomes, Genesis, InlineVerifier, Ledger};
 use tributary_types::{ChainId, OutcomeCode};
 
+use super::Checks;
 use crate::cluster::Cluster;
-use crate::model::{Model, Rules};
+use crate::model::{Authority, Model, Rules};
 use crate::tally::Tally;
 
 pub struct Predicted {
@@ -24,6 +25,14 @@ pub struct Predicted {
     blocks: u64,
     /// The model knows no epochs, so it follows a run only up to a restore.
     pub is_stopped: bool,
+}
+
+impl Checks {
+    /// The newest state of a chain, in a run with upgrades.
+    #[must_use]
+    pub fn ledger(&self, chain: ChainId) -> Option<&Ledger> {
+        self.predicted.in_memory.get(&chain)
+    }
 }
 
 impl Predicted {
@@ -74,6 +83,10 @@ impl Predicted {
         };
         self.model.cases_seen(header.chain).iter().for_each(|case| tally.count(case));
         followed.map_err(|difference| difference.to_string())
+    }
+
+    pub fn authority(&self, chain: ChainId) -> Authority {
+        self.model.authority(chain)
     }
 
     /// Compares the newest state of a chain: its channels always, the rest sometimes.

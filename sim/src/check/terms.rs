@@ -16,6 +16,7 @@ use tributary_types::{InstitutionId, Receipt, SlotRange, TimeMs};
 
 use super::Violation;
 use super::outcomes::with_terms;
+use crate::model::Authority;
 use crate::tally::Tally;
 
 #[derive(Debug)]
@@ -65,6 +66,7 @@ impl TermsChecks {
         header: &Header,
         body: &Body,
         outcomes: &BlockOutcomes,
+        authority: &Authority,
         tally: &mut Tally,
     ) -> Result<(), Violation> {
         let payments = with_terms(body, outcomes).filter_map(|(subject, receipt, origin)| {
@@ -74,7 +76,7 @@ impl TermsChecks {
         });
         let payments: Vec<_> = payments.collect();
         self.rules
-            .executed(header, body, outcomes, tally)
+            .executed(header, body, outcomes, authority, tally)
             .map_err(Violation::at("rules", header))?;
         self.keys.executed(header.time, &payments, tally).map_err(Violation::at("keys", header))?;
         self.splits.executed(&payments, tally).map_err(Violation::at("splits", header))?;

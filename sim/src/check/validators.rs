@@ -1,7 +1,8 @@
 //! Validators change only by an operator's order, one at a time, and a quorum of each set signs the
 //! next. A decided change is not aborted, and no validator signs a set that is not decided.
 //!
-//! This follows the blocks from the first set of each chain on, without the ledger's code.
+//! This follows the blocks from the first set of each chain on, without the ledger's code. Under a
+//! charter, a resolution takes the place of the operator.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,6 +14,7 @@ use tributary_types::{ChainId, Hash};
 
 use super::outcomes::with_terms;
 use crate::cluster::{BANK, Cluster, validator_key};
+use crate::model::Authority;
 use crate::tally::Tally;
 
 #[derive(Debug)]
@@ -68,11 +70,15 @@ impl ValidatorChecks {
         header: &Header,
         body: &Body,
         outcomes: &BlockOutcomes,
+        authority: &Authority,
         tally: &mut Tally,
     ) -> Result<(), String> {
         let history = self.chains.get_mut(&header.chain).ok_or("no such chain")?;
+        if authority.arrived_with.is_some() {
+            history.charter_arrives();
+        }
         for (subject, receipt, origin) in with_terms(body, outcomes) {
-            let Subject::Operation(Operation { action: Action::ChangeValidators(it), .. }) =
+            let Subject::Operation(Operation { action: Action::ChangeValidators(it), id }) =
                 subject
             else {
                 continue;
@@ -80,7 +86,9 @@ impl ValidatorChecks {
             match (receipt.replay, receipt.code.is_committed()) {
                 (true, _) => {}
                 (_, false) => tally.count("validators: order refused"),
-                _ if origin.institution != Some(BANK) || it.chain != header.chain => {
+                _ if !authority.allows(*id, origin.institution == Some(BANK))
+                    || it.chain != header.chain =>
+                {
                     return Err(format!("{it:?} of {:?} is committed", origin.institution));
                 }
                 _ => history.order(it.order, tally)?,
@@ -155,6 +163,18 @@ impl History {
         }
         self.revision += 1;
         Ok(())
+    }
+
+    /// Of the operator's open order, only a decided switch may still happen.
+    fn charter_arrives(&mut self) {
+        let Some((ValidatorChange { add, .. }, _)) = self.open else { return };
+        if !self.is_decided() {
+            self.open = None;
+            self.revision += 1;
+        } else if add.is_some() {
+            self.open =
+                Some((ValidatorChange { add, remove: None }, "validators: addition completed"));
+        }
     }
 
     fn decide(&mut self, revision: u64) {

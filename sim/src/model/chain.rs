@@ -15,6 +15,7 @@ use tributary_types::{
 };
 
 use super::channel::{Accepted, Channel, Sent};
+use super::charter::{Authority, Governance};
 use super::choices::Choices;
 use super::current_rules::CurrentRules;
 use super::difference::Difference;
@@ -37,6 +38,7 @@ pub struct Chain {
     pub(super) terms: TermsState,
     pub(super) registry: Registry,
     pub(super) validators: Validators,
+    pub(super) governance: Governance,
     pub(super) shape: Shape,
     pub(super) plan: Plan,
     pub(super) accounts: BTreeMap<AccountId, Account>,
@@ -80,6 +82,7 @@ pub(super) struct Block {
     pub(super) waiting: BTreeSet<AccountId>,
     /// They go to former owners at the end of the block.
     pub(super) questions: Vec<Question>,
+    pub(super) authority: Authority,
     /// Lines for the tally.
     pub(super) seen: Vec<&'static str>,
 }
@@ -122,6 +125,7 @@ impl Chain {
             validators: Validators::new(validators),
             shape: Shape::new(rules.routes.clone(), added.is_some()),
             plan: Plan::default(),
+            governance: Governance::default(),
             accounts: BTreeMap::new(),
             pointers: BTreeMap::new(),
             left: BTreeMap::new(),
@@ -162,6 +166,7 @@ impl Chain {
             chosen_receipts: choices.map(|it| it.receipts.clone()).unwrap_or_default(),
             ..Block::default()
         };
+        self.block.authority.has_charter = self.governance.charter.is_some();
         self.ids.forget(self.oldest_id());
         self.forget_former_owners();
         self.expire_terms();
@@ -195,7 +200,7 @@ impl Chain {
                     Some(())
                 }
                 Message::Shape(_) => {
-                    note.iter().try_for_each(|note| self.take_note(source, note))?;
+                    note.iter().try_for_each(|note| self.take_note(&delivery.header, note))?;
                     Some(())
                 }
                 Message::ValidatorSet(_) => None,
@@ -254,7 +259,7 @@ impl Chain {
             Ok(None) => {}
         }
         let position = self.block.position();
-        let receipt = match self.operate(batch.institution, &operation.action) {
+        let receipt = match self.authorize_and_operate(batch.institution, operation) {
             Ok(()) => Receipt::refused(OutcomeCode::Committed, Amount::ZERO),
             Err(refused) => refused.receipt(),
         };

@@ -24,6 +24,8 @@ pub struct Choices {
     pub(super) routes: RouteTable,
     /// The numbers of the orders that the HF chain still has.
     pub(super) open_moves: Vec<u64>,
+    /// Whether a group is moving.
+    pub(super) has_step: bool,
     pub(super) sealed: Vec<SealedRows>,
 }
 

@@ -3,6 +3,7 @@
 //!
 //! No other module of the model uses `ledger`.
 
+mod charter;
 mod choices;
 mod terms;
 
@@ -108,6 +109,7 @@ impl Model {
         expect(here, "the height", &chain.block.height, &ledger.header().height)?;
         expect(here, "the block time", &chain.block.time, &ledger.header().time)?;
         chain.compare_registry(ledger)?;
+        chain.compare_charter(ledger)?;
         chain.compare_accounts(ledger)?;
         chain.compare_proxies(ledger)?;
         chain.compare_merchants(ledger)?;

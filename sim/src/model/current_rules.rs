@@ -1,9 +1,10 @@
 //! The rules that an operator can change, and their change at the end of a block.
 
 use tributary_chain::set_rules::{SetRules, TermLimits};
-use tributary_types::{BlockHeight, InstitutionId, OutcomeCode, TimeMs};
+use tributary_types::{BlockHeight, OutcomeCode, TimeMs};
 
 use super::chain::{Chain, Refused};
+use super::operations::check_right;
 use super::rules::Version;
 
 /// The versions that an operator can set.
@@ -54,14 +55,14 @@ impl Chain {
         cutoff.max(self.current.refund_floor)
     }
 
-    pub(super) fn accept_rules(&mut self, by: InstitutionId, set: SetRules) -> Result<(), Refused> {
+    pub(super) fn accept_rules(&mut self, has_right: bool, set: SetRules) -> Result<(), Refused> {
         if !SETTABLE.contains(&set.version) {
             return Err(OutcomeCode::Malformed.into());
         }
         if set.chain != self.id {
             return Err(OutcomeCode::WrongChain.into());
         }
-        self.check_operator(by)?;
+        check_right(has_right)?;
         self.block.new_rules.push(set);
         Ok(())
     }

@@ -7,9 +7,9 @@ mod placement;
 
 use std::collections::BTreeSet;
 
-use tributary_chain::ValidatorSet;
 use tributary_chain::placement::PlacementEntry;
 use tributary_chain::set_rules::TermLimits;
+use tributary_chain::{Header, ValidatorSet};
 use tributary_routing::RouteTable;
 use tributary_types::{AccountId, ChainId, PaymentId, Slot, SlotRange, TimeMs};
 
@@ -19,6 +19,7 @@ use self::hand_over::{Parcel, Row};
 pub(super) use self::orders::Plan;
 use super::chain::Chain;
 use super::channel::Channel;
+use super::charter::Notice;
 use super::choices::Told;
 use super::difference::{Difference, expect};
 use super::terms::{Hold, Key, Refunded};
@@ -53,6 +54,9 @@ pub(super) struct Shape {
 pub(super) enum Note {
     Chain(ChainId, ValidatorSet),
     Limits(TermLimits),
+    Charter(Notice),
+    /// With the version of the first charter that a user chain got.
+    CharterTaken(u64),
     Routes(RouteTable),
     Placement(PlacementEntry),
     Give {
@@ -106,6 +110,8 @@ impl Chain {
         match told {
             Told::Order(Note::Limits(limits)) => {
                 expect(here, "the limits of a new chain", &self.current.limits, limits)?;
+                let awaited = self.governance.unconfirmed.get(&to);
+                expect(here, "the missing confirmation of a new chain", &None, &awaited)?;
                 self.plan.activate(to);
                 Ok(Some(Note::Limits(*limits)))
             }
@@ -124,9 +130,12 @@ impl Chain {
     }
 
     /// Fails if the message cannot be right.
-    pub(super) fn take_note(&mut self, source: ChainId, note: &Note) -> Result<(), Difference> {
+    pub(super) fn take_note(&mut self, header: &Header, note: &Note) -> Result<(), Difference> {
+        let source = header.chain;
         match note {
             Note::Chain(id, validators) => self.add_peer(*id, validators),
+            Note::Charter(notice) => self.take_charter(notice),
+            Note::CharterTaken(_) => self.take_confirmation(header),
             Note::Limits(_) if self.shape.keeps_floats => {}
             Note::Limits(limits) => self.current.limits = *limits,
             Note::Routes(routes) => self.learn_routes(routes),

@@ -18,6 +18,7 @@
 
 pub mod chain;
 pub mod channel;
+mod charter;
 pub mod choices;
 pub mod compare;
 mod current_rules;
@@ -43,6 +44,7 @@ use std::sync::Arc;
 use tributary_chain::{Body, ValidatorSet};
 use tributary_types::{BlockHeight, ChainId, PaymentRecord, Receipt, TimeMs};
 
+pub use charter::Authority;
 pub use difference::Difference;
 pub use rules::Rules;
 
@@ -88,6 +90,12 @@ impl Model {
     #[must_use]
     pub fn cases_seen(&self, id: ChainId) -> &[&'static str] {
         self.chains.get(&id).map_or(&[], |chain| &chain.block.seen)
+    }
+
+    /// What the charter meant for the last block of a chain.
+    #[must_use]
+    pub fn authority(&self, id: ChainId) -> Authority {
+        self.chains.get(&id).map(|chain| chain.block.authority.clone()).unwrap_or_default()
     }
 
     /// Executes the next block of a chain. `height` and `time` are those of the ledger's header for

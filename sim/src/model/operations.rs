@@ -13,8 +13,14 @@ use super::channel::Sent;
 use super::holder::Merchant;
 
 impl Chain {
-    /// The first failed check is the outcome. All checks come before any change.
-    pub(super) fn operate(&mut self, by: InstitutionId, action: &Action) -> Result<(), Refused> {
+    /// The first failed check is the outcome. All checks come before any change. `has_right` tells
+    /// whether the action is allowed if it is an administrative one.
+    pub(super) fn operate(
+        &mut self,
+        by: InstitutionId,
+        action: &Action,
+        has_right: bool,
+    ) -> Result<(), Refused> {
         match (action, self.is_hf()) {
             (Action::PlaceAccount(_), false)
             | (Action::ChangeShape(_), true)
@@ -49,22 +55,28 @@ impl Chain {
                 merchant.float = set.float;
                 self.announce_merchant(set.account, merchant)
             }
-            (Action::Register(change), true) => self.register(by, change),
-            (Action::SetRules(set), _) => self.accept_rules(by, *set),
+            (Action::Register(change), true) => self.register(has_right, change),
+            (Action::SetRules(set), _) => self.accept_rules(has_right, *set),
             (Action::ChangeShape(change), true) => {
-                self.check_operator(by)?;
+                check_right(has_right)?;
                 self.change_shape(change)
             }
             (Action::ChangeValidators(order), _) if order.chain == self.id => {
-                self.check_operator(by)?;
+                check_right(has_right)?;
                 self.validators.order(order.order)
             }
+            (Action::ChangeCharter(_), true) | (Action::Vote(_), _)
+                if !self.version().has_charters =>
+            {
+                Err(OutcomeCode::Malformed.into())
+            }
+            (Action::ChangeCharter(change), true) => {
+                check_right(has_right)?;
+                self.change_charter(change)
+            }
+            (Action::Vote(ballot), _) if ballot.chain == self.id => self.vote(by, ballot),
             _ => Err(OutcomeCode::WrongChain.into()),
         }
-    }
-
-    pub(super) fn check_operator(&self, by: InstitutionId) -> Result<(), Refused> {
-        if self.registry.is_operator(by) { Ok(()) } else { Err(OutcomeCode::Unauthorized.into()) }
     }
 
     /// An account can be closed only if it is empty and neither a transfer nor a refund may come to it.
@@ -114,8 +126,12 @@ impl Chain {
         self.announce_merchant(open.account, merchant)
     }
 
-    fn register(&mut self, by: InstitutionId, change: &RegistryChange) -> Result<(), Refused> {
-        self.check_operator(by)?;
+    fn register(&mut self, has_right: bool, change: &RegistryChange) -> Result<(), Refused> {
+        check_right(has_right)?;
+        if matches!(change, RegistryChange::AddKey(it) if self.governance.is_governing_key(&it.key))
+        {
+            return Err(OutcomeCode::RegistryConflict.into());
+        }
         if self.registry.check(change)? {
             self.announce(&Message::Registry(change.clone()).into())?;
             self.change_registry(change);
@@ -175,6 +191,10 @@ pub(super) const fn user_of(action: &Action) -> Option<AccountId> {
         Action::SetAccountStatus(set) => Some(set.account),
         _ => None,
     }
+}
+
+pub(super) fn check_right(has_right: bool) -> Result<(), Refused> {
+    if has_right { Ok(()) } else { Err(OutcomeCode::Unauthorized.into()) }
 }
 
 /// A closed account cannot be opened again.

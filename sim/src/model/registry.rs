@@ -88,7 +88,7 @@ impl Registry {
         self.institutions.get(&institution).is_some_and(|entry| entry.operator)
     }
 
-    fn is_taken(&self, key: &PublicKey) -> bool {
+    pub(super) fn is_taken(&self, key: &PublicKey) -> bool {
         self.institutions.values().any(|entry| entry.keys.contains(key))
     }
 

@@ -53,6 +53,8 @@ pub struct Version {
     pub(super) has_aliases: bool,
     /// A user to whom a refund waits cannot be closed.
     pub(super) closing_awaits_refunds: bool,
+    /// The chain takes ballots.
+    pub(super) has_charters: bool,
 }
 
 impl Version {
@@ -69,6 +71,7 @@ impl Version {
             has_sealed_pages: number >= 8,
             has_aliases: number >= 8,
             closing_awaits_refunds: number >= 8,
+            has_charters: number >= 8,
         }
     }
 }

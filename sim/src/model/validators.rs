@@ -60,6 +60,19 @@ impl Validators {
         Ok(())
     }
 
+    pub(super) const fn is_changing(&self) -> bool {
+        self.change.is_some()
+    }
+
+    /// Only a decided switch stays. Of a replacement that is the addition.
+    pub(super) fn drop_undecided(&mut self) {
+        if !self.is_decided {
+            self.revision += u64::from(self.change.take().is_some());
+        } else if let Some(ValidatorChange { add: Some(_), remove }) = &mut self.change {
+            *remove = None;
+        }
+    }
+
     fn check(&self, ValidatorChange { add, remove }: ValidatorChange) -> Result<(), OutcomeCode> {
         if add.is_some_and(|new| new.key.is_weak()) {
             return Err(OutcomeCode::WeakKey);

@@ -12,7 +12,7 @@ use tributary_wire::BatchOutcomes;
 use tributary_wire::router::{Outcome, RouterError};
 
 use super::Router;
-use crate::cluster::institution_key;
+use crate::cluster::{PLANTED_KEY, institution_key};
 use crate::context::Context;
 use crate::event::{Answer, Ask};
 use crate::liars::{self, clients::Lie};
@@ -69,7 +69,13 @@ impl Router {
         let RequestPart { operations, payments, owner_signatures, terms } = part;
         let empty = Batch::empty(chain, institution);
         let batch = Batch { operations, payments, owner_signatures, terms, ..empty };
-        let key = institution_key(institution, liars::routers::key_number(institution, context));
+        let number = liars::routers::key_number(institution, context);
+        if number == PLANTED_KEY
+            && context.checks.ledger(chain).is_some_and(|it| it.charter().is_some())
+        {
+            context.trace.count("charter: batch with the planted key");
+        }
+        let key = institution_key(institution, number);
         let honest = batch.signed(&context.cluster.hash, &key);
         let signed = liars::routers::signed(self.number, honest, context);
         let forgery = liars::clients::remember_and_forge(&signed, context);

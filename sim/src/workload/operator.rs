@@ -71,7 +71,7 @@ impl Workload {
         Some(self.operation(context, to, institution, action))
     }
 
-    fn set_rules(&mut self, chain: ChainId, context: &Context) -> Action {
+    pub(super) fn set_rules(&mut self, chain: ChainId, context: &Context) -> Action {
         if context.scenario.sealing {
             return self.rules_for_sealing(chain);
         }

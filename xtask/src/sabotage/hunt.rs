@@ -92,6 +92,7 @@ fn failure(simulator: &Path, seed: u64, bug: &Bug) -> Result<Option<String>> {
     let mut child = Command::new(simulator)
         .args(["--seed", &seed.to_string()])
         .args(if bug.needs_restore { vec!["--restores".to_owned()] } else { kinds.into() })
+        .args(bug.needs_charter.then_some("--charter"))
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())

@@ -1,5 +1,5 @@
-//! Only the operator changes a chain's rules. No block before the upgrade contains terms or
-//! aliases, at which an older program would stop.
+//! Only the operator changes a chain's rules, and under a charter only a resolution. No block before
+//! the upgrade contains terms or aliases, at which an older program would stop.
 
 use tributary_chain::terms::Terms;
 use tributary_chain::{Action, Body, Header, Operation};
@@ -9,6 +9,7 @@ use tributary_types::BlockHeight;
 
 use crate::check::outcomes::with_terms;
 use crate::cluster::BANK;
+use crate::model::Authority;
 use crate::tally::Tally;
 
 const FIRST_WITH_TERMS: u64 = 6;
@@ -30,11 +31,16 @@ impl Rules {
         header: &Header,
         body: &Body,
         outcomes: &BlockOutcomes,
+        authority: &Authority,
         tally: &mut Tally,
     ) -> Result<(), String> {
         let Self { version, since } = *self;
         if header.height.get() == 1 && version >= FIRST_WITH_TERMS {
             tally.count("rules: terms since the genesis");
+        }
+        if let Some(version) = authority.arrived_with.filter(|new| *new > version) {
+            tally.count("charter: upgrades a chain");
+            *self = Self { version, since: header.height };
         }
         for (subject, receipt, origin) in with_terms(body, outcomes) {
             if origin.terms.is_some() && version < FIRST_WITH_TERMS {
@@ -46,15 +52,19 @@ impl Rules {
             if receipt.first().is_some_and(|first| first.height() <= since) {
                 tally.count("rules: id repeated across the upgrade");
             }
-            let Subject::Operation(Operation { action: Action::SetRules(set), .. }) = subject
+            let Subject::Operation(Operation { action: Action::SetRules(set), id }) = subject
             else {
                 continue;
             };
-            if origin.institution != Some(BANK) || set.chain != header.chain {
+            let is_of_operator = origin.institution == Some(BANK);
+            if !(is_of_operator || authority.has_charter) || set.chain != header.chain {
                 return Err(format!("{set:?} of institution {:?} in a block", origin.institution));
             }
             if receipt.replay || !receipt.code.is_committed() {
                 continue;
+            }
+            if !authority.allows(*id, is_of_operator) {
+                return Err(format!("{set:?} is committed without a resolution"));
             }
             if set.version > self.version {
                 tally.count(upgraded_from(self.version));

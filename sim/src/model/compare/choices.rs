@@ -8,6 +8,7 @@ use tributary_routing::RouteTable;
 use tributary_types::Encode as _;
 use tributary_types::codec::{Decode, DecodeError, Reader, decode_exact};
 
+use crate::model::charter::Notice;
 use crate::model::choices::{Choices, KeyRow, SealedRows, Told};
 use crate::model::growth::Note;
 use crate::model::terms::Refunded;
@@ -34,6 +35,7 @@ impl Model {
                 .flat_map(|it| &it.moves)
                 .map(|it| it.number)
                 .collect(),
+            has_step: ledger.shape().is_some_and(|it| it.step.is_some()),
             sealed: Vec::new(),
         };
         let Some(chain) = self.chains.get(&id) else { return Ok(choices) };
@@ -82,6 +84,13 @@ fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
             Told::Predicted(Note::TransferMoved(Decode::decode(reader)?, Decode::decode(reader)?))
         }
         18 => Told::Predicted(Note::Placement(Decode::decode(reader)?)),
+        21 => Told::Predicted(Note::Charter(Notice {
+            charter: Decode::decode(reader)?,
+            institutions: Decode::decode(reader)?,
+            cancelled: Decode::decode(reader)?,
+            rules: Decode::decode(reader)?,
+        })),
+        22 => Told::Predicted(Note::CharterTaken(Decode::decode(reader)?)),
         6 | 9 | 19 | 20 => Told::Other,
         tag => return Err(DecodeError::Invalid { what: "shape message", value: tag.into() }),
     })

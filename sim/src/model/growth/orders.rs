@@ -21,6 +21,8 @@ pub struct Plan {
     /// The unfinished orders by their numbers, each in the fewest ranges.
     moves: BTreeMap<u64, Vec<SlotRange>>,
     moves_ordered: u64,
+    /// Whether a group was moving after the last block.
+    had_step: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,13 +43,27 @@ impl Plan {
         self.added.iter().map(|(id, (validators, _))| (*id, validators))
     }
 
+    pub fn cancelled(&self) -> Vec<ChainId> {
+        let cancelled = self.added.iter().filter(|(_, (_, status))| *status == Status::Cancelled);
+        cancelled.map(|(id, _)| *id).collect()
+    }
+
     pub(super) fn activate(&mut self, chain: ChainId) {
         self.added.entry(chain).and_modify(|(_, status)| *status = Status::Active);
     }
 }
 
 impl Chain {
-    /// The caller has checked that the operator gave the order.
+    /// The last step of an aborted move may have ended in this block. The ledger's receipt tells that.
+    pub(in crate::model) fn has_open_orders(&self) -> bool {
+        let chosen = self.block.chosen_receipts.get(self.block.receipts.len());
+        !self.plan.moves.is_empty()
+            || self.plan.added.values().any(|(_, status)| *status == Status::Joining)
+            || self.plan.had_step
+                && chosen.is_some_and(|it| it.code == OutcomeCode::RegistryConflict)
+    }
+
+    /// The caller has checked the right to give the order.
     pub(in crate::model) fn change_shape(&mut self, change: &ShapeChange) -> Result<(), Refused> {
         let plan = &mut self.plan;
         match change {
@@ -55,11 +71,15 @@ impl Chain {
             ShapeChange::MoveSlots(order) => return self.order_move(order),
             ShapeChange::AddPlacement(rule) => return self.add_placement(rule),
             ShapeChange::EndPlacement(number) => return self.end_placement(*number),
-            ShapeChange::CancelChain(chain) => match plan.added.get_mut(chain) {
+            ShapeChange::CancelChain(chain) => match plan.added.get(chain) {
                 None | Some((_, Status::Active)) => {
                     return Err(OutcomeCode::RegistryConflict.into());
                 }
-                Some((_, status)) => *status = Status::Cancelled,
+                Some((_, Status::Cancelled)) => {}
+                Some((_, Status::Joining)) => {
+                    self.announce_cancelled(*chain)?;
+                    self.plan.added.entry(*chain).and_modify(|it| it.1 = Status::Cancelled);
+                }
             },
             ShapeChange::PauseMove(number)
             | ShapeChange::ResumeMove(number)
@@ -91,6 +111,9 @@ impl Chain {
         self.announce(&Sent::from(Note::Chain(*id, validators.clone())))?;
         self.plan.added.insert(*id, (validators.clone(), Status::Joining));
         self.add_peer(*id, validators);
+        if self.governance.charter.is_some() {
+            self.governance.unconfirmed.insert(*id, validators.hash());
+        }
         Ok(())
     }
 
@@ -126,6 +149,7 @@ impl Chain {
     /// The HF chain drops an order by itself only when every slot is where it wants it.
     pub(in crate::model) fn end_moves(&mut self, choices: &Choices) -> Result<(), Difference> {
         self.shape.routes = choices.routes.clone();
+        self.plan.had_step = choices.has_step;
         let is_ended = |number: &u64, _: &mut _| !choices.open_moves.contains(number);
         let ended: Vec<_> = self.plan.moves.extract_if(.., is_ended).collect();
         for range in ended.iter().flat_map(|(_, ranges)| ranges) {

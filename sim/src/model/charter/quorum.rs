@@ -1,0 +1,116 @@
+//! Which members must approve an action, and from when their approvals allow it.
+
+use tributary_chain::Action;
+use tributary_chain::charter::{ActionClass, CharterChange, Member};
+use tributary_chain::operation::RegistryChange;
+use tributary_chain::shape::ShapeChange;
+use tributary_types::{InstitutionId, TimeMs};
+
+use super::{Governance, Proposal};
+
+#[derive(Default)]
+pub(super) struct Quorum {
+    /// Empty if no resolution can allow the action.
+    pub(super) voters: Vec<Member>,
+    threshold: usize,
+    delay_ms: u64,
+}
+
+impl Governance {
+    pub(super) fn quorum(&self, action: &Action) -> Quorum {
+        match action {
+            Action::Register(RegistryChange::AddKey(own) | RegistryChange::RevokeKey(own)) => {
+                self.alone(own.institution)
+            }
+            Action::Register(RegistryChange::Asset(_)) => self.of_class(ActionClass::Assets),
+            Action::SetRules(_) => self.of_class(ActionClass::Rules),
+            Action::ChangeValidators(_) => self.of_class(ActionClass::Validators),
+            Action::ChangeShape(change) => self.of_class(self.class_of(change)),
+            Action::ChangeCharter(change) => self.of_change(change),
+            _ => Quorum::default(),
+        }
+    }
+
+    fn class_of(&self, change: &ShapeChange) -> ActionClass {
+        let concerns_validators = match change {
+            ShapeChange::AddPlacement(_) | ShapeChange::EndPlacement(_) => {
+                return ActionClass::Rules;
+            }
+            ShapeChange::AddChain(_) | ShapeChange::CancelChain(_) => true,
+            ShapeChange::MoveSlots(order) => {
+                order.ranges.iter().any(|range| self.unconfirmed.contains_key(&range.chain))
+            }
+            ShapeChange::PauseMove(_) | ShapeChange::AbortMove(_) => !self.unconfirmed.is_empty(),
+            ShapeChange::ResumeMove(_) => false,
+        };
+        if concerns_validators { ActionClass::Validators } else { ActionClass::Slots }
+    }
+
+    fn of_change(&self, change: &CharterChange) -> Quorum {
+        let (members, recovery) =
+            (self.of_class(ActionClass::Members), self.of_class(ActionClass::Recovery));
+        match change {
+            CharterChange::Adopt(_) if self.charter.is_some() => Quorum::default(),
+            CharterChange::Adopt(adoption) => {
+                let voters: Vec<_> = adoption.members.iter().map(|it| it.member).collect();
+                Quorum { threshold: voters.len(), voters, delay_ms: 0 }
+            }
+            CharterChange::Admit(_) => members,
+            CharterChange::Amend(new) => {
+                let delays =
+                    ActionClass::ALL.map(|it| (self.of_class(it).delay_ms, new.of(it).delay_ms));
+                let shortened = delays.into_iter().filter(|(old, new)| new < old).map(|it| it.0);
+                Quorum { delay_ms: shortened.fold(members.delay_ms, u64::max), ..members }
+            }
+            CharterChange::ReplaceKey(own) => self.alone(own.institution),
+            // The institution is no member, so this also admits it.
+            CharterChange::Recover(new) if self.alone(new.member.institution).voters.is_empty() => {
+                Quorum { delay_ms: members.delay_ms.max(recovery.delay_ms), ..members }
+            }
+            CharterChange::Recover(_) => recovery,
+        }
+    }
+
+    fn of_class(&self, class: ActionClass) -> Quorum {
+        let Some(charter) = &self.charter else { return Quorum::default() };
+        let (voters, required) = (charter.members.clone(), charter.requirements.of(class));
+        Quorum { voters, threshold: required.threshold.into(), delay_ms: required.delay_ms }
+    }
+
+    fn alone(&self, member: InstitutionId) -> Quorum {
+        let all = self.charter.iter().flat_map(|it| &it.members);
+        let voters = all.filter(|it| it.institution == member).copied().collect();
+        Quorum { voters, threshold: 1, delay_ms: 0 }
+    }
+
+    /// The members that have approved with their present keys, in that order.
+    pub(in crate::model) fn signers(&self, proposal: &Proposal) -> Vec<InstitutionId> {
+        let voters = self.quorum(&proposal.action).voters;
+        let valid = proposal.approvals.iter().filter(|(member, key, _)| {
+            voters.iter().any(|it| it.institution == *member && it.governing_key == *key)
+        });
+        valid.map(|(member, ..)| *member).collect()
+    }
+
+    pub(super) fn can_pass(&self, Proposal { action, objections, .. }: &Proposal) -> bool {
+        let Quorum { voters, threshold, .. } = self.quorum(action);
+        let willing = voters.iter().filter(|it| !objections.contains_key(&it.institution));
+        let is_vetoed = recovered_by(action).is_some_and(|it| objections.contains_key(&it));
+        willing.count() >= threshold && !is_vetoed
+    }
+
+    /// The delay begins with the approval that reaches the threshold.
+    pub(in crate::model) fn allowed_from(&self, proposal: &Proposal) -> Option<TimeMs> {
+        let quorum = self.quorum(&proposal.action);
+        let last = *self.signers(proposal).get(quorum.threshold.checked_sub(1)?)?;
+        let (.., time) = proposal.approvals.iter().find(|(member, ..)| *member == last)?;
+        self.can_pass(proposal).then_some(time.plus_ms(quorum.delay_ms))
+    }
+}
+
+/// The institution whose keys the action recovers.
+pub(super) fn recovered_by(action: &Action) -> Option<InstitutionId> {
+    let Action::ChangeCharter(change) = action else { return None };
+    let CharterChange::Recover(new) = &**change else { return None };
+    Some(new.member.institution)
+}

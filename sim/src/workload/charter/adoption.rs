@@ -1,0 +1,97 @@
+//! The operator registers a third institution, plants a batch key, ends its open orders, and proposes
+//! the charter.
+
+use tributary_chain::Action;
+use tributary_chain::charter::{Adoption, CharterChange};
+use tributary_chain::operation::{InstitutionEntry, InstitutionKey, RegistryChange};
+use tributary_chain::resolution::AdminAction;
+use tributary_chain::set_rules::SetRules;
+use tributary_chain::shape::ShapeChange;
+use tributary_chain::succession::ValidatorOrder;
+use tributary_ledger::Ledger;
+use tributary_ledger::rules_version::RULES_WITH_CHARTERS;
+use tributary_types::InstitutionId;
+
+use crate::archive::UPGRADED;
+use crate::cluster::{BANK, PLANTED_KEY, SHOPS, institution_key};
+use crate::context::Context;
+use crate::prng::Prng;
+use crate::workload::Workload;
+
+pub(super) const THIRD: InstitutionId = InstitutionId::new(9);
+
+/// Whether the time for the adoption has come, and the HF chain has no charter yet.
+pub(super) fn is_due(context: &Context) -> bool {
+    let mut prng = Prng::new(context.scenario.seed).fork("adoption");
+    context.now_us >= prng.below(context.scenario.faulty_ms * 1_000 / 5)
+        && context.checks.ledger(context.cluster.hf).is_some_and(|it| it.charter().is_none())
+}
+
+/// Whether the operator holds this order back. It changes the validators of user chains to the end.
+pub(super) fn is_delayed_by(action: &AdminAction, context: &Context) -> bool {
+    let hinders = match action {
+        AdminAction::ChangeShape(ShapeChange::AddChain(_) | ShapeChange::MoveSlots(_)) => true,
+        AdminAction::ChangeValidators(it) => {
+            it.chain == context.cluster.hf && matches!(it.order, ValidatorOrder::Change(_))
+        }
+        _ => false,
+    };
+    hinders && is_due(context)
+}
+
+/// The operator registers this key in the name of another institution.
+pub(super) fn planted_key() -> InstitutionKey {
+    InstitutionKey { institution: SHOPS, key: institution_key(SHOPS, PLANTED_KEY).public() }
+}
+
+impl Workload {
+    pub(super) fn prepare_adoption(&mut self, context: &mut Context) -> Option<()> {
+        // Routers now sign some batches with the planted key.
+        context.orders.further_keys = context.orders.further_keys.max(PLANTED_KEY);
+        let hf = context.checks.ledger(context.cluster.hf)?;
+        let mut orders = missing(hf, context)?;
+        if orders.is_empty() && self.members.drafts.is_empty() {
+            let mut adoption = self.adoption(hf, context);
+            self.draft_change(CharterChange::Adopt(adoption.clone()), context);
+            self.spoil_adoption(&mut adoption);
+            let action = AdminAction::from(CharterChange::Adopt(adoption));
+            self.draft(vec![action], Some(BANK), context);
+        }
+        if let Some(shape) = &context.growth.shape {
+            let cancels = shape.joining.iter().map(|it| ShapeChange::CancelChain(it.chain));
+            let aborts = shape.moves.iter().map(|it| ShapeChange::AbortMove(it.number));
+            orders.extend(cancels.chain(aborts).map(Action::ChangeShape));
+        }
+        self.members.outbox.extend(orders.into_iter().map(|action| (BANK, action)));
+        Some(())
+    }
+
+    /// Each member lists only its first batch key.
+    fn adoption(&mut self, hf: &Ledger, context: &Context) -> Adoption {
+        let members: Vec<_> =
+            hf.registry().institutions().map(|it| self.new_keys(it.id, it.name)).collect();
+        let active = context.rosters.iter().filter(|(chain, _)| context.is_active(**chain));
+        let validators = active.map(|(chain, roster)| (*chain, roster.now.set.hash())).collect();
+        Adoption { requirements: self.requirements(members.len()), members, validators }
+    }
+}
+
+/// The orders that must come before the adoption. A user chain may get its last upgrade by the charter.
+fn missing(hf: &Ledger, context: &Context) -> Option<Vec<Action>> {
+    let mut orders = Vec::new();
+    for chain in context.cluster.chains.iter().copied() {
+        let version = if chain == hf.chain() { RULES_WITH_CHARTERS } else { UPGRADED };
+        if context.archive.version(chain) < version {
+            orders.push(Action::SetRules(SetRules { chain, version, limits: None }));
+        }
+    }
+    if hf.registry().institution(THIRD).is_none() {
+        let (name, keys) = ("third".parse().ok()?, vec![institution_key(THIRD, 0).public()]);
+        let entry = InstitutionEntry { id: THIRD, name, keys, operator: false };
+        orders.push(Action::Register(RegistryChange::Institution(entry)));
+    }
+    if !hf.registry().has_key(SHOPS, &planted_key().key) {
+        orders.push(Action::Register(RegistryChange::AddKey(planted_key())));
+    }
+    Some(orders)
+}
