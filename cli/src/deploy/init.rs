@@ -90,7 +90,8 @@ fn public_key(seed: &Path) -> Result<PublicKey> {
     Ok(read_signing_key(seed)?.public())
 }
 
-fn signing_request_of(key: &Path) -> Result<String> {
+/// Makes the key if it is missing.
+pub fn signing_request_of(key: &Path) -> Result<String> {
     if !key.exists() {
         replace(key, &new_key()?, PRIVATE_MODE)?;
     }

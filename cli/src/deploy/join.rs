@@ -1,7 +1,8 @@
 //! `deploy join`: installs a bundle. Nothing is written before the bundle is checked.
 //!
-//! A later bundle replaces only topology and birth file. A node's data are created just before its
-//! configuration, so never for a node that has run: a lost disk is not mistaken for a new one.
+//! A later bundle replaces only topology, birth file and [renewed](super::renew) certificates. A
+//! node's data are created just before its configuration, so never for a node that has run: a lost disk
+//! is not mistaken for a new one.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -20,6 +21,7 @@ use super::check::load_node;
 use super::files::{
     BIRTH, Bundle, CA, Holder, INSTITUTION_SEED, MACHINE, Request, read_json, seed_file, write_json,
 };
+use super::renew;
 use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
 use crate::cluster::layout::{Layout, processes};
 use crate::connect::CLOCK_OFFSET_MAX;
@@ -29,7 +31,7 @@ use crate::owner::Owner;
 
 #[derive(Debug, Args)]
 pub struct JoinArguments {
-    /// The file of `deploy create` or `deploy admit`.
+    /// The file of `deploy create`, `admit` or `certify`.
     bundle: PathBuf,
     /// Where the nodes keep their data. The owner of this directory gets the processes' keys.
     #[arg(long, value_name = "DIR", default_value = "/var/lib/tributary")]
@@ -52,6 +54,7 @@ struct Newcomer<'a> {
 pub async fn run(layout: &Layout, arguments: &JoinArguments) -> Result<()> {
     let bundle: Bundle = read_json(&arguments.bundle, "bundle of `deploy create` or `admit`")?;
     let known = check_bundle(layout, &bundle)?;
+    let renewed = renew::find(layout.root(), &bundle)?;
     let newcomer = Newcomer::find(layout, &bundle, &arguments.data)?;
     if let Some(newcomer) = &newcomer {
         newcomer.check(&known)?;
@@ -69,6 +72,7 @@ pub async fn run(layout: &Layout, arguments: &JoinArguments) -> Result<()> {
         }
         None => tell(&format!("This machine has the bundle's topology of cluster {cluster}.")),
     }
+    renew::install(layout.root(), &renewed)?;
     prepare_gateway(layout)?;
     start(layout, arguments.start)
 }

@@ -12,6 +12,7 @@ mod create;
 pub mod files;
 mod init;
 mod join;
+mod renew;
 
 use std::path::PathBuf;
 
@@ -30,6 +31,10 @@ pub enum DeployCommand {
     Create(create::CreateArguments),
     /// On the CA's machine: write a bundle that adds machines to a running cluster.
     Admit(admit::AdmitArguments),
+    /// On each machine: make new keys for its certificates, and a request that has no secrets.
+    Renew(renew::RenewArguments),
+    /// On the CA's machine: write a bundle with new certificates for machines of the cluster.
+    Certify(renew::CertifyArguments),
     /// On each machine: install a bundle. The first one also makes configuration and data.
     Join(join::JoinArguments),
     /// Check this machine's files, data and processes, and compare genesis and clock with its peers.
@@ -49,6 +54,8 @@ pub async fn run(root: Option<PathBuf>, command: DeployCommand, format: Format) 
         DeployCommand::Init(it) => init::run(&layout, &it, format),
         DeployCommand::Create(it) => create::run(&layout, &it, format),
         DeployCommand::Admit(it) => admit::run(&layout, &it, format).await,
+        DeployCommand::Renew(it) => renew::request(&layout, &it),
+        DeployCommand::Certify(it) => renew::certify(&layout, &it, format),
         DeployCommand::Join(it) => join::run(&layout, &it).await,
         DeployCommand::Check(it) => check::run(&layout, &it, format).await,
     }

@@ -1,0 +1,137 @@
+//! Renews a machine's certificates with new keys, which never leave it.
+//!
+//! `deploy renew` makes the keys beside those in use, `deploy certify` issues their certificates, and
+//! `deploy join` puts both in place. Each of them can be repeated.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use clap::Args;
+use serde_json::json;
+use tributary_client::load_genesis;
+use tributary_service::{Address, Topology};
+use tributary_transport::{Credentials, Identity, Role};
+
+use super::create::Files;
+use super::files::{Bundle, CA, Holder, Issuer, MACHINE, Request, write_json};
+use super::init::signing_request_of;
+use crate::cluster::files::{PUBLIC_MODE, read, replace};
+use crate::cluster::layout::Layout;
+use crate::exit::tell;
+use crate::output::{Format, Rows, print};
+use crate::owner::Owner;
+
+#[derive(Debug, Args)]
+pub struct RenewArguments {
+    /// The request's file. By default NAME.json.
+    #[arg(long, value_name = "FILE")]
+    out: Option<PathBuf>,
+}
+
+#[derive(Debug, Args)]
+pub struct CertifyArguments {
+    /// The requests of `deploy renew`.
+    #[arg(required = true, value_name = "REQUEST")]
+    requests: Vec<PathBuf>,
+    #[command(flatten)]
+    files: Files,
+}
+
+pub fn request(layout: &Layout, arguments: &RenewArguments) -> Result<()> {
+    let root = layout.root();
+    ensure!(
+        root.join(MACHINE).exists() && layout.genesis().exists(),
+        "{} has not joined a cluster by `deploy join`, so this command cannot renew its certificates",
+        root.display()
+    );
+    let holders = Holder::ALL.into_iter().filter(|it| root.join(it.certificate()).exists());
+    let asked = holders.map(|holder| Ok((holder, signing_request_of(&next_key(root, holder))?)));
+    let signing_requests = asked.collect::<Result<_>>()?;
+    let request = Request { signing_requests, ..Request::load(&root.join(MACHINE))? };
+    let out = arguments.out.clone().unwrap_or_else(|| format!("{}.json", request.name).into());
+    write_json(&out, &request)?;
+    tell(&format!("Take {} to the CA's machine, for `deploy certify`.", out.display()));
+    Ok(())
+}
+
+/// Needs no running cluster, so it also works after certificates have ended.
+pub fn certify(layout: &Layout, arguments: &CertifyArguments, format: Format) -> Result<()> {
+    let issuer = Issuer::load(arguments.files.ca.clone().unwrap_or_else(|| layout.ca()))?;
+    let (genesis, topology) =
+        (load_genesis(&layout.genesis())?, Topology::read(&layout.topology())?);
+    let mut bundle = Bundle::new(genesis, topology, issuer.authority.certificate_pem().to_owned());
+    let (mut rows, mut documents) = (Rows::new(&["request", "identity"]), Vec::new());
+    for path in &arguments.requests {
+        let (request, file) = (Request::load(path)?, path.display().to_string());
+        let machine = &request.name;
+        ensure!(!bundle.certificates.contains_key(machine), "two requests are of {machine}");
+        for &holder in request.signing_requests.keys() {
+            let name = request.name_of(holder);
+            let Some(role) = role_of(&bundle.topology, &request, holder) else {
+                tell(&format!("warning: {name} is not in the topology, and gets no certificate."));
+                continue;
+            };
+            bundle.certify(&issuer, &request, holder, role)?;
+            let identity = Identity { role, name }.to_string();
+            documents.push(json!({ "request": file, "identity": identity }));
+            rows.push(vec![file.clone(), identity]);
+        }
+        ensure!(
+            bundle.certificates.contains_key(machine),
+            "the topology has no process of {machine}"
+        );
+    }
+    write_json(&arguments.files.out, &bundle)?;
+    tell(&format!("Take {} to these machines, for `deploy join`.", arguments.files.out.display()));
+    print(format, &rows, &documents)
+}
+
+/// The bundle's certificates for this machine's new keys. They must be of a CA that it trusts already.
+pub fn find<'a>(root: &Path, bundle: &'a Bundle) -> Result<Vec<(Holder, &'a str)>> {
+    let mut found = Vec::new();
+    for holder in Holder::ALL.into_iter().filter(|holder| next_key(root, *holder).exists()) {
+        let request = Request::load(&root.join(MACHINE))?;
+        let issued = bundle.certificates.get(&request.name).and_then(|all| all.get(&holder));
+        let Some(issued) = issued else { continue };
+        let (ca, name) = (read(&root.join(CA))?, request.name_of(holder));
+        let credentials = Credentials::from_pem(&ca, issued, &read(&next_key(root, holder))?);
+        let credentials = credentials.with_context(|| {
+            format!("{name} cannot use the bundle (check the clock, {CA}, and the request in it)")
+        })?;
+        let identity = credentials.identity();
+        let is_own = identity.name == name
+            && Some(identity.role) == role_of(&bundle.topology, &request, holder);
+        ensure!(is_own, "the bundle's certificate for {name} is that of {identity}");
+        found.push((holder, issued.as_str()));
+    }
+    Ok(found)
+}
+
+/// The key comes last. While it has its first name, a repeated command finds the certificate again.
+pub fn install(root: &Path, found: &[(Holder, &str)]) -> Result<()> {
+    for (holder, certificate) in found {
+        let (new, used) = (next_key(root, *holder), root.join(holder.key()));
+        Owner::of(&used).map(|owner| owner.give(&new)).transpose()?;
+        replace(&root.join(holder.certificate()), certificate, PUBLIC_MODE)?;
+        tributary_files::rename(&new, &used)
+            .with_context(|| format!("cannot write {}", used.display()))?;
+        tell(&format!("{} is renewed.", holder.certificate()));
+    }
+    Ok(())
+}
+
+fn next_key(root: &Path, holder: Holder) -> PathBuf {
+    root.join(format!("{}.next.key.pem", holder.stem()))
+}
+
+/// The role follows from the topology, never from what a request says.
+fn role_of(topology: &Topology<Address>, request: &Request, holder: Holder) -> Option<Role> {
+    let name = request.name_of(holder);
+    let institution = topology.router(&request.name_of(Holder::Router)).map(|it| it.institution);
+    match holder {
+        Holder::ShardNode | Holder::HfAggregator => topology.node(&name).map(|_| Role::Node),
+        Holder::Router => institution.map(Role::Router),
+        Holder::FrontEnd => institution.map(Role::Institution),
+        Holder::Relay => topology.relays.iter().any(|it| it.name == name).then_some(Role::Relay),
+    }
+}
