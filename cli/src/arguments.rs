@@ -10,6 +10,8 @@ use tributary_loadtest::Load;
 use crate::api::ApiCommand;
 use crate::backup::BackupCommand;
 use crate::certificates::CertificatesArguments;
+use crate::charter::CharterCommand;
+use crate::charter::voting::{BallotArguments, ProposalsCommand, ProposeArguments};
 use crate::cluster::arguments::ClusterCommand;
 use crate::commands::merchants::MerchantsCommand;
 use crate::commands::pay::PayArguments;
@@ -174,6 +176,18 @@ pub enum UserCommand {
     /// Show the rules of every chain, upgrade them, or set their limits.
     #[command(subcommand)]
     Rules(RulesCommand),
+    /// Adopt a charter, under which no member acts alone; show it, change it, and read its log.
+    #[command(subcommand)]
+    Charter(CharterCommand),
+    /// Propose a command that needs the approval of further members.
+    Propose(ProposeArguments),
+    /// List and show proposals, object to one, or carry one out.
+    Proposals {
+        #[command(subcommand)]
+        command: Option<ProposalsCommand>,
+    },
+    /// Sign a proposal with your governing key, and carry it out if it has passed.
+    Approve(BallotArguments),
     /// Write the bundled sample payments as CSV to stdout.
     Sample {
         /// Number of payments and refunds.

@@ -35,6 +35,8 @@ pub async fn run(once: bool) -> Result<()> {
         settlement_interval: Duration::from_millis(200),
         no_shortcuts: false,
         old_rules: false,
+        institutions: Vec::new(),
+        charter: None,
     };
     print_line!("Starting 3 user chains and the HF chain, 3 replicas each, in {}", root.display())?;
     // Without this, a signal would end the demo and leave the cluster running.

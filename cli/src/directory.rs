@@ -81,7 +81,7 @@ pub fn check_local(root: &Path, action: LocalAction) -> Result<()> {
             "Stop this machine's processes by `systemctl stop {units}`, after `tributary node drain`"
         ),
         (Kind::Deployed, Renew) => format!(
-            "Have the CA issue new certificates for this machine, as \"Renew certificates\" in {GUIDE} \
+            "Renew this machine's certificates by `deploy renew`, as \"Renew certificates\" in {GUIDE} \
              describes"
         ),
         (_, Start | Stop) => "Its operators start and stop that cluster".to_owned(),
@@ -104,6 +104,8 @@ pub fn units(root: &Path) -> Vec<String> {
 
 /// What to do if no router of this directory answers.
 pub fn advice_if_down(root: &Path) -> String {
+    let whole = Layout::of_whole(root);
+    let root = whole.root();
     let router = root.join(Holder::Router.config());
     match Kind::of(root) {
         Kind::Local => format!("`tributary cluster up --dir {}` starts it", quoted(root)),

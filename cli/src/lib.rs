@@ -8,6 +8,7 @@ mod api;
 mod arguments;
 mod backup;
 mod certificates;
+mod charter;
 mod cluster;
 mod commands;
 mod connect;
@@ -42,6 +43,7 @@ use tracing_subscriber::EnvFilter;
 
 use api::ApiCommand;
 use arguments::{Arguments, Command, PaymentsCommand, UserCommand};
+use charter::voting::{self, ProposeArguments};
 use commands::merchants::MerchantsCommand;
 use commands::verify::ProofsCommand;
 use commands::{merchants, pay, payment, registry, rules, shape, users};
@@ -140,7 +142,11 @@ async fn execute(
             return payment::run(&root(), &it, format).await;
         }
         UserCommand::Rules(it) => rules::run(&client().await?, &root(), it, format).await?,
-        UserCommand::Assets(it) => registry::assets(&client().await?, it, format).await?,
+        UserCommand::Assets(it) => registry::assets(&client().await?, &root(), it, format).await?,
+        UserCommand::Charter(it) => charter::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Propose(it) => propose(root(), &it, format).await?,
+        UserCommand::Proposals { command } => voting::run(&root(), command, format).await?,
+        UserCommand::Approve(it) => voting::approve(&root(), &it, format).await?,
         UserCommand::Institutions(it) => registry::institutions(root, it, format).await?,
         UserCommand::Shape(it) => shape::run(&client().await?, &root(), it, format).await?,
         UserCommand::Top { once } => top::run(&root(), once).await?,
@@ -164,6 +170,23 @@ async fn execute(
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn propose(root: PathBuf, arguments: &ProposeArguments, format: Format) -> Result<()> {
+    use UserCommand::{Assets, Charter, Institutions, Rules, Shape};
+    if arguments.words.iter().any(|word| word.to_string_lossy().starts_with("--cluster")) {
+        misused("give --cluster before `propose`");
+    }
+    let words = std::iter::once("tributary".into()).chain(arguments.words.clone()).collect();
+    let inner = Arguments::read(words).unwrap_or_else(|error| error.exit());
+    let Command::User(command @ (Assets(_) | Charter(_) | Institutions(_) | Rules(_) | Shape(_))) =
+        inner.command
+    else {
+        misused("only changes of the cluster, its assets, its keys and its charter are proposed");
+    };
+    let format = if inner.output == Format::Table { format } else { inner.output };
+    let command = Box::pin(execute(Some(root.clone()), format, command));
+    voting::propose_command(&root, arguments, command, format).await
 }
 
 fn required(cluster: Option<PathBuf>) -> PathBuf {

@@ -52,6 +52,7 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     write(&site.mail().join("rows.csv"), "r-1,t,bob,shop,500,GBP,payment\n");
     old[0].says("tributary import rows.csv", 1, "creates money only when asked");
     old[0].says("tributary import rows.csv --opening-customers auto", 0, "money created 5.00 GBP");
+    renew(&mut old);
     upgrade(&mut old);
     old[0].says("tributary certificates issue auditor anna --out ../anna", 0, "");
     fs::copy(site.mail().join("bundle.json"), site.mail().join("first.json")).expect("copied");
@@ -63,6 +64,7 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     let golf = add_validator(&mut old, site.machine("golf"));
     old[1].says("tributary books", 0, "");
     old[1].says("tributary deploy join first.json", 1, "the bundle lacks delta-shard");
+    adopt_a_charter(&mut old);
     old.iter().chain(&new).chain([&golf]).for_each(Machine::assert_secrets_stayed);
 
     let charlie = &mut old[2];
@@ -82,6 +84,47 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     charlie.says("tributary deploy check", 3, "alpha-shard ok");
     charlie.edit("/etc/tributary/genesis.json", |genesis| genesis["cluster"] = "other".into());
     charlie.says("tributary deploy check", 1, "alpha-shard wrong it is in cluster");
+}
+
+fn renew(machines: &mut [Machine<'_>; 3]) {
+    machines[1].says("tributary deploy renew", 0, "");
+    machines[1].says("tributary deploy join bundle.json", 1, "bravo-shard cannot use the bundle");
+    machines[0].says(
+        "tributary deploy certify bravo.json bravo.json",
+        1,
+        "two requests are of bravo",
+    );
+    let keys = |machine: &Machine<'_>| {
+        ["shard-node", "hf-aggregator", "router", "relay", "front-end"]
+            .map(|stem| fs::read(machine.etc().join(format!("{stem}.key.pem"))).expect("a key"))
+    };
+    let before = keys(&machines[1]);
+    for (line, comment) in commands("deploy/README.md", "## Renew certificates") {
+        for machine in
+            machines.iter_mut().filter(|it| comment == "on each" || comment.ends_with(it.name))
+        {
+            machine.says(&line, 0, "");
+        }
+    }
+    assert!(keys(&machines[1]).iter().all(|key| !before.contains(key)));
+    machines[1].says("tributary deploy join bundle.json", 0, "");
+    machines[1].says("tributary deploy check --wait 60", 0, "");
+}
+
+fn adopt_a_charter([alpha, others @ ..]: &mut [Machine<'_>; 3]) {
+    let lines = commands("docs/CONSORTIUM.md", "## Adopt a charter");
+    let [init, adopt, approve, show] = &lines[..] else { panic!("four commands: {lines:?}") };
+    for machine in others.iter_mut().chain([&mut *alpha]) {
+        machine.says(&init.0, 0, "");
+    }
+    let files = FOUNDERS.map(|name| format!("{name}.member.json")).join(" ");
+    let said = alpha.says(&adopt.0.replace("*.member.json", &files), 0, "open alpha");
+    let id = said.split(' ').find(|word| word.len() == 32).expect("an id");
+    for machine in others {
+        machine.says(&approve.0.replace("ID", id), 0, "");
+    }
+    alpha.says(&show.0, 0, "validators 2");
+    alpha.says("tributary validator remove 1 --chain 5", 1, "needs 2 members");
 }
 
 /// Afterwards each machine leads its share.

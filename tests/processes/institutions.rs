@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::net::{TcpListener, UdpSocket};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::json;
 use tributary_client::{InstitutionId, SigningKey};
@@ -43,6 +44,12 @@ pub fn add_institution_with_a_shop<'a>(
     name: &str,
     number: u32,
 ) -> (String, Holder<'a>) {
+    let (key, front_end) = add_institution(cluster, name, number);
+    front_end.says("merchants open shop --currency GBP", 0, &[]);
+    (key, front_end)
+}
+
+pub fn add_institution<'a>(cluster: &'a Cluster, name: &str, number: u32) -> (String, Holder<'a>) {
     let folder = cluster.path().join(name);
     fs::create_dir(&folder).expect("created");
     let key = cluster.run(&["institutions", "new-key", shown(&folder.join("seed"))]);
@@ -54,7 +61,10 @@ pub fn add_institution_with_a_shop<'a>(
     let authority = CertificateAuthority::load(&read("ca/ca.pem"), &read("ca/ca.key.pem"));
     let authority = authority.expect("the cluster's CA");
     let configure = |file: &str, role, settings: String| {
-        let issued = authority.issue(&Identity { role, name: name.to_owned() }, 1).expect("issued");
+        // The programs of a stored cluster run with a clock in the past.
+        let (from, until) = (UNIX_EPOCH, SystemTime::now() + Duration::from_secs(86_400));
+        let identity = Identity { role, name: name.to_owned() };
+        let issued = authority.issue_for(&identity, from.into(), until.into()).expect("issued");
         write(&format!("{file}.pem"), &issued.certificate_pem);
         write(&format!("{file}.key"), &issued.key_pem);
         let text = format!(
@@ -73,7 +83,5 @@ pub fn add_institution_with_a_shop<'a>(
     configure("router", Role::Router(id), settings);
     configure("client", Role::Institution(id), format!("routers = ['{quic}']"));
 
-    let front_end = Holder::new(cluster, folder).with_router();
-    front_end.says("merchants open shop --currency GBP", 0, &[]);
-    (key.to_owned(), front_end)
+    (key.to_owned(), Holder::new(cluster, folder).with_router())
 }

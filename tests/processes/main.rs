@@ -17,6 +17,7 @@ mod backup;
 mod bad_input;
 mod certificates;
 mod chaos;
+mod charter;
 mod commands;
 mod deploy;
 mod http;

@@ -40,7 +40,7 @@ pub fn examples<'a>(blocks: impl Iterator<Item = &'a str>) -> Vec<(String, Strin
 }
 
 /// Whether the words of `shown` are in `printed`, in this order. The pages shorten the output.
-fn is_excerpt(shown: &str, printed: &str) -> bool {
+pub fn is_excerpt(shown: &str, printed: &str) -> bool {
     let mut words = shown.split(|it: char| it.is_whitespace() || it == '…');
     words.try_fold(printed, |rest, word| Some(rest.split_once(word)?.1)).is_some()
 }

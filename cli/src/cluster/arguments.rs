@@ -4,7 +4,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use tributary_client::{AccountName, Requirements};
 
+use crate::deploy::files::parse_name;
+use crate::exit::WrongUsage;
 use crate::times::parse_duration;
 
 #[derive(Debug, Subcommand)]
@@ -67,6 +70,43 @@ pub struct UpArguments {
     /// Keep version 5 of the rules, which nodes of release 0.1 can run.
     #[arg(long)]
     pub old_rules: bool,
+    /// A consortium: each of these gets its own keys, router and validators, and DIR/institutions/NAME
+    /// for --cluster. The first is the operator.
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse_institution)]
+    pub institutions: Vec<String>,
+    /// Adopt a charter under which this many of the institutions must agree.
+    #[arg(long, value_name = "N", requires = "institutions", conflicts_with = "old_rules")]
+    pub charter: Option<u16>,
+}
+
+impl UpArguments {
+    /// Checks what clap cannot. Returns the requirements of the charter, if one is wanted.
+    pub fn check(&self) -> Result<Option<Requirements>, WrongUsage> {
+        let (names, count) = (&self.institutions, self.institutions.len());
+        if let Some(name) =
+            names.iter().find(|it| names.iter().filter(|other| other == it).count() > 1)
+        {
+            return Err(WrongUsage(format!("--institutions has {name} twice")));
+        }
+        let members = u16::try_from(count).ok().filter(|it| *it != 1 && *it <= self.replicas);
+        let members = members.ok_or_else(|| {
+            WrongUsage(format!(
+                "each institution has a validator, so give from 2 to as many as --replicas, not {count}"
+            ))
+        })?;
+        let requirements = self.charter.map(|threshold| Requirements::usual(threshold, members));
+        let checked = requirements.iter().try_for_each(|it| it.validate(count));
+        checked.map_err(|error| WrongUsage(format!("--charter: {error}")))?;
+        Ok(requirements)
+    }
+}
+
+fn parse_institution(text: &str) -> Result<String, String> {
+    text.parse::<AccountName>().map_err(|error| error.to_string())?;
+    match text.starts_with(|first: char| first.is_ascii_alphabetic()) {
+        true => parse_name(text),
+        false => Err("the name of an institution begins with a letter".to_owned()),
+    }
 }
 
 /// An even number of replicas tolerates no more losses than the odd one below it.

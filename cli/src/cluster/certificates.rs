@@ -14,6 +14,7 @@ use tributary_transport::{Identity, Role};
 
 use super::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
 use super::layout::{INSTITUTION, Layout, Process, ProcessRole, processes};
+use super::members::LocalMember;
 
 pub const VALIDITY_DAYS: u32 = 365;
 /// The command line uses the certificate of this front-end.
@@ -24,7 +25,7 @@ pub fn create(layout: &Layout, cluster: &str, topology: &Topology) -> anyhow::Re
     let authority = CertificateAuthority::create(cluster, VALIDITY_DAYS)?;
     replace(&layout.ca_key(), &authority.key_pem(), PRIVATE_MODE)?;
     replace(&layout.ca_certificate(), authority.certificate_pem(), PUBLIC_MODE)?;
-    identities(topology)
+    identities(layout, topology)
         .iter()
         .try_for_each(|identity| issue(layout, &authority, identity, VALIDITY_DAYS))
 }
@@ -34,7 +35,7 @@ pub fn create(layout: &Layout, cluster: &str, topology: &Topology) -> anyhow::Re
 pub fn renew(root: &Path, names: &[String], days: u32) -> anyhow::Result<()> {
     let layout = Layout::new(root);
     let topology = Topology::load(&layout.topology())?;
-    let mut identities = identities(&topology);
+    let mut identities = identities(&layout, &topology);
     if let Some(unknown) = names.iter().find(|name| identities.iter().all(|one| one.name != **name))
     {
         bail!("{unknown} is no process of {}", root.display());
@@ -72,18 +73,23 @@ pub fn keep_copy(ca: &Path, identity: &Identity, certificate: &str) -> anyhow::R
     Ok(path)
 }
 
-/// All processes and the front-end.
-fn identities(topology: &Topology) -> Vec<Identity> {
+/// All processes and front-ends.
+fn identities(layout: &Layout, topology: &Topology) -> Vec<Identity> {
     let of = |process: Process| {
         let role = match process.role {
             ProcessRole::ShardNode | ProcessRole::HfAggregator => Role::Node,
-            ProcessRole::Router => Role::Router(INSTITUTION),
+            ProcessRole::Router => Role::Router(
+                topology.router(&process.name).map_or(INSTITUTION, |it| it.institution),
+            ),
             ProcessRole::Relay => Role::Relay,
         };
         Identity { role, name: process.name }
     };
     let front_end = Identity { role: Role::Institution(INSTITUTION), name: FRONT_END.to_owned() };
-    processes(topology).into_iter().map(of).chain([front_end]).collect()
+    let members = LocalMember::all(layout, topology).into_iter();
+    let members = members
+        .map(|it| Identity { role: Role::Institution(it.institution), name: it.front_end() });
+    processes(topology).into_iter().map(of).chain([front_end]).chain(members).collect()
 }
 
 fn issue(

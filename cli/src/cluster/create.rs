@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 use rand::RngExt as _;
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
 use tributary_client::{
-    AssetId, ChainId, ChainKind, ChainSpec, Genesis, Parameters, PublicKey, SigningKey,
+    AssetId, ChainId, ChainKind, ChainSpec, Genesis, InstitutionId, Parameters, SigningKey,
 };
 use tributary_routing::RouteTable;
 use tributary_service::data_dir::{self, Origin};
@@ -20,16 +20,17 @@ use tributary_service::topology::{
 
 use super::arguments::UpArguments;
 use super::certificates::{self, FRONT_END};
-use super::layout::{INSTITUTION, LOCAL_CLUSTER_NAME, Layout, Process, ProcessRole, processes};
+use super::layout::{
+    FRONT_END_KEY, INSTITUTION, LOCAL_CLUSTER_NAME, Layout, Process, ProcessRole, ROUTER_KEY,
+    processes,
+};
+use super::members::{LocalMember, routers_of};
 use super::ports::FreePorts;
 
 /// All have two decimal places.
 const ASSETS: [&str; 3] = ["GBP", "EUR", "USD"];
 /// Directory of a node's data, beside its configuration.
 pub(super) const DATA: &str = "data";
-const ROUTER_KEY: &str = "router.key";
-/// For a front-end that signs its own batches.
-const FRONT_END_KEY: &str = "front-end.key";
 
 /// Creates the cluster in `root`, which must be empty or not exist.
 pub fn create(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
@@ -56,23 +57,53 @@ fn write_all(layout: &Layout, arguments: &UpArguments) -> anyhow::Result<()> {
     for directory in [layout.keys(), layout.logs(), layout.run(), layout.ca()] {
         fs::create_dir_all(&directory)?;
     }
-    let keys = [ROUTER_KEY, FRONT_END_KEY].map(|name| Ok(new_key(layout, name)?.public()));
-    let keys = keys.into_iter().collect::<anyhow::Result<_>>()?;
-    let genesis = genesis(layout, arguments, keys)?;
+    let member = |(number, name)| LocalMember { institution: InstitutionId::new(number), name };
+    let members: Vec<_> = (1..).zip(arguments.institutions.clone()).map(member).collect();
+    let mut institutions = Vec::new();
+    for member in &members {
+        institutions.push(institution(
+            &member.create_directory(layout)?,
+            member.institution,
+            &member.name,
+        )?);
+    }
+    if members.is_empty() {
+        institutions.push(institution(layout, INSTITUTION, "local-bank")?);
+    }
+    let genesis = genesis(layout, arguments, institutions)?;
     fs::write(layout.genesis(), serde_json::to_string_pretty(&genesis)?)?;
-    let topology = topology(arguments)?;
+    let topology = topology(arguments, &members)?;
     certificates::create(layout, &genesis.cluster, &topology)?;
     for process in processes(&topology) {
-        let config = config(&topology, &process, !arguments.no_shortcuts)?;
+        let config = config(layout, &topology, &process, !arguments.no_shortcuts)?;
         let path = layout.config(&process.name);
         fs::write(&path, config)?;
         if process.role.is_node() {
             data_dir::create(&path.with_file_name(DATA), Origin::New, [])?;
         }
     }
-    fs::write(layout.client(), client_config(&topology))?;
+    for member in &members {
+        let config =
+            client_config(&topology, member.institution, "keys", "../../", &member.front_end());
+        fs::write(Layout::new(&member.directory(layout)).client(), config)?;
+    }
+    let keys = keys_of(layout, &topology, INSTITUTION);
+    fs::write(layout.client(), client_config(&topology, INSTITUTION, &keys, "", FRONT_END))?;
     fs::write(layout.topology(), toml::to_string_pretty(&topology)?)?;
     Ok(())
+}
+
+/// Makes its keys in `own`.
+fn institution(own: &Layout, id: InstitutionId, name: &str) -> anyhow::Result<InstitutionEntry> {
+    let keys = vec![new_key(own, ROUTER_KEY)?.public(), new_key(own, FRONT_END_KEY)?.public()];
+    Ok(InstitutionEntry { id, name: name.parse()?, keys, operator: id == INSTITUTION })
+}
+
+/// The directory with an institution's batch keys, within that of the cluster.
+fn keys_of(layout: &Layout, topology: &Topology, institution: InstitutionId) -> String {
+    let member =
+        LocalMember::all(layout, topology).into_iter().find(|it| it.institution == institution);
+    member.map_or_else(|| "keys".to_owned(), |member| format!("institutions/{}/keys", member.name))
 }
 
 pub(super) fn new_key(layout: &Layout, name: &str) -> anyhow::Result<SigningKey> {
@@ -89,7 +120,7 @@ pub(super) fn validator_key_name(chain: ChainId, validator: u16) -> String {
 fn genesis(
     layout: &Layout,
     arguments: &UpArguments,
-    institution_keys: Vec<PublicKey>,
+    institutions: Vec<InstitutionEntry>,
 ) -> anyhow::Result<Genesis> {
     let user_chains: Vec<_> = (1..=arguments.chains).map(ChainId::new).collect();
     let hf_chain = ChainId::new(arguments.chains + 1);
@@ -110,12 +141,7 @@ fn genesis(
         created: tributary_client::wall_clock(),
         chains,
         assets: assets.collect::<anyhow::Result<_>>()?,
-        institutions: vec![InstitutionEntry {
-            id: INSTITUTION,
-            name: "local-bank".parse()?,
-            keys: institution_keys,
-            operator: true,
-        }],
+        institutions,
         routes: RouteTable::even(1, &user_chains, hf_chain)?,
         parameters: Parameters { settlement_interval_ms: interval, ..Parameters::default() },
         added: Vec::new(),
@@ -124,20 +150,22 @@ fn genesis(
     Ok(genesis)
 }
 
-fn topology(arguments: &UpArguments) -> anyhow::Result<Topology> {
+/// The members take the validators in turn.
+fn topology(arguments: &UpArguments, members: &[LocalMember]) -> anyhow::Result<Topology> {
     let mut ports = FreePorts::default();
     let user_chains = 1..=arguments.chains;
     let hf_chain = ChainId::new(arguments.chains + 1);
     let mut nodes = Vec::new();
     let roles = [(NodeRole::ShardNode, "shard"), (NodeRole::HfAggregator, "hf")];
     for (role, prefix) in roles {
+        let mut owners = members.iter().cycle().map(|member| format!("{}-", member.name));
         for validator in 0..arguments.replicas {
             let chains: Vec<_> = match role {
                 NodeRole::ShardNode => user_chains.clone().map(ChainId::new).collect(),
                 NodeRole::HfAggregator => vec![hf_chain],
             };
             nodes.push(NodeEntry {
-                name: format!("{prefix}-{}", validator + 1),
+                name: format!("{}{prefix}-{}", owners.next().unwrap_or_default(), validator + 1),
                 role,
                 address: ports.next()?,
                 http: ports.next()?,
@@ -148,19 +176,24 @@ fn topology(arguments: &UpArguments) -> anyhow::Result<Topology> {
             });
         }
     }
-    let (address, http) = (ports.next()?, ports.next()?);
-    let router =
-        RouterEntry { name: "router-1".to_owned(), institution: INSTITUTION, address, http };
+    let only = members.is_empty().then(|| ("router-1".to_owned(), INSTITUTION));
+    let routers = members.iter().map(|member| (member.router(), member.institution)).chain(only);
+    let routers = routers
+        .map(|(name, institution)| {
+            Ok(RouterEntry { name, institution, address: ports.next()?, http: ports.next()? })
+        })
+        .collect::<anyhow::Result<_>>()?;
     let relays = (1..=arguments.relays)
         .map(|number| Ok(RelayEntry { name: format!("relay-{number}"), http: ports.next()? }))
         .collect::<anyhow::Result<_>>()?;
-    let topology = Topology { nodes, routers: vec![router], relays };
+    let topology = Topology { nodes, routers, relays };
     topology.validate()?;
     Ok(topology)
 }
 
 /// Paths in a configuration are relative to its own directory.
 pub(super) fn config(
+    layout: &Layout,
     topology: &Topology,
     process: &Process,
     shortcuts: bool,
@@ -185,8 +218,10 @@ pub(super) fn config(
             set("replica", replicas.collect::<Vec<_>>().into());
         }
         ProcessRole::Router => {
-            set("institution", i64::from(INSTITUTION.get()).into());
-            set("signing_key", format!("../keys/{ROUTER_KEY}").into());
+            let router = topology.router(&process.name).context("a router of the topology")?;
+            set("institution", i64::from(router.institution.get()).into());
+            let keys = keys_of(layout, topology, router.institution);
+            set("signing_key", format!("../{keys}/{ROUTER_KEY}").into());
             let address = process.address.context("a router listens")?;
             set("listen", address.to_string().into());
             set("http", process.http.to_string().into());
@@ -209,13 +244,19 @@ pub(super) fn replica_config(ReplicaPlace { chain, validator }: ReplicaPlace) ->
 }
 
 /// The command line's configuration: addresses of the routers, certificate and signing key.
-fn client_config(topology: &Topology) -> String {
-    let routers: Vec<_> =
-        topology.routers.iter().map(|router| router.address.to_string()).collect();
+/// `up` leads from its directory to that of the cluster.
+fn client_config(
+    topology: &Topology,
+    institution: InstitutionId,
+    keys: &str,
+    up: &str,
+    front_end: &str,
+) -> String {
+    let routers = routers_of(topology, institution);
     format!(
-        "institution = {INSTITUTION}\nrouters = {routers:?}\ngenesis = \"genesis.json\"\n\
-         signing_key = \"keys/{FRONT_END_KEY}\"\n\n\
-         [tls]\nca = \"ca/ca.pem\"\ncertificate = \"{FRONT_END}/certificate.pem\"\n\
-         key = \"{FRONT_END}/key.pem\"\n"
+        "institution = {institution}\nrouters = {routers:?}\ngenesis = \"genesis.json\"\n\
+         signing_key = \"{keys}/{FRONT_END_KEY}\"\n\n\
+         [tls]\nca = \"{up}ca/ca.pem\"\ncertificate = \"{up}{front_end}/certificate.pem\"\n\
+         key = \"{up}{front_end}/key.pem\"\n"
     )
 }

@@ -31,7 +31,7 @@ pub struct LocalCluster {
 impl LocalCluster {
     /// `None` if no supervisor runs the cluster in this directory.
     pub fn open(root: &Path) -> Result<Option<Self>> {
-        let layout = Layout::new(&root.canonicalize()?);
+        let layout = Layout::of_whole(&root.canonicalize()?);
         if !is_supervised(&layout) {
             return Ok(None);
         }
@@ -167,7 +167,7 @@ impl LocalCluster {
         for process in processes(&topology).into_iter().filter(|it| !known.contains(it)) {
             let directory = layout.process(&process.name);
             certificates::issue_for_node(layout, &process.name)?;
-            let mut config = config(&topology, &process, shortcuts)?;
+            let mut config = config(layout, &topology, &process, shortcuts)?;
             if let Some(birth) = birth {
                 replace(&directory.join(BIRTH_FILE), birth, PUBLIC_MODE)?;
                 config = format!("birth = {BIRTH_FILE:?}\n{config}");

@@ -9,6 +9,7 @@
 //! D/drains.json             the chains that an operator has begun to drain
 //! D/ca/                     the development CA; copies of its certificates in issued/
 //! D/keys/                   validators' and institutions' signing keys
+//! D/institutions/<name>/    of a consortium: a member's client.toml, keys/ and governing.key
 //! D/<process>/              config.toml, certificate.pem, key.pem, data/
 //! D/logs/<process>.log      stderr of each process
 //! D/run/<process>.pid       process ids, also of the supervisor
@@ -45,6 +46,9 @@ fixed_paths! {
     ca_certificate = "ca/ca.pem",
     ca_key = "ca/ca.key.pem",
     keys = "keys",
+    institutions = "institutions",
+    governing_key = "governing.key",
+    member = "member.json",
     logs = "logs",
     run = "run",
 }
@@ -52,6 +56,15 @@ fixed_paths! {
 impl Layout {
     pub fn new(root: &Path) -> Self {
         Self { root: root.to_owned() }
+    }
+
+    /// For the directory of a member of a local consortium, the whole cluster. Otherwise `root` itself.
+    pub fn of_whole(root: &Path) -> Self {
+        let whole = root.canonicalize().ok().and_then(|own| {
+            let whole = Self::new(own.parent()?.parent()?);
+            (own.parent()? == whole.institutions() && whole.topology().is_file()).then_some(whole)
+        });
+        whole.unwrap_or_else(|| Self::new(root))
     }
 
     pub fn root(&self) -> &Path {
@@ -80,5 +93,8 @@ pub const SUPERVISOR: &str = "supervisor";
 
 /// In the genesis of every cluster of `cluster up`.
 pub const LOCAL_CLUSTER_NAME: &str = "local";
-/// A local cluster has one institution.
+pub const ROUTER_KEY: &str = "router.key";
+/// For a front-end that signs its own batches.
+pub const FRONT_END_KEY: &str = "front-end.key";
+/// The operator of a local cluster. The cluster's own directory acts as this institution.
 pub const INSTITUTION: InstitutionId = InstitutionId::new(1);

@@ -6,6 +6,7 @@ mod create;
 pub mod files;
 pub mod grow;
 pub mod layout;
+mod members;
 pub mod ports;
 mod processes;
 pub mod status;
@@ -20,11 +21,13 @@ use nix::sys::signal::Signal;
 use tributary_client::RulesError;
 use tributary_service::Topology;
 
+use crate::charter::adoption::adopt_locally;
 use crate::connect::connect;
 use crate::directory::{LocalAction, check_local, installed};
 use crate::output::Format;
 use arguments::{ClusterCommand, UpArguments};
 use layout::{Layout, SUPERVISOR};
+use members::LocalMember;
 use processes::{POLL, is_supervised};
 
 /// Time limit until every process of a starting cluster is ready.
@@ -56,6 +59,7 @@ pub async fn run(
 /// until all are ready. After an error, running processes continue.
 pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     check_local(root, LocalAction::Start)?;
+    let charter = arguments.check()?;
     let layout = Layout::new(root);
     let exists = layout.topology().is_file();
     if exists {
@@ -71,6 +75,12 @@ pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     supervise_until_ready(&layout).await?;
     if !exists && !arguments.old_rules {
         upgrade_rules(&root).await.context("the cluster runs, but needs `rules upgrade`")?;
+    }
+    if let Some(requirements) = charter {
+        let members = LocalMember::all(&layout, &Topology::load(&layout.topology())?);
+        let directories: Vec<_> = members.iter().map(|member| member.directory(&layout)).collect();
+        let adopted = adopt_locally(&directories, requirements).await;
+        adopted.context("the cluster runs, but has no charter")?;
     }
     Ok(())
 }

@@ -7,11 +7,12 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
-use toml::{Table, Value};
+use toml::Table;
 use tributary_service::Topology;
 
 use super::files::{PUBLIC_MODE, read, replace};
-use super::layout::Layout;
+use super::layout::{INSTITUTION, Layout};
+use super::members::{LocalMember, routers_of};
 use super::processes::POLL;
 
 /// Below the ports that systems give to outgoing connections. Otherwise a connection of the first
@@ -97,10 +98,12 @@ fn write_dependent_files(layout: &Layout, topology: &Topology) -> anyhow::Result
             config.insert("http".to_owned(), http.into());
         })?;
     }
-    let routers = topology.routers.iter().map(|router| Value::from(router.address.to_string()));
-    let routers: Vec<_> = routers.collect();
-    edit(&layout.client(), |config| {
-        config.insert("routers".to_owned(), routers.into());
+    let members = LocalMember::all(layout, topology).into_iter();
+    let members = members.map(|it| (it.institution, Layout::new(&it.directory(layout))));
+    members.chain([(INSTITUTION, layout.clone())]).try_for_each(|(institution, own)| {
+        edit(&own.client(), |config| {
+            config.insert("routers".to_owned(), routers_of(topology, institution).into());
+        })
     })
 }
 

@@ -26,7 +26,7 @@ pub use tributary_reports::word;
 use crate::exit::{OutcomeUnknown, WrongUsage};
 
 /// `None` if the read is refused, as programs of release 0.1 do with what they do not know.
-fn if_known<T>(read: Result<T, AskError>) -> Result<Option<T>, AskError> {
+pub fn if_known<T>(read: Result<T, AskError>) -> Result<Option<T>, AskError> {
     match read {
         Err(AskError::Refused(reason)) => {
             tracing::debug!(reason, "a detail is left out");
@@ -52,12 +52,12 @@ async fn amount(client: &Client, text: &AmountText, asset: AssetId) -> Result<Am
     }
 }
 
-async fn apply(client: &Client, operation: Operation) -> Result<()> {
+pub async fn apply(client: &Client, operation: Operation) -> Result<()> {
     definite(client.admin().apply(operation).await)
 }
 
 /// Without a definite answer the exit code is that of an unknown outcome.
-fn definite<T>(result: Result<T, OperationError>) -> Result<T> {
+pub fn definite<T>(result: Result<T, OperationError>) -> Result<T> {
     match result {
         Err(OperationError::NoOutcome(ItemError::Unanswered { last, .. })) => {
             bail!(OutcomeUnknown(format!("the outcome is unknown ({last}); repeat the command")))

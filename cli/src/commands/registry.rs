@@ -6,13 +6,13 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Subcommand;
 use serde_json::json;
 use tributary_client::{
-    AccountName, Action, AskError, AssetCode, AssetEntry, AssetId, Client, InstitutionEntry,
-    InstitutionId, InstitutionKey, PublicKey, RegistryChange, SigningKey, operation,
+    AccountName, AdminAction, AskError, AssetCode, AssetEntry, AssetId, Client, InstitutionEntry,
+    InstitutionId, InstitutionKey, PublicKey, RegistryChange, SigningKey,
 };
 use tributary_ledger::Registry;
 use tributary_service::keys::write_seed;
 
-use super::apply;
+use crate::charter::consent::apply;
 use crate::connect::connect;
 use crate::currencies::{self, DECIMALS_MAX};
 use crate::names::parse_currency;
@@ -78,7 +78,12 @@ pub enum InstitutionsCommand {
     },
 }
 
-pub async fn assets(client: &Client, command: AssetsCommand, format: Format) -> Result<()> {
+pub async fn assets(
+    client: &Client,
+    root: &Path,
+    command: AssetsCommand,
+    format: Format,
+) -> Result<()> {
     let mut assets = client.assets().await.map_err(unreadable)?;
     if let AssetsCommand::Add { code, decimals } = command {
         let (id, given) = match assets.iter().find(|known| known.code == code) {
@@ -90,7 +95,7 @@ pub async fn assets(client: &Client, command: AssetsCommand, format: Format) -> 
         };
         let asset =
             AssetEntry { id, code, scale: currencies::decimals(code, given, "--decimals N")? };
-        apply(client, operation(Action::Register(RegistryChange::Asset(asset.clone())))).await?;
+        apply(client, root, AdminAction::Register(RegistryChange::Asset(asset.clone()))).await?;
         assets = vec![asset];
     }
     let (mut rows, mut documents) = (Rows::new(&["currency", "decimals", "number"]), Vec::new());
@@ -107,14 +112,17 @@ pub async fn institutions(
     command: InstitutionsCommand,
     format: Format,
 ) -> Result<()> {
-    let read = async || Institutions::read(&root()).await;
+    let read = async || Institutions::of(connect(&root()).await?).await;
     match command {
         InstitutionsCommand::List => list(&read().await?.all, format),
         InstitutionsCommand::Add { name, keys, number, operator } => {
             let known = read().await?;
             let entry =
                 InstitutionEntry { id: known.number_for(name, number)?, name, keys, operator };
-            list(&[known.change(entry.id, RegistryChange::Institution(entry)).await?], format)
+            list(
+                &[known.change(&root(), entry.id, RegistryChange::Institution(entry)).await?],
+                format,
+            )
         }
         InstitutionsCommand::Keys { institution: None } => list_keys(&read().await?.all, format),
         InstitutionsCommand::Keys { institution: Some(name) } => {
@@ -125,7 +133,7 @@ pub async fn institutions(
             let known = read().await?;
             let institution = known.find(&institution)?.id;
             let change = RegistryChange::AddKey(InstitutionKey { institution, key });
-            list_keys(&[known.change(institution, change).await?], format)
+            list_keys(&[known.change(&root(), institution, change).await?], format)
         }
         InstitutionsCommand::RevokeKey { institution, key } => {
             let known = read().await?;
@@ -136,23 +144,22 @@ pub async fn institutions(
                 "{name} has no key {key}: mistyped, or revoked already; see `institutions keys`"
             );
             let change = RegistryChange::RevokeKey(InstitutionKey { institution: id, key });
-            list_keys(&[known.change(id, change).await?], format)
+            list_keys(&[known.change(&root(), id, change).await?], format)
         }
     }
 }
 
-struct Institutions {
+pub struct Institutions {
     client: Client,
     all: Vec<InstitutionEntry>,
 }
 
 impl Institutions {
-    async fn read(root: &Path) -> Result<Self> {
-        let client = connect(root).await?;
+    pub async fn of(client: Client) -> Result<Self> {
         Ok(Self { all: client.institutions().await.map_err(unreadable)?, client })
     }
 
-    fn find(&self, wanted: &str) -> Result<InstitutionEntry> {
+    pub fn find(&self, wanted: &str) -> Result<InstitutionEntry> {
         let numbered = self.all.iter().find(|entry| wanted.parse() == Ok(entry.id));
         let named: Vec<_> = self.all.iter().filter(|entry| entry.name.as_str() == wanted).collect();
         match (numbered, named.as_slice()) {
@@ -163,7 +170,11 @@ impl Institutions {
     }
 
     /// The number of a new institution. A repeated command gets the same one.
-    fn number_for(&self, name: AccountName, given: Option<InstitutionId>) -> Result<InstitutionId> {
+    pub fn number_for(
+        &self,
+        name: AccountName,
+        given: Option<InstitutionId>,
+    ) -> Result<InstitutionId> {
         ensure!(
             !name.as_str().contains('/') && name.as_str().parse::<InstitutionId>().is_err(),
             "the name {name} would be misread in INSTITUTION/MERCHANT: use no number and no slash"
@@ -179,12 +190,17 @@ impl Institutions {
 
     /// Returns the institution after the change. The change is checked here first, because a chain
     /// would only answer `registry_conflict`.
-    async fn change(&self, id: InstitutionId, change: RegistryChange) -> Result<InstitutionEntry> {
+    async fn change(
+        &self,
+        root: &Path,
+        id: InstitutionId,
+        change: RegistryChange,
+    ) -> Result<InstitutionEntry> {
         let mut registry = Registry::of(&[], &self.all)?;
         if registry.check(&change)? {
             registry.apply(&change);
         }
-        apply(&self.client, operation(Action::Register(change))).await?;
+        apply(&self.client, root, AdminAction::Register(change)).await?;
         registry.institution(id).cloned().context("the institution is not registered")
     }
 }

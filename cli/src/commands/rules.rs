@@ -3,15 +3,16 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Result, anyhow, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{
-    AskError, Client, RULES_MAX, RulesChanged, RulesError, TermLimits, UnreadyReplica,
+    AdminAction, AskError, Client, RULES_MAX, RulesChanged, RulesError, TermLimits, UnreadyReplica,
 };
 use tributary_service::Topology;
 use tributary_types::millis;
 
+use crate::charter::consent::{is_unauthorized, pass_alone};
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Extended, Format, Rows, cells, print};
@@ -78,17 +79,31 @@ pub async fn run(
     command: RulesCommand,
     format: Format,
 ) -> Result<()> {
-    let changed = match command {
+    let given = match command {
         RulesCommand::Show => return show(client, root, &[], format).await,
         RulesCommand::Upgrade { dry_run: true } => {
             dry_run(client, root).await?;
             return show(client, root, &[], format).await;
         }
-        RulesCommand::Upgrade { dry_run: false } => client.admin().upgrade_rules().await,
-        RulesCommand::Set(given) => {
-            client.admin().change_limits(|limits| given.apply(limits)).await
-        }
+        RulesCommand::Upgrade { dry_run: false } => None,
+        RulesCommand::Set(given) => Some(given),
     };
+    let plan = async || {
+        let orders = match &given {
+            Some(given) => client.admin().orders_for_limits(|limits| given.apply(limits)).await,
+            None => client.admin().orders_for_upgrade().await,
+        };
+        orders.map_err(|error| explain(error, root))
+    };
+    let mut changed = client.admin().order_rules(&plan().await?).await;
+    if matches!(&changed, Err(RulesError::Operation(_, error)) if is_unauthorized(error)) {
+        let rest = plan().await?;
+        if pass_alone(client, root, rest.iter().copied().map(AdminAction::SetRules).collect())
+            .await?
+        {
+            changed = client.admin().order_rules(&rest).await;
+        }
+    }
     let changed = changed.map_err(|error| explain(error, root))?;
     for RulesChanged { id, outcome, .. } in &changed {
         let height = outcome.receipt.first().unwrap_or(outcome.position).height();
@@ -103,8 +118,11 @@ pub async fn run(
 async fn dry_run(client: &Client, root: &Path) -> Result<()> {
     client.admin().check_rules_known().await.map_err(|error| explain(error, root))?;
     let institutions = client.institutions().await?;
-    let own = institutions.iter().find(|it| it.id == client.institution() && it.operator);
-    own.context("only an operating institution can change the rules")?;
+    // Under a charter no institution with a key is an operator.
+    let mut operators =
+        institutions.iter().filter(|it| it.operator && !it.keys.is_empty()).peekable();
+    let may_order = operators.peek().is_none() || operators.any(|it| it.id == client.institution());
+    ensure!(may_order, "only an operating institution can change the rules");
     let old =
         client.admin().rules().await?.iter().filter(|it| it.value.version < RULES_MAX).count();
     tell(&format!("Every replica knows version {RULES_MAX}. Chains that would switch: {old}."));

@@ -17,6 +17,7 @@ use tributary_reports::status::forecasts;
 use tributary_reports::status::view::ClusterView;
 use tributary_service::{Topology, TopologyError};
 
+use crate::charter::words::NO_CHARTER;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Format, print, print_line};
@@ -61,12 +62,25 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
             print_line!("")?;
             calm.iter().try_for_each(|it| print_line!("forecast: {}.", it.sentence()))?;
         }
+        if let Some(note) = charter_note(&view) {
+            print_line!("\nnote: {note}")?;
+        }
         print_line!("{}", if findings.is_empty() { "\nAll is well." } else { "" })?;
         findings.iter().try_for_each(|finding| print_line!("{finding}"))?;
     } else if format == Format::Csv {
         findings.iter().for_each(|finding| tell(&finding.to_string()));
     }
     Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// One platform with one institution needs no charter, and so gets no note.
+fn charter_note(view: &ClusterView) -> Option<&'static str> {
+    let ledgers = || view.chains.iter().filter_map(|chain| chain.ledger.as_ref());
+    if ledgers().any(|ledger| ledger.open_proposals > 0) {
+        return Some("there are open proposals: see `tributary proposals`.");
+    }
+    let lacks_charter = ledgers().count() > 0 && !ledgers().any(|ledger| ledger.has_charter);
+    (lacks_charter && view.institutions.len() > 1).then_some(NO_CHARTER)
 }
 
 /// Takes [`ANSWER_WAIT`](tributary_reports::status::ANSWER_WAIT) at most, after the lookup of host

@@ -1,5 +1,5 @@
-//! The cluster that 411897f stored: today's programs open it, say the same, switch its rules under
-//! load, go on with its key, hold and split, and restore its backup.
+//! The cluster that 411897f stored: today's programs open it, say the same, switch its rules and
+//! adopt a charter under load, go on with its key, hold and split, and restore its backup.
 //!
 //! Its hold, its time for refunds and its certificates end. So all programs run with a clock that is
 //! set to the night in which it was stored.
@@ -16,7 +16,8 @@ use super::load::Load;
 use super::release::{Programs, SECOND};
 use super::stored::{read_json, unpack_cluster};
 use super::terms::movements;
-use crate::cluster::{Cluster, shown};
+use crate::cluster::{Cluster, shown, text};
+use crate::institutions::add_institution;
 use crate::kept::{check_csv, check_json};
 
 /// 2026-12-27T00:00:00Z, ten minutes after it was stopped.
@@ -42,6 +43,8 @@ fn data_of_the_second_release_open_go_on_and_come_back_from_their_backup() {
     load.wait_for_payments();
     cluster.says("rules upgrade", 0, &[]);
     load.wait_for_payments();
+    adopt_a_charter(&cluster, &released);
+    load.wait_for_payments();
     load.finish([&released, &today]);
     assert_eq!(versions(&cluster), [RULES_MAX; 4]);
     nothing_is_paid_again(&cluster, &said);
@@ -59,6 +62,30 @@ fn data_of_the_second_release_open_go_on_and_come_back_from_their_backup() {
     nothing_is_paid_again(&cluster, &said);
     go_on(&cluster, &said);
     the_release_pays_and_verifies(&cluster, &released, &said);
+}
+
+fn adopt_a_charter(cluster: &Cluster, released: &Programs) {
+    let (key, bravo) = add_institution(cluster, "bravo", 2);
+    let [own, other] = ["own", "other"].map(|name| format!("{}/{name}.json", cluster.dir()));
+    cluster.says(&format!("charter init --out {own}"), 0, &[]);
+    bravo.says(&format!("charter init --out {other} --batch-key {key}"), 0, &[]);
+    let proposal = cluster.json(&["charter", "adopt", &own, &other, "--threshold", "2"]);
+    bravo.says(
+        &format!("approve {}", proposal["id"].as_str().expect("an id")),
+        0,
+        &["carried out"],
+    );
+    let refusal = |root: &Path, line: &str| {
+        text(&released.run_raw(root, &line.split(' ').collect::<Vec<_>>()).stderr)
+    };
+    assert!(refusal(cluster.path(), "assets add CHF --decimals 2").contains("no right"));
+    // The release could not decode this operation. It asks in two ways, and shows the first refusal.
+    let adoption = cluster.json(&["charter", "log"])[0]["operation"].clone();
+    let said = refusal(
+        &bravo.folder,
+        &format!("payment {} --proof {own}", adoption.as_str().expect("an id")),
+    );
+    assert!(said.contains("needs programs that know rules version"), "{said}");
 }
 
 /// In the epoch that the restore has begun.

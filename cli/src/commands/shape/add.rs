@@ -75,7 +75,10 @@ pub async fn run(
         known.is_none_or(|known| known.validators == validators),
         "chain {id} exists with other validators"
     );
-    order(client, ShapeChange::AddChain(NewChain { id, validators })).await?;
+    // A resolution allows the order only once.
+    if known.is_none() {
+        order(client, root, ShapeChange::AddChain(NewChain { id, validators })).await?;
+    }
     let Some(local) = local else {
         let next = match Kind::of(root) {
             Kind::Deployed => {
@@ -151,7 +154,8 @@ pub async fn cancel(client: &Client, root: &Path, id: ChainId) -> Result<()> {
     match status_of(client, id).await? {
         None => bail!("no chain {id} was added"),
         Some(ChainStatus::Active) => bail!("chain {id} is active: `chain drain {id}` empties it"),
-        Some(_) => order(client, ShapeChange::CancelChain(id)).await?,
+        Some(ChainStatus::Cancelled) => {}
+        Some(_) => order(client, root, ShapeChange::CancelChain(id)).await?,
     }
     if let Some(local) = LocalCluster::open(root)? {
         local.remove_nodes(id)?;

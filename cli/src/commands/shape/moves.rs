@@ -185,7 +185,8 @@ pub async fn run(
         // Before the order, whose outcome may stay unknown.
         drains.note(wanted.wishes(&shape.routes, &ranges, &drains));
         drains.note(emptied(&shape.routes, &future));
-        order(client, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second })).await?;
+        order(client, root, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second }))
+            .await?;
     }
     if !options.no_wait {
         wait_until_moved(client, root, &awaited).await?;

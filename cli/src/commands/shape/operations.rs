@@ -91,7 +91,8 @@ async fn change(client: &Client, root: &Path, command: OperationsCommand) -> Res
         Drains::read(root).note(emptied(&shape.routes, &future_table(&shape)?));
     }
     if let Some(accounts_per_second) = rate {
-        order(client, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second })).await?;
+        order(client, root, ShapeChange::MoveSlots(MoveSlots { ranges, accounts_per_second }))
+            .await?;
     }
-    order(client, change).await
+    order(client, root, change).await
 }

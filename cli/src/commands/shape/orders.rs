@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use tributary_client::{
-    AsOf, ChainId, ChainKind, ChainStatus, Client, ItemError, OperationError, OutcomeCode,
-    RulesError, ShapeChange, ShapeView,
+    AdminAction, AsOf, ChainId, ChainKind, ChainStatus, ChangeValidators, Client, ItemError,
+    OperationError, OutcomeCode, RulesError, ShapeChange, ShapeView, ValidatorOrder,
 };
 
+use crate::charter::consent::with_consent;
 use crate::commands::if_known;
 use crate::commands::rules::explain;
 use crate::directory::Kind;
@@ -106,11 +107,23 @@ pub async fn upgrade_added_chains(
     Ok(())
 }
 
-pub async fn order(client: &Client, change: ShapeChange) -> Result<()> {
-    recorded(client.admin().change_shape(change).await)
+pub async fn order(client: &Client, root: &Path, change: ShapeChange) -> Result<()> {
+    let attempt = || client.admin().change_shape(change.clone());
+    recorded(with_consent(client, root, AdminAction::ChangeShape(change.clone()), attempt).await?)
 }
 
-pub fn recorded(result: Result<(), OperationError>) -> Result<()> {
+pub async fn order_validators(
+    client: &Client,
+    root: &Path,
+    chain: ChainId,
+    order: ValidatorOrder,
+) -> Result<()> {
+    let action = AdminAction::ChangeValidators(ChangeValidators { chain, order });
+    let attempt = || client.admin().change_validators(chain, order);
+    recorded(with_consent(client, root, action, attempt).await?)
+}
+
+fn recorded(result: Result<(), OperationError>) -> Result<()> {
     result.map_err(|error| match error {
         OperationError::NoOutcome(ItemError::Unanswered {
             may_have_executed: true, last, ..

@@ -8,15 +8,16 @@ use clap::{ArgGroup, Args, Subcommand};
 use serde_json::json;
 use tributary_chain::placement::PLACEMENT_RANGES_MAX;
 use tributary_client::{
-    AccountClass, AccountName, Action, AssetCode, ChainId, Client, InstitutionId, Placement,
-    PlacementEntry, ShapeChange, ShapeProof, Slot, SlotRange, operation, wall_clock,
+    AccountClass, AccountName, AdminAction, AssetCode, ChainId, Client, InstitutionId, Placement,
+    PlacementEntry, ShapeChange, ShapeProof, Slot, SlotRange, wall_clock,
 };
 use tributary_routing::placement::PLACEMENT_RULES_MAX;
 use tributary_routing::plan::slots_of;
 
 use super::moves;
 use super::orders::{OLD_RULES, check_rules, read, user_chains};
-use crate::commands::{apply, currency, if_known};
+use crate::charter::consent::apply;
+use crate::commands::{currency, if_known};
 use crate::exit::tell;
 use crate::names::{self, customers, labels};
 use crate::output::{Format, Rows, cells, print};
@@ -109,7 +110,7 @@ pub async fn run(
     if dry_run {
         tell("Nothing is changed. The rules would be:");
     } else {
-        apply(client, operation(Action::ChangeShape(change))).await?;
+        apply(client, root, AdminAction::ChangeShape(change)).await?;
         shape = proved(client).await.context("the change was made, but cannot be read")?;
     }
     show(client, root, &shape, format).await

@@ -14,7 +14,7 @@ use tributary_reports::progress::{active_chains, heights, of_validators};
 use tributary_service::topology::ReplicaPlace;
 
 use super::add;
-use super::orders::{CHAIN_WAIT, check_rules, not_started_here, read, recorded, watch};
+use super::orders::{CHAIN_WAIT, check_rules, not_started_here, order_validators, read, watch};
 use crate::cluster::grow::LocalCluster;
 use crate::directory::Kind;
 use crate::exit::tell;
@@ -144,7 +144,10 @@ pub async fn run(
     };
     let add = add.zip(number).map(|(key, number)| NewValidator { number, key });
     let change = ValidatorChange { add, remove: leaving };
-    recorded(client.admin().change_validators(chain, ValidatorOrder::Change(change)).await)?;
+    // A resolution allows the order only once.
+    if !now.has_ordered(change) {
+        order_validators(client, root, chain, ValidatorOrder::Change(change)).await?;
+    }
     if let Some((new, validator)) = joining.filter(|it| !now.is_member(it.1)) {
         new.start(client, root, local.as_ref(), ReplicaPlace { chain, validator }).await?;
     }
@@ -289,15 +292,18 @@ async fn abort(client: &Client, root: &Path, chain: ChainId, format: Format) -> 
     let number = before.joining().or(before.change.and_then(|change| change.remove));
     let number = number.with_context(|| format!("chain {chain} has no change under way"))?;
     ensure!(!before.is_decided, "too late: the next validators of chain {chain} are decided");
-    recorded(client.admin().change_validators(chain, ValidatorOrder::Abort(number)).await)?;
+    order_validators(client, root, chain, ValidatorOrder::Abort(number)).await?;
     let now = client.admin().validators(chain).await?.value.validators;
     LocalCluster::open(root)?.map(|it| it.remove_validators_that_left(chain, &now)).transpose()?;
     list(client, chain, format).await
 }
 
 async fn validators(client: &Client, chain: ChainId) -> Result<ValidatorsView> {
-    let shape = read(client).await?.value;
-    ensure!(active_chains(client, &shape).contains(&chain), "there is no active chain {chain}");
+    // A user chain changes its validators also while the HF chain is down.
+    if let Ok(shape) = tokio::time::timeout(CHAIN_WAIT, read(client)).await {
+        let is_active = active_chains(client, &shape?.value).contains(&chain);
+        ensure!(is_active, "there is no active chain {chain}");
+    }
     Ok(client.admin().validators(chain).await?.value)
 }
 

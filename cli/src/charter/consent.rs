@@ -1,0 +1,145 @@
+//! Gets the consent for a command that a chain has refused because there is a charter.
+//!
+//! A command is always tried first as it is. So a cluster without a charter is asked nothing further,
+//! and a resolution that has passed needs no key.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, bail};
+use clap::Args;
+use thiserror::Error;
+use tributary_client::{
+    AdminAction, AsOf, Ballot, Client, GovernanceView, Needed, OperationError, OutcomeCode,
+    Requirement, Resolution, SigningKey, operation, wall_clock,
+};
+use tributary_service::keys::read_signing_key;
+use tributary_types::millis;
+
+use super::words;
+use crate::cluster::layout::Layout;
+use crate::commands::{definite, if_known};
+
+/// How long a resolution lasts that a member passes alone, and uses at once.
+const OWN_RESOLUTION_LASTS: Duration = Duration::from_secs(600);
+const ALONE: Requirement = Requirement { threshold: 1, delay_ms: 0 };
+
+/// `propose` makes a proposal of this.
+#[derive(Debug, Error)]
+#[error("nothing was changed: under the charter this needs {needs}")]
+pub struct NeedsResolution {
+    pub actions: Vec<AdminAction>,
+    needs: String,
+}
+
+#[derive(Debug, Default, Args)]
+pub struct GoverningKey {
+    /// The file with your governing key. By default governing.key in the cluster's directory.
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
+}
+
+impl GoverningKey {
+    pub fn path(&self, root: &Path) -> PathBuf {
+        self.key.clone().unwrap_or_else(|| Layout::new(root).governing_key())
+    }
+
+    pub fn read(&self, root: &Path) -> Result<SigningKey> {
+        read_signing_key(&self.path(root)).context("this needs your governing key: see --key")
+    }
+}
+
+/// Executes an action, and waits until all chains have heard of it.
+pub async fn apply(client: &Client, root: &Path, action: AdminAction) -> Result<()> {
+    let attempt = || client.admin().apply(operation(action.clone().into()));
+    definite(with_consent(client, root, action.clone(), attempt).await?)
+}
+
+/// `attempt` submits `action`. The inner result is that of its last call.
+pub async fn with_consent<F: Future<Output = Result<(), OperationError>>>(
+    client: &Client,
+    root: &Path,
+    action: AdminAction,
+    attempt: impl Fn() -> F,
+) -> Result<Result<(), OperationError>> {
+    match attempt().await {
+        Err(error) if is_unauthorized(&error) && pass_alone(client, root, vec![action]).await? => {
+            Ok(attempt().await)
+        }
+        result => Ok(result),
+    }
+}
+
+pub const fn is_unauthorized(error: &OperationError) -> bool {
+    matches!(error, OperationError::Refused { code: OutcomeCode::Unauthorized, .. })
+}
+
+/// Passes a resolution of actions of one class with this directory's governing key. False if there
+/// is no charter.
+///
+/// # Errors
+/// [`NeedsResolution`] if that key is not enough.
+pub async fn pass_alone(client: &Client, root: &Path, actions: Vec<AdminAction>) -> Result<bool> {
+    let Some(first) = actions.first() else { return Ok(false) };
+    let chain = first.chain(client.genesis().hf_chain());
+    let view = if_known(client.admin().governance(chain).await)?;
+    let Some(view) = view.filter(|view| view.value.charter.is_some()) else { return Ok(false) };
+    let (needed, key) = (needed_for(&view.value, first)?, GoverningKey::default());
+    if needed.requirement != ALONE {
+        let needs = words::requirement(needed.requirement);
+        let needs = format!("{needs}. Propose it: write `propose --` before the command");
+        bail!(NeedsResolution { actions, needs });
+    }
+    let key = key.path(root).exists().then(|| key.read(root)).transpose()?;
+    let Some(key) = key.filter(|key| check_voter(&needed, key).is_ok()) else {
+        let voters = voters(&needed);
+        let needs = format!("{voters}. With it, write `propose --key FILE --` before the command");
+        bail!(NeedsResolution { actions, needs });
+    };
+    let resolution = draft(&view, actions, OWN_RESOLUTION_LASTS);
+    for action in &resolution.actions {
+        vote(client, &resolution, action, true, &key).await?;
+    }
+    Ok(true)
+}
+
+pub fn needed_for(view: &GovernanceView, action: &AdminAction) -> Result<Needed> {
+    let reason = "under the charter only members have keys, and `charter admit` adds a member";
+    view.needed_for(action).context(reason)
+}
+
+pub fn check_voter(needed: &Needed, key: &SigningKey) -> Result<()> {
+    let key = key.public();
+    match needed.voters.iter().any(|member| member.governing_key == key) {
+        true => Ok(()),
+        false => bail!("the key {key} has no vote: this needs {}", voters(needed)),
+    }
+}
+
+pub fn draft(
+    view: &AsOf<GovernanceView>,
+    actions: Vec<AdminAction>,
+    lasts: Duration,
+) -> Resolution {
+    let now = view.time.max(wall_clock());
+    view.value.draft(actions, now..now.plus_ms(millis(lasts)), rand::random())
+}
+
+/// Sends a ballot to the chain of one of the resolution's actions.
+pub async fn vote(
+    client: &Client,
+    resolution: &Resolution,
+    action: &AdminAction,
+    approves: bool,
+    key: &SigningKey,
+) -> Result<()> {
+    let chain = action.chain(client.genesis().hf_chain());
+    let ballot = Ballot::sign(client.cluster(), chain, resolution.clone(), approves, key);
+    let voted = definite(client.admin().vote(ballot).await);
+    voted.with_context(|| format!("the ballot on {} for chain {chain}", resolution.id()))
+}
+
+fn voters(needed: &Needed) -> String {
+    let names: Vec<_> = needed.voters.iter().map(|member| member.name.to_string()).collect();
+    format!("the governing key of {}", names.join(" or "))
+}

@@ -1,0 +1,200 @@
+//! `charter`: adopts and changes the charter, under which no member of a consortium acts alone.
+
+pub mod adoption;
+pub mod consent;
+mod proposals;
+mod show;
+pub mod voting;
+pub mod words;
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, Subcommand};
+use tributary_client::{
+    AccountName, ActionClass, Charter, CharterChange, Client, InstitutionId, InstitutionKey,
+    Member, MemberKeys, PublicKey, Requirements,
+};
+use tributary_service::keys::read_signing_key;
+use tributary_types::millis;
+
+use self::consent::GoverningKey;
+use self::voting::ProposalTerms;
+use crate::commands::registry::Institutions;
+use crate::deploy::files::write_json;
+use crate::exit::tell;
+use crate::output::Format;
+use crate::times::parse_period;
+
+#[derive(Debug, Subcommand)]
+pub enum CharterCommand {
+    /// Show the members, and how many must agree to each class of actions.
+    Show,
+    /// List every administrative act since the adoption, with its signers.
+    Log,
+    /// First, at each member: make its governing key, and a file without secrets for the operator.
+    Init {
+        #[command(flatten)]
+        key: GoverningKey,
+        /// A batch key that stays valid; repeat it for several. By default those in this directory.
+        #[arg(long = "batch-key", value_name = "KEY")]
+        batch_keys: Vec<PublicKey>,
+        /// The file to write. By default NAME.member.json.
+        #[arg(long, value_name = "FILE")]
+        out: Option<PathBuf>,
+    },
+    /// Then, at the operator: propose the charter. Every member must `approve` it.
+    Adopt {
+        /// The file of `charter init` of every member.
+        #[arg(required = true, value_name = "FILE")]
+        members: Vec<PathBuf>,
+        /// How many members must agree. One moves slots, and a recovery waits for 7 days.
+        #[arg(long, value_name = "N")]
+        threshold: u16,
+        /// Another threshold and delay for one class, such as validators=3 or recovery=2:14d.
+        #[arg(long, value_name = "CLASS=N[:DELAY]", value_parser = parse_requirement)]
+        require: Vec<GivenRequirement>,
+        #[command(flatten)]
+        terms: ProposalTerms,
+    },
+    #[command(flatten)]
+    Change(ChangeCommand),
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ChangeCommand {
+    /// Change thresholds and delays.
+    Amend {
+        /// Such as validators=3, recovery=2:14d, or rules=2:0 for no delay.
+        #[arg(required = true, value_name = "CLASS=N[:DELAY]", value_parser = parse_requirement)]
+        requirements: Vec<GivenRequirement>,
+    },
+    /// Add an institution as a member.
+    Admit(NewKeys),
+    /// Replace your own governing key. Your approvals of open proposals lapse.
+    ReplaceKey {
+        /// The new secret key, from `institutions new-key`.
+        file: PathBuf,
+    },
+    /// Replace all keys of a member that has lost them. That member can object during the delay.
+    Recover(NewKeys),
+}
+
+#[derive(Debug, Args)]
+pub struct NewKeys {
+    /// The member's name.
+    name: AccountName,
+    /// The public key that signs its ballots, from `institutions new-key`.
+    #[arg(long, value_name = "KEY")]
+    governing_key: PublicKey,
+    /// A public key that signs its batches. Repeat the option for several keys.
+    #[arg(long = "batch-key", value_name = "KEY", required = true)]
+    batch_keys: Vec<PublicKey>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct GivenRequirement {
+    class: ActionClass,
+    threshold: u16,
+    /// `None` keeps the delay.
+    delay_ms: Option<u64>,
+}
+
+pub async fn run(
+    client: &Client,
+    root: &Path,
+    command: CharterCommand,
+    format: Format,
+) -> Result<()> {
+    match command {
+        CharterCommand::Show => show::charter(client, format).await,
+        CharterCommand::Log => show::log(client, format).await,
+        CharterCommand::Init { key, batch_keys, out } => {
+            let keys = adoption::state_keys(client, root, &key, batch_keys).await?;
+            let Member { name, governing_key, .. } = keys.member;
+            let usual = || format!("{}.member.json", name.as_str().replace('/', "-")).into();
+            let out = out.unwrap_or_else(usual);
+            write_json(&out, &keys)?;
+            tell(&format!(
+                "The governing key of {name} is {governing_key}, in {}. Take {} to the operator, for \
+                 `charter adopt`.",
+                key.path(root).display(),
+                out.display()
+            ));
+            Ok(())
+        }
+        CharterCommand::Adopt { members, threshold, require, terms } => {
+            let usual = Requirements::usual(threshold, members.len().try_into()?);
+            let members =
+                members.iter().map(|it| adoption::read_keys(it)).collect::<Result<_>>()?;
+            let action = adoption::action(client, members, changed(&usual, &require)).await?;
+            voting::propose(client, root, vec![action], &terms, format).await
+        }
+        CharterCommand::Change(command) => {
+            let view = client.admin().governance(client.genesis().hf_chain()).await?.value;
+            let change = command.change(client, &view.charter.context(words::NO_CHARTER)?).await?;
+            consent::apply(client, root, change.into()).await?;
+            show::charter(client, format).await
+        }
+    }
+}
+
+impl ChangeCommand {
+    async fn change(self, client: &Client, charter: &Charter) -> Result<CharterChange> {
+        Ok(match self {
+            Self::Amend { requirements } => {
+                let new = changed(&charter.requirements, &requirements);
+                new.validate(charter.members.len())?;
+                CharterChange::Amend(new)
+            }
+            Self::Admit(new) => {
+                let number = Institutions::of(client.clone()).await?.number_for(new.name, None)?;
+                let (keys, mut after) = (new.of(number)?, charter.clone());
+                after.members.push(keys.member);
+                after.validate()?;
+                CharterChange::Admit(keys)
+            }
+            Self::ReplaceKey { file } => {
+                let (institution, key) = (client.institution(), read_signing_key(&file)?.public());
+                CharterChange::ReplaceKey(InstitutionKey { institution, key })
+            }
+            Self::Recover(new) => {
+                let known = Institutions::of(client.clone()).await?.find(new.name.as_str())?;
+                CharterChange::Recover(new.of(known.id)?)
+            }
+        })
+    }
+}
+
+impl NewKeys {
+    fn of(self, institution: InstitutionId) -> Result<MemberKeys> {
+        let Self { name, governing_key, batch_keys } = self;
+        ensure!(!batch_keys.contains(&governing_key), "a batch key cannot be the governing key");
+        Ok(MemberKeys { member: Member { institution, name, governing_key }, batch_keys })
+    }
+}
+
+fn changed(before: &Requirements, given: &[GivenRequirement]) -> Requirements {
+    Requirements::new(|class| {
+        let mut needed = before.of(class);
+        for given in given.iter().filter(|given| given.class == class) {
+            needed.threshold = given.threshold;
+            needed.delay_ms = given.delay_ms.unwrap_or(needed.delay_ms);
+        }
+        needed
+    })
+}
+
+fn parse_requirement(text: &str) -> Result<GivenRequirement, String> {
+    let form = "write it as validators=3, or with a delay as recovery=2:14d";
+    let (name, rest) = text.split_once('=').ok_or(form)?;
+    let classes =
+        || format!("the classes are {}", words::list(ActionClass::ALL.map(ActionClass::name)));
+    let class = ActionClass::ALL.into_iter().find(|it| it.name() == name).ok_or_else(classes)?;
+    let (threshold, delay_ms) = match rest.split_once(':') {
+        None => (rest, None),
+        Some((threshold, "0")) => (threshold, Some(0)),
+        Some((threshold, delay)) => (threshold, Some(millis(parse_period(delay)?))),
+    };
+    Ok(GivenRequirement { class, threshold: threshold.parse().map_err(|_| form)?, delay_ms })
+}

@@ -1,0 +1,243 @@
+//! `propose`, `approve` and `proposals`.
+
+use std::ffi::OsString;
+use std::io::{self, IsTerminal as _};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, Subcommand};
+use tributary_client::{
+    AdminAction, CharterChange, Client, Resolution, ShapeChange, SigningKey, operation,
+};
+use tributary_ledger::limits::RESOLUTION_MS_MAX;
+use tributary_types::millis;
+
+use super::consent::{GoverningKey, NeedsResolution, check_voter, draft, needed_for, vote};
+use super::proposals::{Chains, Status, print_all, print_one};
+use super::{adoption, words};
+use crate::commands::apply;
+use crate::connect::connect;
+use crate::exit::tell;
+use crate::output::{Format, print_line};
+use crate::times::{parse_period, period_text};
+
+#[derive(Debug, Args)]
+pub struct ProposeArguments {
+    #[command(flatten)]
+    terms: ProposalTerms,
+    /// The command that needs a resolution, such as `assets add CHF`.
+    #[arg(required = true, trailing_var_arg = true, value_name = "COMMAND")]
+    pub words: Vec<OsString>,
+}
+
+#[derive(Debug, Args)]
+pub struct ProposalTerms {
+    /// How long the members have to approve it and carry it out, on top of its delay.
+    #[arg(long, default_value = "7d", value_name = "PERIOD", value_parser = parse_period)]
+    valid_for: Duration,
+    #[command(flatten)]
+    signer: Signer,
+}
+
+#[derive(Debug, Args)]
+pub struct BallotArguments {
+    /// The proposal's id.
+    proposal: String,
+    #[command(flatten)]
+    signer: Signer,
+}
+
+#[derive(Debug, Args)]
+struct Signer {
+    #[command(flatten)]
+    key: GoverningKey,
+    /// In a terminal, sign without asking.
+    #[arg(long)]
+    yes: bool,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum ProposalsCommand {
+    /// List the proposals that have not expired. This is the default.
+    List,
+    /// Show all that a proposal would do.
+    Show {
+        /// The proposal's id.
+        proposal: String,
+    },
+    /// Vote against a proposal, or take your approval back. That is final.
+    Object(BallotArguments),
+    /// Carry out a proposal whose delay is over. This needs no governing key.
+    Enact {
+        /// The proposal's id.
+        proposal: String,
+    },
+}
+
+impl Signer {
+    fn confirm(&self, root: &Path, effects: &[String], verb: &str) -> Result<SigningKey> {
+        let key = self.key.read(root)?;
+        tell(&effects.join("\n"));
+        if !self.yes && io::stdin().is_terminal() {
+            tell(&format!("Do you {verb} this? Type yes to sign."));
+            let answer = io::stdin().lines().next().transpose()?;
+            ensure!(answer.is_some_and(|it| it.trim() == "yes"), "nothing was signed");
+        }
+        Ok(key)
+    }
+}
+
+/// `command` runs the proposed command, as far as that needs no other member.
+pub async fn propose_command<T>(
+    root: &Path,
+    arguments: &ProposeArguments,
+    command: impl Future<Output = Result<T>>,
+    format: Format,
+) -> Result<()> {
+    let client = connect(root).await?;
+    let has_charter = Chains::read_all(&client).await?.charter().is_some();
+    ensure!(has_charter, "nothing was proposed: {}", words::NO_CHARTER);
+    let Err(error) = command.await else {
+        tell("The command needed no further approval, and has run.");
+        return Ok(());
+    };
+    let NeedsResolution { actions, .. } = error.downcast()?;
+    propose(&client, root, actions, &arguments.terms, format).await
+}
+
+/// The actions are of one class. A repeated command finds its proposal again.
+pub async fn propose(
+    client: &Client,
+    root: &Path,
+    actions: Vec<AdminAction>,
+    terms: &ProposalTerms,
+    format: Format,
+) -> Result<()> {
+    let chains = Chains::read_for(client, &actions).await?;
+    let first = actions.first().context("there is nothing to propose")?;
+    let view = chains.view_for(first)?;
+    let delay = Duration::from_millis(needed_for(&view.value, first)?.requirement.delay_ms);
+    let lasts = terms.valid_for.saturating_add(delay);
+    let longest = period_text(RESOLUTION_MS_MAX);
+    ensure!(
+        millis(lasts) < RESOLUTION_MS_MAX,
+        "with its delay, a proposal lasts less than {longest}"
+    );
+    let is_same = |it: &&Resolution| {
+        let is_unopposed =
+            chains.record(it, first).is_none_or(|it| it.0.votes.iter().all(|it| it.approves));
+        it.actions == actions && chains.status(it, first) <= Status::Passed && is_unopposed
+    };
+    let known = chains.resolutions().into_iter().find(is_same).cloned();
+    let resolution = known.unwrap_or_else(|| draft(view, actions.clone(), lasts));
+    cast(client, root, &chains, &resolution, &terms.signer, true).await?;
+    enact(client, &resolution, format).await.map(drop)
+}
+
+pub async fn approve(root: &Path, arguments: &BallotArguments, format: Format) -> Result<()> {
+    let client = connect(root).await?;
+    let chains = Chains::read_all(&client).await?;
+    let resolution = chains.find(&arguments.proposal)?;
+    cast(&client, root, &chains, resolution, &arguments.signer, true).await?;
+    enact(&client, resolution, format).await.map(drop)
+}
+
+pub async fn run(root: &Path, command: Option<ProposalsCommand>, format: Format) -> Result<()> {
+    let client = connect(root).await?;
+    let chains = Chains::read_all(&client).await?;
+    match command.unwrap_or(ProposalsCommand::List) {
+        ProposalsCommand::List => {
+            let all = chains.resolutions().into_iter().map(|it| chains.listed(it));
+            print_all(&all.collect::<Result<Vec<_>>>()?, format)
+        }
+        ProposalsCommand::Show { proposal } => {
+            let listed = chains.listed(chains.find(&proposal)?)?;
+            if format == Format::Table {
+                print_line!("{}", listed.effects.join("\n"))?;
+            }
+            print_one(&listed, format)
+        }
+        ProposalsCommand::Object(BallotArguments { proposal, signer }) => {
+            let resolution = chains.find(&proposal)?;
+            ensure!(
+                chains.listed(resolution)?.status != Status::Done,
+                "too late: it is carried out"
+            );
+            cast(&client, root, &chains, resolution, &signer, false).await?;
+            print_one(&Chains::read_all(&client).await?.listed(resolution)?, format)
+        }
+        ProposalsCommand::Enact { proposal } => {
+            let status = enact(&client, chains.find(&proposal)?, format).await?;
+            ensure!(status == Status::Done, "the proposal cannot be carried out now");
+            Ok(())
+        }
+    }
+}
+
+/// Shows the effect, and then sends a ballot to each chain that has not carried it out.
+async fn cast(
+    client: &Client,
+    root: &Path,
+    chains: &Chains,
+    resolution: &Resolution,
+    signer: &Signer,
+    approves: bool,
+) -> Result<()> {
+    let open = resolution.actions.iter().filter(|it| chains.status(resolution, it) != Status::Done);
+    // A proposer could add an action that no chain takes, to keep an objection from being sent.
+    let open: Vec<_> =
+        open.filter(|it| approves || chains.record(resolution, it).is_some()).collect();
+    let mut effects: Vec<_> =
+        resolution.actions.iter().map(|it| words::effect(it, chains.charter())).collect();
+    for action in open.iter().filter(|_| approves) {
+        if let Some(CharterChange::Adopt(adoption)) = action.charter_change() {
+            effects.extend(adoption::check(client, root, adoption).await?);
+        }
+    }
+    let key = signer.confirm(root, &effects, if approves { "approve" } else { "object to" })?;
+    let mut failure = Ok(());
+    for action in open {
+        let sent = async {
+            check_voter(&needed_for(&chains.view_for(action)?.value, action)?, &key)?;
+            let mut votes =
+                chains.record(resolution, action).into_iter().flat_map(|it| &it.0.votes);
+            let has_objected = votes.any(|it| it.key == key.public() && !it.approves);
+            ensure!(!(approves && has_objected), "your objection is final: propose it anew");
+            vote(client, resolution, action, approves, &key).await
+        };
+        failure = failure.and(sent.await);
+    }
+    failure
+}
+
+/// Carries out the actions that have passed, and says how the proposal stands.
+async fn enact(client: &Client, resolution: &Resolution, format: Format) -> Result<Status> {
+    let (id, actions) = (resolution.id(), &resolution.actions);
+    let chains = Chains::read_for(client, actions).await?;
+    for action in actions.iter().filter(|it| chains.status(resolution, it) == Status::Passed) {
+        let applied = apply(client, operation(action.clone().into())).await;
+        applied
+            .with_context(|| format!("it has passed, and `proposals enact {id}` tries again"))?;
+    }
+    let listed = Chains::read_for(client, actions).await?.listed(resolution)?;
+    let has_nodes = |it: &AdminAction| {
+        matches!(
+            it,
+            AdminAction::ChangeValidators(_) | AdminAction::ChangeShape(ShapeChange::AddChain(_))
+        )
+    };
+    tell(&match (listed.status, &listed.allowed_from) {
+        (Status::Done, _) if actions.iter().any(has_nodes) => {
+            "It is ordered. To go on with the nodes, repeat the proposed command without `propose`."
+                .to_owned()
+        }
+        (Status::Done, _) => "It is carried out.".to_owned(),
+        (Status::Rejected, _) => "It can no longer pass.".to_owned(),
+        (Status::Waiting | Status::Passed, Some(from)) => {
+            format!("From {from} on, `tributary proposals enact {id}` carries it out.")
+        }
+        _ => format!("Further members approve it by `tributary approve {id}`."),
+    });
+    print_one(&listed, format).map(|()| listed.status)
+}

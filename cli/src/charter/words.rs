@@ -1,0 +1,181 @@
+//! Says in words what an administrative action does. Members read this before they sign, so it
+//! leaves out no field of the action.
+
+use std::fmt::Display;
+
+use tributary_client::{
+    ActionClass, AdminAction, ChangeValidators, Charter, CharterChange, InstitutionId, MemberKeys,
+    Placement, RegistryChange, Requirement, Requirements, SetRules, ShapeChange, TermLimits,
+    ValidatorOrder,
+};
+use tributary_reports::times::iso;
+
+use crate::times::period_text;
+
+pub const NO_CHARTER: &str = "this cluster has no charter, so its operator alone can change the rules, \
+    the validators and every institution's keys. `tributary help charter` says how to adopt one.";
+
+pub fn effect(action: &AdminAction, charter: Option<&Charter>) -> String {
+    match action {
+        AdminAction::Register(change) => of_registry(change, charter),
+        AdminAction::SetRules(set) => of_rules(set),
+        AdminAction::ChangeShape(change) => of_shape(change, charter),
+        AdminAction::ChangeValidators(order) => of_validators(order),
+        AdminAction::ChangeCharter(change) => of_charter(change, charter),
+    }
+}
+
+pub fn name(institution: InstitutionId, charter: Option<&Charter>) -> String {
+    let member = charter.and_then(|charter| charter.member(institution));
+    member.map_or_else(|| format!("institution {institution}"), |member| member.name.to_string())
+}
+
+/// Such as "2 members, and a delay of 7d".
+pub fn requirement(Requirement { threshold, delay_ms }: Requirement) -> String {
+    let members =
+        if threshold == 1 { "1 member".to_owned() } else { format!("{threshold} members") };
+    match delay_ms {
+        0 => members,
+        _ => format!("{members} and a delay of {}", period_text(delay_ms)),
+    }
+}
+
+pub fn list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
+    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
+}
+
+fn of_registry(change: &RegistryChange, charter: Option<&Charter>) -> String {
+    match change {
+        RegistryChange::Asset(it) => {
+            format!("Add {} with {} decimals, as asset {}.", it.code, it.scale, it.id)
+        }
+        RegistryChange::Institution(it) => {
+            let role = if it.operator { "operator" } else { "institution" };
+            format!("Add {} as {role} {}, with the keys {}.", it.name, it.id, list(&it.keys))
+        }
+        RegistryChange::AddKey(it) => {
+            format!("Let the key {} sign for {}.", it.key, name(it.institution, charter))
+        }
+        RegistryChange::RevokeKey(it) => {
+            format!("Revoke the key {} of {}.", it.key, name(it.institution, charter))
+        }
+    }
+}
+
+fn of_rules(SetRules { chain, version, limits }: &SetRules) -> String {
+    let limits = limits.map(|limits| {
+        let TermLimits {
+            keys_max,
+            key_ms_max,
+            holds_max,
+            hold_ms_max,
+            refunded_max,
+            refund_period_ms,
+        } = limits;
+        let [key, hold, refund] = [key_ms_max, hold_ms_max, refund_period_ms].map(period_text);
+        format!(
+            ", with at most {keys_max} keys for {key}, {holds_max} holds for {hold}, and \
+             {refunded_max} refunded payments for {refund}"
+        )
+    });
+    format!(
+        "Give chain {chain} at least version {version} of the rules{}.",
+        limits.unwrap_or_default()
+    )
+}
+
+fn of_shape(change: &ShapeChange, charter: Option<&Charter>) -> String {
+    match change {
+        ShapeChange::AddChain(new) => {
+            format!("Add chain {} with the validators {}.", new.id, list(new.validators.keys()))
+        }
+        ShapeChange::CancelChain(chain) => format!("Give up the joining chain {chain}."),
+        ShapeChange::MoveSlots(order) => {
+            let ranges = order.ranges.iter();
+            let ranges = ranges.map(|it| format!("{}-{} to chain {}", it.first, it.last, it.chain));
+            format!(
+                "Move the slots {}, at {} accounts a second.",
+                list(ranges),
+                order.accounts_per_second
+            )
+        }
+        ShapeChange::PauseMove(number) => format!("Pause move {number}."),
+        ShapeChange::ResumeMove(number) => format!("Resume move {number}."),
+        ShapeChange::AbortMove(number) => format!("Abort move {number}."),
+        ShapeChange::AddPlacement(rule) => of_placement(rule, charter),
+        ShapeChange::EndPlacement(number) => format!("End placement rule {number}."),
+    }
+}
+
+fn of_placement(rule: &Placement, charter: Option<&Charter>) -> String {
+    let Placement { institution, user, asset, purpose, from, until, slots } = rule;
+    let conditions = [
+        institution.map(|it| format!(" of {}", name(it, charter))),
+        user.map(|it| format!(" with the name of {it}")),
+        asset.map(|it| format!(" in asset {it}")),
+        purpose.map(|it| format!(" for the purpose {it}")),
+        from.map(|it| format!(" from {}", iso(it))),
+        until.map(|it| format!(" until {}", iso(it))),
+    ];
+    let conditions: String = conditions.into_iter().flatten().collect();
+    let slots = list(slots.iter().map(|(first, last)| format!("{first}-{last}")));
+    format!("Open new accounts{conditions} in the slots {slots}.")
+}
+
+fn of_validators(ChangeValidators { chain, order }: &ChangeValidators) -> String {
+    let steps = match order {
+        ValidatorOrder::Abort(number) => format!("abort the change of validator {number}"),
+        ValidatorOrder::Change(change) => {
+            let add =
+                change.add.map(|it| format!("add validator {} with the key {}", it.number, it.key));
+            let remove = change.remove.map(|number| format!("remove validator {number}"));
+            add.into_iter().chain(remove).collect::<Vec<_>>().join(", then ")
+        }
+    };
+    format!("On chain {chain}, {steps}.")
+}
+
+fn of_charter(change: &CharterChange, charter: Option<&Charter>) -> String {
+    match change {
+        CharterChange::Adopt(adoption) => {
+            let members: String = adoption.members.iter().map(of_keys).collect();
+            let sets = adoption.validators.iter();
+            let sets: String = sets
+                .map(|(chain, set)| format!("\n  Chain {chain} has the validator set {set}."))
+                .collect();
+            format!(
+                "Adopt a charter. The operator's right lapses, and so does every key that is not \
+                 listed.{members}{}{sets}",
+                of_requirements(&adoption.requirements)
+            )
+        }
+        CharterChange::Amend(new) => format!("Amend the charter.{}", of_requirements(new)),
+        CharterChange::Admit(keys) => {
+            format!("Admit {} as a member.{}", keys.member.name, of_keys(keys))
+        }
+        CharterChange::ReplaceKey(it) => {
+            format!("Make {} the governing key of {}.", it.key, name(it.institution, charter))
+        }
+        CharterChange::Recover(keys) => format!(
+            "Replace all keys of {}. The new ones can spend the money of its accounts.{}",
+            keys.member.name,
+            of_keys(keys)
+        ),
+    }
+}
+
+fn of_keys(MemberKeys { member, batch_keys }: &MemberKeys) -> String {
+    format!(
+        "\n  {} is institution {}, with the governing key {} and the batch keys {}.",
+        member.name,
+        member.institution,
+        member.governing_key,
+        list(batch_keys)
+    )
+}
+
+fn of_requirements(all: &Requirements) -> String {
+    let line =
+        |it: ActionClass| format!("\n  The class {} needs {}.", it.name(), requirement(all.of(it)));
+    ActionClass::ALL.map(line).concat()
+}
