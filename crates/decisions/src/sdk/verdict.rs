@@ -153,10 +153,15 @@ pub fn judge(
     let known: Vec<KnownOutcome> = answers.iter().filter_map(known_outcome).collect();
     let is_wanted =
         |known: &&KnownOutcome| wanted.is_none_or(|it| known.found.payment == Some(*it));
-    // A payer may have moved since. So ranks decide only among the outcomes of one content.
+    // A payer may have moved since. So ranks decide only among the outcomes of one content. And its
+    // present chain may have refused, for wrong terms, what its former chain has executed.
     let decides = |it: &&KnownOutcome| {
         let mut same = known.iter().filter(|other| other.found.payment == it.found.payment);
-        same.all(|other| it.rank(routes) <= other.rank(routes))
+        let code = |of: &KnownOutcome| of.found.receipt.code;
+        let is_executed =
+            same.clone().map(code).any(|code| code.is_committed() || code.is_hold_or_void());
+        let rank = |of: &KnownOutcome| (is_executed && code(of).is_refused(), of.rank(routes));
+        same.all(|other| rank(it) <= rank(other))
     };
     let order = |it: &&KnownOutcome| {
         (it.found.payment.is_none() || it.found.receipt.code.is_refused(), it.rank(routes))
@@ -313,6 +318,13 @@ mod tests {
         let (chain, verdict) = check([Some(InsufficientFunds), Some(Moved), None], 0);
         assert!(matches!((chain, verdict), (Some(1), Verdict::Refused(_))));
         let (chain, verdict) = check([Some(Moved), Some(Committed), None], 0);
+        assert!(matches!((chain, verdict), (Some(2), Verdict::Committed(_))));
+    }
+
+    #[test]
+    fn a_refusal_by_the_payers_present_chain_does_not_hide_that_its_former_chain_has_paid() {
+        use OutcomeCode::{Committed, KindMismatch};
+        let (chain, verdict) = check([Some(KindMismatch), Some(Committed), None], 0);
         assert!(matches!((chain, verdict), (Some(2), Verdict::Committed(_))));
     }
 
