@@ -244,10 +244,7 @@ impl Ledger {
         if !self.registry().has_key(institution, &key) {
             return Err(AdmissionError::UnknownKey { institution, key });
         }
-        // Until then an added chain has the keys and the operator of the genesis, which may have lapsed.
-        if !self.core.shape.keeps_floats()
-            && self.core.channels.received(self.core.rules.hf_chain) == 0
-        {
+        if self.core.awaits_registry() {
             return Err(AdmissionError::NoRegistry);
         }
         self.admit_new_forms(batch)

@@ -43,6 +43,13 @@ impl Core {
         Ok(())
     }
 
+    /// Whether this chain is joining, and may still get a charter as its next message. Until then it has
+    /// the operator of the genesis. A relay can deliver the epochs alone, which come first.
+    pub(crate) fn awaits_registry(&self) -> bool {
+        !self.shape.keeps_floats()
+            && self.channels.received(self.rules.hf_chain) <= u64::from(!self.epochs().is_empty())
+    }
+
     pub(crate) fn joining_chains(&self) -> Vec<ChainId> {
         self.shape.plan.get().joining.iter().map(|joining| joining.chain).collect()
     }

@@ -138,3 +138,18 @@ fn no_chain_hears_a_cancelled_one() {
         }
     }
 }
+
+#[test]
+fn the_epochs_alone_do_not_open_a_new_chain_to_the_first_operator() {
+    let mut world = World::chartered();
+    world.restore_and_begin(&world.ledgers.clone(), 1);
+    assert_eq!(world.resolve(&AdminAction::ChangeShape(adding(NEW)), &[BANK, OTHER]), Committed);
+    world.start(NEW);
+    let mut first = world.delivery(HF, NEW);
+    first.tail =
+        first.messages.split_off(1).iter().map(tributary_chain::channel::message_hash).collect();
+    assert_eq!(world.deliver(NEW, first), Ok(1));
+    let order = Item::Do(world.operation(replacement(NEW).into()));
+    let admitted = world.ledger(NEW).admit_batch(&world.batch(NEW, BANK, &[order]));
+    assert_eq!(admitted, Err(AdmissionError::NoRegistry));
+}
