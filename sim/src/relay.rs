@@ -27,6 +27,9 @@ const TIMEOUT_US: u64 = 900_000;
 const OUTGOING_TIMEOUT_US: u64 = 2_000_000;
 /// Longest pause before the next attempt.
 const PAUSE_US_MAX: u64 = 200_000;
+/// As the real relay does now and then, it then begins its search at another replica. Validators that
+/// have left may name each other for ever.
+const REDIRECTS_PER_SEARCH: usize = 200;
 /// Longest time until a relay learns of an added chain.
 const NEW_CHAINS_US_MAX: u64 = 1_000_000;
 /// With growth, a delivery has room for only some messages, as with a large hand-over.
@@ -48,6 +51,8 @@ struct ChannelRelay {
     fresh_verifier: Verifier,
     /// The presumed leader of the receiving chain.
     leader: u16,
+    /// Answers that a replica of the destination does not lead.
+    redirects: usize,
     /// The validator of the sending chain that is asked next.
     turn: u16,
     /// The open call; zero for none.
@@ -71,6 +76,7 @@ impl Relay {
                 verifier: fresh_verifier.clone(),
                 fresh_verifier,
                 leader: 0,
+                redirects: 0,
                 turn: number % cluster.replicas(),
                 call: 0,
                 carried: None,
@@ -152,6 +158,13 @@ impl Relay {
             Answer::Error(NodeError::NotLeader { leader: hint, .. }) => {
                 let next = context.cluster.placed_after(channel_relay.to, channel_relay.leader);
                 channel_relay.leader = hint.unwrap_or(next);
+                channel_relay.redirects += 1;
+                if channel_relay.redirects.is_multiple_of(REDIRECTS_PER_SEARCH) {
+                    let placed = context.cluster.placed(channel_relay.to);
+                    let search = channel_relay.redirects / REDIRECTS_PER_SEARCH;
+                    channel_relay.leader =
+                        placed.iter().copied().cycle().nth(search).unwrap_or(next);
+                }
                 channel_relay.carried = None;
                 self.pause(channel, 20_000, context);
             }
