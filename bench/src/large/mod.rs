@@ -8,14 +8,14 @@ pub mod keys;
 pub mod lost_disk;
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, value_parser};
 use serde_json::Value;
 use xtask::command;
 
-use super::cluster::Process;
+use super::cluster::{Process, wait_at_most};
 use super::load::{Load, LoadResult, Prepared, Signed, Workbench};
 
 /// The user chain of a cluster that was made with one.
@@ -105,14 +105,10 @@ fn elections_since(
 
 /// A new cluster hands each chain over to its preferred leader after a minute. That raises the term too.
 fn wait_for_preferred_leaders(processes: &[Process]) -> Result<()> {
-    let deadline = Instant::now() + HAND_OVER_WAIT;
-    for process in processes {
-        while waits_to_lead(&process.status()?) {
-            ensure!(Instant::now() < deadline, "{} does not become leader", process.name);
-            std::thread::sleep(HAND_OVER_POLL);
-        }
-    }
-    Ok(())
+    wait_at_most(HAND_OVER_WAIT, "the preferred leaders", HAND_OVER_POLL, || {
+        let statuses = processes.iter().map(Process::status).collect::<Result<Vec<_>>>()?;
+        Ok(!statuses.iter().any(waits_to_lead))
+    })
 }
 
 /// In a cluster of three validators that never changed, chain N prefers validator N modulo 3.
