@@ -32,12 +32,12 @@ const NEWER_PROOF: &str = "the proof of this operation needs programs that know 
 pub fn node_reply(reply: Vec<u8>) -> Vec<u8> {
     reword(reply, |decoded| match decoded {
         NodeReply::Answer(answer) if has_newer_proof(&answer) => {
-            NodeReply::Error(NodeError::Refused(NEWER_PROOF.to_owned()))
+            Some(NodeReply::Error(NodeError::Refused(NEWER_PROOF.to_owned())))
         }
         NodeReply::Error(NodeError::RefusedFor(cause)) => {
-            NodeReply::Error(NodeError::Refused(cause.to_string()))
+            Some(NodeReply::Error(NodeError::Refused(cause.to_string())))
         }
-        other => other,
+        _ => None,
     })
 }
 
@@ -46,10 +46,10 @@ pub fn node_reply(reply: Vec<u8>) -> Vec<u8> {
 pub fn router_reply(reply: Vec<u8>) -> Vec<u8> {
     reword(reply, |decoded| match decoded {
         RouterReply::Answer(answer) if has_newer_proof(&answer) => {
-            RouterReply::Error(RouterError::Refused(NEWER_PROOF.to_owned()))
+            Some(RouterReply::Error(RouterError::Refused(NEWER_PROOF.to_owned())))
         }
-        RouterReply::Error(error) => RouterReply::Error(as_text(error)),
-        other => other,
+        RouterReply::Error(error) => Some(RouterReply::Error(as_text(error))),
+        _ => None,
     })
 }
 
@@ -80,11 +80,12 @@ pub fn router_error(error: RouterError) -> RouterError {
     }
 }
 
-fn reword<T: Serialize + DeserializeOwned>(reply: Vec<u8>, change: fn(T) -> T) -> Vec<u8> {
+/// `change` returns `None` for a reply that keeps its bytes.
+fn reword<T: Serialize + DeserializeOwned>(reply: Vec<u8>, change: fn(T) -> Option<T>) -> Vec<u8> {
     if !reply.first().is_some_and(|tag| REWORDED_TAGS.contains(tag)) {
         return reply;
     }
-    decode(&reply).map_or(reply, |decoded| encode(&change(decoded)))
+    decode(&reply).ok().and_then(change).map_or(reply, |changed| encode(&changed))
 }
 
 fn has_newer_proof(answer: &Answer) -> bool {
