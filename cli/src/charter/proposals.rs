@@ -2,23 +2,20 @@
 //! one proposal here.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde::Serialize;
 use tributary_client::{
-    AdminAction, AsOf, ChainId, Charter, CharterChange, Client, GovernanceView, Proposal,
-    Resolution, Standing, TimeMs, wall_clock,
+    AdminAction, AsOf, ChainId, Charter, Client, GovernanceView, Proposal, Resolution, Standing,
+    TimeMs, wall_clock,
 };
 use tributary_reports::times::iso;
 use tributary_reports::word;
 
 use super::words;
+use crate::commands::shape::CHAIN_WAIT;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
-
-/// A chain that is down must not keep the members from deciding about another.
-const CHAIN_WAIT: Duration = Duration::from_secs(3);
 
 /// What the chains that answer know of the charter.
 pub struct Chains {
@@ -125,10 +122,7 @@ impl Chains {
         let records = actions.iter().filter_map(|action| self.record(resolution, action));
         let slowest = records.min_by_key(|(it, standing)| (it.is_used, standing.approvals.len()));
         let (proposal, standing) = slowest.context("the proposal has expired")?;
-        let proposed = actions.iter().find_map(|action| match action.charter_change()? {
-            CharterChange::Adopt(adoption) => Some(adoption.charter()),
-            _ => None,
-        });
+        let proposed = actions.iter().find_map(|action| Some(action.adoption()?.charter()));
         let charter = self.charter().or(proposed.as_ref());
         // Once it is done, the charter may have changed by it.
         let counts = |member| proposal.is_used || standing.approvals.contains(&member);

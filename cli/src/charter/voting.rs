@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand};
-use tributary_client::{
-    AdminAction, CharterChange, Client, Resolution, ShapeChange, SigningKey, operation,
-};
+use tributary_client::{AdminAction, Client, Resolution, ShapeChange, SigningKey, operation};
 use tributary_ledger::limits::RESOLUTION_MS_MAX;
 use tributary_types::millis;
 
@@ -191,7 +189,7 @@ async fn cast(
     let mut effects: Vec<_> =
         resolution.actions.iter().map(|it| words::effect(it, chains.charter())).collect();
     for action in open.iter().filter(|_| approves) {
-        if let Some(CharterChange::Adopt(adoption)) = action.charter_change() {
+        if let Some(adoption) = action.adoption() {
             effects.extend(adoption::check(client, root, adoption).await?);
         }
     }

@@ -8,7 +8,7 @@ use tributary_types::{
     ChainId, Domain, Hash, PublicKey, Signature, SigningKey, TimeMs, canonical, canonical_enum,
 };
 
-use crate::charter::CharterChange;
+use crate::charter::{Adoption, CharterChange, Member};
 use crate::epoch::ShortId;
 use crate::operation::{Action, InstitutionKey, RegistryChange};
 use crate::set_rules::SetRules;
@@ -127,6 +127,19 @@ impl AdminAction {
     #[must_use]
     pub fn charter_change(&self) -> Option<&CharterChange> {
         if let Self::ChangeCharter(change) = self { Some(change) } else { None }
+    }
+
+    #[must_use]
+    pub fn adoption(&self) -> Option<&Adoption> {
+        let CharterChange::Adopt(adoption) = self.charter_change()? else { return None };
+        Some(adoption)
+    }
+
+    /// The member whose keys it replaces, if it is a recovery.
+    #[must_use]
+    pub fn recovered_member(&self) -> Option<&Member> {
+        let CharterChange::Recover(keys) = self.charter_change()? else { return None };
+        Some(&keys.member)
     }
 }
 

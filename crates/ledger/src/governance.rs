@@ -153,8 +153,7 @@ impl Ledger {
     #[must_use]
     pub fn governance(&self, after: Option<Hash>) -> GovernanceView {
         let later = self.proposals(self.header.time).filter(|(it, _)| Some(it.hash) > after);
-        let mut has_room = page_room::<Proposal>();
-        let page = later.take_while(|(proposal, _)| has_room(proposal));
+        let page = first_page(later, |(proposal, _)| proposal.to_bytes().len());
         GovernanceView {
             charter: self.charter().cloned(),
             epoch: self.epochs().present(),
@@ -168,17 +167,18 @@ impl Ledger {
     pub fn acts(&self, skipped: u64) -> Vec<Act> {
         let later =
             self.core.acts.all().iter().skip(usize::try_from(skipped).unwrap_or(usize::MAX));
-        let mut has_room = page_room::<Act>();
-        later.take_while(|act| has_room(act)).cloned().collect()
+        first_page(later, |act| act.to_bytes().len()).cloned().collect()
     }
 }
 
-/// Tells for one item after the other whether it belongs to the page.
-fn page_room<T: Encode>() -> impl FnMut(&T) -> bool {
+fn first_page<T>(
+    items: impl Iterator<Item = T>,
+    bytes_of: impl Fn(&T) -> usize,
+) -> impl Iterator<Item = T> {
     let mut bytes = 0;
-    move |item| {
+    items.take_while(move |item| {
         let has_room = bytes < ANSWER_BYTES;
-        bytes += item.to_bytes().len();
+        bytes += bytes_of(item);
         has_room
-    }
+    })
 }

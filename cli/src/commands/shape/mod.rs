@@ -18,6 +18,7 @@ use clap::Subcommand;
 use tributary_client::{ChainId, Client, Slot};
 
 use self::moves::Wanted;
+pub use self::orders::CHAIN_WAIT;
 use self::orders::Options;
 pub use self::placement::check_purpose;
 use crate::output::Format;

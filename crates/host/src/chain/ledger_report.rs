@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use tributary_chain::charter::CharterChange;
 use tributary_ledger::capacity::{Capacity, Fill};
 use tributary_ledger::{ChainKind, Ledger};
 use tributary_service::limits::{Limit, LimitUse};
@@ -46,10 +45,8 @@ impl LedgerReporter {
         let open = ledger.proposals(wall_clock());
         let open: Vec<_> = open.filter(|it| !it.0.is_used && it.1.requirement.is_some()).collect();
         let actions = open.iter().flat_map(|(proposal, _)| &proposal.resolution.actions);
-        let recoveries = actions.filter_map(|action| match action.charter_change()? {
-            CharterChange::Recover(keys) => Some(keys.member.name.to_string()),
-            _ => None,
-        });
+        let recoveries =
+            actions.filter_map(|action| Some(action.recovered_member()?.name.to_string()));
         let report = LedgerReport {
             has_charter: ledger.charter().is_some(),
             open_proposals: open.len(),

@@ -131,7 +131,9 @@ impl Core {
         }
         // One veto ends all recoveries of its member, however many copies were proposed.
         let is_veto = !vote.approves && needed.veto == Some(vote.member);
-        let recovers = |action: &AdminAction| matches!(action.charter_change(), Some(CharterChange::Recover(it)) if it.member.institution == vote.member);
+        let recovers = |action: &AdminAction| {
+            action.recovered_member().is_some_and(|it| it.institution == vote.member)
+        };
         for (other, proposal) in self.governance.change().proposals.iter_mut().enumerate() {
             if other == place
                 || is_veto && !proposal.is_used && proposal.resolution.actions.iter().any(recovers)

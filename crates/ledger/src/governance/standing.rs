@@ -43,8 +43,7 @@ impl Needed {
             ResumeMove,
         };
         let Some(charter) = charter else {
-            let CharterChange::Adopt(adoption) = action.charter_change()? else { return None };
-            return Self::all_of(adoption.charter().members);
+            return Self::all_of(action.adoption()?.charter().members);
         };
         let class = match action {
             AdminAction::Register(RegistryChange::AddKey(own) | RegistryChange::RevokeKey(own)) => {
