@@ -70,7 +70,12 @@ impl Ledger {
             }
             let result = this.run_purpose(block, context, &terms.purpose, fingerprint, is_proved);
             let receipt = result.unwrap_or_else(Receipt::from);
-            this.core.terms.remember(payment.id, key, &receipt);
+            // A malformed payment is refused before its slot is checked. Its key would hide the true
+            // one once that slot moves here.
+            let is_stray = !receipt.code.is_committed()
+                && this.core.rules.version.has_sealed_pages
+                && this.core.check_slot(item.account).is_err();
+            this.core.terms.remember(payment.id, key.filter(|_| !is_stray), &receipt);
             Ok(receipt)
         };
         let receipt = self.once(block, payment.id, fingerprint, || Some(item), execute);

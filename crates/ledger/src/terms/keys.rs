@@ -317,9 +317,12 @@ impl SlotRow for KeptKey {
         for key in &rows {
             // A copy must not replace the key that it was made of, nor hide a later one.
             let is_useful = table.get(key.key()).is_none() && (!may_be_sealed || key.until > time);
-            // The logs are copied one after the other, so a key can follow its own next use.
-            let is_outdated =
-                may_be_sealed && table.get(key.key()).is_some_and(|known| known.until > key.until);
+            // The logs are copied one after the other, so a key can follow its own next use. An entry
+            // with a position is no copy: older rules kept it for a payment to the wrong chain.
+            let is_next_use = |known: &Self| {
+                known.until > key.until && (known.position == Position::NONE || key.until <= time)
+            };
+            let is_outdated = may_be_sealed && table.get(key.key()).is_some_and(is_next_use);
             if is_in(key) && !is_outdated || is_useful {
                 table.remove(key.key());
                 table.insert(Self { position: Position::NONE, ..*key });

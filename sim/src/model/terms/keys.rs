@@ -235,8 +235,9 @@ impl Chain {
             if key.is_in(group) && known.is_some_and(|it| it.id == key.id) {
                 self.block.seen.push("sealed: a key is copied again");
             }
-            let is_outdated =
-                has_pages && known.is_some_and(|it| !it.is_sealed && it.until > key.until);
+            let later = known.filter(|it| has_pages && !it.is_sealed && it.until > key.until);
+            let is_outdated = later
+                .is_some_and(|it| it.position == Position::NONE || key.until <= self.block.time);
             if key.is_in(group) && !is_outdated || is_useful {
                 self.terms.keys.insert(key.scope.tag(), key.moved());
             }

@@ -315,3 +315,18 @@ fn a_restore_at_any_step_of_a_copy_loses_no_key_of_the_backup() {
         scene.assert_replays(TWO, 600);
     }
 }
+
+#[test]
+fn a_malformed_payment_to_the_wrong_chain_hides_no_key_that_moves_there() {
+    for version in [7, 8] {
+        let mut scene = Scene::new(version, SLOT);
+        scene.pay_all(ONE, (0..1).map(reference));
+        scene.world.advance(1_000);
+        let malformed = (PaymentKind::Redeem, scene.walk_in, scene.shop);
+        assert_eq!(scene.send_all(TWO, malformed, (0..1).map(reference))[0].code, KindMismatch);
+        assert_eq!(scene.world.ledger(TWO).rules().keys, u64::from(version == 7));
+        scene.switch(&[HF, ONE, TWO]);
+        scene.move_to(TWO);
+        scene.assert_replays(TWO, 1);
+    }
+}
