@@ -142,8 +142,9 @@ fn a_running_cluster_adopts_a_charter_and_its_members_own_their_keys() {
     bravo.says(&format!("propose --key {file} -- {revoke}"), 0, &["It is carried out"]);
 
     let (_, recovered) = bravo.new_key("recovered");
-    let recover =
-        format!("propose -- charter recover bravo --governing-key {recovered} --batch-key {own}");
+    // The router signs with one of the two, and their order is random.
+    let kept = format!("--batch-key {own} --batch-key {}", keys[1]["key"].as_str().unwrap());
+    let recover = format!("propose -- charter recover bravo --governing-key {recovered} {kept}");
     let vetoed = alpha.id_of(&recover);
     wait_until("status warns", LIMIT, || {
         text(&cluster.run_raw(&["status"]).stdout).contains("all keys of bravo")
