@@ -235,8 +235,9 @@ impl Checks {
         let predicted = self.predicted.executed(header, &body, &block.outcomes, &mut self.tally);
         let authority = self.predicted.authority(header.chain);
         if let Some(terms) = self.terms.get_mut(&header.chain) {
+            let strays = self.predicted.strays(header.chain);
             let checked =
-                terms.executed(header, &body, &block.outcomes, &authority, &mut self.tally);
+                terms.executed(header, &body, &block.outcomes, &authority, strays, &mut self.tally);
             self.report(checked);
         }
         let members = self.validators.present(header.chain).into_iter().flat_map(|it| &it.numbers);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use tributary_chain::{Body, Header};
 use tributary_ledger::{BlockOutcomes, Genesis, InlineVerifier, Ledger};
-use tributary_types::{ChainId, OutcomeCode};
+use tributary_types::{AccountId, ChainId, OutcomeCode, PaymentId};
 
 use super::Checks;
 use crate::cluster::Cluster;
@@ -87,6 +87,10 @@ impl Predicted {
 
     pub fn authority(&self, chain: ChainId) -> Authority {
         self.model.authority(chain)
+    }
+
+    pub fn strays(&self, chain: ChainId) -> &[(PaymentId, AccountId)] {
+        self.model.strays(chain)
     }
 
     /// Compares the newest state of a chain: its channels always, the rest sometimes.

@@ -1,5 +1,5 @@
-//! Calls the checkers of rules, keys, refunds, holds and splits for one chain. They know only what
-//! blocks contain, and nothing of the reference model's state.
+//! Calls the checkers of rules, keys, refunds, holds and splits for one chain. They go by what
+//! blocks contain. The reference model tells them only of resolutions and of other chains' slots.
 
 mod holds;
 mod keys;
@@ -12,7 +12,7 @@ use tributary_chain::{Body, Header};
 use tributary_ledger::outcome::Subject;
 use tributary_ledger::{BlockOutcomes, Ledger};
 use tributary_types::payment::Payment;
-use tributary_types::{InstitutionId, Receipt, SlotRange, TimeMs};
+use tributary_types::{AccountId, InstitutionId, PaymentId, Receipt, SlotRange, TimeMs};
 
 use super::Violation;
 use super::outcomes::with_terms;
@@ -67,6 +67,7 @@ impl TermsChecks {
         body: &Body,
         outcomes: &BlockOutcomes,
         authority: &Authority,
+        strays: &[(PaymentId, AccountId)],
         tally: &mut Tally,
     ) -> Result<(), Violation> {
         let payments = with_terms(body, outcomes).filter_map(|(subject, receipt, origin)| {
@@ -78,7 +79,9 @@ impl TermsChecks {
         self.rules
             .executed(header, body, outcomes, authority, tally)
             .map_err(Violation::at("rules", header))?;
-        self.keys.executed(header.time, &payments, tally).map_err(Violation::at("keys", header))?;
+        self.keys
+            .executed(header.time, &payments, strays, tally)
+            .map_err(Violation::at("keys", header))?;
         self.splits.executed(&payments, tally).map_err(Violation::at("splits", header))?;
         self.holds.expire(header.time, body.is_time_only(), tally);
         payments.iter().try_for_each(|outcome| {

@@ -10,8 +10,8 @@ use tributary_chain::terms::Terms;
 use tributary_chain::{Batch, Body, Delivery, Message, Operation, ValidatorSet};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountId, Amount, AssetId, BlockHeight, ChainId, OutcomeCode, PaymentRecord, Position,
-    Receipt, Signature, TimeMs,
+    AccountId, Amount, AssetId, BlockHeight, ChainId, OutcomeCode, PaymentId, PaymentRecord,
+    Position, Receipt, Signature, TimeMs,
 };
 
 use super::channel::{Accepted, Channel, Sent};
@@ -83,6 +83,8 @@ pub(super) struct Block {
     /// They go to former owners at the end of the block.
     pub(super) questions: Vec<Question>,
     pub(super) authority: Authority,
+    /// The payments that leave no key, because another chain has the slot of this account.
+    pub(super) strays: Vec<(PaymentId, AccountId)>,
     /// Lines for the tally.
     pub(super) seen: Vec<&'static str>,
 }

@@ -42,7 +42,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tributary_chain::{Body, ValidatorSet};
-use tributary_types::{BlockHeight, ChainId, PaymentRecord, Receipt, TimeMs};
+use tributary_types::{AccountId, BlockHeight, ChainId, PaymentId, PaymentRecord, Receipt, TimeMs};
 
 pub use charter::Authority;
 pub use difference::Difference;
@@ -96,6 +96,13 @@ impl Model {
     #[must_use]
     pub fn authority(&self, id: ChainId) -> Authority {
         self.chains.get(&id).map(|chain| chain.block.authority.clone()).unwrap_or_default()
+    }
+
+    /// The payments of a chain's last block that leave no key there, each with the account whose slot
+    /// another chain has.
+    #[must_use]
+    pub fn strays(&self, id: ChainId) -> &[(PaymentId, AccountId)] {
+        self.chains.get(&id).map_or(&[], |chain| &chain.block.strays)
     }
 
     /// Executes the next block of a chain. `height` and `time` are those of the ledger's header for

@@ -121,7 +121,8 @@ impl Chain {
         }
         let (has_new_key, further_legs) = (terms.key.is_some(), terms.further_legs());
         self.check_ownership(Item { has_new_key, further_legs, ..item })?;
-        let is_stray = self.version().has_sealed_pages && self.elsewhere(item.account).is_some();
+        let account = item.account;
+        let is_stray = self.version().has_sealed_pages && self.elsewhere(account).is_some();
         let new = terms.key.map(|key| (self.new_key(signed, key, request), key.keep_ms));
         match (self.ids.earlier_outcome(id, &content, self.block.time, &self.rules)?, &new) {
             // The key of the id's first submission is another institution's.
@@ -140,7 +141,9 @@ impl Chain {
             let tag = new.as_ref().map(|(key, _)| key.scope.tag());
             self.terms.pending.insert(id, Pending { tag, refund_of });
         }
-        if let Some((key, _)) = new.filter(|_| !is_stray) {
+        if is_stray {
+            self.block.strays.push((id, account));
+        } else if let Some((key, _)) = new {
             self.keep_key(key, receipt.code);
         }
         Ok(receipt)

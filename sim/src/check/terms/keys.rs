@@ -34,13 +34,14 @@ impl Keys {
         &mut self,
         time: TimeMs,
         outcomes: &[Outcome<'_>],
+        strays: &[(PaymentId, AccountId)],
         tally: &mut Tally,
     ) -> Result<(), String> {
         // A late outcome may have been decided before the batches of its block.
         for late in outcomes.iter().filter(|outcome| outcome.is_late()) {
             self.late.insert((late.payment.id, late.payment.debit), late.receipt.code);
         }
-        outcomes.iter().try_for_each(|outcome| self.answered(time, outcome, tally))
+        outcomes.iter().try_for_each(|outcome| self.answered(time, outcome, strays, tally))
     }
 
     pub fn hand_over(&mut self, slots: SlotRange, time: TimeMs, to: &mut Self, tally: &mut Tally) {
@@ -65,6 +66,7 @@ impl Keys {
         &mut self,
         time: TimeMs,
         outcome: &Outcome<'_>,
+        strays: &[(PaymentId, AccountId)],
         tally: &mut Tally,
     ) -> Result<(), String> {
         let Outcome { payment, receipt, institution, terms } = *outcome;
@@ -99,6 +101,12 @@ impl Keys {
             && !matches!(code, OutcomeCode::UnknownKey | OutcomeCode::Moved)
         {
             return Err(wrong());
+        } else if strays.contains(&(id, routing)) {
+            // The chain that has the slot keeps the key, so this one must do nothing with it.
+            if code.is_committed() || code.is_pending() || code.is_hold_or_void() {
+                return Err(format!("{id} gets {receipt:?} on a chain without its slot"));
+            }
+            tally.count("key: not kept without the slot");
         } else if is_kept(code) {
             tally.count(if uses.is_empty() { "key: kept" } else { "key: kept again after expiry" });
             let (content, until) = (terms.content(&record), time.plus_ms(key.keep_ms));
