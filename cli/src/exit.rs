@@ -7,6 +7,7 @@ use thiserror::Error;
 use tributary_client::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, LookupError, StatementError,
 };
+pub use tributary_reports::outcome::OutcomeUnknown;
 use tributary_service::with_causes;
 
 use crate::output::StdoutClosed;
@@ -19,11 +20,6 @@ pub const UNKNOWN: u8 = 3;
 #[derive(Debug, Error)]
 #[error("{0}")]
 pub struct WrongUsage(pub String);
-
-/// The outcome of a payment or change is not known. The text says what to do.
-#[derive(Debug, Error)]
-#[error("{0}")]
-pub struct OutcomeUnknown(pub String);
 
 /// Prints the error and returns its exit code.
 pub fn report(error: &anyhow::Error) -> ExitCode {

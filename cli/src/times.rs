@@ -6,13 +6,10 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::Args;
 use tributary_client::{KEY_KEPT_MIN, TimeMs};
-use tributary_reports::times::{DAY_MS, parse_end, parse_start};
-pub use tributary_reports::times::{iso, parse_time};
+pub use tributary_reports::times::{iso, parse_period, parse_time, period_text};
+use tributary_reports::times::{parse_end, parse_start};
 
 use crate::exit::WrongUsage;
-
-const UNITS_MS: [(&str, u64); 5] =
-    [("d", DAY_MS), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 
 #[derive(Debug, Clone, Copy, Args)]
 pub struct Period {
@@ -39,21 +36,6 @@ impl Period {
         }
         Ok(range)
     }
-}
-
-/// A whole number above zero with a unit: `30d`, `12h`, `15m`, `90s`.
-pub fn parse_period(text: &str) -> Result<Duration, String> {
-    let in_unit =
-        |(unit, ms): &(&str, u64)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(*ms);
-    let ms = UNITS_MS.iter().find_map(in_unit).filter(|ms| *ms > 0);
-    ms.map(Duration::from_millis).ok_or_else(|| "write a period as 30d, 12h, 15m or 90s".to_owned())
-}
-
-/// What [`parse_period`] reads, in the largest unit that fits.
-pub fn period_text(period_ms: u64) -> String {
-    let unit = UNITS_MS.into_iter().find(|(_, ms)| period_ms.is_multiple_of(*ms));
-    let (unit, ms) = unit.expect("every period is whole milliseconds");
-    format!("{}{unit}", period_ms / ms)
 }
 
 pub fn parse_key_period(text: &str) -> Result<Duration, String> {

@@ -9,11 +9,12 @@ use tributary_client::{
     Requirements, ValidatorSet, operation,
 };
 use tributary_ledger::rules_version::RULES_WITH_CHARTERS;
+use tributary_reports::charter::ballots::{draft, vote};
+use tributary_reports::charter::words::list;
 use tributary_reports::progress::active_chains;
 use tributary_service::keys::{read_signing_key, write_seed};
 
-use super::consent::{GoverningKey, draft, vote};
-use super::words::list;
+use super::consent::GoverningKey;
 use crate::cluster::layout::{FRONT_END_KEY, Layout, ROUTER_KEY};
 use crate::commands::apply;
 use crate::connect::connect;

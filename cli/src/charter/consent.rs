@@ -4,25 +4,19 @@
 //! and a resolution that has passed needs no key.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use thiserror::Error;
-use tributary_client::{
-    AdminAction, AsOf, Ballot, Client, GovernanceView, Needed, OperationError, OutcomeCode,
-    Requirement, Resolution, SigningKey, operation, wall_clock,
+use tributary_client::{AdminAction, Client, OperationError, OutcomeCode, SigningKey, operation};
+use tributary_reports::charter::ballots::{
+    ALONE, OWN_RESOLUTION_LASTS, check_voter, draft, needed_for, vote, voters,
 };
+use tributary_reports::charter::words;
 use tributary_service::keys::read_signing_key;
-use tributary_types::millis;
 
-use super::words;
 use crate::cluster::layout::Layout;
 use crate::commands::{definite, if_known};
-
-/// How long a resolution lasts that a member passes alone, and uses at once.
-const OWN_RESOLUTION_LASTS: Duration = Duration::from_secs(600);
-const ALONE: Requirement = Requirement { threshold: 1, delay_ms: 0 };
 
 /// `propose` makes a proposal of this.
 #[derive(Debug, Error)]
@@ -101,45 +95,4 @@ pub async fn pass_alone(client: &Client, root: &Path, actions: Vec<AdminAction>)
         vote(client, &resolution, action, true, &key).await?;
     }
     Ok(true)
-}
-
-pub fn needed_for(view: &GovernanceView, action: &AdminAction) -> Result<Needed> {
-    let reason = "under the charter only members have keys, and `charter admit` adds a member";
-    view.needed_for(action).context(reason)
-}
-
-pub fn check_voter(needed: &Needed, key: &SigningKey) -> Result<()> {
-    let key = key.public();
-    match needed.voters.iter().any(|member| member.governing_key == key) {
-        true => Ok(()),
-        false => bail!("the key {key} has no vote: this needs {}", voters(needed)),
-    }
-}
-
-pub fn draft(
-    view: &AsOf<GovernanceView>,
-    actions: Vec<AdminAction>,
-    lasts: Duration,
-) -> Resolution {
-    let now = view.time.max(wall_clock());
-    view.value.draft(actions, now..now.plus_ms(millis(lasts)), rand::random())
-}
-
-/// Sends a ballot to the chain of one of the resolution's actions.
-pub async fn vote(
-    client: &Client,
-    resolution: &Resolution,
-    action: &AdminAction,
-    approves: bool,
-    key: &SigningKey,
-) -> Result<()> {
-    let chain = action.chain(client.genesis().hf_chain());
-    let ballot = Ballot::sign(client.cluster(), chain, resolution.clone(), approves, key);
-    let voted = definite(client.admin().vote(ballot).await);
-    voted.with_context(|| format!("the ballot on {} for chain {chain}", resolution.id()))
-}
-
-fn voters(needed: &Needed) -> String {
-    let names: Vec<_> = needed.voters.iter().map(|member| member.name.to_string()).collect();
-    format!("the governing key of {}", names.join(" or "))
 }

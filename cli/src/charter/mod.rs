@@ -5,7 +5,6 @@ pub mod consent;
 mod proposals;
 mod show;
 pub mod voting;
-pub mod words;
 
 use std::path::{Path, PathBuf};
 
@@ -15,6 +14,7 @@ use tributary_client::{
     AccountName, ActionClass, Charter, CharterChange, Client, InstitutionId, InstitutionKey,
     Member, MemberKeys, PublicKey, Requirements,
 };
+use tributary_reports::charter::words;
 use tributary_service::keys::read_signing_key;
 use tributary_types::millis;
 

@@ -3,10 +3,11 @@
 use anyhow::Result;
 use serde_json::json;
 use tributary_client::{Act, ActionClass, Client, Member, Requirement, Resolution};
+use tributary_reports::charter::log::read_acts;
+use tributary_reports::charter::words;
 use tributary_reports::times::iso;
 
 use super::proposals::summary;
-use super::words;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print, print_line};
 use crate::times::period_text;
@@ -47,11 +48,7 @@ pub async fn charter(client: &Client, format: Format) -> Result<()> {
 
 pub async fn log(client: &Client, format: Format) -> Result<()> {
     let charter = client.admin().governance(client.genesis().hf_chain()).await?.value.charter;
-    let mut acts = Vec::new();
-    for chain in client.admin().rules().await?.into_iter().map(|it| it.chain) {
-        acts.extend(client.admin().acts(chain).await?.into_iter().map(|act| (chain, act)));
-    }
-    acts.sort_by_key(|(_, act)| act.time);
+    let acts = read_acts(client).await?;
     let rows = Rows::new(&["time", "chain", "signers", "effect", "proposal", "operation"]);
     let (mut rows, mut documents) =
         (rows.in_table(&["time", "chain", "signers", "effect"]), Vec::new());

@@ -5,20 +5,19 @@ use std::io::{self, IsTerminal as _};
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
-use tributary_client::{AdminAction, Client, Resolution, ShapeChange, SigningKey, operation};
-use tributary_ledger::limits::RESOLUTION_MS_MAX;
-use tributary_types::millis;
+use tributary_client::{AdminAction, Client, Resolution, SigningKey};
+use tributary_reports::charter::proposals::{Chains, Status};
+use tributary_reports::charter::{ballots, words};
 
-use super::consent::{GoverningKey, NeedsResolution, check_voter, draft, needed_for, vote};
-use super::proposals::{Chains, Status, print_all, print_one};
-use super::{adoption, words};
-use crate::commands::apply;
+use super::adoption;
+use super::consent::{GoverningKey, NeedsResolution};
+use super::proposals::{print_all, print_one, read_all};
 use crate::connect::connect;
 use crate::exit::tell;
 use crate::output::{Format, print_line};
-use crate::times::{parse_period, period_text};
+use crate::times::parse_period;
 
 #[derive(Debug, Args)]
 pub struct ProposeArguments {
@@ -94,7 +93,7 @@ pub async fn propose_command<T>(
     format: Format,
 ) -> Result<()> {
     let client = connect(root).await?;
-    let has_charter = Chains::read_all(&client).await?.charter().is_some();
+    let has_charter = read_all(&client).await?.charter().is_some();
     ensure!(has_charter, "nothing was proposed: {}", words::NO_CHARTER);
     let Err(error) = command.await else {
         tell("The command needed no further approval, and has run.");
@@ -113,29 +112,14 @@ pub async fn propose(
     format: Format,
 ) -> Result<()> {
     let chains = Chains::read_for(client, &actions).await?;
-    let first = actions.first().context("there is nothing to propose")?;
-    let view = chains.view_for(first)?;
-    let delay = Duration::from_millis(needed_for(&view.value, first)?.requirement.delay_ms);
-    let lasts = terms.valid_for.saturating_add(delay);
-    let longest = period_text(RESOLUTION_MS_MAX);
-    ensure!(
-        millis(lasts) < RESOLUTION_MS_MAX,
-        "with its delay, a proposal lasts less than {longest}"
-    );
-    let is_same = |it: &&Resolution| {
-        let is_unopposed =
-            chains.record(it, first).is_none_or(|it| it.0.votes.iter().all(|it| it.approves));
-        it.actions == actions && chains.status(it, first) <= Status::Passed && is_unopposed
-    };
-    let known = chains.resolutions().into_iter().find(is_same).cloned();
-    let resolution = known.unwrap_or_else(|| draft(view, actions.clone(), lasts));
+    let resolution = ballots::resolution_for(&chains, actions, terms.valid_for)?;
     cast(client, root, &chains, &resolution, &terms.signer, true).await?;
     enact(client, &resolution, format).await.map(drop)
 }
 
 pub async fn approve(root: &Path, arguments: &BallotArguments, format: Format) -> Result<()> {
     let client = connect(root).await?;
-    let chains = Chains::read_all(&client).await?;
+    let chains = read_all(&client).await?;
     let resolution = chains.find(&arguments.proposal)?;
     cast(&client, root, &chains, resolution, &arguments.signer, true).await?;
     enact(&client, resolution, format).await.map(drop)
@@ -143,7 +127,7 @@ pub async fn approve(root: &Path, arguments: &BallotArguments, format: Format) -
 
 pub async fn run(root: &Path, command: Option<ProposalsCommand>, format: Format) -> Result<()> {
     let client = connect(root).await?;
-    let chains = Chains::read_all(&client).await?;
+    let chains = read_all(&client).await?;
     match command.unwrap_or(ProposalsCommand::List) {
         ProposalsCommand::List => {
             let all = chains.resolutions().into_iter().map(|it| chains.listed(it));
@@ -163,7 +147,7 @@ pub async fn run(root: &Path, command: Option<ProposalsCommand>, format: Format)
                 "too late: it is carried out"
             );
             cast(&client, root, &chains, resolution, &signer, false).await?;
-            print_one(&Chains::read_all(&client).await?.listed(resolution)?, format)
+            print_one(&read_all(&client).await?.listed(resolution)?, format)
         }
         ProposalsCommand::Enact { proposal } => {
             let status = enact(&client, chains.find(&proposal)?, format).await?;
@@ -182,10 +166,7 @@ async fn cast(
     signer: &Signer,
     approves: bool,
 ) -> Result<()> {
-    let open = resolution.actions.iter().filter(|it| chains.status(resolution, it) != Status::Done);
-    // A proposer could add an action that no chain takes, to keep an objection from being sent.
-    let open: Vec<_> =
-        open.filter(|it| approves || chains.record(resolution, it).is_some()).collect();
+    let open = ballots::open_actions(chains, resolution, approves);
     let mut effects: Vec<_> =
         resolution.actions.iter().map(|it| words::effect(it, chains.charter())).collect();
     for action in open.iter().filter(|_| approves) {
@@ -194,39 +175,16 @@ async fn cast(
         }
     }
     let key = signer.confirm(root, &effects, if approves { "approve" } else { "object to" })?;
-    let mut failure = Ok(());
-    for action in open {
-        let sent = async {
-            check_voter(&needed_for(&chains.view_for(action)?.value, action)?, &key)?;
-            let mut votes =
-                chains.record(resolution, action).into_iter().flat_map(|it| &it.0.votes);
-            let has_objected = votes.any(|it| it.key == key.public() && !it.approves);
-            ensure!(!(approves && has_objected), "your objection is final: propose it anew");
-            vote(client, resolution, action, approves, &key).await
-        };
-        failure = failure.and(sent.await);
-    }
-    failure
+    ballots::cast(client, chains, resolution, approves, &key).await
 }
 
 /// Carries out the actions that have passed, and says how the proposal stands.
 async fn enact(client: &Client, resolution: &Resolution, format: Format) -> Result<Status> {
     let (id, actions) = (resolution.id(), &resolution.actions);
-    let chains = Chains::read_for(client, actions).await?;
-    for action in actions.iter().filter(|it| chains.status(resolution, it) == Status::Passed) {
-        let applied = apply(client, operation(action.clone().into())).await;
-        applied
-            .with_context(|| format!("it has passed, and `proposals enact {id}` tries again"))?;
-    }
+    ballots::enact(client, resolution).await?;
     let listed = Chains::read_for(client, actions).await?.listed(resolution)?;
-    let has_nodes = |it: &AdminAction| {
-        matches!(
-            it,
-            AdminAction::ChangeValidators(_) | AdminAction::ChangeShape(ShapeChange::AddChain(_))
-        )
-    };
     tell(&match (listed.status, &listed.allowed_from) {
-        (Status::Done, _) if actions.iter().any(has_nodes) => {
+        (Status::Done, _) if actions.iter().any(ballots::has_nodes) => {
             "It is ordered. To go on with the nodes, repeat the proposed command without `propose`."
                 .to_owned()
         }

@@ -16,25 +16,13 @@ pub mod statement;
 pub mod users;
 pub mod verify;
 
-use anyhow::{Context, Result, bail};
-use tributary_client::{
-    Amount, AmountText, AskError, AssetEntry, AssetId, Client, ItemError, Operation, OperationError,
-};
+use anyhow::{Context, Result};
+use tributary_client::{Amount, AmountText, AssetEntry, AssetId, Client};
 use tributary_reports::currency;
+pub use tributary_reports::outcome::{apply, definite, if_known};
 pub use tributary_reports::word;
 
-use crate::exit::{OutcomeUnknown, WrongUsage};
-
-/// `None` if the read is refused, as programs of release 0.1 do with what they do not know.
-pub fn if_known<T>(read: Result<T, AskError>) -> Result<Option<T>, AskError> {
-    match read {
-        Err(AskError::Refused(reason)) => {
-            tracing::debug!(reason, "a detail is left out");
-            Ok(None)
-        }
-        read => read.map(Some),
-    }
-}
+use crate::exit::WrongUsage;
 
 async fn asset_entry(client: &Client, asset: AssetId) -> Result<&AssetEntry> {
     let unknown = || format!("the cluster does not tell the decimals of asset {asset}");
@@ -49,22 +37,5 @@ async fn amount(client: &Client, text: &AmountText, asset: AssetId) -> Result<Am
             let amount = text.in_asset(asset_entry(client, asset).await?);
             Ok(amount.map_err(|error| WrongUsage(error.to_string()))?)
         }
-    }
-}
-
-pub async fn apply(client: &Client, operation: Operation) -> Result<()> {
-    definite(client.admin().apply(operation).await)
-}
-
-/// Without a definite answer the exit code is that of an unknown outcome.
-pub fn definite<T>(result: Result<T, OperationError>) -> Result<T> {
-    match result {
-        Err(OperationError::NoOutcome(ItemError::Unanswered { last, .. })) => {
-            bail!(OutcomeUnknown(format!("the outcome is unknown ({last}); repeat the command")))
-        }
-        Err(error @ OperationError::NotAnnounced(_)) => {
-            bail!(OutcomeUnknown(format!("{error}; repeat the command to wait for that")))
-        }
-        result => Ok(result?),
     }
 }

@@ -12,12 +12,12 @@ use anyhow::{Context as _, Result};
 use clap::Args;
 use serde_json::json;
 use tributary_client::wall_clock;
+use tributary_reports::charter::words::NO_CHARTER;
 use tributary_reports::status::findings::{self, Finding, Level};
 use tributary_reports::status::forecasts;
 use tributary_reports::status::view::ClusterView;
 use tributary_service::{Topology, TopologyError};
 
-use crate::charter::words::NO_CHARTER;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Format, print, print_line};

@@ -1,9 +1,11 @@
-//! Layer 6: names, times, statements and status, as the command line and the gateway show them.
+//! Layer 6: names, times, statements, status and proposals, as command line and gateway show them.
 
 mod cell;
+pub mod charter;
 pub mod display_names;
 mod labels;
 mod line;
+pub mod outcome;
 mod present;
 pub mod progress;
 pub mod statement;

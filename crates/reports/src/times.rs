@@ -1,5 +1,7 @@
 //! Times as people read and type them: ISO 8601, in UTC unless they have an offset.
 
+use std::time::Duration;
+
 use time::format_description::well_known::Rfc3339;
 use time::macros::format_description;
 use time::{Date, OffsetDateTime};
@@ -7,6 +9,8 @@ use tributary_client::TimeMs;
 
 pub const DAY_MS: u64 = 24 * 3_600 * 1_000;
 const NS_PER_MS: i128 = 1_000_000;
+const UNITS_MS: [(&str, u64); 5] =
+    [("d", DAY_MS), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 
 /// `2026-03-01T09:30:00.000Z`. A time after the year 9999 stays a number.
 pub fn iso(time: TimeMs) -> String {
@@ -20,6 +24,21 @@ pub fn iso(time: TimeMs) -> String {
 pub fn parse_time(text: &str) -> Result<TimeMs, String> {
     let wrong = |_| "write a time as 2026-03-01T09:30:00Z or 2026-03-01T10:30:00+01:00".to_owned();
     OffsetDateTime::parse(text, &Rfc3339).map_err(wrong).and_then(since_1970)
+}
+
+/// A whole number above zero with a unit: `30d`, `12h`, `15m`, `90s`.
+pub fn parse_period(text: &str) -> Result<Duration, String> {
+    let in_unit =
+        |(unit, ms): &(&str, u64)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(*ms);
+    let ms = UNITS_MS.iter().find_map(in_unit).filter(|ms| *ms > 0);
+    ms.map(Duration::from_millis).ok_or_else(|| "write a period as 30d, 12h, 15m or 90s".to_owned())
+}
+
+/// What [`parse_period`] reads, in the largest unit that fits.
+pub fn period_text(period_ms: u64) -> String {
+    let unit = UNITS_MS.into_iter().find(|(_, ms)| period_ms.is_multiple_of(*ms));
+    let (unit, ms) = unit.expect("every period is whole milliseconds");
+    format!("{}{unit}", period_ms / ms)
 }
 
 /// The start of a day in UTC, or a time.

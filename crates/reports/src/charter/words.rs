@@ -8,9 +8,8 @@ use tributary_client::{
     Placement, RegistryChange, Requirement, Requirements, SetRules, ShapeChange, TermLimits,
     ValidatorOrder,
 };
-use tributary_reports::times::iso;
 
-use crate::times::period_text;
+use crate::times::{iso, period_text};
 
 pub const NO_CHARTER: &str = "this cluster has no charter, so its operator alone can change the rules, \
     the validators and every institution's keys. `tributary help charter` says how to adopt one.";

@@ -1,0 +1,6 @@
+//! Proposals under a charter, as the command line and the pages both read, word and sign them.
+
+pub mod ballots;
+pub mod log;
+pub mod proposals;
+pub mod words;
