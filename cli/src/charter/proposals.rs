@@ -30,10 +30,7 @@ pub fn print_one(one: &Listed<'_>, format: Format) -> Result<()> {
 
 /// A table has only the first line of the effects.
 pub fn summary(effects: &str, format: Format) -> String {
-    match effects.split_once('\n').filter(|_| format == Format::Table) {
-        Some((first, _)) => format!("{first} …"),
-        None => effects.to_owned(),
-    }
+    if format == Format::Table { words::first_line(effects) } else { effects.to_owned() }
 }
 
 fn rows(all: &[Listed<'_>], format: Format) -> Rows {

@@ -38,10 +38,7 @@ pub async fn charter(client: &Client, format: Format) -> Result<()> {
         print(format, &classes, &())?;
     }
     for chain in view.unapproved {
-        tell(&format!(
-            "warning: chain {chain} has not confirmed the charter with the validators that were approved. \
-             Slots move there only with the threshold for validators."
-        ));
+        tell(&format!("warning: {}", words::unapproved(chain)));
     }
     Ok(())
 }

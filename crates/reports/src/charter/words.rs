@@ -4,9 +4,9 @@
 use std::fmt::Display;
 
 use tributary_client::{
-    ActionClass, AdminAction, ChangeValidators, Charter, CharterChange, InstitutionId, MemberKeys,
-    Placement, RegistryChange, Requirement, Requirements, SetRules, ShapeChange, TermLimits,
-    ValidatorOrder,
+    ActionClass, AdminAction, ChainId, ChangeValidators, Charter, CharterChange, InstitutionId,
+    MemberKeys, Placement, RegistryChange, Requirement, Requirements, SetRules, ShapeChange,
+    TermLimits, ValidatorOrder,
 };
 
 use crate::times::{iso, period_text};
@@ -22,6 +22,18 @@ pub fn effect(action: &AdminAction, charter: Option<&Charter>) -> String {
         AdminAction::ChangeValidators(order) => of_validators(order),
         AdminAction::ChangeCharter(change) => of_charter(change, charter),
     }
+}
+
+/// An effect for a table.
+pub fn first_line(effect: &str) -> String {
+    effect.split_once('\n').map_or_else(|| effect.to_owned(), |(first, _)| format!("{first} …"))
+}
+
+pub fn unapproved(chain: ChainId) -> String {
+    format!(
+        "chain {chain} has not confirmed the charter with the validators that were approved. Slots \
+         move there only with the threshold for validators."
+    )
 }
 
 pub fn name(institution: InstitutionId, charter: Option<&Charter>) -> String {
