@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use tributary_client::{KEY_KEPT_MIN, TimeMs};
-pub use tributary_reports::times::{iso, parse_period, parse_time, period_text};
+use tributary_client::TimeMs;
+pub use tributary_reports::times::{iso, parse_key_period, parse_period, parse_time, period_text};
 use tributary_reports::times::{parse_end, parse_start};
 
 use crate::exit::WrongUsage;
@@ -35,13 +35,6 @@ impl Period {
             )));
         }
         Ok(range)
-    }
-}
-
-pub fn parse_key_period(text: &str) -> Result<Duration, String> {
-    match parse_period(text)? {
-        period if period < KEY_KEPT_MIN => Err("a key is kept for at least 24h".to_owned()),
-        period => Ok(period),
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod cell;
 pub mod charter;
+pub mod currencies;
 pub mod display_names;
 mod labels;
 mod line;
@@ -11,6 +12,7 @@ pub mod progress;
 pub mod statement;
 pub mod status;
 pub mod times;
+pub mod validators;
 mod words;
 
 pub use cell::Cell;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use time::format_description::well_known::Rfc3339;
 use time::macros::format_description;
 use time::{Date, OffsetDateTime};
-use tributary_client::TimeMs;
+use tributary_client::{KEY_KEPT_MIN, TimeMs};
 
 pub const DAY_MS: u64 = 24 * 3_600 * 1_000;
 const NS_PER_MS: i128 = 1_000_000;
@@ -39,6 +39,13 @@ pub fn period_text(period_ms: u64) -> String {
     let unit = UNITS_MS.into_iter().find(|(_, ms)| period_ms.is_multiple_of(*ms));
     let (unit, ms) = unit.expect("every period is whole milliseconds");
     format!("{}{unit}", period_ms / ms)
+}
+
+pub fn parse_key_period(text: &str) -> Result<Duration, String> {
+    match parse_period(text)? {
+        period if period < KEY_KEPT_MIN => Err("a key is kept for at least 24h".to_owned()),
+        period => Ok(period),
+    }
 }
 
 /// The start of a day in UTC, or a time.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use tributary_client::{
@@ -11,6 +11,7 @@ use tributary_client::{
 };
 
 use tributary_reports::progress::{active_chains, heights, of_validators};
+use tributary_reports::validators::{check_plan, plan};
 use tributary_service::topology::ReplicaPlace;
 
 use super::add;
@@ -219,40 +220,6 @@ impl NewArguments {
         );
         Ok(Some(number))
     }
-}
-
-/// Says in words what the chain would refuse with a code.
-fn check_plan(
-    chain: ChainId,
-    now: &Validators,
-    add: Option<u16>,
-    remove: Option<u16>,
-) -> Result<()> {
-    if let Some(number) = remove {
-        ensure!(number < now.next_number, "chain {chain} has no validator {number}");
-        let is_last = now.numbers == [number] && add.is_none();
-        ensure!(!is_last, "validator {number} is the only one of chain {chain}: replace it");
-    }
-    let add = add.filter(|number| !now.is_member(*number));
-    let remove = remove.filter(|number| now.key_of(*number).is_some());
-    if now.change.is_some_and(|open| (now.joining(), open.remove) != (add, remove)) {
-        bail!(
-            "chain {chain} has another change under way: wait, or `validator abort --chain {chain}`"
-        );
-    }
-    Ok(())
-}
-
-fn plan(chain: ChainId, now: &Validators, add: Option<u16>, remove: Option<u16>) -> String {
-    let mut after = now.numbers.clone();
-    after.extend(add.filter(|number| !now.is_member(*number)));
-    after.retain(|number| Some(*number) != remove);
-    let spare = after.len().saturating_sub(1) / 2;
-    let after: Vec<_> = after.iter().map(u16::to_string).collect();
-    format!(
-        "Chain {chain} would have the validators {}, and go on without {spare} of them.",
-        after.join(", ")
-    )
 }
 
 async fn finish(
