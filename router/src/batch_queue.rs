@@ -73,6 +73,8 @@ pub struct BatchSender {
     gauge: Gauge,
     /// Whether the chain has executed a batch with terms.
     takes_terms: bool,
+    /// The same for the fingerprints of documents.
+    takes_documents: bool,
     /// Whether the chain is known to have rules with aliases of keys.
     takes_key_aliases: bool,
 }
@@ -130,6 +132,7 @@ impl BatchQueue {
             signer,
             gauge,
             takes_terms: false,
+            takes_documents: false,
             takes_key_aliases: false,
         };
         (Self { parts: sender, capacity }, task)
@@ -172,7 +175,7 @@ impl BatchSender {
             None => self.parts.recv().await,
         } {
             let mut builder = BatchBuilder::default();
-            let is_alone = first.part.must_go_alone(self.takes_terms);
+            let is_alone = first.part.must_go_alone(self.takes_terms, self.takes_documents);
             builder.add(first);
             if !is_alone {
                 left_over = self.fill(&mut builder, pause_end).await;
@@ -196,10 +199,12 @@ impl BatchSender {
             }
         }
         let has_terms = !builder.joined.terms.is_empty();
+        self.takes_documents |= terms::has_documents(&builder.joined.terms);
         let is_executed = builder.send(&self.chain, &self.signer).await;
         self.takes_terms |= has_terms && is_executed;
         // The chain may have been restored from a backup with older rules.
         self.takes_key_aliases &= is_executed;
+        self.takes_documents &= is_executed;
     }
 
     /// Adds the waiting parts to the batch, and those that arrive before `pause_end`. Returns the
@@ -213,7 +218,7 @@ impl BatchSender {
                 Err(_) => timeout_at(pause_end, self.parts.recv()).await.ok()??,
             };
             if !builder.has_room_for(&queued.part, queued.bytes)
-                || queued.part.must_go_alone(self.takes_terms)
+                || queued.part.must_go_alone(self.takes_terms, self.takes_documents)
             {
                 return Some(queued);
             }

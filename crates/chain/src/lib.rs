@@ -21,6 +21,7 @@ pub mod merkle;
 pub mod message;
 pub mod operation;
 pub mod placement;
+pub mod record;
 pub mod resolution;
 pub mod set_rules;
 pub mod shape;

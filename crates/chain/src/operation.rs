@@ -13,6 +13,7 @@ use tributary_types::{
 
 use crate::charter::CharterChange;
 use crate::placement::PlaceAccount;
+use crate::record::{AddDocument, AnswerDocument};
 use crate::resolution::Ballot;
 use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
@@ -88,6 +89,10 @@ pub enum Action {
     ChangeCharter(Box<CharterChange>),
     /// Any chain: records a member's decision about a resolution.
     Vote(Box<Ballot>),
+    /// HF chain: adds the fingerprint of a document to a record.
+    AddDocument(AddDocument),
+    /// HF chain: confirms a document of a record, or withdraws from it.
+    AnswerDocument(AnswerDocument),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -102,6 +107,8 @@ canonical_enum!(Action, "action", {
     10 => ChangeValidators(ChangeValidators),
     11 => ChangeCharter(Box<CharterChange>),
     12 => Vote(Box<Ballot>),
+    13 => AddDocument(AddDocument),
+    14 => AnswerDocument(AnswerDocument),
 });
 
 /// The properties of an action that routers, ledger and SDK go by: see [`Action::info`].
@@ -126,6 +133,8 @@ pub enum Target {
     Chain(ChainId),
     /// The proposals of the chain that the action names. A governing key's signature gives the right.
     Proposals(ChainId),
+    /// A record, on the HF chain. The record says which institutions may write to it.
+    Record,
 }
 
 /// What an action means for the payments that follow it.
@@ -146,7 +155,7 @@ impl Action {
     pub const fn info(&self) -> ActionInfo<'_> {
         use Effect::{AllowsPayments, OpensUser, Other};
         use RegistryChange::{AddKey, Asset, Institution, RevokeKey};
-        use Target::{Chain, Cluster, Merchant, Proposals, User};
+        use Target::{Chain, Cluster, Merchant, Proposals, Record, User};
         let (first_rules, target, effect) = match self {
             Self::OpenAccount(open) => (1, User(open.account), OpensUser(open)),
             Self::PlaceAccount(place) => (7, User(place.open.account), OpensUser(&place.open)),
@@ -176,6 +185,7 @@ impl Action {
             }) => (7, Chain(*chain), Other),
             Self::ChangeCharter(_) => (8, Cluster, AllowsPayments),
             Self::Vote(ballot) => (8, Proposals(ballot.chain), Other),
+            Self::AddDocument(_) | Self::AnswerDocument(_) => (8, Record, Other),
         };
         ActionInfo { first_rules, target, effect }
     }
@@ -197,7 +207,7 @@ impl Action {
     pub const fn named_chain(&self) -> Option<ChainId> {
         match self.info().target {
             Target::Chain(chain) | Target::Proposals(chain) => Some(chain),
-            Target::User(_) | Target::Merchant(_) | Target::Cluster => None,
+            Target::User(_) | Target::Merchant(_) | Target::Cluster | Target::Record => None,
         }
     }
 

@@ -95,6 +95,8 @@ impl AdminAction {
             | Action::OpenMerchant(_)
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)
+            | Action::AddDocument(_)
+            | Action::AnswerDocument(_)
             | Action::Vote(_) => return None,
         })
     }

@@ -12,6 +12,7 @@ use tributary_types::{
 use crate::certificate::Certificate;
 use crate::header::Header;
 use crate::merkle::{MerklePath, TreeCommitment};
+use crate::record::DocumentFingerprint;
 
 /// Most legs of one split, the payment's own included.
 pub const SPLIT_LEGS_MAX: usize = 64;
@@ -20,6 +21,8 @@ pub const SPLIT_LEGS_MAX: usize = 64;
 pub struct Terms {
     pub key: Option<CallerKey>,
     pub purpose: Purpose,
+    /// The fingerprint of a document, such as an invoice, from version 8 of the rules on.
+    pub document: Option<DocumentFingerprint>,
 }
 
 /// The terms of one payment of a batch or request.
@@ -130,6 +133,12 @@ impl CallerKey {
 }
 
 impl Terms {
+    /// Terms with nothing but a key and a purpose.
+    #[must_use]
+    pub const fn new(key: Option<CallerKey>, purpose: Purpose) -> Self {
+        Self { key, purpose, document: None }
+    }
+
     /// The legs besides the payment's own. Each counts as a payment in the limits of requests,
     /// batches and blocks.
     #[must_use]
@@ -159,6 +168,7 @@ impl Terms {
         const FIXED_BYTES: usize = 48;
         FIXED_BYTES
             + if self.has_key_alias() { u128::BYTES_MIN } else { 0 }
+            + if self.document.is_some() { DocumentFingerprint::BYTES_MIN } else { 0 }
             + match &self.purpose {
                 Purpose::Split(legs) => legs.len() * Leg::BYTES_MIN,
                 Purpose::Refund(refund) => refund.to_bytes().len(),
@@ -197,6 +207,7 @@ impl Terms {
         } else {
             self.purpose.encode(&mut bytes);
         }
+        self.document.inspect(|document| document.encode(&mut bytes));
         Domain::Terms.hash(&bytes[PaymentId::BYTES_MIN..])
     }
 }
@@ -234,6 +245,12 @@ pub fn bytes_max(list: &[PaymentTerms]) -> usize {
     list.iter().map(|entry| entry.terms.bytes_max()).sum()
 }
 
+/// Whether one of the payments carries the fingerprint of a document.
+#[must_use]
+pub fn has_documents(list: &[PaymentTerms]) -> bool {
+    list.iter().any(|entry| entry.terms.document.is_some())
+}
+
 /// Whether the entries ascend strictly, and each belongs to one of `payments` payments.
 #[must_use]
 pub fn is_in_order(list: &[PaymentTerms], payments: usize) -> bool {
@@ -251,17 +268,21 @@ pub fn find(list: &[PaymentTerms], index: u32) -> Option<&Terms> {
 const NO_KEY: u8 = 0;
 const KEY: u8 = 1;
 const KEY_AND_ALIAS: u8 = 2;
+/// A bit beside the form of the key: a fingerprint follows the purpose.
+const WITH_DOCUMENT: u8 = 4;
 
 impl Encode for Terms {
     fn encode(&self, out: &mut Vec<u8>) {
+        let flags = if self.document.is_some() { WITH_DOCUMENT } else { 0 };
         match self.key {
-            None => out.push(NO_KEY),
-            Some(key @ CallerKey { alias: None, .. }) => (KEY, key).encode(out),
+            None => out.push(NO_KEY | flags),
+            Some(key @ CallerKey { alias: None, .. }) => (KEY | flags, key).encode(out),
             Some(key @ CallerKey { alias: Some(alias), .. }) => {
-                ((KEY_AND_ALIAS, key), alias).encode(out);
+                ((KEY_AND_ALIAS | flags, key), alias).encode(out);
             }
         }
         self.purpose.encode(out);
+        self.document.inspect(|document| document.encode(out));
     }
 }
 
@@ -269,16 +290,19 @@ impl Decode for Terms {
     const BYTES_MIN: usize = 1 + Purpose::BYTES_MIN;
 
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let key = match u8::decode(reader)? {
+        let form = u8::decode(reader)?;
+        let key = match form & !WITH_DOCUMENT {
             NO_KEY => None,
             KEY => Some(CallerKey::decode(reader)?),
             KEY_AND_ALIAS => {
                 let key = CallerKey::decode(reader)?;
                 Some(CallerKey { alias: Some(u128::decode(reader)?), ..key })
             }
-            other => return Err(DecodeError::Invalid { what: "form of key", value: other.into() }),
+            _ => return Err(DecodeError::Invalid { what: "form of key", value: form.into() }),
         };
-        Ok(Self { key, purpose: Purpose::decode(reader)? })
+        let purpose = Purpose::decode(reader)?;
+        let document = (form & WITH_DOCUMENT != 0).then(|| Decode::decode(reader)).transpose()?;
+        Ok(Self { key, purpose, document })
     }
 }
 

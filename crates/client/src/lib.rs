@@ -145,9 +145,11 @@
 mod pay;
 
 mod read;
+mod records;
 
 mod admin;
 mod connect;
+mod documents;
 mod errors;
 
 mod compat;
@@ -165,6 +167,7 @@ pub use connect::access::Access;
 pub use connect::client::{AsOf, Client};
 pub use connect::named_router::{NamedRouter, NamedRouterError};
 pub use connect::settings::{ClientConfig, ConfigError, DEADLINE_DEFAULT, load_genesis};
+pub use documents::{Salt, fingerprint};
 pub use errors::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, OperationError,
     ResolveError,
@@ -191,6 +194,7 @@ pub use read::payable::PayableMerchant;
 pub use read::payment_list::{InvalidCursor, PaymentCursor, PaymentPage};
 pub use read::proofs::{verify_balance, verify_outcome};
 pub use read::totals::{MerchantFunds, MerchantTotals, MovementSums, Unsettled};
+pub use records::RecordPage;
 pub use tributary_decisions::sdk::undecided::{ItemError, ItemResult};
 pub use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, Verdict};
 
@@ -207,6 +211,11 @@ pub use tributary_chain::operation::{
     RegistryChange, SetFloat,
 };
 pub use tributary_chain::placement::{Placement, PlacementEntry};
+/// Records of documents.
+pub use tributary_chain::record::{
+    AddDocument, AnswerDocument, DOCUMENT_NEEDS_MAX, DocumentFingerprint, DocumentStatus, Record,
+    RecordEntry, RecordEntryKind, RecordSubject, RecordedDocument,
+};
 pub use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 pub use tributary_chain::set_rules::{SetRules, TermLimits};
 pub use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
@@ -223,8 +232,8 @@ pub use tributary_ledger::governance::{
 #[doc(hidden)]
 pub use tributary_ledger::party;
 pub use tributary_ledger::proof::{
-    BlockProof, EpochsProof, OutcomeProof, ProofError, RoutesError, RoutesProof, ShapeProof,
-    StateProof,
+    BlockProof, DocumentProof, EpochsProof, OutcomeProof, PaymentDocumentProof, ProofError,
+    RecordProof, RoutesError, RoutesProof, ShapeProof, StateProof,
 };
 pub use tributary_ledger::rules_version::RULES_MAX;
 pub use tributary_ledger::shape::{

@@ -5,6 +5,7 @@
 
 use std::fmt;
 
+use tributary_chain::record::Record;
 use tributary_ledger::proof::OutcomeSubject;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, AccountId, Amount, Detail, InstitutionId, Receipt};
@@ -58,6 +59,12 @@ impl Reader {
         }
     }
 
+    /// A party of one document reads the whole record, or it could not tell that none is left out.
+    #[must_use]
+    pub fn covers_record(self, record: &Record) -> bool {
+        record.parties().any(|party| self.covers_institution(Some(party)))
+    }
+
     /// # Errors
     /// What the query names and this reader may not read.
     pub fn check(self, query: &Query) -> Result<(), String> {
@@ -83,6 +90,7 @@ impl Reader {
 
     /// What this reader may see of the answer to a checked query; `None` for nothing. For an
     /// outcome, `submitter` is the institution that signed its batch.
+    // tidy: long-function, it lists every kind of answer, so that none is forgotten
     #[must_use]
     pub fn narrow(
         self,
@@ -112,7 +120,13 @@ impl Reader {
             }
             AnswerValue::Hold(Some(hold)) => either(hold.payer, hold.merchant),
             AnswerValue::Refunded(Some(payment)) => either(payment.payer, payment.merchant),
+            AnswerValue::DocumentProof(proof) => {
+                proof.take_if(|it| !either(it.payment.debit, it.payment.credit));
+                true
+            }
             AnswerValue::Payment(None)
+            | AnswerValue::Records(_)
+            | AnswerValue::RecordProof(_)
             | AnswerValue::OutcomeProof(None)
             | AnswerValue::Hold(None)
             | AnswerValue::Refunded(None)

@@ -10,7 +10,8 @@ use tributary_types::{ChainId, InstitutionId, TimeMs};
 use crate::collections::expiring::{Entry, ExpiringTable};
 use crate::ledger::{ChainState, Ledger};
 use crate::limits::{
-    EXPIRED_PER_BLOCK_MAX, OUTBOX_REQUESTS_MAX, ROWS_MAX, SEALED_PAGES_MAX, UNANSWERED_MAX,
+    EXPIRED_PER_BLOCK_MAX, OUTBOX_REQUESTS_MAX, PARTIES_OF_ALL_RECORDS_MAX, PARTIES_OF_OWNER_MAX,
+    ROWS_MAX, SEALED_PAGES_MAX, UNANSWERED_MAX,
 };
 use crate::resharding::ANSWERS_OF_INSTITUTION_MAX;
 use crate::sealed::{LogId, PAGE_RECORDS_MAX};
@@ -42,6 +43,8 @@ pub struct Capacity {
     pub refunded: Option<TableFill>,
     /// Ids about which the former owners of slots were asked.
     pub moved_ids: Option<TableFill>,
+    /// The parties of the documents in records, by the owner.
+    pub records: Option<TableFill>,
     pub accounts: Fill,
     pub merchants: Option<Fill>,
     /// Of the merchant with the longest queue. `None` too if the genesis lets no refund wait.
@@ -96,6 +99,7 @@ impl Ledger {
             moved_ids: (user.is_some() && rules.version.has_shape).then(|| {
                 self.table_fill(&core.shape.answers, ANSWERS_OF_INSTITUTION_MAX, oldest_id)
             }),
+            records: self.records_fill(),
             accounts: Fill::of(core.accounts.rows().len(), ROWS_MAX),
             merchants,
             waiting_refunds: user
@@ -110,6 +114,13 @@ impl Ledger {
     #[must_use]
     pub fn validators_most(&self) -> usize {
         self.validators().most(&self.core.rules.first_validators)
+    }
+
+    fn records_fill(&self) -> Option<TableFill> {
+        let ChainState::Hf(hf) = &self.chain_state else { return None };
+        let used = hf.records.used.iter().map(|(owner, parties)| (*owner, *parties));
+        let fill = || self.fill(used, PARTIES_OF_OWNER_MAX, PARTIES_OF_ALL_RECORDS_MAX);
+        self.core.rules.version.has_documents.then(fill)
     }
 
     /// Without the entries that one block removes because their time is `ended` or earlier.

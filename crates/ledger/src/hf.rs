@@ -2,11 +2,12 @@
 //!
 //! User chains send statements to settle, and request money ([`messages`]). Merchants pay each
 //! other and withdraw here ([`payments`]). Changes by [`operations`] are announced to every user
-//! chain.
+//! chain. The [`records`] of documents are here too.
 
 pub(crate) mod messages;
 pub(crate) mod operations;
 pub(crate) mod payments;
+pub(crate) mod records;
 
 use std::collections::BTreeMap;
 
@@ -15,6 +16,7 @@ use tributary_types::{ChainId, Hash, canonical};
 
 use crate::collections::hashed::Hashed;
 use crate::collections::table::Table;
+use crate::hf::records::Records;
 use crate::limits::CHAINS_MAX;
 use crate::state::Core;
 use crate::state::merchant::Merchant;
@@ -24,6 +26,7 @@ use crate::state::merchant::Merchant;
 pub(crate) struct HfChain {
     pub(crate) merchants: Table<Merchant>,
     pub(crate) last_statements: Hashed<LastStatements>,
+    pub(crate) records: Records,
 }
 
 /// The last statement of every user chain.
@@ -46,6 +49,7 @@ impl HfChain {
         Self {
             merchants: Table::new(core.index_key),
             last_statements: Hashed::new(LastStatements(chains.collect())),
+            records: Records::default(),
         }
     }
 }

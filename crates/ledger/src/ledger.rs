@@ -116,6 +116,8 @@ pub enum AdmissionError {
     NoCharters,
     #[error("this chain is joining, and has not heard from the HF chain yet")]
     NoRegistry,
+    #[error("the rules know no documents until an operator runs `tributary rules upgrade`")]
+    NoDocuments,
 }
 
 impl Ledger {
@@ -261,6 +263,9 @@ impl Ledger {
             } else if !self.core.has_action(&operation.action) {
                 return Err(match operation.action {
                     Action::Vote(_) | Action::ChangeCharter(_) => AdmissionError::NoCharters,
+                    Action::AddDocument(_) | Action::AnswerDocument(_) => {
+                        AdmissionError::NoDocuments
+                    }
                     _ => AdmissionError::FixedShape,
                 });
             }
@@ -273,6 +278,9 @@ impl Ledger {
             && batch.terms.iter().any(|entry| entry.terms.has_key_alias())
         {
             return Err(AdmissionError::NoKeyAliases { chain, version });
+        }
+        if !self.core.rules.version.has_documents && terms::has_documents(&batch.terms) {
+            return Err(AdmissionError::NoDocuments);
         }
         if !terms::is_in_order(&batch.terms, batch.payments.len()) {
             return Err(AdmissionError::Terms);

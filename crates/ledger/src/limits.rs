@@ -84,6 +84,13 @@ pub const HOLDS_RELEASED_PER_BLOCK_MAX: usize = 8_192;
 /// Most keys, and most refunded payments, that one block forgets: more than it can add.
 pub const EXPIRED_PER_BLOCK_MAX: usize = 16_384;
 
+/// Most parties of the documents of one record. Each document counts its owner and those that it needs.
+pub const PARTIES_OF_RECORD_MAX: usize = 1_024;
+/// The same for all records of one owner: 1,000 documents with two parties a day, for 11 years.
+pub const PARTIES_OF_OWNER_MAX: u64 = 1 << 23;
+/// The same for all records. They are in the memory of each replica of the HF chain.
+pub const PARTIES_OF_ALL_RECORDS_MAX: usize = 1 << 25;
+
 /// Most unfinished orders to move slots.
 pub const MOVES_MAX: usize = 64;
 /// A group of slots has about this many accounts, holds, refunded payments and keys.

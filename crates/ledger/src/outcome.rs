@@ -4,10 +4,16 @@
 //! were decided in this one (a waiting refund, a transfer whose reply came), transfers from
 //! other chains that were credited or refused here, and the further legs of splits. The index in
 //! this order is the outcome's position in its block, and its leaf in the receipts tree.
+//!
+//! After the outcomes, the tree has a leaf for each accepted payment that carries a document. So the
+//! proof of an outcome has the same form with and without a document.
 
 use tributary_chain::merkle::TreeCommitment;
+use tributary_chain::record::DocumentFingerprint;
+use tributary_chain::terms::{Purpose, legs};
 use tributary_chain::{Body, DenseTree, Operation};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
+use tributary_types::payment::Payment;
 use tributary_types::{Domain, Hash, PaymentRecord, Position, Receipt};
 
 use crate::collections::leaves::{Leaves, leaf};
@@ -51,6 +57,31 @@ impl BlockOutcomes {
         self.iter(body).nth(index as usize)
     }
 
+    /// The payments that this block has accepted with a document, in order. Each leg of a split
+    /// counts. Repetitions and refusals do not: any institution can cause those for another's payment.
+    #[must_use]
+    pub fn documents(&self, body: &Body) -> Vec<(Payment, DocumentFingerprint)> {
+        let (mut found, mut start) = (Vec::new(), 0);
+        for batch in &body.batches {
+            for entry in &batch.terms {
+                let index = entry.payment as usize;
+                if let Some(document) = entry.terms.document
+                    && let Some(receipt) = self.receipts.get(start + batch.operations.len() + index)
+                    && !(receipt.replay || receipt.code.is_refused())
+                    && let Some(Ok(first)) = batch.payments.get(index).map(PaymentRecord::parse)
+                {
+                    let further = match &entry.terms.purpose {
+                        Purpose::Split(further) => &further[..],
+                        _ => &[],
+                    };
+                    found.extend(legs(&first, further).map(|leg| (leg, document)));
+                }
+            }
+            start += batch.outcome_count();
+        }
+        found
+    }
+
     /// The receipts tree. `body` is the block's.
     #[must_use]
     pub fn tree(&self, body: &Body) -> DenseTree {
@@ -67,6 +98,9 @@ impl BlockOutcomes {
         let mut leaves = Leaves::new(Domain::Outcome, self.len());
         for (subject, receipt) in self.iter(body) {
             leaves.push(|out| encode_outcome(subject, receipt, out));
+        }
+        for (payment, document) in self.documents(body) {
+            leaves.push(|out| encode_document(&payment, document, out));
         }
         leaves.finish()
     }
@@ -85,6 +119,19 @@ pub fn outcome_leaf(subject: Subject<'_>, receipt: &Receipt) -> Hash {
     let mut bytes = Vec::new();
     encode_outcome(subject, receipt, &mut bytes);
     leaf(Domain::Outcome, bytes)
+}
+
+/// The leaf of a payment's document in the receipts tree.
+pub(crate) fn document_leaf(payment: &Payment, document: DocumentFingerprint) -> Hash {
+    let mut bytes = Vec::new();
+    encode_document(payment, document, &mut bytes);
+    leaf(Domain::Outcome, bytes)
+}
+
+/// Its tag follows those of [`Subject::encode`].
+fn encode_document(payment: &Payment, document: DocumentFingerprint, out: &mut Vec<u8>) {
+    out.push(3);
+    (PaymentRecord::from(payment), document).encode(out);
 }
 
 /// Every item of a body, in order of execution.

@@ -8,11 +8,13 @@
 //! A proof has exactly one JSON form. Any other form is refused.
 
 mod block;
+mod documents;
 mod epochs;
 mod routes;
 mod shape;
 
 pub use block::BlockProof;
+pub use documents::{DocumentProof, PaymentDocumentProof, RecordProof, RecordProofParts};
 pub use epochs::EpochsProof;
 pub use routes::{RoutesError, RoutesProof, RoutesProofParts};
 pub use shape::{ShapeProof, ShapeProofParts};
@@ -193,6 +195,10 @@ pub enum ProofError {
     Moved,
     #[error("the epochs are not those that the certified block has begun")]
     Epochs,
+    #[error("this is not the certified record: an entry is missing, added, moved or altered")]
+    RecordEntries,
+    #[error("the outcome and the document are of different payments")]
+    OtherPayment,
 }
 
 impl StateProofParts {
@@ -303,10 +309,7 @@ impl OutcomeProof {
             &self.descendants,
             &self.certificate,
         )?;
-        let (expected, found) = (self.header.receipts_root, receipts_root(&self.tree));
-        if expected != found {
-            return Err(ProofError::ReceiptsRoot { expected, found });
-        }
+        verify_receipts(&self.header, &self.tree)?;
         let subject = match &self.subject {
             OutcomeSubject::Payment(record) => Subject::Payment(record),
             OutcomeSubject::Operation(operation) => Subject::Operation(operation),
@@ -355,6 +358,12 @@ fn verify_descent(
 fn verify_state(header: &Header, parts: &StateParts) -> Result<(), ProofError> {
     let (expected, found) = (header.state_root, parts.root());
     if expected == found { Ok(()) } else { Err(ProofError::StateRoot { expected, found }) }
+}
+
+/// Checks that a header commits to this receipts tree.
+fn verify_receipts(header: &Header, tree: &TreeCommitment) -> Result<(), ProofError> {
+    let (expected, found) = (header.receipts_root, receipts_root(tree));
+    if expected == found { Ok(()) } else { Err(ProofError::ReceiptsRoot { expected, found }) }
 }
 
 fn write_canonical(proof: &impl Serialize) -> Result<String, ProofError> {

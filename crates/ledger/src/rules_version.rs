@@ -57,6 +57,8 @@ pub(crate) struct RulesVersion {
     pub(crate) has_shape: bool,
     /// A payment's key can have an alias, under which the chain looks for it too.
     pub(crate) has_key_aliases: bool,
+    /// Payments and records can have the fingerprints of documents.
+    pub(crate) has_documents: bool,
     /// A user cannot be closed while a refund or payout to it waits for the merchant's money.
     pub(crate) keeps_refunded_users_open: bool,
     /// Keys and refunded sums leave their tables in sealed pages, and are copied ahead of a move.
@@ -83,6 +85,7 @@ impl RulesVersion {
             restricts_reads: version >= 6,
             has_shape: version >= 7,
             has_key_aliases: version >= RULES_WITH_KEY_ALIASES,
+            has_documents: version >= 8,
             keeps_refunded_users_open: version >= 8,
             has_sealed_pages: version >= RULES_WITH_SEALED_PAGES,
             allows_patches: version >= 8,

@@ -44,7 +44,10 @@ impl Ledger {
         is_proved: bool,
     ) -> Result<Receipt, Refusal> {
         let version = &self.core.rules.version;
-        if !version.has_terms || terms.has_key_alias() && !version.has_key_aliases {
+        if !version.has_terms
+            || terms.has_key_alias() && !version.has_key_aliases
+            || terms.document.is_some() && !version.has_documents
+        {
             return Err(OutcomeCode::Malformed.into());
         }
         let (payment, content) = (context.payment, terms.content(context.record));

@@ -49,6 +49,7 @@ macro_rules! limits {
 
 const SPREAD: &str = "Add a chain with `tributary chain add --take-share`";
 const CHECK_RELAYS: &str = "Check the relays and the other chain";
+const BUNDLE: &str = "No setting raises this limit: record one list of many fingerprints instead";
 const FIND_CALLER: &str = "Find the caller that takes so much, or run another gateway";
 
 limits! {
@@ -72,6 +73,9 @@ limits! {
         "Order no further move until the id window has passed";
     ALL_MOVED_IDS "all_moved_ids": "ids of all institutions from before a move of slots",
         "further payments with such ids", "Order no further move until the id window has passed";
+    RECORDS "records": "parties in the records", "new documents in records", BUNDLE;
+    ALL_RECORDS "all_records": "parties in the records of all institutions",
+        "new documents in records", BUNDLE;
     ACCOUNTS "accounts": "accounts", "new accounts", SPREAD;
     MERCHANTS "merchants": "merchants", "new merchants", "No setting raises this limit";
     WAITING_REFUNDS "waiting_refunds": "refunds that wait for one merchant's money",

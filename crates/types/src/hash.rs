@@ -212,6 +212,10 @@ domains! {
     Resolution = "tributary 2026 resolution v1",
     /// A member's decision about a resolution. Its governing key signs this hash.
     Ballot = "tributary 2026 ballot v1",
+    /// The start of a record's running digest.
+    RecordSubject = "tributary 2026 record subject v1",
+    /// Running digest of a record, and its leaf in the tree of records.
+    RecordEntry = "tributary 2026 record entry v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

@@ -5,8 +5,11 @@ use std::slice;
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
+use tributary_chain::record::{Record, RecordSubject};
 use tributary_ledger::governance::{Act, GovernanceView};
-use tributary_ledger::proof::{BlockProof, OutcomeProof, RoutesProof, ShapeProof, StateProof};
+use tributary_ledger::proof::{
+    BlockProof, DocumentProof, OutcomeProof, RecordProof, RoutesProof, ShapeProof, StateProof,
+};
 use tributary_ledger::shape::{ShapeView, StuckSlots};
 use tributary_ledger::{
     AccountHolds, AccountView, BooksReport, ChannelStatus, EpochsView, Hold, KeptKey, KeyScope,
@@ -151,6 +154,17 @@ pub enum Query {
     Governance(Option<Hash>),
     /// One page of this chain's administrative acts, after this many.
     Acts(u64),
+    /// The records that the caller may read, newest first, on the HF chain.
+    Records {
+        /// Only those with a lower number.
+        before: Option<u32>,
+        /// At most [`PAGE_ENTRIES_MAX`].
+        limit: u32,
+    },
+    /// A record with its proof, on the HF chain. One that the caller may not read seems absent.
+    ProveRecord(RecordSubject),
+    /// The fingerprint that a payment carries, with its proof, on the chain that accepted it.
+    ProveDocument(PaymentId),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -220,12 +234,15 @@ impl Query {
             Self::Key(scope) => (OfKeys(slice::from_ref(scope)), HomeOfKey(scope)),
             Self::Keys(scopes) => (OfKeys(scopes.as_slice()), HomeOfKeys(scopes.as_slice())),
             Self::Hold(payer, _) | Self::Refunded(payer, _) => (Concerned, HomeOf(*payer)),
-            Self::Payment(_) | Self::Outcome(_) | Self::Events { account: None, .. } => {
-                (Concerned, Chains::All)
-            }
+            Self::Payment(_)
+            | Self::Outcome(_)
+            | Self::ProveDocument(_)
+            | Self::Events { account: None, .. } => (Concerned, Chains::All),
             Self::ProvePayment(_)
             | Self::ProveOutcome(_)
             | Self::Merchants { .. }
+            | Self::Records { .. }
+            | Self::ProveRecord(_)
             | Self::Blocks { .. }
             | Self::StuckSlots(_)
             | Self::VoidedHolds(_) => (Concerned, Asked),
@@ -320,6 +337,10 @@ pub enum AnswerValue {
     Epochs(Box<EpochsView>),
     Governance(Box<GovernanceView>),
     Acts(Vec<Act>),
+    /// Each with its number. Only an empty page is surely the last.
+    Records(Vec<(u32, Record)>),
+    RecordProof(Option<Box<RecordProof>>),
+    DocumentProof(Option<Box<DocumentProof>>),
 }
 
 /// One page of events.

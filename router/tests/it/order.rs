@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use tributary_chain::batch::OwnerSignature;
+use tributary_chain::record::DocumentFingerprint;
 use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_router::RouterLimits;
 use tributary_types::Signature;
@@ -114,13 +115,26 @@ async fn a_lost_reply_is_retried_under_the_same_ids() {
 /// A chain with old rules refuses a whole batch for one payment with terms.
 #[tokio::test]
 async fn terms_go_alone_until_the_chain_has_taken_some_and_then_stay_with_their_payments() {
+    let shapes = batches_of(|number| number.is_multiple_of(2).then(Terms::default)).await;
+    assert_eq!(shapes, [(1, None), (1, None), (1, Some(0)), (2, Some(1))]);
+}
+
+#[tokio::test]
+async fn a_document_goes_alone_until_the_chain_has_taken_one() {
+    let document = DocumentFingerprint::from_bytes([1; 32]);
+    let terms =
+        |number| Some(Terms { document: (number > 1).then_some(document), ..Terms::default() });
+    assert_eq!(batches_of(terms).await, [(1, None), (1, Some(0)), (1, Some(0)), (2, Some(0))]);
+}
+
+/// Four payments wait behind a first one. For each batch: its payments, and the first with terms.
+async fn batches_of(terms_of: impl Fn(u16) -> Option<Terms>) -> Vec<(usize, Option<u32>)> {
     let cluster = Cluster::start(RouterLimits::default()).await;
     cluster.world.plan(CHAIN, Fault::Hold);
     let first = cluster.begin_payment(&cluster.front_end("a"), payment(0)).await;
     let mut asked = Vec::new();
     for number in 1..=4_u16 {
-        let terms =
-            number.is_multiple_of(2).then(|| PaymentTerms { payment: 0, terms: Terms::default() });
+        let terms = terms_of(number).map(|terms| PaymentTerms { payment: 0, terms });
         let request = RouterRequest::PayWithTerms {
             payments: Canonical(vec![payment(number)]),
             owner_signatures: Canonical(Vec::new()),
@@ -135,9 +149,8 @@ async fn terms_go_alone_until_the_chain_has_taken_some_and_then_stay_with_their_
     for asked in asked {
         assert!(matches!(asked.await.unwrap(), RouterReply::Outcomes(_)));
     }
-    let shapes: Vec<_> = cluster.world.with(CHAIN, |chain| {
+    cluster.world.with(CHAIN, |chain| {
         let batches = chain.received.iter().map(|received| &received.batch);
         batches.map(|it| (it.payments.len(), it.terms.first().map(|it| it.payment))).collect()
-    });
-    assert_eq!(shapes, [(1, None), (1, None), (1, Some(0)), (2, Some(1))]);
+    })
 }

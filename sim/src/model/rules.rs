@@ -51,6 +51,8 @@ pub struct Version {
     pub(super) has_sealed_pages: bool,
     /// A key can have an alias.
     pub(super) has_aliases: bool,
+    /// A payment can carry the fingerprint of a document.
+    pub(super) has_documents: bool,
     /// A user to whom a refund waits cannot be closed.
     pub(super) closing_awaits_refunds: bool,
     /// The chain takes ballots.
@@ -70,6 +72,7 @@ impl Version {
             has_shape: number >= 7,
             has_sealed_pages: number >= 8,
             has_aliases: number >= 8,
+            has_documents: number >= 8,
             closing_awaits_refunds: number >= 8,
             has_charters: number >= 8,
         }

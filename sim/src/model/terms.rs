@@ -8,6 +8,7 @@ mod splits;
 
 use std::collections::BTreeMap;
 
+use tributary_chain::record::DocumentFingerprint;
 use tributary_chain::terms::{Purpose, Terms};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -58,6 +59,7 @@ pub struct Request {
     /// `None` for a refund.
     purpose: Option<Purpose>,
     refund: Option<(Option<Amount>, PaymentRecord)>,
+    document: Option<DocumentFingerprint>,
 }
 
 impl Request {
@@ -67,7 +69,13 @@ impl Request {
             other => (Some(other.clone()), None),
         };
         let payment = Payment { id: PaymentId::new(TimeMs::new(0), [0; 10]), ..payment };
-        Self { payment, key: terms.key.map(|key| key.hash), purpose, refund }
+        Self {
+            payment,
+            key: terms.key.map(|key| key.hash),
+            purpose,
+            refund,
+            document: terms.document,
+        }
     }
 }
 
@@ -105,7 +113,10 @@ impl Chain {
         terms: &Terms,
     ) -> Result<Receipt, Refused> {
         let has_alias = terms.key.is_some_and(|key| key.alias.is_some());
-        if !self.version().has_terms || has_alias && !self.version().has_aliases {
+        if !self.version().has_terms
+            || has_alias && !self.version().has_aliases
+            || terms.document.is_some() && !self.version().has_documents
+        {
             return Err(OutcomeCode::Malformed.into());
         }
         let (id, request) = (signed.payment.id, Request::new(signed.payment, terms));

@@ -5,11 +5,12 @@ mod sealing;
 
 use std::sync::Arc;
 
+use tributary_chain::record::DocumentFingerprint;
 use tributary_chain::terms::{
     CallerKey, Leg, ProvedPayment, Purpose, RefundTerms, Terms, owner_message,
 };
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, Detail, PaymentKind, PaymentRecord};
+use tributary_types::{AccountId, Amount, Detail, Domain, PaymentKind, PaymentRecord};
 
 use super::{ORDER_KINDS, OrderKind, Workload, asset_of};
 use crate::archive::Archive;
@@ -63,7 +64,8 @@ impl Workload {
     /// Any payment, right or wrong, with a key.
     fn with_key(&mut self, context: &mut Context) -> Option<Order> {
         let payment = self.draw_from(&ORDER_KINDS, context)?.payment()?;
-        let terms = Terms { key: Some(self.key()), purpose: Purpose::Plain };
+        let document = self.document(context, &payment);
+        let terms = Terms { document, ..Terms::new(Some(self.key()), Purpose::Plain) };
         Some(self.order_with(context, &payment, terms))
     }
 
@@ -170,7 +172,15 @@ impl Workload {
 
     fn order_for(&mut self, context: &Context, payment: &Payment, purpose: Purpose) -> Order {
         let key = self.prng.happens(KEYED).then(|| self.key());
-        self.order_with(context, payment, Terms { key, purpose })
+        let document = self.document(context, payment);
+        self.order_with(context, payment, Terms { document, ..Terms::new(key, purpose) })
+    }
+
+    /// One payment in four has a document, once its chain takes them.
+    fn document(&self, context: &Context, payment: &Payment) -> Option<DocumentFingerprint> {
+        let bytes = *Domain::Order.hash_value(&payment.id).as_bytes();
+        let is_taken = context.archive.version(self.chain_of(context, payment)) >= 8;
+        (is_taken && bytes[0].is_multiple_of(4)).then(|| DocumentFingerprint::from_bytes(bytes))
     }
 
     /// The order of the right institution, with the owner's signature if it needs one.

@@ -29,6 +29,7 @@ fn a_swarm_with_upgrades_uses_every_feature_and_ends_after_its_virtual_time() {
         "rules: upgraded from 7",
         "key: repeated, new id",
         "key: repeated by its alias",
+        "document: carried by a payment",
         "refund: a further part",
         "refund: failed after waiting",
         "refund: of a capture",

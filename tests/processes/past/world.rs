@@ -118,7 +118,7 @@ impl World {
         self.add(&mut batch, regular, merchant("m0"), 300);
         if round.is_multiple_of(3) {
             let legs = vec![Leg { merchant: busy, amount: Amount::new(20) }];
-            let terms = Terms { key: None, purpose: Purpose::Split(legs) };
+            let terms = Terms::new(None, Purpose::Split(legs));
             batch.terms.push(PaymentTerms { payment: 0, terms });
         }
         for number in 0..count {

@@ -10,6 +10,7 @@ use tributary_chain::operation::{
     AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, OpenAccount, OpenMerchant,
     RegistryChange, SetFloat, SetStatus,
 };
+use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, RecordSubject};
 use tributary_chain::terms::{
     CallerKey, Leg, PaymentTerms, ProvedPayment, Purpose, RefundTerms, Terms,
 };
@@ -68,6 +69,24 @@ pub fn registry_change() -> impl Strategy<Value = RegistryChange> {
     ]
 }
 
+fn document() -> impl Strategy<Value = DocumentFingerprint> {
+    any::<[u8; 32]>().prop_map(DocumentFingerprint::from_bytes)
+}
+
+prop_compose! {
+    fn record_action()(
+        (owner, name, document) in (institution(), name(), document()),
+        needs in prop::collection::vec(institution(), 0..3),
+        answer in any::<Option<bool>>(),
+    ) -> Action {
+        let subject = RecordSubject { owner, name };
+        match answer {
+            None => Action::AddDocument(AddDocument { subject, document, needs }),
+            Some(confirms) => Action::AnswerDocument(AnswerDocument { subject, document, confirms }),
+        }
+    }
+}
+
 pub fn action() -> impl Strategy<Value = Action> {
     let open_account = (account(), asset(), prop::option::of(public_key()))
         .prop_map(|(account, asset, owner)| OpenAccount { account, asset, owner });
@@ -83,6 +102,7 @@ pub fn action() -> impl Strategy<Value = Action> {
         set_status.prop_map(Action::SetMerchantStatus),
         set_float.prop_map(Action::SetFloat),
         registry_change().prop_map(Action::Register),
+        record_action(),
     ]
 }
 
@@ -116,7 +136,9 @@ fn terms() -> BoxedStrategy<Terms> {
         payment_id().prop_map(Purpose::Void),
         prop::collection::vec(leg, 0..3).prop_map(Purpose::Split)
     ];
-    (prop::option::of(key), purpose).prop_map(|(key, purpose)| Terms { key, purpose }).boxed()
+    (prop::option::of(key), purpose, prop::option::of(document()))
+        .prop_map(|(key, purpose, document)| Terms { key, purpose, document })
+        .boxed()
 }
 
 prop_compose! {

@@ -10,6 +10,7 @@ use tributary_chain::certificate::Vote;
 use tributary_chain::channel::message_hash;
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::succession::{Succession, ValidatorStep};
+use tributary_chain::terms::Terms;
 use tributary_chain::{
     Action, Body, Certificate, ClockReport, Delivery, Header, Inbox, MerklePath, Message,
 };
@@ -94,6 +95,8 @@ fn action_name(action: &Action) -> &'static str {
         Action::ChangeValidators(_) => "action change validators",
         Action::ChangeCharter(_) => "action change charter",
         Action::Vote(_) => "action vote",
+        Action::AddDocument(_) => "action add document",
+        Action::AnswerDocument(_) => "action answer document",
         Action::ChangeShape(_) => "action change shape",
         Action::PlaceAccount(_) => "action place account",
     }
@@ -129,6 +132,7 @@ fn values() -> BTreeMap<&'static str, Vec<u8>> {
     let succession = Succession { next, votes: vec![Vote::sign(0, &signing_key(1), &hash)] };
     let later = Certificate { successions: vec![succession.clone()], votes: Vec::new() };
     let switch = ValidatorStep::Switch(succession);
+    let with_document = Terms { document: Some(sample::DOCUMENT), ..Terms::default() };
     let mut values = BTreeMap::from([
         ("header", header().to_bytes()),
         ("header hash", header().hash(&cluster()).to_bytes()),
@@ -139,6 +143,7 @@ fn values() -> BTreeMap<&'static str, Vec<u8>> {
         ("operation", sample::operations()[0].to_bytes()),
         ("batch", sample::batch().to_bytes()),
         ("batch signing hash", sample::batch().signing_hash(&cluster()).to_bytes()),
+        ("terms with a document", with_document.to_bytes()),
         ("body", body().to_bytes()),
         ("body root", Body::root_of_bytes(&body().to_bytes()).to_bytes()),
         ("body with a switch", Body { step: Some(switch), ..Body::default() }.to_bytes()),

@@ -8,6 +8,7 @@ use tributary_chain::operation::{
     RegistryChange, SetFloat, SetStatus,
 };
 use tributary_chain::placement::PlaceAccount;
+use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, RecordSubject};
 use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 use tributary_chain::set_rules::SetRules;
 use tributary_chain::shape::{ShapeBytes, ShapeChange};
@@ -107,7 +108,23 @@ pub fn actions() -> Vec<Action> {
         }),
         Action::ChangeCharter(Box::new(adoption())),
         Action::Vote(Box::new(ballot())),
+        Action::AddDocument(AddDocument {
+            subject: subject(),
+            document: DOCUMENT,
+            needs: vec![InstitutionId::new(8)],
+        }),
+        Action::AnswerDocument(AnswerDocument {
+            subject: subject(),
+            document: DOCUMENT,
+            confirms: true,
+        }),
     ]
+}
+
+pub const DOCUMENT: DocumentFingerprint = DocumentFingerprint::from_bytes([0xd0; 32]);
+
+fn subject() -> RecordSubject {
+    RecordSubject { owner: InstitutionId::new(7), name: "deal".parse().unwrap() }
 }
 
 fn adoption() -> CharterChange {

@@ -48,11 +48,7 @@ impl Admin<'_> {
         };
         let answer = self.client.read_as(chain, Query::ProveBlock(height), "a block's proof", pick);
         let Some(mut proof) = answer.await?.value else { return Ok(None) };
-        proof.shape = self.client.proof_of_chain(chain).await?;
-        proof.certificate.successions = self
-            .client
-            .successions(&proof.header, &proof.descendants, proof.shape.as_deref())
-            .await?;
+        self.client.add_validators(&mut proof).await?;
         Ok(Some(*proof))
     }
 

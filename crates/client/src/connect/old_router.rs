@@ -1,12 +1,13 @@
 //! Requests for a router that cannot decode the alias of a key.
 //!
 //! No message tells a router's version. An old one refuses such a request before it executes
-//! anything, and then gets it again without the aliases.
+//! anything, and then gets it again without the aliases. A document is never left out.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use tributary_chain::terms::{CallerKey, PaymentTerms, Terms};
+use tributary_chain::operation::Target;
+use tributary_chain::terms::{self, CallerKey, PaymentTerms, Terms};
 use tributary_transport::{PeerLink, RequestError};
 use tributary_wire::router::RouterRequest;
 use tributary_wire::{Canonical, decode, encode};
@@ -37,6 +38,10 @@ impl RouterAge {
             let reply = link.request(plain.clone().unwrap_or_else(|| request.clone())).await;
             let is_undecodable =
                 matches!(&reply, Err(RequestError::Refused(why)) if why.starts_with(UNDECODABLE));
+            if is_undecodable && has_documents(&request) {
+                let reason = "the router knows no documents: upgrade the programs first";
+                return Err(RequestError::Refused(reason.to_owned()));
+            }
             if !is_undecodable || plain.is_some() {
                 return reply;
             }
@@ -62,6 +67,16 @@ pub(crate) fn probe() -> Bytes {
     let (payments, owner_signatures) = (Canonical(Vec::new()), Canonical(Vec::new()));
     let terms = Canonical(vec![terms]);
     encode(&RouterRequest::PayWithTerms { payments, owner_signatures, terms }).into()
+}
+
+fn has_documents(request: &[u8]) -> bool {
+    match decode(request) {
+        Ok(RouterRequest::PayWithTerms { terms, .. }) => terms::has_documents(&terms.0),
+        Ok(RouterRequest::Operate(all)) => {
+            all.0.iter().any(|it| it.action.info().target == Target::Record)
+        }
+        _ => false,
+    }
 }
 
 /// `None` if the request has no aliases.

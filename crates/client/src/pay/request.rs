@@ -1,7 +1,7 @@
 //! The one request: a payment, with or without terms.
 //!
-//! Terms are a key, a refunded payment, a hold, or further legs. A request has one of two forms on
-//! the wire. The plain form works with every version of the rules. The form with terms needs
+//! Terms are a key, a refunded payment, a hold, further legs, or a document. A request has one of two
+//! forms on the wire. The plain form works with every version of the rules. The form with terms needs
 //! version 6, and has another fingerprint even if its terms are empty: to a chain, the same id in
 //! the other form is another payment. So nothing but the caller changes a request's form.
 
@@ -14,7 +14,7 @@ use tributary_types::{
     Amount, Hash, PaymentId, PaymentRecord, Reference, Signature, SigningKey, millis,
 };
 
-use crate::{Key, PaymentDraft, new_payment_id};
+use crate::{DocumentFingerprint, Key, PaymentDraft, new_payment_id};
 
 /// A payment, refund, hold, capture, void or split, for [`Client::send`](crate::Client::send).
 ///
@@ -62,7 +62,7 @@ impl Request {
     }
 
     pub(crate) const fn new(payment: Payment, purpose: Purpose) -> Self {
-        let terms = Terms { key: None, purpose };
+        let terms = Terms::new(None, purpose);
         Self { payment, terms, has_terms: true, owner_signature: None }
     }
 
@@ -70,6 +70,13 @@ impl Request {
     #[inline]
     pub fn with_key(self, key: Key) -> Self {
         let terms = Terms { key: Some(key.0), ..self.terms };
+        Self { terms, has_terms: true, owner_signature: None, ..self }
+    }
+
+    /// The same request with the [`fingerprint`](crate::fingerprint) of a document, such as an invoice.
+    /// It needs version 8 of the rules, and a repetition must have the same one.
+    pub fn with_document(self, document: DocumentFingerprint) -> Self {
+        let terms = Terms { document: Some(document), ..self.terms };
         Self { terms, has_terms: true, owner_signature: None, ..self }
     }
 
@@ -134,7 +141,7 @@ impl Request {
         self.has_terms
     }
 
-    /// Its key and purpose.
+    /// Its key, purpose and document.
     #[must_use]
     pub const fn terms(&self) -> &Terms {
         &self.terms

@@ -110,6 +110,12 @@ impl Client {
         if receipt.link() != terms.link(payment.id) {
             return Ok(false);
         }
+        if terms.document.is_some()
+            && terms.document
+                != Box::pin(self.prove_document(payment)).await?.map(|it| it.fingerprint)
+        {
+            return Ok(false);
+        }
         Ok(match terms.purpose {
             Purpose::Hold { .. } => receipt.code == OutcomeCode::Held,
             Purpose::Void(_) => receipt.code == OutcomeCode::Voided,

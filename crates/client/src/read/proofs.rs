@@ -4,7 +4,7 @@
 use tributary_chain::Header;
 use tributary_chain::succession::Succession;
 use tributary_ledger::genesis::Genesis;
-use tributary_ledger::proof::{OutcomeProof, ProofError, ShapeProof, StateProof};
+use tributary_ledger::proof::{BlockProof, OutcomeProof, ProofError, ShapeProof, StateProof};
 use tributary_types::{AccountId, ChainId, PaymentId};
 use tributary_wire::query::{AnswerValue, Query};
 
@@ -77,6 +77,14 @@ impl Client {
             Ok(Some(proof))
         })
         .await
+    }
+
+    /// Adds what leads from the genesis to the validators that signed the block.
+    pub(crate) async fn add_validators(&self, proof: &mut BlockProof) -> Result<(), AskError> {
+        proof.shape = self.proof_of_chain(proof.header.chain).await?;
+        proof.certificate.successions =
+            self.successions(&proof.header, &proof.descendants, proof.shape.as_deref()).await?;
+        Ok(())
     }
 
     /// What leads from a chain's first validators to those of the last header. `shape` is needed for

@@ -68,10 +68,11 @@ impl RequestPart {
     }
 
     /// Whether a node may refuse a whole batch because of this part. It then gets a batch of its own.
-    /// `takes_terms` tells whether the chain is known to have rules with terms.
+    /// The arguments tell what the chain's rules are known to have.
     #[must_use]
-    pub fn must_go_alone(&self, takes_terms: bool) -> bool {
+    pub fn must_go_alone(&self, takes_terms: bool, takes_documents: bool) -> bool {
         !self.terms.is_empty() && !takes_terms
+            || !takes_documents && terms::has_documents(&self.terms)
             || self.operations.iter().any(|it| !it.action.is_of_first_release())
     }
 }

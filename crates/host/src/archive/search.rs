@@ -24,7 +24,7 @@ use tributary_types::{BlockHeight, Link, OutcomeCode, PaymentId, PaymentRecord, 
 
 use crate::archive::block::Block;
 use crate::archive::blocks::BlockReader;
-use crate::archive::history::ReadError;
+use crate::archive::history::{self, ReadError};
 use crate::archive::id_times::IdTimes;
 
 /// Heights after a pending payment that are checked for candidates at a time.
@@ -77,6 +77,23 @@ impl<'a> Search<'a> {
         }
         let decided = self.decided_after(&first, last)?;
         Ok(Some(decided.unwrap_or(first).position))
+    }
+
+    /// The block in which the payment with the outcome at `latest` was submitted, or has arrived.
+    ///
+    /// # Errors
+    /// As [`Search::run`].
+    pub fn submitted_in(
+        &self,
+        window: IdWindow,
+        latest: Position,
+    ) -> Result<BlockHeight, ReadError> {
+        let block = history::block(self.reader, latest.height())?;
+        if self.hits_in(&block).iter().any(|hit| !hit.is_late) {
+            return Ok(latest.height());
+        }
+        let first = self.first_outcome(window, latest.height())?;
+        Ok(first.map_or(latest, |hit| hit.position).height())
     }
 
     /// Searches from the id's own time outward. A submitted item goes before one that arrived from

@@ -56,7 +56,7 @@ mod tests {
     fn only_a_party_of_a_void_learns_its_hold() {
         let stored = stored_block(1, 1, vec![committed(id(1)), committed(id(2))], vec![]);
         let mut block = Block::decode(&stored).unwrap();
-        let terms = Terms { key: None, purpose: Purpose::Void(id(9)) };
+        let terms = Terms::new(None, Purpose::Void(id(9)));
         block.body.batches[0].terms.push(PaymentTerms { payment: 1, terms });
         let [shop, other] =
             ["shop", "other"].map(|name| Reader::Merchant(account(AccountClass::Hf, name)));

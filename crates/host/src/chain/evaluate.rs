@@ -51,6 +51,21 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
             let page = merchants(ledger, reader.under_rules(as_of.restricts_reads), *from, *limit);
             Found::State(Box::new(AnswerValue::Merchants(page)))
         }
+        StateRead::Records { reader, before, limit } => {
+            let page =
+                |party| ledger.records(party, *before, PAGE_ENTRIES_MAX.min(*limit) as usize);
+            Found::State(Box::new(AnswerValue::Records(match reader {
+                Reader::Unrestricted => page(None),
+                Reader::Institution(own) => page(Some(*own)),
+                Reader::Merchant(_) | Reader::Public => Vec::new(),
+            })))
+        }
+        StateRead::RecordProof { reader, subject } => Found::RecordProof(
+            ledger
+                .prove_record(subject)
+                .filter(|parts| reader.covers_record(&parts.record))
+                .map(|parts| Box::new(ProofCapture { header: header.clone(), parts })),
+        ),
         StateRead::Payment(id) => Found::Payment(ledger.payment(id).map(|known| known.position)),
         StateRead::LastEntry(account) => Found::LastEntry(ledger.last_position(account)),
         StateRead::Proof(account) => Found::Proof(ProofCapture::of(ledger, account).map(Box::new)),
@@ -86,9 +101,11 @@ fn check_home(ledger: &Ledger, read: &StateRead) -> Result<(), NodeError> {
         // Each chain that had the account keeps its part of the history.
         StateRead::LastEntry(account) => return has_this_id(*account),
         StateRead::Payment(_) => Chains::All,
-        StateRead::Merchants { .. } | StateRead::RoutesProof | StateRead::ShapeProof => {
-            Chains::Asked
-        }
+        StateRead::Merchants { .. }
+        | StateRead::Records { .. }
+        | StateRead::RecordProof { .. }
+        | StateRead::RoutesProof
+        | StateRead::ShapeProof => Chains::Asked,
     };
     let account = match chains {
         Chains::Asked | Chains::All => return Ok(()),
@@ -175,6 +192,9 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProveAccount(_)
         | Query::ProvePayment(_)
         | Query::ProveShape
+        | Query::Records { .. }
+        | Query::ProveRecord(_)
+        | Query::ProveDocument(_)
         | Query::Blocks { .. }
         | Query::ProveBlock(_)
         | Query::VoidedHolds(_)

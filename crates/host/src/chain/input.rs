@@ -11,9 +11,12 @@ use std::time::Instant;
 use tokio::sync::oneshot;
 use tributary_chain::channel::OutboxSlice;
 use tributary_chain::epoch::EpochStart;
+use tributary_chain::record::RecordSubject;
 use tributary_chain::{Batch, Delivery};
 use tributary_decisions::rights::Reader;
-use tributary_ledger::proof::{RoutesProofParts, ShapeProofParts, StateProofParts};
+use tributary_ledger::proof::{
+    RecordProofParts, RoutesProofParts, ShapeProofParts, StateProofParts,
+};
 use tributary_ledger::sealed::{self, SealedInfo, SealedPage, Search};
 use tributary_ledger::{KeptKey, RefundedPayment};
 use tributary_replica::PeerMessage;
@@ -144,6 +147,10 @@ pub enum StateRead {
     RoutesProof,
     /// The same for the added chains.
     ShapeProof,
+    /// A page of the records that `reader` may read.
+    Records { reader: Reader, before: Option<u32>, limit: u32 },
+    /// The proof of a record, if `reader` may read it.
+    RecordProof { reader: Reader, subject: RecordSubject },
 }
 
 /// The state that a read was answered from.
@@ -176,4 +183,5 @@ pub enum Found {
     /// `None` on a user chain.
     RoutesProof(Option<Box<ProofCapture<RoutesProofParts>>>),
     ShapeProof(Option<Box<ProofCapture<ShapeProofParts>>>),
+    RecordProof(Option<Box<ProofCapture<RecordProofParts>>>),
 }

@@ -72,6 +72,7 @@ fn limits(capacity: Capacity) -> Vec<LimitUse> {
         holds,
         refunded,
         moved_ids,
+        records,
         accounts,
         merchants,
         waiting_refunds,
@@ -86,6 +87,7 @@ fn limits(capacity: Capacity) -> Vec<LimitUse> {
         (holds, Limit::HOLDS, Limit::ALL_HOLDS),
         (refunded, Limit::REFUNDED, Limit::ALL_REFUNDED),
         (moved_ids, Limit::MOVED_IDS, Limit::ALL_MOVED_IDS),
+        (records, Limit::RECORDS, Limit::ALL_RECORDS),
     ] {
         let Some(table) = table else { continue };
         let each = fullest(table.institutions);

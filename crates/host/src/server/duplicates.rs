@@ -255,7 +255,7 @@ mod tests {
         let id = tributary_types::PaymentId::of_bits(tributary_types::TimeMs::new(1), 1);
         let mut block =
             Block::decode(&stored_block(1, 1, vec![committed(id)], vec![committed(id)])).unwrap();
-        let capture = |hold| Terms { key: None, purpose: Purpose::Capture(id.leg(hold)) };
+        let capture = |hold| Terms::new(None, Purpose::Capture(id.leg(hold)));
         block.body.batches[0]
             .terms
             .push(tributary_chain::terms::PaymentTerms { payment: 0, terms: capture(1) });

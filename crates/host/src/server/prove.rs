@@ -1,13 +1,18 @@
-//! Proofs of accounts, routes, blocks and outcomes. The certificate is that of the block's header or of a
-//! later one. If none is signed yet, the validators are asked to sign, and the request waits at
+//! Proofs of accounts, routes, records, blocks, outcomes and documents.
+//!
+//! The certificate is that of the block's header or of a later one.
+//! If none is signed yet, the validators are asked to sign, and the request waits at
 //! most [`CERTIFICATE_WAIT_MS_MAX`].
 
 use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
+use tributary_chain::record::RecordSubject;
 use tributary_chain::{Certificate, Header};
+use tributary_decisions::rights::Reader;
 use tributary_ledger::proof::{
-    BlockProof, OutcomeProof, RoutesProofParts, ShapeProofParts, StateProofParts,
+    BlockProof, DocumentProof, OutcomeProof, RecordProofParts, RoutesProofParts, ShapeProofParts,
+    StateProofParts,
 };
 use tributary_types::{AccountId, BlockHeight, PaymentId, Position};
 use tributary_wire::node::NodeError;
@@ -18,6 +23,7 @@ use super::query::{Queries, newest, wrong_reply_kind};
 use crate::archive::blocks::BlockReader;
 use crate::archive::descent::{self, Certified};
 use crate::archive::history::{self, ReadError};
+use crate::archive::search::Search;
 use crate::chain::{AsOf, ChainHandle, Found, ProofCapture, StateRead};
 
 /// How long a proof waits for a certificate.
@@ -64,6 +70,20 @@ pub async fn shape(
     Ok((as_of, AnswerValue::ShapeProof(proof)))
 }
 
+pub async fn record(
+    queries: &Queries,
+    chain: &ChainHandle,
+    reader: Reader,
+    subject: RecordSubject,
+) -> Result<(AsOf, AnswerValue), NodeError> {
+    let read = StateRead::RecordProof { reader, subject };
+    let (as_of, Found::RecordProof(capture)) = chain.read_state(read).await? else {
+        return Err(wrong_reply_kind());
+    };
+    let proof = complete(queries, chain, capture, RecordProofParts::certified).await?;
+    Ok((as_of, AnswerValue::RecordProof(proof)))
+}
+
 /// Waits for the certificate of a captured proof, and joins the two.
 async fn complete<Parts, Proof>(
     queries: &Queries,
@@ -103,6 +123,33 @@ pub async fn payment(
     let reader = chain.reader.clone();
     let proof = queries.archive.run(chain, move |_| outcome(&reader, position, certified.clone()));
     Ok((as_of, AnswerValue::OutcomeProof(proof.await?.map(Box::new))))
+}
+
+/// Proves the document of a payment, by the block that accepted the payment.
+pub async fn document(
+    queries: &Queries,
+    chain: &ChainHandle,
+    id: PaymentId,
+) -> Result<(AsOf, AnswerValue), NodeError> {
+    let (as_of, latest) = locate(queries, chain, id).await?;
+    let none = Ok((as_of, AnswerValue::DocumentProof(None)));
+    let Some(latest) = latest else { return none };
+    let (reader, window) = (chain.reader.clone(), queries.window);
+    let found = queries.archive.run(chain, move |wanted| {
+        let height =
+            Search::new(&reader, id, &|| wanted.is_wanted()).submitted_in(window, latest)?;
+        let block = history::block(&reader, height)?;
+        let index = block.outcomes.documents(&block.body).iter().position(|(it, _)| it.id == id);
+        Ok(index.map(|index| (block, index)))
+    });
+    let Some((block, index)) = found.await? else { return none };
+    let Certified { header, descendants, certificate } =
+        certified(queries, chain, block.header.height).await?;
+    let signed = BlockProof { header, descendants, certificate, shape: None };
+    let proof = queries.archive.run(chain, move |_| {
+        Ok(DocumentProof::from_block(signed.clone(), &block.body, &block.outcomes, index))
+    });
+    Ok((as_of, AnswerValue::DocumentProof(proof.await?.map(Box::new))))
 }
 
 fn outcome(

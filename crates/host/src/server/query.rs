@@ -114,6 +114,11 @@ impl Queries {
             }
             Query::VoidedHolds(positions) => self.voided_holds(chain, reader, positions).await?,
             Query::ProveBlock(height) => prove::block(self, chain, height).await?,
+            Query::Records { before, limit } => {
+                state(chain, StateRead::Records { reader, before, limit }).await?
+            }
+            Query::ProveRecord(subject) => prove::record(self, chain, reader, subject).await?,
+            Query::ProveDocument(id) => prove::document(self, chain, id).await?,
             Query::ProveShape => prove::shape(self, chain).await?,
             Query::ProveRoutes => prove::routes(self, chain).await?,
             // `chain::evaluate` answers the rest from the state. Its match has no wildcard.

@@ -114,7 +114,7 @@ impl Scene {
     /// Under new ids.
     fn pay_all(&self) -> (Vec<PaymentId>, Vec<Receipt>) {
         let item = |number| {
-            let terms = Terms { key: Some(key(number)), purpose: Purpose::Plain };
+            let terms = Terms::new(Some(key(number)), Purpose::Plain);
             (payment(PaymentKind::Payment, customer(0), shop(), 10), terms)
         };
         let items: Vec<_> = (0..PAYMENTS).map(item).collect();
@@ -124,7 +124,7 @@ impl Scene {
     fn refund_all(&self, pence: u128) -> Vec<Receipt> {
         let item = |original: &ProvedPayment| {
             let terms = RefundTerms { refunded_before: None, original: original.clone() };
-            let terms = Terms { key: None, purpose: Purpose::Refund(Box::new(terms)) };
+            let terms = Terms::new(None, Purpose::Refund(Box::new(terms)));
             (payment(PaymentKind::Refund, shop(), customer(0), pence), terms)
         };
         self.submit(self.proofs.iter().map(item).collect())

@@ -76,7 +76,7 @@ pub fn keys(world: &mut World) -> Body {
 }
 
 fn holds(world: &mut World) -> Body {
-    with_terms(world, |_, _| Terms { key: None, purpose: Purpose::Hold { duration_ms: DAY_MS } })
+    with_terms(world, |_, _| Terms::new(None, Purpose::Hold { duration_ms: DAY_MS }))
 }
 
 fn captures(world: &mut World) -> Body {
@@ -85,7 +85,7 @@ fn captures(world: &mut World) -> Body {
     with_terms(world, |index, capture| {
         let hold = held.batches[0].payments[index as usize].parse().expect("a payment");
         *capture = Payment { id: capture.id, ..hold };
-        Terms { key: None, purpose: Purpose::Capture(hold.id) }
+        Terms::new(None, Purpose::Capture(hold.id))
     })
 }
 
@@ -94,7 +94,7 @@ fn splits(world: &mut World) -> Body {
     with_terms(world, |_, first| {
         let others = platforms.iter().filter(|merchant| **merchant != first.credit).take(2);
         let legs = others.map(|&merchant| Leg { merchant, amount: Amount::new(1) });
-        Terms { key: None, purpose: Purpose::Split(legs.collect()) }
+        Terms::new(None, Purpose::Split(legs.collect()))
     })
 }
 
@@ -121,6 +121,6 @@ fn refunds(world: &mut World, has_own_certificate: bool) -> Body {
             header,
         };
         let terms = RefundTerms { refunded_before: None, original };
-        Terms { key: None, purpose: Purpose::Refund(Box::new(terms)) }
+        Terms::new(None, Purpose::Refund(Box::new(terms)))
     })
 }

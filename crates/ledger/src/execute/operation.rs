@@ -28,7 +28,7 @@ impl Core {
         let (rules, target) = (&self.rules, action.info().target);
         let is_right_kind = match target {
             Target::User(_) => rules.kind == ChainKind::User,
-            Target::Merchant(_) | Target::Cluster => rules.kind == ChainKind::Hf,
+            Target::Merchant(_) | Target::Cluster | Target::Record => rules.kind == ChainKind::Hf,
             Target::Chain(_) | Target::Proposals(_) => true,
         };
         if !is_right_kind {
@@ -45,7 +45,7 @@ impl Core {
             Target::Chain(chain) | Target::Proposals(chain) if chain != rules.chain => {
                 Err(OutcomeCode::WrongChain.into())
             }
-            Target::Proposals(_) => Ok(()),
+            Target::Proposals(_) | Target::Record => Ok(()),
             Target::Chain(_) | Target::Cluster => {
                 let needs_resolution = self.governance.get().charter.is_some()
                     || matches!(action, Action::ChangeCharter(_));

@@ -1,5 +1,5 @@
 //! Operations on the HF chain change merchants and the registry. Every change is announced to all
-//! user chains in the same step.
+//! user chains in the same step. Records stay on this chain.
 
 use tributary_chain::Message;
 use tributary_chain::message::MerchantNotice;
@@ -37,6 +37,10 @@ impl HfChain {
             Action::ChangeShape(change) => self.change_shape(core, change, time),
             Action::ChangeCharter(change) => core.change_charter(change),
             Action::Vote(ballot) => core.vote(institution, ballot, time),
+            Action::AddDocument(add) => {
+                self.records.add(core.registry.get(), institution, add, time)
+            }
+            Action::AnswerDocument(answer) => self.records.answer(institution, answer, time),
             Action::OpenAccount(_) | Action::PlaceAccount(_) | Action::SetAccountStatus(_) => {
                 Err(OutcomeCode::WrongChain.into())
             }

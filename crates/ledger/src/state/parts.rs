@@ -180,10 +180,11 @@ impl ChainState {
                 visit(section::TRANSFERS, transfers);
             }
             Self::Hf(hf) => {
-                let HfChain { last_statements, merchants } = &mut **hf;
+                let HfChain { last_statements, merchants, records } = &mut **hf;
                 visit(section::SMALL, &mut Small { registry, settlement: last_statements });
                 let rows = &mut Rows(merchants, |root, tree| root.parts.merchants = tree);
                 visit(section::MERCHANTS, rows);
+                visit(section::RECORDS, records);
             }
         }
     }
@@ -233,4 +234,6 @@ pub(crate) mod section {
     pub(crate) const GOVERNANCE: u8 = 33;
     /// By the number of the act.
     pub(crate) const ACTS: u8 = 34;
+    /// By the number of the record (HF chain).
+    pub(crate) const RECORDS: u8 = 35;
 }

@@ -48,7 +48,7 @@ pub struct StateParts {
     pub id_window: Hash,
     /// Inboxes and outboxes.
     pub channels: Hash,
-    /// Unanswered transfers to other chains (user chain).
+    /// Unanswered transfers to other chains (user chain), or the records once there is one (HF chain).
     pub transfers: Hash,
     /// The progress of settlement: the chain's own (user chain), or that of each user chain (HF
     /// chain).

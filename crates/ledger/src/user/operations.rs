@@ -35,6 +35,8 @@ impl UserChain {
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)
             | Action::ChangeShape(_)
+            | Action::AddDocument(_)
+            | Action::AnswerDocument(_)
             | Action::Register(_) => Err(OutcomeCode::WrongChain.into()),
         }
     }

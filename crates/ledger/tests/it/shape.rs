@@ -59,11 +59,11 @@ fn user(number: usize, slot: u16) -> AccountId {
 }
 
 fn terms(purpose: Purpose) -> Option<Terms> {
-    Some(Terms { key: None, purpose })
+    Some(Terms::new(None, purpose))
 }
 
 fn keyed(text: &str) -> Option<Terms> {
-    Some(Terms { key: Some(CallerKey::new(text, DAY_MS)), purpose: Purpose::Plain })
+    Some(Terms::new(Some(CallerKey::new(text, DAY_MS)), Purpose::Plain))
 }
 
 /// For the first payment of the chain's last block.

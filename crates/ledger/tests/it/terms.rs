@@ -3,6 +3,7 @@
 mod aliases;
 mod capacity;
 mod closing;
+mod documents;
 mod holds;
 mod keys;
 mod refunds;
@@ -37,11 +38,11 @@ fn set_rules(limits: Option<TermLimits>) -> Action {
 }
 
 fn terms(purpose: Purpose) -> Terms {
-    Terms { key: None, purpose }
+    Terms::new(None, purpose)
 }
 
 fn keyed(text: &str, purpose: Purpose) -> Terms {
-    Terms { key: Some(CallerKey::new(text, 24 * HOUR_MS)), purpose }
+    Terms::new(Some(CallerKey::new(text, 24 * HOUR_MS)), purpose)
 }
 
 fn refund_of(original: &ProvedPayment, before: Option<u128>) -> Purpose {

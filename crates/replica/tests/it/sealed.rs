@@ -68,9 +68,7 @@ fn keyed(cluster: &Cluster, keys: std::ops::Range<u64>) -> Batch {
         let keep_ms = if key % 2 == 0 { HOUR_MS } else { 2_400 * HOUR_MS };
         let key = Some(CallerKey::new(&key.to_string(), keep_ms));
         batch.payments.push((&payment).into());
-        batch
-            .terms
-            .push(PaymentTerms { payment: index, terms: Terms { key, purpose: Purpose::Plain } });
+        batch.terms.push(PaymentTerms { payment: index, terms: Terms::new(key, Purpose::Plain) });
     }
     batch.signed(&cluster.genesis.hash(), &bank_key())
 }

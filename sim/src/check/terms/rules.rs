@@ -1,5 +1,5 @@
 //! Only the operator changes a chain's rules, and under a charter only a resolution. No block before
-//! the upgrade contains terms or aliases, at which an older program would stop.
+//! the upgrade contains terms, aliases or documents, at which an older program would stop.
 
 use tributary_chain::terms::Terms;
 use tributary_chain::{Action, Body, Header, Operation};
@@ -14,6 +14,7 @@ use crate::tally::Tally;
 
 const FIRST_WITH_TERMS: u64 = 6;
 const FIRST_WITH_ALIASES: u64 = 8;
+const FIRST_WITH_DOCUMENTS: u64 = 8;
 
 #[derive(Debug)]
 pub struct Rules {
@@ -48,6 +49,12 @@ impl Rules {
             }
             if origin.terms.is_some_and(Terms::has_key_alias) && version < FIRST_WITH_ALIASES {
                 return Err(format!("the alias of a key in a block of version {version}"));
+            }
+            if origin.terms.is_some_and(|terms| terms.document.is_some()) {
+                if version < FIRST_WITH_DOCUMENTS {
+                    return Err(format!("a document in a block of version {version}"));
+                }
+                tally.count("document: carried by a payment");
             }
             if receipt.first().is_some_and(|first| first.height() <= since) {
                 tally.count("rules: id repeated across the upgrade");

@@ -27,6 +27,7 @@ impl Workload {
         let (mut payment, mut terms) = self.earlier_with_key(context)?;
         payment.id = self.id(context);
         match self.prng.below(3) {
+            0 | 1 if terms.document.is_some() => terms.document = self.document(context, &payment),
             0 => payment.amount = Amount::new(payment.amount.get() ^ 1),
             1 => (payment.credit, _) = self.directory.some_merchant(&mut self.prng)?,
             _ => self.change_purpose(context, &mut terms.purpose)?,
@@ -106,6 +107,7 @@ impl Workload {
         let (payment, mut terms) = parts(&signed)?;
         match (self.prng.below(4), &mut terms.key) {
             (0, _) => return Some(Order { terms: None, ..signed }),
+            (1 | 2, _) if terms.document.is_some() => terms.document = None,
             (1, Some(key)) => key.keep_ms += 1,
             (1, None) => terms.key = Some(self.key()),
             _ => self.change_purpose(context, &mut terms.purpose)?,

@@ -37,7 +37,7 @@ impl Workload {
         if self.prng.happens(LONG) {
             key.keep_ms = *self.prng.pick(&LONG_KEYS_MS)?;
         }
-        Some(self.order_with(context, &payment, Terms { key: Some(key), purpose: Purpose::Plain }))
+        Some(self.order_with(context, &payment, Terms::new(Some(key), Purpose::Plain)))
     }
 
     /// Any order of the run with a key, under a new id. Some have another amount.

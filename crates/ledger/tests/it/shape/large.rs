@@ -21,11 +21,11 @@ struct Scene {
 
 fn reference(number: usize) -> Terms {
     let key = Some(CallerKey::new(&format!("row {number}"), 400 * DAY_MS));
-    Terms { key, purpose: Purpose::Plain }
+    Terms::new(key, Purpose::Plain)
 }
 
 fn hold(duration_ms: u64) -> Terms {
-    Terms { key: None, purpose: Purpose::Hold { duration_ms } }
+    Terms::new(None, Purpose::Hold { duration_ms })
 }
 
 impl Scene {

@@ -9,7 +9,7 @@ const QUOTED: &str = "\"k\"";
 
 fn with_alias(text: &str, alias: &str) -> Terms {
     let key = CallerKey::new(text, 24 * HOUR_MS).with_alias(alias);
-    Terms { key: Some(key), purpose: Purpose::Plain }
+    Terms::new(Some(key), Purpose::Plain)
 }
 
 fn newest() -> Scene {

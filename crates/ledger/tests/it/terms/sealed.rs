@@ -11,7 +11,7 @@ use super::*;
 const DAY_MS: u64 = 24 * HOUR_MS;
 
 fn kept_for(text: &str, keep_ms: u64) -> Terms {
-    Terms { key: Some(CallerKey::new(text, keep_ms)), purpose: Purpose::Plain }
+    Terms::new(Some(CallerKey::new(text, keep_ms)), Purpose::Plain)
 }
 
 impl Scene {
