@@ -18,6 +18,7 @@ mod bad_input;
 mod certificates;
 mod chaos;
 mod charter;
+mod charter_room;
 mod commands;
 mod deploy;
 mod http;

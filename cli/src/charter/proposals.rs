@@ -3,18 +3,21 @@
 use anyhow::Result;
 use tributary_client::Client;
 use tributary_reports::charter::proposals::{Chains, Listed};
-use tributary_reports::charter::words;
+use tributary_reports::charter::{room, words};
 use tributary_reports::word;
 
 use crate::commands::shape::CHAIN_WAIT;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
 
-/// Warns of each chain that does not answer.
+/// Warns of each chain that does not answer, or has little room for the proposals of this member.
 pub async fn read_all(client: &Client) -> Result<Chains> {
     let chains = Chains::read_all(client, CHAIN_WAIT).await?;
     for (chain, error) in &chains.left_out {
         tell(&format!("warning: chain {chain} is left out: {error}"));
+    }
+    for warning in room::warnings(&client.with_deadline(CHAIN_WAIT), &chains).await {
+        tell(&format!("warning: {warning}"));
     }
     Ok(chains)
 }

@@ -3,4 +3,5 @@
 pub mod ballots;
 pub mod log;
 pub mod proposals;
+pub mod room;
 pub mod words;
