@@ -41,6 +41,9 @@ pub struct ServeArguments {
     /// Let webhooks reach this network, such as 127.0.0.0/8, beside public addresses.
     #[arg(long, value_name = "NETWORK")]
     allow_webhooks: Vec<IpNet>,
+    /// Let API keys with the scope govern propose and vote on the pages, with this governing key.
+    #[arg(long, value_name = "FILE")]
+    governing_key: Option<PathBuf>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -51,7 +54,7 @@ pub enum KeysCommand {
     Create {
         /// What it is for.
         name: String,
-        /// Any of pay, refund, read and admin, with commas between them.
+        /// Any of pay, refund, read, admin and govern, with commas between them.
         #[arg(long, value_delimiter = ',', required_unless_present = "merchant")]
         scopes: Vec<Scope>,
         /// The key reads this merchant, and nothing else.
@@ -69,7 +72,11 @@ impl ServeArguments {
     pub fn settings(self, root: &Path) -> GatewaySettings {
         let https = self.certificate.zip(self.key);
         let https = https.map(|(certificate, key)| HttpsFiles { certificate, key });
-        GatewaySettings { https, ..local_settings(root, self.listen, self.allow_webhooks) }
+        GatewaySettings {
+            https,
+            governing_key: self.governing_key,
+            ..local_settings(root, self.listen, self.allow_webhooks)
+        }
     }
 }
 
@@ -83,6 +90,7 @@ pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> Gat
         topology: Some(layout.topology()),
         customer_names: Some(layout.customer_names()),
         display_names: Some(root.to_owned()),
+        governing_key: None,
         https: None,
         webhooks: Some(WebhookSettings { directory: layout.webhooks(), allow }),
     }

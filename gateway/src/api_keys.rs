@@ -34,6 +34,8 @@ pub enum Scope {
     Read,
     /// Opens accounts, and lets money enter and leave.
     Admin,
+    /// Proposes and votes on the pages of a gateway that has a governing key.
+    Govern,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +71,14 @@ pub(crate) struct UsedKey {
     pub key: ApiKey,
     pub room: Room,
     path: PathBuf,
+}
+
+impl ApiKey {
+    /// Whether `text` is this key. Hashes are compared in constant time.
+    #[must_use]
+    pub fn has_text(&self, text: &str) -> bool {
+        self.hash.parse().is_ok_and(|it: blake3::Hash| it == blake3::hash(text.as_bytes()))
+    }
 }
 
 impl UsedKey {
@@ -161,8 +171,7 @@ impl ApiKeys {
         }
         self.known.remove(&hash);
         let Some(path) = id_in(text).map(|id| self.path(id)) else { return Ok(None) };
-        let found =
-            read(&path)?.filter(|key| key.hash.parse().is_ok_and(|it: blake3::Hash| it == hash));
+        let found = read(&path)?.filter(|key| key.has_text(text));
         let used = found.map(|key| Arc::new(UsedKey { key, room: Room::of_key(), path }));
         Ok(used.map(|used| Arc::clone(&self.known.entry(hash).or_insert(used))))
     }
@@ -189,6 +198,7 @@ fn read(path: &Path) -> Result<Option<ApiKey>> {
 }
 
 impl Scope {
+    /// Those of the HTTP API, so without [`Self::Govern`].
     pub const ALL: [Self; 4] = [Self::Pay, Self::Refund, Self::Read, Self::Admin];
 }
 
@@ -199,6 +209,7 @@ impl fmt::Display for Scope {
             Self::Refund => "refund",
             Self::Read => "read",
             Self::Admin => "admin",
+            Self::Govern => "govern",
         })
     }
 }
@@ -207,8 +218,9 @@ impl FromStr for Scope {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let found = Self::ALL.into_iter().find(|scope| scope.to_string() == text);
-        found.ok_or("the scopes are pay, refund, read and admin")
+        let found =
+            Self::ALL.into_iter().chain([Self::Govern]).find(|scope| scope.to_string() == text);
+        found.ok_or("the scopes are pay, refund, read, admin and govern")
     }
 }
 

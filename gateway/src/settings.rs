@@ -44,6 +44,10 @@ pub struct GatewaySettings {
     /// The directory with the display names of `tributary names`, for the pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub display_names: Option<PathBuf>,
+    /// The governing key of the gateway's institution. With it, API keys with the scope `govern`
+    /// propose and vote on the pages. If it is not set, the pages sign nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub governing_key: Option<PathBuf>,
     /// The certificate for HTTPS. It is needed unless `listen` is a loopback address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub https: Option<HttpsFiles>,
@@ -79,6 +83,9 @@ impl Settings for GatewaySettings {
         resolve(base, &mut self.api_keys);
         let optional = [&mut self.topology, &mut self.customer_names, &mut self.display_names];
         optional.into_iter().flatten().for_each(|path| resolve(base, path));
+        if let Some(key) = &mut self.governing_key {
+            resolve(base, key);
+        }
         if let Some(webhooks) = &mut self.webhooks {
             resolve(base, &mut webhooks.directory);
         }

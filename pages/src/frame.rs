@@ -38,6 +38,7 @@ static VERSION: LazyLock<String> = LazyLock::new(|| {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Part {
     Cluster,
+    Charter,
     Merchants,
     Explorer,
 }
@@ -48,6 +49,8 @@ pub enum Live {
     Never,
     /// Every second.
     Always,
+    /// Every few seconds.
+    Slowly,
     /// After each event of this merchant, and every few seconds.
     Events(AccountId),
 }
@@ -87,6 +90,7 @@ impl Page<'_> {
             (Part::Cluster, "/app/cluster", "Cluster"),
             (Part::Merchants, "/app/merchants", "Merchants"),
             (Part::Explorer, "/app/explorer", "Explorer"),
+            (Part::Charter, "/app/charter", "Charter"),
         ];
         html! { header {
             (brand())
@@ -183,6 +187,7 @@ fn document(title: &str, live: Live, body: &Markup) -> Html<String> {
     let (refresh_ms, events) = match live {
         Live::Never => (None, None),
         Live::Always => (Some(1_000), None),
+        Live::Slowly => (Some(3_000), None),
         Live::Events(merchant) => (Some(5_000), Some(format!("/v1/events?merchant={merchant}"))),
     };
     let page = html! {

@@ -3,7 +3,7 @@
 //! The way of a page:
 //!
 //! 1. `visit` finds the browser's session, which `sign_in` has opened. Its rights are the API key's.
-//! 2. A function of `merchant`, `operator` or `explorer` reads by the SDK.
+//! 2. A function of `merchant`, `operator`, `charter` or `explorer` reads by the SDK.
 //! 3. It makes a `table` of `cell`s, a `chart` and some text.
 //! 4. `frame` puts that into the page, or `download` answers with the table as CSV.
 //!
@@ -13,6 +13,7 @@
 mod sign_in;
 mod visit;
 
+mod charter;
 mod explorer;
 mod merchant;
 mod operator;
@@ -31,6 +32,7 @@ use axum::response::Redirect;
 use axum::routing::{get, post};
 use tributary_gateway::{Api, GatewaySettings};
 
+use crate::charter::{proposals, propose, vote};
 use crate::explorer::{account, block, chains, payment, proofs, search, settlement};
 pub use crate::operator::top::Top;
 use crate::visit::{Failure, Site};
@@ -56,6 +58,14 @@ pub fn routes(api: &Arc<Api>, settings: &GatewaySettings) -> Router {
         .route("/app/cluster/history", get(operator::pages::history))
         .route("/app/cluster/access", get(operator::access::page))
         .route("/app/cluster/abort", get(operator::abort::ask).post(operator::abort::abort))
+        .route("/app/charter", get(charter::members::page))
+        .route("/app/charter/log", get(charter::log::page))
+        .route("/app/charter/propose", get(propose::forms))
+        .route("/app/charter/propose/{change}", get(propose::ask).post(propose::propose))
+        .route("/app/charter/proposals", get(proposals::list))
+        .route("/app/charter/proposals/{proposal}", get(proposals::one))
+        .route("/app/charter/proposals/{proposal}/enact", post(vote::enact))
+        .route("/app/charter/proposals/{proposal}/{ballot}", get(vote::ask).post(vote::vote))
         .route("/app/explorer", get(chains::all))
         .route("/app/chains/{chain}", get(chains::one))
         .route("/app/chains/{chain}/blocks/{height}", get(block::page))

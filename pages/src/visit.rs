@@ -1,6 +1,7 @@
 //! One request of a browser that has signed in, and the ways in which it can fail.
 
 use std::fmt::Display;
+use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,7 @@ use crate::names::Names;
 use crate::operator::watch::Watch;
 
 /// How long a page waits for one answer of the cluster. An election takes less.
-const READ_WAIT: Duration = Duration::from_secs(2);
+pub const READ_WAIT: Duration = Duration::from_secs(2);
 /// No time zone is further from UTC.
 const ZONE_MINUTES_MAX: i64 = 15 * 60;
 
@@ -30,6 +31,7 @@ pub struct Site {
     pub names: Names,
     pub takings: AllTakings,
     pub watch: Arc<Watch>,
+    pub governing_key: Option<PathBuf>,
 }
 
 pub struct Visit {
@@ -59,7 +61,13 @@ impl Site {
             tokio::select! { () = watching => {}, () = stopped => {} }
         });
         let names = Names::new(&api.client, settings);
-        Arc::new(Self { api: Arc::clone(api), names, takings: AllTakings::default(), watch })
+        Arc::new(Self {
+            api: Arc::clone(api),
+            names,
+            takings: AllTakings::default(),
+            watch,
+            governing_key: settings.governing_key.clone(),
+        })
     }
 }
 
@@ -130,6 +138,11 @@ impl Visit {
 
     pub fn require(&self, scope: Scope) -> Outcome<()> {
         Ok(self.caller.require(scope)?)
+    }
+
+    /// For what needs no signature of this member.
+    pub fn require_admin_or_govern(&self) -> Outcome<()> {
+        self.require(Scope::Govern).or_else(|_| self.require(Scope::Admin))
     }
 
     pub fn form_token(&self) -> &str {

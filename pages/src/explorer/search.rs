@@ -164,6 +164,7 @@ async fn other_places(visit: &Visit, text: &str) -> Vec<(String, &'static str, S
             ));
         }
     }
+    all.extend(crate::charter::proposals::find(visit, text).await);
     all.extend(crate::operator::access::find(visit, text).await);
     all
 }

@@ -28,7 +28,7 @@ const FIGURES: [Figure; 4] = [
 
 pub async fn cluster(visit: Visit) -> Outcome {
     visit.require(Scope::Read)?;
-    let (watch, may_abort) = (&visit.site.watch, visit.require(Scope::Admin).is_ok());
+    let (watch, may_abort) = (&visit.site.watch, visit.require_admin_or_govern().is_ok());
     let sample = watch.sample().await;
     let screen = Screen::of(&sample, &watch.history(), may_abort);
     let [median, p99] = &screen.latencies;
