@@ -25,6 +25,7 @@ use crate::commands::users::AccountsCommand;
 use crate::commands::verify::ProofsCommand;
 use crate::deploy::DeployCommand;
 use crate::import::ImportArguments;
+use crate::keys::KeysCommand;
 use crate::names::display::NamesCommand;
 use crate::node::NodeCommand;
 use crate::output::Format;
@@ -68,7 +69,9 @@ impl Arguments {
     /// Also reads the old forms of commands. The first word is the program's name.
     pub fn read(words: Vec<OsString>) -> Result<Self, clap::Error> {
         let mut program = Self::program();
-        let matches = program.try_get_matches_from_mut(old_forms::translate(words))?;
+        let matches = program
+            .try_get_matches_from_mut(old_forms::translate(words))
+            .map_err(crate::keys::hide_pin)?;
         Self::from_arg_matches(&matches).map_err(|error| error.format(&mut program))
     }
 }
@@ -133,6 +136,9 @@ pub enum UserCommand {
     /// List the institutions, add one, or change their keys.
     #[command(subcommand, alias = "institution")]
     Institutions(InstitutionsCommand),
+    /// Make a signing key, test one, or move one into a device. Needs no cluster.
+    #[command(subcommand)]
+    Keys(KeysCommand),
     /// List the currencies, or add one.
     #[command(subcommand, alias = "asset")]
     Assets(AssetsCommand),

@@ -7,7 +7,7 @@ pub const GROUPS: [(&str, &[&str]); 9] = [
     ("Payments", &["pay", "refund", "holds", "payments", "import"]),
     ("Accounts", &["accounts", "merchants", "names"]),
     ("Audit", &["books", "proofs"]),
-    ("Institutions and access", &["institutions", "assets", "certificates", "api"]),
+    ("Institutions and access", &["institutions", "keys", "assets", "certificates", "api"]),
     ("Run a cluster", &["status", "top", "cluster", "deploy", "run", "node", "backup"]),
     ("Change a cluster", &["chain", "validator", "placement", "operations", "rules"]),
     ("Decide as a consortium", &["charter", "propose", "proposals", "approve"]),

@@ -19,6 +19,7 @@ mod directory;
 mod exit;
 mod help;
 mod import;
+mod keys;
 mod names;
 mod node;
 mod old_forms;
@@ -148,6 +149,7 @@ async fn execute(
         UserCommand::Proposals { command } => voting::run(&root(), command, format).await?,
         UserCommand::Approve(it) => voting::approve(&root(), &it, format).await?,
         UserCommand::Institutions(it) => registry::institutions(root, it, format).await?,
+        UserCommand::Keys(it) => keys::run(it, format).await?,
         UserCommand::Shape(it) => shape::run(&client().await?, &root(), it, format).await?,
         UserCommand::Top { once } => top::run(&root(), once).await?,
         UserCommand::Books => commands::books::run(&client().await?, format).await?,

@@ -402,6 +402,23 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryKeyRecovery",alertstate="firing"})
         eval_time: 2m
         exp_samples: [{labels: '{chain="2",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_key_device_up{device="well"}', values: "1x9"}
+      - {series: 'tributary_key_device_wait_seconds{device="well"}', values: "0.01x9"}
+      - {series: 'tributary_key_device_up{device="away"}', values: "0x9"}
+      - {series: 'tributary_key_device_failures_total{device="away"}', values: "0+60x9"}
+      - {series: 'tributary_key_device_up{device="slow"}', values: "1x9"}
+      - {series: 'tributary_key_device_wait_seconds{device="slow"}', values: "0.3x9"}
+      - {series: 'tributary_key_device_up{device="loose"}', values: "1x9"}
+      - {series: 'tributary_key_device_failures_total{device="loose"}', values: "0+1x9"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryKeyDeviceDown",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{device="away",severity="page"}', value: 1}]
+      - expr: sum by (device) (ALERTS{alertname="TributaryKeyDeviceSlow",alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{labels: '{device="slow"}', value: 1}, {labels: '{device="loose"}', value: 1}]
   # A certificate that has ended goes on paging.
   - interval: 1m
     input_series:

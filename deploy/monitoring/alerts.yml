@@ -56,6 +56,23 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} signs with a key that is not registered."
           description: "Every chain refuses its payments. Register a key with `tributary institutions add-key`, and restart the router with it."
+      - alert: TributaryKeyDeviceDown
+        expr: >-
+          tributary_key_device_up == 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot sign with {{ $labels.device }}."
+          description: "`tributary status` tells why. The process uses the device again as soon as it is back."
+      - alert: TributaryKeyDeviceSlow
+        expr: >-
+          (tributary_key_device_wait_seconds > 0.25 or rate(tributary_key_device_failures_total[2m]) > 0)
+          and max_over_time(tributary_key_device_up[2m]) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.device }} of {{ $labels.instance }} signs slowly, or not always."
+          description: "Payments or settlements wait for it. Check the device's load and its connection."
       - alert: TributaryGatewayCutOff
         expr: >-
           max by (instance) (tributary_chain_reachable) == 0

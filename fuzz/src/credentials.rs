@@ -2,7 +2,7 @@
 //! gives the process another identity, and no error message quotes a key.
 
 use rustls_pki_types::CertificateDer;
-use tributary_service::keys::{read_signing_key, write_seed};
+use tributary_service::keys::{KeyError, KeyUri, read_signing_key, without_pin, write_seed};
 use tributary_transport::authority::{AuthorityError, CertificateAuthority};
 use tributary_transport::{Credentials, Identity, IdentityError};
 use tributary_types::SigningKey;
@@ -171,12 +171,36 @@ pub(crate) fn key_file(bytes: &[u8]) {
             std::fs::remove_file(&other).expect("the file is there");
             assert_eq!(again.public(), key.public());
         }
+        // `key_uri` checks these messages.
+        Err(KeyError::UriInFile { error, .. }) => {
+            assert_eq!(text.parse::<KeyUri>().err(), Some(error));
+        }
         Err(error) => {
             assert!(!is_seed, "{error}");
             let said = error.to_string().replace(&path.display().to_string(), "PATH");
             assert!(REFUSALS.contains(&said.as_str()), "a secret may be shown: {said}");
         }
     }
+}
+
+/// A PKCS#11 URI, with a PIN at the place that the first byte gives. Nothing shows that PIN.
+pub(crate) fn key_uri(bytes: &[u8]) {
+    const PIN: &str = "pin-7c1e94";
+    let Some((place, rest)) = bytes.split_first() else { return };
+    let text = String::from_utf8_lossy(rest);
+    let (before, after) = text.split_at(text.floor_char_boundary(usize::from(*place)));
+    for uri in [text.to_string(), format!("{before}pin-value={PIN}{after}")] {
+        let said = format!("{:?} {}", uri.parse::<KeyUri>(), without_pin(&uri));
+        assert!(!said.contains(PIN) || text.contains(PIN), "the PIN is shown: {said}");
+    }
+}
+
+pub(crate) fn key_uris() -> Vec<Vec<u8>> {
+    let uris = [
+        "pkcs11:token=a%20b;object=c;type=private?module-path=/d.so&",
+        "pkcs11:slot-id=1;id=%00%ff?module-path=/d.so&pin-source=file:/e",
+    ];
+    uris.map(|uri| [&[u8::MAX], uri.as_bytes()].concat()).into()
 }
 
 pub(crate) fn key_files() -> Vec<Vec<u8>> {

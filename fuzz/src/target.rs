@@ -27,7 +27,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 39] = [
+pub const TARGETS: [Target; 40] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -67,6 +67,7 @@ pub const TARGETS: [Target; 39] = [
     target("proof_file", proof_file::check, proof_file::samples, STATE),
     target("credentials", credentials::check, credentials::samples, MESSAGE),
     target("key_file", credentials::key_file, credentials::key_files, LINE),
+    target("key_uri", credentials::key_uri, credentials::key_uris, LINE),
 ];
 
 const fn target(

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 
 pub use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
-use tributary_service::settings::{Settings, SettingsError, resolve};
+use tributary_service::settings::{Settings, SettingsError, resolve, resolve_key};
 
 /// The file of a gateway, such as `/etc/tributary/gateway.toml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,7 +45,8 @@ pub struct GatewaySettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub display_names: Option<PathBuf>,
     /// The governing key of the gateway's institution. With it, API keys with the scope `govern`
-    /// propose and vote on the pages. If it is not set, the pages sign nothing.
+    /// propose and vote on the pages. If it is not set, the pages sign nothing. It can be a
+    /// PKCS#11 URI.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub governing_key: Option<PathBuf>,
     /// The certificate for HTTPS. It is needed unless `listen` is a loopback address.
@@ -84,7 +85,7 @@ impl Settings for GatewaySettings {
         let optional = [&mut self.topology, &mut self.customer_names, &mut self.display_names];
         optional.into_iter().flatten().for_each(|path| resolve(base, path));
         if let Some(key) = &mut self.governing_key {
-            resolve(base, key);
+            resolve_key(base, key);
         }
         if let Some(webhooks) = &mut self.webhooks {
             resolve(base, &mut webhooks.directory);

@@ -353,7 +353,9 @@ impl Load {
             return Ok(None);
         }
         let key = config.signing_key.clone();
-        key.map(Some).context("--signed front-end needs a signing_key in the cluster's client.toml")
+        key.map(Some).context(
+            "--signed front-end needs a signing_key in the cluster's client.toml, not in a device",
+        )
     }
 
     /// The rate of this generator: with `--part`, its share.

@@ -24,7 +24,8 @@ use tributary_chain::batch::{
 use tributary_chain::terms::{self, PaymentTerms};
 use tributary_decisions::router::request_part::{RequestPart, payment_index};
 use tributary_ledger::rules_version::RULES_WITH_KEY_ALIASES;
-use tributary_types::{Hash, InstitutionId, SigningKey};
+use tributary_service::keys;
+use tributary_types::{Hash, InstitutionId};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
 
@@ -54,7 +55,7 @@ pub struct Signer {
     pub cluster: Hash,
     pub institution: InstitutionId,
     /// A key that is registered for the institution.
-    pub key: SigningKey,
+    pub key: keys::Signer,
 }
 
 /// A batch queue, to put parts into. [`BatchSender`] takes them out.
@@ -310,8 +311,12 @@ impl BatchBuilder {
         let RequestPart { operations, payments, owner_signatures, terms } = joined;
         let (operation_count, empty) =
             (operations.len(), Batch::empty(chain.id(), signer.institution));
-        let batch = Batch { operations, payments, owner_signatures, terms, ..empty };
-        let result = chain.submit(batch.signed(&signer.cluster, &signer.key)).await;
+        let key = signer.key.public();
+        let batch = Batch { key, operations, payments, owner_signatures, terms, ..empty };
+        let result = match signer.key.sign(&batch.signing_hash(&signer.cluster)).await {
+            Ok(signature) => chain.submit(Batch { signature, ..batch }).await,
+            Err(error) => Err(RouterError::unsigned(&error)),
+        };
         let is_executed = result.is_ok();
         distribute(parts, operation_count, result);
         is_executed
@@ -351,7 +356,7 @@ mod tests {
     use tributary_types::payment::Payment;
     use tributary_types::{
         AccountClass, AccountId, AccountName, Amount, AssetId, ChainId, PaymentId, PaymentKind,
-        PaymentRecord, Reference, Slot, TimeMs,
+        PaymentRecord, Reference, SigningKey, Slot, TimeMs,
     };
 
     const ITEMS_MAX: u32 = 100_000;
@@ -360,7 +365,7 @@ mod tests {
     fn batch_queue() -> (BatchQueue, BatchSender) {
         let chain = Arc::new(ChainClient::new(ChainId::new(1), Default::default()));
         let institution = InstitutionId::new(1);
-        let key = SigningKey::from_seed([7; 32]);
+        let key = SigningKey::from_seed([7; 32]).into();
         let signer = Arc::new(Signer { cluster: Hash::ZERO, institution, key });
         BatchQueue::new(chain, 0, signer, ITEMS_MAX)
     }

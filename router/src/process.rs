@@ -17,7 +17,7 @@ use thiserror::Error;
 use tokio::sync::watch;
 use tributary_ledger::genesis::Genesis;
 use tributary_service::topology_file::TopologyFile;
-use tributary_service::{Supervisor, Topology};
+use tributary_service::{Supervisor, Topology, keys};
 use tributary_transport::{
     BindError, Credentials, Endpoint, Listener, NodeLinks, Renewal, Role, UnixSockets,
 };
@@ -36,10 +36,10 @@ use crate::status::StatusSources;
 
 /// Everything that a router needs to start.
 #[derive(Debug)]
-pub struct LoadedConfig {
+pub struct LoadedConfig<Key = SigningKey> {
     /// The institution whose front-ends the router serves, and a registered key that signs its
     /// batches. `None` for an auditor's router, which only reads.
-    pub institution: Option<(InstitutionId, SigningKey)>,
+    pub institution: Option<(InstitutionId, Key)>,
     pub credentials: Credentials,
     pub genesis: Genesis,
     pub topology: Topology,
@@ -87,6 +87,17 @@ impl Router {
     /// # Errors
     /// [`StartError`]. No task keeps running then.
     pub fn start(config: LoadedConfig, supervisor: &Supervisor) -> Result<Self, StartError> {
+        Self::start_with(config, supervisor)
+    }
+
+    /// Like [`Router::start`], also for a key in a device.
+    ///
+    /// # Errors
+    /// [`StartError`].
+    pub fn start_with(
+        config: LoadedConfig<impl Into<keys::Signer>>,
+        supervisor: &Supervisor,
+    ) -> Result<Self, StartError> {
         let LoadedConfig { institution, credentials, genesis, topology, .. } = config;
         let LoadedConfig { listen, shortcuts, limits, topology_file, .. } = config;
         let identity = credentials.identity();
@@ -94,7 +105,7 @@ impl Router {
         let cluster = genesis.hash();
         let signer = match institution {
             Some((institution, key)) if role == Role::Router(institution) => {
-                Some(Arc::new(Signer { cluster, institution, key }))
+                Some(Arc::new(Signer { cluster, institution, key: key.into() }))
             }
             Some((expected, _)) => return Err(StartError::OtherRole { expected, found }),
             None if role == Role::Auditor => None,
@@ -119,8 +130,7 @@ impl Router {
         let listener = Listener::bind(listen, &credentials, shortcuts, Arc::clone(&handler))?;
         let address = listener.local_addr().map_err(StartError::Address)?;
         // Nothing can fail from here on, so a failed start leaves no task behind.
-        let key =
-            signer.as_ref().map(|it| Arc::new(KeyWatch::new(it.institution, it.key.public())));
+        let key = signer.as_ref().map(|it| Arc::new(KeyWatch::new(it.institution, &it.key)));
         let links = NodeLinks::new(endpoint.clone());
         let mut starter = ChainStarter {
             links,
@@ -133,6 +143,9 @@ impl Router {
         starter.apply(&topology);
         let hf_client = Arc::clone(handler.queues.borrow()[&hf_chain].chain());
         if let Some(key) = &key {
+            if let Some(device) = key.device.clone() {
+                supervisor.task("key device", async move { Err::<(), _>(device.watch().await) });
+            }
             let follow_key = Arc::clone(key).follow(Arc::clone(&hf_client));
             supervisor.task("signing key", async { Err::<(), Infallible>(follow_key.await) });
         }

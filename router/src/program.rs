@@ -37,10 +37,12 @@ fn run(arguments: &ServiceArgs) -> anyhow::Result<()> {
 }
 
 /// Reads every file that the configuration names.
-fn read_files(settings: &RouterSettings) -> anyhow::Result<(LoadedConfig, SocketAddr)> {
+fn read_files(
+    settings: &RouterSettings,
+) -> anyhow::Result<(LoadedConfig<keys::Signer>, SocketAddr)> {
     let topology = Topology::load_as(&settings.topology, &settings.name)?;
     let (listen, http) = addresses(settings, &topology)?;
-    let key = settings.signing_key.as_deref().map(keys::read_signing_key).transpose()?;
+    let key = settings.signing_key.as_deref().map(keys::Signer::open).transpose()?;
     let tls = &settings.tls;
     let config = LoadedConfig {
         institution: settings.institution.zip(key),
@@ -83,14 +85,18 @@ fn read_genesis(path: &Path) -> anyhow::Result<Genesis> {
 }
 
 /// Serves until a signal stops the router or one of its tasks ends.
-async fn serve(name: &str, config: LoadedConfig, http: SocketAddr) -> anyhow::Result<()> {
+async fn serve(
+    name: &str,
+    config: LoadedConfig<keys::Signer>,
+    http: SocketAddr,
+) -> anyhow::Result<()> {
     let metrics = telemetry::install_metrics()?;
     telemetry::describe_metrics(metric::HELP);
     metric::start_counters();
     let revocations = config.credentials.revocations().clone();
     let observer = Observer::bind(http).await?.with_revocations(move || revocations.to_text());
     let (supervisor, mut deaths) = Supervisor::new();
-    let router = Router::start(config, &supervisor)?;
+    let router = Router::start_with(config, &supervisor)?;
     let sources = Arc::new(router.status_sources());
     let details = Arc::clone(&sources);
     let observer = observer.named("router", name).with_details(move |it| details.complete(it));

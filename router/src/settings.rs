@@ -21,7 +21,7 @@ use std::num::NonZero;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use tributary_service::settings::{Settings, SettingsError, resolve};
+use tributary_service::settings::{Settings, SettingsError, resolve, resolve_key};
 use tributary_service::tls::TlsPaths;
 use tributary_types::InstitutionId;
 use tributary_wire::router::REQUEST_PAYMENTS_MAX;
@@ -42,6 +42,7 @@ pub struct RouterSettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub institution: Option<InstitutionId>,
     /// The file with the key that signs batches. The key must be registered for the institution.
+    /// For a key in a device: its PKCS#11 URI, or a file with that URI.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signing_key: Option<PathBuf>,
     /// The cluster's `genesis.json`.
@@ -126,7 +127,8 @@ impl RouterLimits {
 
 impl Settings for RouterSettings {
     fn resolve_paths(&mut self, base: &Path) {
-        for path in self.signing_key.iter_mut().chain([&mut self.genesis, &mut self.topology]) {
+        self.signing_key.iter_mut().for_each(|key| resolve_key(base, key));
+        for path in [&mut self.genesis, &mut self.topology] {
             resolve(base, path);
         }
         self.tls.resolve_paths(base);

@@ -5,8 +5,9 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tributary_service::keys::{DeviceKey, Signer};
 use tributary_service::status::SignerStatus;
-use tributary_types::{InstitutionId, PublicKey};
+use tributary_types::InstitutionId;
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::RouterError;
 
@@ -16,13 +17,17 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Nodes of the first release refuse the question, and log that.
 const REFUSED_INTERVAL: Duration = Duration::from_secs(600);
 
-/// What the HF chain has last said about the key.
 #[derive(Debug)]
-pub struct KeyWatch(Mutex<SignerStatus>);
+pub struct KeyWatch {
+    /// What the HF chain has last said about the key.
+    status: Mutex<SignerStatus>,
+    pub device: Option<Arc<DeviceKey>>,
+}
 
 impl KeyWatch {
-    pub const fn new(institution: InstitutionId, key: PublicKey) -> Self {
-        Self(Mutex::new(SignerStatus { institution, key, is_registered: None }))
+    pub fn new(institution: InstitutionId, key: &Signer) -> Self {
+        let status = SignerStatus { institution, key: key.public(), is_registered: None };
+        Self { status: Mutex::new(status), device: key.device().cloned() }
     }
 
     pub fn status(&self) -> SignerStatus {
@@ -53,6 +58,6 @@ impl KeyWatch {
     }
 
     fn lock(&self) -> MutexGuard<'_, SignerStatus> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.status.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tributary_service::keys::DeviceStatus;
 use tributary_service::limits::Limit;
 use tributary_service::observe::Readiness;
 use tributary_service::status::ProcessStatus;
@@ -19,9 +20,14 @@ pub struct StatusSources {
 }
 
 impl StatusSources {
+    fn device(&self) -> Option<DeviceStatus> {
+        Some(self.key.as_ref()?.device.as_ref()?.status())
+    }
+
     pub fn complete(&self, status: &mut ProcessStatus) {
         status.certificate_ends_ms = Some(self.endpoint.certificate_ends_ms());
         status.signer = self.key.as_ref().map(|key| key.status());
+        status.devices.extend(self.device());
         status.limits.push(Limit::CONNECTIONS.of(self.connections.fullest()));
         status.limits.extend(self.handler.admission.limits());
         let chains = self.handler.queues.borrow().clone();
@@ -38,6 +44,7 @@ impl Readiness for StatusSources {
     fn missing(&self) -> Vec<String> {
         let mut reasons = self.handler.missing();
         reasons.extend(self.key.as_ref().and_then(|key| key.status().problem()));
+        reasons.extend(self.device().and_then(|it| it.error()).map(|error| error.to_string()));
         reasons
     }
 }

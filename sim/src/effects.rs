@@ -102,6 +102,7 @@ impl Node {
                 self.save(chain, checkpoint, complete, context);
             }
             Effect::Sealed(job) => self.begin_sealed_job(chain, job, context),
+            Effect::Sign(message) => self.begin_signing(chain, message, context),
             Effect::LeaderChanged { leader, term } => {
                 let leader = leader.map_or(0, |leader| u64::from(leader) + 1);
                 context.note(place, chain.get(), "leader changed", [leader, term]);

@@ -6,7 +6,7 @@ use tributary_chain::Delivery;
 use tributary_decisions::relay::cursor::Cursor;
 use tributary_ledger::RoutesProof;
 use tributary_replica::SealedJob;
-use tributary_types::ChainId;
+use tributary_types::{ChainId, Hash};
 use tributary_wire::node::{NodeError, Submitted};
 use tributary_wire::router::{Outcome, RouterError};
 
@@ -52,6 +52,13 @@ pub enum Event {
         /// The receiving validator.
         to: u16,
         succeeded: bool,
+    },
+    /// A device answers.
+    Signed {
+        node: u16,
+        life: u64,
+        chain: ChainId,
+        message: Hash,
     },
     /// The next part of a streamed snapshot is due.
     SnapshotPart {
@@ -164,6 +171,7 @@ impl Event {
             Self::Wake { node, life, .. }
             | Self::SnapshotSent { node, life, .. }
             | Self::SnapshotPart { node, life, .. }
+            | Self::Signed { node, life, .. }
             | Self::Synced { node, life, .. }
             | Self::Saved { node, life }
             | Self::Sealed { node, life, .. }
@@ -182,6 +190,7 @@ impl Event {
             }
             Self::SnapshotSent { node, chain, .. } => (3, place(*node, chain.get())),
             Self::SnapshotPart { node, chain, .. } => (30, place(*node, chain.get())),
+            Self::Signed { node, chain, .. } => (41, place(*node, chain.get())),
             Self::Synced { node, .. } => (4, place(*node, 0)),
             Self::Saved { node, .. } => (5, place(*node, 0)),
             Self::Sealed { node, chain, .. } => (40, place(*node, chain.get())),

@@ -27,6 +27,7 @@ pub mod event;
 pub mod hosted;
 pub mod node;
 
+mod devices;
 mod effects;
 mod idle_reads;
 mod serve;

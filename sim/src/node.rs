@@ -115,6 +115,7 @@ impl Node {
             if let Ok(restored) = &restored {
                 self.start_wrongly(config.clone(), restored, context);
             }
+            self.choose_key(&mut config, context);
             let replica = restored.map_err(|corrupt| corrupt.to_string()).and_then(|restored| {
                 let replica = Replica::new(config, self.genesis(context), restored);
                 replica.map_err(|error| error.to_string())
@@ -122,6 +123,7 @@ impl Node {
             match replica {
                 Ok(mut replica) => {
                     replica.handle_lead_policy(self.lead_policy);
+                    replica.handle_key_state(true);
                     context.checks.started(self.number, chain);
                     self.hosted.insert(chain, HostedReplica::new(chain, validator, replica));
                 }

@@ -190,6 +190,7 @@ impl World {
             Event::SnapshotSent { chain, to, succeeded, .. } => {
                 node.snapshot_sent(chain, to, succeeded, context);
             }
+            Event::Signed { chain, message, .. } => node.signed(chain, message, context),
             Event::SnapshotPart { chain, .. } => node.snapshot_part(chain, context),
             Event::Synced { count, .. } => node.synced(count, context),
             Event::Sealed { chain, job, .. } => node.do_sealed_job(chain, job, context),

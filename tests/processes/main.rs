@@ -21,6 +21,7 @@ mod charter;
 mod charter_room;
 mod commands;
 mod deploy;
+mod devices;
 mod http;
 mod import;
 mod institutions;

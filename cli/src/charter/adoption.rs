@@ -12,7 +12,7 @@ use tributary_ledger::rules_version::RULES_WITH_CHARTERS;
 use tributary_reports::charter::ballots::{draft, vote};
 use tributary_reports::charter::words::list;
 use tributary_reports::progress::active_chains;
-use tributary_service::keys::{read_signing_key, write_seed};
+use tributary_service::keys::{create_if_missing, public_key};
 
 use super::consent::GoverningKey;
 use crate::cluster::layout::{FRONT_END_KEY, Layout, ROUTER_KEY};
@@ -39,7 +39,7 @@ pub async fn state_keys(
         let local = [ROUTER_KEY, FRONT_END_KEY].map(|name| layout.keys().join(name));
         for file in local.into_iter().chain([root.join(INSTITUTION_SEED)]).filter(|it| it.exists())
         {
-            batch_keys.push(read_signing_key(&file)?.public());
+            batch_keys.push(public_key(&file)?);
         }
         batch_keys.retain(|key| entry.keys.contains(key));
     }
@@ -56,10 +56,7 @@ pub async fn state_keys(
     for key in entry.keys.iter().filter(|key| !batch_keys.contains(key)) {
         tell(&format!("warning: the key {key} of {name} will lapse, unless --batch-key names it."));
     }
-    if !key.path(root).exists() {
-        write_seed(&key.path(root), &rand::random())?;
-    }
-    let governing_key = key.read(root)?.public();
+    let governing_key = create_if_missing(&key.path(root))?;
     ensure!(!entry.keys.contains(&governing_key), "a batch key cannot be the governing key");
     let keys = MemberKeys { member: Member { institution, name, governing_key }, batch_keys };
     write_json(&layout.member(), &keys)?;

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use thiserror::Error;
-use tributary_client::{AdminAction, Client, OperationError, OutcomeCode, SigningKey, operation};
+use tributary_client::{AdminAction, Client, OperationError, OutcomeCode, operation};
 use tributary_reports::charter::ballots::{
     ALONE, OWN_RESOLUTION_LASTS, check_voter, draft, needed_for, vote, voters,
 };
 use tributary_reports::charter::words;
-use tributary_service::keys::read_signing_key;
+use tributary_service::keys::Signer;
 
 use crate::cluster::layout::Layout;
 use crate::commands::{definite, if_known};
@@ -28,7 +28,8 @@ pub struct NeedsResolution {
 
 #[derive(Debug, Default, Args)]
 pub struct GoverningKey {
-    /// The file with your governing key. By default governing.key in the cluster's directory.
+    /// The file with your governing key, or its PKCS#11 URI. By default governing.key in the
+    /// cluster's directory.
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
 }
@@ -38,8 +39,8 @@ impl GoverningKey {
         self.key.clone().unwrap_or_else(|| Layout::new(root).governing_key())
     }
 
-    pub fn read(&self, root: &Path) -> Result<SigningKey> {
-        read_signing_key(&self.path(root)).context("this needs your governing key: see --key")
+    pub fn read(&self, root: &Path) -> Result<Signer> {
+        Signer::open(&self.path(root)).context("this needs your governing key: see --key")
     }
 }
 

@@ -15,7 +15,6 @@ use tributary_client::{
     Member, MemberKeys, PublicKey, Requirements,
 };
 use tributary_reports::charter::words;
-use tributary_service::keys::read_signing_key;
 use tributary_types::millis;
 
 use self::consent::GoverningKey;
@@ -73,7 +72,7 @@ pub enum ChangeCommand {
     Admit(NewKeys),
     /// Replace your own governing key. Your approvals of open proposals lapse.
     ReplaceKey {
-        /// The new secret key, from `institutions new-key`.
+        /// The file or PKCS#11 URI of the new key, from `keys new`.
         file: PathBuf,
     },
     /// Replace all keys of a member that has lost them. That member can object during the delay.
@@ -118,7 +117,7 @@ pub async fn run(
             tell(&format!(
                 "The governing key of {name} is {governing_key}, in {}. Take {} to the operator, for \
                  `charter adopt`.",
-                key.path(root).display(),
+                tributary_service::keys::shown(&key.path(root)),
                 out.display()
             ));
             Ok(())
@@ -155,7 +154,7 @@ impl ChangeCommand {
                 CharterChange::Admit(keys)
             }
             Self::ReplaceKey { file } => {
-                let (institution, key) = (client.institution(), read_signing_key(&file)?.public());
+                let (institution, key) = (client.institution(), crate::keys::tested(&file).await?);
                 CharterChange::ReplaceKey(InstitutionKey { institution, key })
             }
             Self::Recover(new) => {

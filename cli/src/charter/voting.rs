@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
-use tributary_client::{AdminAction, Client, Resolution, SigningKey};
+use tributary_client::{AdminAction, Client, Resolution};
 use tributary_reports::charter::proposals::{Chains, Status};
 use tributary_reports::charter::{ballots, words};
+use tributary_service::keys;
 
 use super::adoption;
 use super::consent::{GoverningKey, NeedsResolution};
@@ -73,7 +74,7 @@ pub enum ProposalsCommand {
 }
 
 impl Signer {
-    fn confirm(&self, root: &Path, effects: &[String], verb: &str) -> Result<SigningKey> {
+    fn confirm(&self, root: &Path, effects: &[String], verb: &str) -> Result<keys::Signer> {
         let key = self.key.read(root)?;
         tell(&effects.join("\n"));
         if !self.yes && io::stdin().is_terminal() {

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use nix::sys::signal::Signal;
 use tributary_client::{ChainId, PublicKey, Validators};
 use tributary_service::data_dir::{self, DataDirError, Origin};
-use tributary_service::keys::read_signing_key;
+use tributary_service::keys::public_key;
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology};
 
 use super::certificates;
@@ -64,9 +64,7 @@ impl LocalCluster {
     pub fn validator_key(&self, chain: ChainId, validator: u16) -> Result<PublicKey> {
         let name = validator_key_name(chain, validator);
         let path = self.layout.keys().join(&name);
-        let key =
-            if path.exists() { read_signing_key(&path)? } else { new_key(&self.layout, &name)? };
-        Ok(key.public())
+        Ok(if path.exists() { public_key(&path)? } else { new_key(&self.layout, &name)?.public() })
     }
 
     pub fn add_nodes(&self, chain: ChainId, count: u16, birth: &str) -> Result<()> {

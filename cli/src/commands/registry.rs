@@ -7,16 +7,17 @@ use clap::Subcommand;
 use serde_json::json;
 use tributary_client::{
     AccountName, AdminAction, AskError, AssetCode, AssetEntry, AssetId, Client, InstitutionEntry,
-    InstitutionId, InstitutionKey, PublicKey, RegistryChange, SigningKey,
+    InstitutionId, InstitutionKey, PublicKey, RegistryChange,
 };
 use tributary_ledger::Registry;
-use tributary_service::keys::write_seed;
+use tributary_service::keys;
 
 use crate::charter::consent::apply;
 use crate::connect::connect;
 use crate::currencies::{self, DECIMALS_MAX};
+use crate::keys::print_key;
 use crate::names::parse_currency;
-use crate::output::{Format, Rows, print, print_line};
+use crate::output::{Format, Rows, print};
 
 #[derive(Debug, Subcommand)]
 pub enum AssetsCommand {
@@ -59,7 +60,7 @@ pub enum InstitutionsCommand {
     },
     /// Write a new signing key to a file, and print its public key. Needs no cluster.
     NewKey {
-        /// The file for the secret key.
+        /// The file for the secret key, or a PKCS#11 URI to make it in a device.
         file: PathBuf,
     },
     /// Let another key sign for an institution.
@@ -128,7 +129,7 @@ pub async fn institutions(
         InstitutionsCommand::Keys { institution: Some(name) } => {
             list_keys(&[read().await?.find(&name)?], format)
         }
-        InstitutionsCommand::NewKey { file } => new_key(&file, format),
+        InstitutionsCommand::NewKey { file } => print_key(keys::create(&file)?, format),
         InstitutionsCommand::AddKey { institution, key } => {
             let known = read().await?;
             let institution = known.find(&institution)?.id;
@@ -215,18 +216,6 @@ fn unreadable(error: AskError) -> anyhow::Error {
             .context("the cluster does not list its registry; upgrade its routers and nodes"),
         _ => error.into(),
     }
-}
-
-fn new_key(file: &Path, format: Format) -> Result<()> {
-    let seed = rand::random();
-    write_seed(file, &seed)?;
-    let key = SigningKey::from_seed(seed).public();
-    if format == Format::Table {
-        return print_line!("{key}");
-    }
-    let mut rows = Rows::new(&["key"]);
-    rows.push(vec![key.to_string()]);
-    print(format, &rows, &json!({ "key": key }))
 }
 
 fn list(institutions: &[InstitutionEntry], format: Format) -> Result<()> {

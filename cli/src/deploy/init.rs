@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, value_parser};
-use rand::RngExt as _;
 use tributary_client::{ChainId, PublicKey};
-use tributary_service::keys::{read_signing_key, write_seed};
+use tributary_service::keys::create_if_missing;
 use tributary_transport::authority::{new_key, signing_request};
 
 use super::files::{
@@ -84,10 +83,7 @@ pub fn run(layout: &Layout, arguments: &InitArguments, format: Format) -> Result
 }
 
 fn public_key(seed: &Path) -> Result<PublicKey> {
-    if !seed.exists() {
-        write_seed(seed, &rand::rng().random())?;
-    }
-    Ok(read_signing_key(seed)?.public())
+    Ok(create_if_missing(seed)?)
 }
 
 /// Makes the key if it is missing.

@@ -172,6 +172,7 @@ pub use errors::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, OperationError,
     ResolveError,
 };
+pub use pay::batches::SignBatchesError;
 pub use pay::draft::PaymentDraft;
 pub use pay::holds::HoldReport;
 pub use pay::id::{new_payment_id, new_payment_ids, wall_clock};
@@ -224,6 +225,7 @@ pub use tributary_chain::succession::{
 };
 pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};
 pub use tributary_chain::{Batch, ValidatorSet};
+pub use tributary_keys::{DeviceError, KeyError, KeyUri, Signer};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
 pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
 pub use tributary_ledger::governance::{

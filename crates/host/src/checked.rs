@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use tributary_service::data_dir::{self, DataDirError};
+use tributary_service::keys::DeviceKey;
 use tributary_service::topology::{NodeEntry, NodeRole};
 use tributary_transport::{Credentials, Role};
 
@@ -45,6 +46,11 @@ impl Checked {
         let is_own = |chain| self.node.replicas.iter().any(|own| own.chain == chain);
         let others = self.cluster.topology.nodes.iter().filter(|it| it.name != self.node.name);
         others.filter(|it| it.replicas.iter().any(|place| is_own(place.chain))).collect()
+    }
+
+    /// The validator keys that are in devices.
+    pub(crate) fn devices(&self) -> Vec<Arc<DeviceKey>> {
+        self.hosted.iter().filter_map(|hosted| hosted.key.device().cloned()).collect()
     }
 
     /// Whether a replica still recovers from a lost disk.

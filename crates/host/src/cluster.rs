@@ -5,9 +5,9 @@ use std::path::Path;
 
 use thiserror::Error;
 use tributary_ledger::{ChainKind, Genesis, ShapeProof};
-use tributary_service::keys::{KeyError, read_signing_key};
+use tributary_service::keys::{KeyError, Signer};
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology, TopologyError};
-use tributary_types::{ChainId, Hash, SigningKey};
+use tributary_types::{ChainId, Hash};
 
 use crate::config::NodeConfig;
 
@@ -60,7 +60,7 @@ pub struct Cluster {
 pub struct HostedReplica {
     pub place: ReplicaPlace,
     /// Signs its headers.
-    pub key: SigningKey,
+    pub key: Signer,
 }
 
 impl Cluster {
@@ -98,7 +98,7 @@ impl Cluster {
             self.genesis.validator_set(chain).ok_or(ClusterError::NoBirth(chain))?;
         }
         let hosted = config.replicas.iter().map(|replica| {
-            let key = read_signing_key(&replica.key)?;
+            let key = Signer::open(&replica.key)?;
             Ok(HostedReplica { place: place(replica.chain, replica.validator), key })
         });
         Ok((node.clone(), hosted.collect::<Result<_, KeyError>>()?))

@@ -28,7 +28,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use tributary_service::settings::{Settings, SettingsError, resolve};
+use tributary_service::settings::{Settings, SettingsError, resolve, resolve_key};
 use tributary_service::tls::TlsPaths;
 use tributary_transport::limits::FRAME_BYTES_MAX;
 use tributary_types::ChainId;
@@ -86,7 +86,8 @@ pub struct ReplicaConfig {
     /// The validator's number: its index in the chain's list in the genesis, or the number that it
     /// got when it was added.
     pub validator: u16,
-    /// The file with the validator's signing key: 64 hexadecimal digits, with mode 0600.
+    /// The file with the validator's signing key: 64 hexadecimal digits, with mode 0600. For a key in
+    /// a device: its PKCS#11 URI, or a file with that URI.
     pub key: PathBuf,
 }
 
@@ -201,7 +202,7 @@ impl Settings for NodeConfig {
         self.old_blocks.iter_mut().for_each(|it| resolve(base, &mut it.directory));
         self.tls.resolve_paths(base);
         for replica in &mut self.replicas {
-            resolve(base, &mut replica.key);
+            resolve_key(base, &mut replica.key);
         }
     }
 

@@ -8,7 +8,8 @@
 //! forge that proof. A peer whose data are of another backup is not asked, and so is never heard.
 //!
 //! Not detected: a copy from the last [`INTERVAL`] of the last run, and data that only unreachable
-//! peers or peers of the first release know to be old.
+//! peers or peers of the first release know to be old. While no key of the node can sign, its peers
+//! learn no new number.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -21,8 +22,9 @@ use tokio::task::{AbortHandle, JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
 use tributary_service::Supervisor;
 use tributary_service::data_dir::{self, DataDirError};
+use tributary_service::keys;
 use tributary_transport::{PeerLink, RequestError};
-use tributary_types::{Domain, Hash, SigningKey, TimeMs};
+use tributary_types::{Domain, Hash, TimeMs};
 use tributary_wire::node::{Generation, NodeReply, NodeRequest};
 
 use crate::checked::Checked;
@@ -30,6 +32,7 @@ use crate::epoch::NodeEpochs;
 use crate::topology_follower::PeerNodes;
 
 const INTERVAL: Duration = Duration::from_secs(10);
+const SIGN_RETRY_PAUSE: Duration = Duration::from_secs(1);
 const ASK_WAIT: Duration = Duration::from_secs(2);
 pub const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// A replacement goes on this far above what a peer knows, so also above what silent peers know.
@@ -44,6 +47,7 @@ pub struct Generations {
     /// Locked while the file is written.
     durable: Mutex<u64>,
     /// `None` until this process has raised the number.
+    to_sign: watch::Sender<Option<u64>>,
     to_tell: watch::Sender<Option<Generation>>,
     first_answer: Notify,
     /// The peers of the start. A later one knows nothing of earlier runs.
@@ -63,7 +67,7 @@ struct Peer {
 pub struct Signer {
     cluster: Hash,
     /// At least one.
-    keys: Vec<SigningKey>,
+    keys: Vec<keys::Signer>,
 }
 
 pub enum Answer {
@@ -82,6 +86,7 @@ impl Generations {
             signer: Signer::of(checked),
             at_start: (!checked.is_replacement()?).then_some(durable),
             durable: Mutex::new(durable),
+            to_sign: watch::Sender::new(None),
             to_tell: watch::Sender::new(None),
             first_answer: Notify::new(),
             peers: peers.collect(),
@@ -98,6 +103,7 @@ impl Generations {
         epochs: NodeEpochs,
     ) {
         supervisor.task("generation", Arc::clone(&self).follow(peers, epochs));
+        supervisor.task("generation", Arc::clone(&self).sign());
         supervisor.task("generation", self.count());
     }
 
@@ -187,10 +193,26 @@ impl Generations {
             let next = floor.max(*durable).saturating_add(1);
             data_dir::record_generation(&this.data_dir, next).map_err(|error| error.to_string())?;
             *durable = next;
-            this.to_tell.send_replace(Some(this.signer.sign(next)));
+            this.to_sign.send_replace(Some(next));
             Ok(())
         });
         raised.await.map_err(|error| error.to_string())?
+    }
+
+    /// Signs each durable number. Nothing waits for this, because a device may be away.
+    async fn sign(self: Arc<Self>) -> Result<(), String> {
+        let mut to_sign = self.to_sign.subscribe();
+        loop {
+            let number = *to_sign.borrow_and_update();
+            if let Some(number) = number {
+                let Some(signed) = self.signer.sign(number).await else {
+                    sleep(SIGN_RETRY_PAUSE).await;
+                    continue;
+                };
+                self.to_tell.send_replace(Some(signed));
+            }
+            to_sign.changed().await.map_err(|error| error.to_string())?;
+        }
     }
 
     /// Checks what one peer knows, then tells it every new number.
@@ -216,9 +238,14 @@ impl Generations {
             known.has_answered.store(true, Ordering::Release);
         }
         self.first_answer.notify_one();
+        // An earlier number of a replacement could be below what this peer knows.
+        let lowest = self.to_sign.borrow().unwrap_or_default();
         let mut to_tell = self.to_tell.subscribe();
         loop {
-            ask_until_answered(&link, || *to_tell.borrow_and_update()).await;
+            ask_until_answered(&link, || {
+                to_tell.borrow_and_update().filter(|it| it.number >= lowest)
+            })
+            .await;
             to_tell.changed().await.map_err(|error| error.to_string())?;
         }
     }
@@ -245,8 +272,14 @@ impl Signer {
         self.keys.iter().any(|key| key.public().verifies(&hash, &signature)).then_some(number)
     }
 
-    fn sign(&self, number: u64) -> Generation {
-        Generation { number, signature: self.keys[0].sign(&self.hash(number)) }
+    /// With the first key that signs. The watch of a device reports its failures.
+    async fn sign(&self, number: u64) -> Option<Generation> {
+        for key in &self.keys {
+            if let Ok(signature) = key.sign(&self.hash(number)).await {
+                return Some(Generation { number, signature });
+            }
+        }
+        None
     }
 
     fn hash(&self, number: u64) -> Hash {
@@ -283,15 +316,17 @@ pub async fn ask(link: &PeerLink, told: Option<Generation>) -> Option<Answer> {
 
 #[cfg(test)]
 mod tests {
+    use tributary_types::SigningKey;
+
     use super::*;
 
-    #[test]
-    fn only_a_number_that_this_node_signed_for_this_cluster_counts() {
+    #[tokio::test]
+    async fn only_a_number_that_this_node_signed_for_this_cluster_counts() {
         let signer = |cluster: &[u8], seeds: &[u8]| Signer {
             cluster: Domain::Genesis.hash(cluster),
-            keys: seeds.iter().map(|seed| SigningKey::from_seed([*seed; 32])).collect(),
+            keys: seeds.iter().map(|seed| SigningKey::from_seed([*seed; 32]).into()).collect(),
         };
-        let signed = signer(b"a", &[1]).sign(7);
+        let signed = signer(b"a", &[1]).sign(7).await.unwrap();
         assert_eq!(signer(b"a", &[2, 1]).verified(Some(signed)), Some(7));
         assert_eq!(signer(b"a", &[1]).verified(Some(Generation { number: 8, ..signed })), None);
         assert_eq!(signer(b"a", &[2]).verified(Some(signed)), None);
@@ -306,6 +341,7 @@ mod tests {
             signer: Signer { cluster: Hash::ZERO, keys: Vec::new() },
             at_start: None,
             durable: Mutex::new(0),
+            to_sign: watch::Sender::new(None),
             to_tell: watch::Sender::new(None),
             first_answer: Notify::new(),
             peers: [("a".to_owned(), peer)].into(),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 use tributary_service::data_dir;
+use tributary_service::keys::DeviceKey;
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::{Disk, Memory, NodeStatus, ProcessStatus};
 use tributary_transport::{Endpoint, FairLimit};
@@ -23,6 +24,7 @@ pub struct StatusSources {
     pub config: NodeConfig,
     pub drain: Arc<Drain>,
     pub shared_limits: SharedLimits,
+    pub devices: Vec<Arc<DeviceKey>>,
 }
 
 impl StatusSources {
@@ -43,6 +45,7 @@ impl StatusSources {
             // The observer adds them: it has the history.
             forecasts: Vec::new(),
         });
+        status.devices = self.devices.iter().map(|device| device.status()).collect();
         status.limits.extend(self.limits());
     }
 

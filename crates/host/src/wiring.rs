@@ -43,7 +43,7 @@ use crate::archive::marks::background::Background;
 use crate::archive::missing::MissingBlocks;
 use crate::archive::verify::{ChainRules, ValidatorSets};
 use crate::archive::{self, ArchiveJob};
-use crate::chain::{ChainDriver, ChainHandle, Outputs, Published, Queues, Snapshots};
+use crate::chain::{ChainDriver, ChainHandle, ChainKey, Outputs, Published, Queues, Snapshots};
 use crate::checked::Checked;
 use crate::cluster::HostedReplica;
 use crate::drain::Drain;
@@ -65,7 +65,7 @@ use crate::storage::{self, Storage};
 use crate::topology_follower::TopologyFollower;
 
 /// Most completions that wait for a chain besides those of its log writes: one checkpoint, two
-/// jobs on sealed pages, and one snapshot for each validator.
+/// jobs on sealed pages, one signature, and one snapshot for each validator.
 const OTHER_COMPLETIONS_MAX: usize = 128;
 
 /// Most checkpoints that wait while another one is saved; beyond that the archive's thread waits.
@@ -191,6 +191,7 @@ fn with_status(
         drain: Arc::clone(drain),
         config: checked.config.clone(),
         shared_limits,
+        devices: checked.devices(),
     };
     let observer = observer.named(&checked.node.role.to_string(), &checked.node.name);
     observer.with_details(move |status| sources.complete(status))
@@ -251,6 +252,7 @@ impl SharedParts<'_> {
             completed,
             network,
             snapshots: Snapshots::default(),
+            key: ChainKey::new(hosted.key.clone()),
             reader: Arc::clone(&reader),
             missing: Arc::clone(&missing),
             sealed: SealedJobs::default(),
@@ -317,7 +319,7 @@ fn restore(
             streams_snapshots: true,
             accept_unproved_snapshots: checked.config.accept_unproved_snapshots,
             keeps_sealed_on_disk: true,
-            ..ReplicaConfig::new(chain, hosted.place.validator, hosted.key.clone())
+            ..hosted.replica_config()
         };
         let tick = Duration::from_millis(settings.tick_ms);
         let restored = storage.restored(chain)?;
@@ -337,14 +339,17 @@ fn restore(
     })
 }
 
-/// Starts the tasks that fetch the blocks missing in archives, and those for sealed pages. Needs a
-/// runtime.
+/// Starts the tasks that fetch the blocks missing in archives, and those for sealed pages and key
+/// devices. Needs a runtime.
 fn start_chain_tasks(
     supervisor: &Supervisor,
     checked: &Checked,
     replicas: &[RestoredReplica],
     wired: &[WiredChain],
 ) {
+    for device in checked.devices() {
+        supervisor.task("key device", async move { Err::<(), _>(device.watch().await) });
+    }
     for (RestoredReplica { replica, saved, .. }, wired) in replicas.iter().zip(wired) {
         // No block above this one is missing: those were executed again.
         if let Some(header) = saved {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use thiserror::Error;
+use tributary_chain::certificate::DESCENDANTS_MAX;
 use tributary_chain::{Certificate, Header};
 use tributary_ledger::page::LARGE_TABLE_ROWS;
 use tributary_ledger::{
@@ -24,6 +25,9 @@ pub struct ReplicaConfig {
     pub validator: u16,
     /// Signs headers. The validator set must hold its public key under that number.
     pub key: SigningKey,
+    /// The validator's key, if the host signs with it on [`Sign`](crate::Effect::Sign). Then `key`
+    /// signs nothing. It is only the secret of the indexes, and may be another one at each start.
+    pub external_key: Option<PublicKey>,
     pub tick_ms: u64,
     /// Ticks between heartbeats of a leader.
     pub heartbeat_ticks: u32,
@@ -51,6 +55,9 @@ pub struct ReplicaConfig {
 pub struct Limits {
     /// Blocks proposed and not yet executed.
     pub in_flight_blocks_max: usize,
+    /// With this many blocks after the last certified one, a leader refuses batches and deliveries.
+    /// With a quarter more, it makes no blocks for reads and timers either.
+    pub uncertified_blocks_max: u64,
     /// Requests waiting to be proposed.
     pub pending_requests_max: usize,
     /// Bytes of requests waiting to be proposed.
@@ -90,6 +97,7 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             in_flight_blocks_max: 8,
+            uncertified_blocks_max: DESCENDANTS_MAX as u64 * 3 / 4,
             pending_requests_max: 16_384,
             pending_bytes_max: 32 << 20,
             pending_reads_max: 16_384,
@@ -119,6 +127,7 @@ impl ReplicaConfig {
             chain,
             validator,
             key,
+            external_key: None,
             tick_ms: 50,
             heartbeat_ticks: 2,
             election_ticks: 13,
@@ -133,6 +142,15 @@ impl ReplicaConfig {
 }
 
 impl ReplicaConfig {
+    pub(crate) fn public_key(&self) -> PublicKey {
+        self.external_key.unwrap_or_else(|| self.key.public())
+    }
+
+    /// The key with which the replica signs by itself.
+    pub(crate) fn own_key(&self) -> Option<SigningKey> {
+        self.external_key.is_none().then(|| self.key.clone())
+    }
+
     /// The secret of the ledger's hash indexes.
     pub(crate) fn index_key(&self) -> IndexKey {
         let key = IndexKey::of_validator(&self.key);
@@ -163,7 +181,7 @@ impl ReplicaConfig {
         recovering_lost_disk: bool,
     ) -> Result<(), StartError> {
         let (chain, validator, count) = (self.chain, self.validator, validators.numbers.len());
-        let found = self.key.public();
+        let found = self.public_key();
         match validators.key_of(validator) {
             Some(_) if recovering_lost_disk && count < VALIDATORS_TO_RECOVER_MIN => {
                 Err(StartError::TooFewToRecover { chain, count })

@@ -1,8 +1,8 @@
 //! What goes into and out of a replica, except for peer messages: plain data.
 //!
 //! Carry out the effects in the order in which they are polled. Only [`Effect::Persist`],
-//! [`Effect::SaveCheckpoint`], [`Effect::SendSnapshot`] and [`Effect::Sealed`] are answered by the
-//! host.
+//! [`Effect::SaveCheckpoint`], [`Effect::SendSnapshot`], [`Effect::Sealed`] and [`Effect::Sign`] are
+//! answered by the host.
 
 use std::sync::Arc;
 
@@ -76,6 +76,9 @@ pub enum Effect {
     /// [`keeps_sealed_on_disk`](crate::ReplicaConfig::keeps_sealed_on_disk), or for a state from a
     /// replica with that setting.
     Sealed(SealedJob),
+    /// Sign this with the [external key](crate::ReplicaConfig::external_key). Then call
+    /// `handle_signed`, also after a failure: until then no further request comes.
+    Sign(Hash),
     /// The leader or the term changed.
     LeaderChanged {
         /// The validator's number.

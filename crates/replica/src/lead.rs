@@ -10,6 +10,8 @@
 //!     has;
 //!   - requests wait, and block time is too far behind to reach the present in one step.
 //! - A step of a change of the validators gets a block of its own ([`crate::membership`]).
+//! - A chain whose validators cannot sign stops before its blocks are too far from the next
+//!   certificate to be proved ([`crate::Limits::uncertified_blocks_max`]).
 //! - Nothing is proposed while leadership moves ([`crate::handover`]).
 //! - Nothing is proposed without recent clock reports of a quorum. Without them block time would
 //!   not move, and new ids might be refused for good. A leader that hears a quorum has the reports
@@ -45,6 +47,9 @@ impl Replica {
         if let Err(error) = self.ledger.admit_batch(&batch) {
             return self.reply(request, Reply::Refused(error));
         }
+        if self.lacks_certificates() {
+            return self.reply(request, Reply::Overloaded { retry_after_ms: RETRY_AFTER_MS });
+        }
         if self.pending.is_full(batch.bytes_estimate()) {
             return self.reply(request, Reply::Overloaded { retry_after_ms: RETRY_AFTER_MS });
         }
@@ -69,7 +74,7 @@ impl Replica {
             let (bytes, limit) = (bytes.len(), ITEM_BYTES_MAX);
             return self.reply(request, Reply::TooLarge { bytes, limit });
         }
-        if self.pending.is_full(bytes.len()) {
+        if self.pending.is_full(bytes.len()) || self.lacks_certificates() {
             return self.reply(request, Reply::Overloaded { retry_after_ms: RETRY_AFTER_MS });
         }
         self.examine(request, delivery, bytes);
@@ -149,6 +154,17 @@ impl Replica {
         self.is_leader() && !self.resigning
     }
 
+    fn lacks_certificates(&self) -> bool {
+        self.votes.uncertified() >= self.config.limits.uncertified_blocks_max
+    }
+
+    /// A follower that waits for a snapshot may be needed for the next certificate.
+    fn awaits_certificate(&self) -> bool {
+        let limit = self.config.limits.uncertified_blocks_max;
+        self.votes.uncertified() >= limit.saturating_add(limit / 4)
+            && !self.snapshot_queue.needs_block_after(self.ledger.header())
+    }
+
     fn refuse(&mut self, request: RequestId) {
         let hint = self.leader_hint();
         self.reply(request, Reply::NotLeader { hint });
@@ -183,6 +199,8 @@ impl Replica {
                 return self.propose(without_requests(clocks, Some(step)), present);
             }
             Some(Duty::HoldBlocksBack) => return false,
+            None if self.awaits_certificate() => return false,
+            None if self.snapshot_queue.holds_blocks_back(!idle, self.now_ms()) => return false,
             None => {}
         }
         let waits = !self.pending.is_queue_empty();

@@ -24,6 +24,8 @@
 //! handle_sealed_unavailable()                   no other replica serves a sealed page
 //! handle_sealed_read(number, Vec<Found>)        answers SealedJob::Read
 //! handle_sealed_loaded(number, &[SealedPage])   answers SealedJob::Load
+//! handle_signed(Hash, Option<Signature>)        answers Effect::Sign
+//! handle_key_state(is_usable: bool)             whether an external key signs
 //! handle_certificate_wanted()                   a reader waits for a proof
 //! handle_peer_unreachable(peer: u16)            messages to it are lost
 //! handle_peer_ended(peer: u16)                  its process has ended
@@ -44,6 +46,7 @@ mod checkpoints;
 mod clock;
 mod drive;
 mod epoch;
+mod external_key;
 mod handover;
 mod health;
 mod lead;

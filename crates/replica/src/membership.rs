@@ -84,7 +84,7 @@ impl Replica {
         self.membership.revision = validators.revision;
         self.membership.notices.clear();
         self.membership.attempted_at_ms = None;
-        let (validator, found) = (self.config.validator, self.config.key.public());
+        let (validator, found) = (self.config.validator, self.config.public_key());
         if let Some(expected) = validators.key_of(validator).filter(|key| *key != found) {
             return self.stop(Fatality::WrongKey { validator, expected, found });
         }
@@ -104,6 +104,7 @@ impl Replica {
         let is_near = |commit: u64| commit <= applied.saturating_add(BACKLOG_ENTRIES_MAX);
         if self.engine.is_recovering_lost_disk()
             || self.sealed.lacks_pages()
+            || !self.can_sign()
             || !self.engine.leader_commit().is_some_and(is_near)
         {
             return;
@@ -113,7 +114,7 @@ impl Replica {
         let notice = ChangeNotice {
             revision: validators.revision,
             lacks_blocks: self.membership.lacks_blocks,
-            signature: signs.then(|| self.config.key.sign(&hash)),
+            signature: signs.then(|| self.sign_succession(hash)).flatten(),
         };
         self.membership.notices.insert(self.config.validator, (notice, self.now_ms()));
         for to in self.others() {

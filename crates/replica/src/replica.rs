@@ -46,6 +46,7 @@ use crate::config::{ReplicaConfig, Restored, StartError};
 use crate::drive::UnfinishedWork;
 use crate::effect::{Effect, Fatality, Now, ReplicaStatus, Reply, RequestId};
 use crate::engine::{Engine, LogPosition, Tail};
+use crate::external_key::ExternalKey;
 use crate::handover::Handover;
 use crate::membership::Membership;
 use crate::pending::{InFlight, Pending};
@@ -72,6 +73,7 @@ pub struct Replica {
     pub(crate) engine: Engine,
     pub(crate) clocks: Clocks,
     pub(crate) votes: Votes,
+    pub(crate) external_key: ExternalKey,
     pub(crate) membership: Membership,
     pub(crate) handover: Handover,
     pub(crate) pending: Pending,
@@ -141,7 +143,7 @@ impl Replica {
             Engine::restore(&config, &ledger, executed, log, certified, lost_disk)?;
         let cluster = *ledger.cluster();
         let certified_before = certified.map(|header| (header.height, header.hash(&cluster)));
-        let (key, height) = (config.key.clone(), ledger.header().height);
+        let (key, height) = (config.own_key(), ledger.header().height);
         let votes =
             Votes::new(validators.clone(), config.validator, key, height, restored.certified);
         let (interval, count) = (config.limits.checkpoint_after_bytes, validators.numbers.len());
@@ -154,6 +156,7 @@ impl Replica {
             engine,
             clocks: Clocks::default(),
             votes,
+            external_key: ExternalKey::default(),
             membership,
             handover: Handover::default(),
             pending: Pending::new(config.limits),
@@ -241,6 +244,7 @@ impl Replica {
         self.sign_if_idle(now);
         self.check_proof_timeout();
         self.send_clock_notice(now);
+        self.ask_for_signature();
     }
 
     /// A lost disk is recovered once the engine has its log again, and the ledger its sealed pages.

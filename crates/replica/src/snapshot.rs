@@ -9,7 +9,8 @@
 //! A follower installs a state only if a quorum has signed a header with its state root. Otherwise
 //! one dishonest validator of three could make another one sign a state that no validator executed.
 //! So the leader copies a state whose header has a state root, goes on executing, and sends the
-//! copy once that header is certified.
+//! copy once that header is certified. Validators with slow keys skip headers. If they keep skipping
+//! that of the copy, the leader holds blocks back until they have signed it.
 //!
 //! Without a quorum no new header is certified. If the last header is not certified either, the
 //! leader sends its current state without a proof. Two kinds of followers accept that: those with
@@ -45,6 +46,10 @@ pub(crate) struct VerifiedSnapshot {
 
 /// Milliseconds without a new certificate after which a leader expects none any more.
 const PROOF_WAIT_MS: u64 = 20_000;
+/// Copies that may miss their certificate before the leader holds blocks back for the next one.
+const MISSED_PROOFS_MAX: u32 = 2;
+/// Most milliseconds for which it does so.
+const HOLD_BACK_MS_MAX: u64 = 5_000;
 /// Milliseconds after which a validator's report of a lost disk expires. Until it has recovered, it
 /// repeats the report.
 const LOST_DISK_REPORT_MS: u64 = 4 * DISK_RECOVERY_INTERVAL_MS;
@@ -55,6 +60,9 @@ pub(crate) struct SnapshotQueue {
     followers: BTreeMap<u16, WaitingFollower>,
     /// A state whose header has a state root and is not certified yet.
     awaiting_certificate: Option<State>,
+    copied_at_ms: u64,
+    /// Copies that were dropped because a later header was certified first.
+    missed_proofs: u32,
     /// The certificate of that header, once there is one.
     proof: Option<Certificate>,
     /// The height of the last state that was sent without a proof.
@@ -93,6 +101,13 @@ impl SnapshotQueue {
         if self.awaiting_certificate.as_ref().is_some_and(|kept| kept.header == *header) {
             self.proof = Some(certificate.clone());
         }
+    }
+
+    /// Whether the leader should propose nothing, so that the header of a copy stays the last one.
+    pub fn holds_blocks_back(&self, has_blocks_in_flight: bool, now_ms: u64) -> bool {
+        let is_signing = self.awaiting_certificate.is_some()
+            && now_ms < self.copied_at_ms.saturating_add(HOLD_BACK_MS_MAX);
+        self.missed_proofs >= MISSED_PROOFS_MAX && (has_blocks_in_flight || is_signing)
     }
 
     /// Like [`SnapshotQueue::is_due`], but returns true only once.
@@ -154,6 +169,7 @@ impl Replica {
             && let Some(state) = self.state()
         {
             self.snapshot_queue.awaiting_certificate = Some(state);
+            self.snapshot_queue.copied_at_ms = self.now_ms();
             self.handle_certificate_wanted();
         }
     }
@@ -178,9 +194,14 @@ impl Replica {
         let (certified, certificate) = self.votes.last_certificate().cloned()?;
         // A later header is certified, so that of the copied state will get no certificate any
         // more.
-        self.snapshot_queue
+        let queue = &mut self.snapshot_queue;
+        if queue
             .awaiting_certificate
-            .take_if(|kept| kept.header.height <= certified.height);
+            .take_if(|kept| kept.header.height <= certified.height)
+            .is_some()
+        {
+            queue.missed_proofs = queue.missed_proofs.saturating_add(1);
+        }
         let is_last = certified == *self.ledger.header() && certified.has_state_root();
         Some((is_last.then(|| self.state())??, certificate))
     }

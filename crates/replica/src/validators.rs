@@ -156,7 +156,7 @@ impl Replica {
         }
     }
 
-    fn act_on(&mut self, Counted { vote, tallied }: Counted) {
+    pub(crate) fn act_on(&mut self, Counted { vote, tallied }: Counted) {
         if let Some(vote) = vote {
             // The others can sign the header only once they know that its block is committed.
             self.engine.broadcast_commit();
@@ -176,6 +176,7 @@ impl Replica {
             }
             Tallied::Diverged(fatality) => self.stop(fatality),
         }
+        self.ask_for_signature();
     }
 
     /// Makes the next tick send a clock notice, because a new leader needs it.

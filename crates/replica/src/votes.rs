@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Certificate, CertificateError, Header};
 use tributary_ledger::Validators;
-use tributary_types::{BlockHeight, Hash, SigningKey};
+use tributary_types::{BlockHeight, Hash, Signature, SigningKey};
 
 use crate::effect::Fatality;
 use crate::peer::{CertifiedHeader, HeaderVote};
@@ -54,6 +54,8 @@ struct HeightVotes {
     /// This replica took the state over from others. It did not execute the block, so it does not
     /// sign the header.
     installed: bool,
+    /// This replica would have signed it, but its key is external.
+    is_wanted: bool,
     own: Option<HeaderVote>,
     /// The first vote of each validator, with the header hash that it signed.
     votes: BTreeMap<u16, (Hash, Vote)>,
@@ -65,7 +67,8 @@ struct HeightVotes {
 pub(crate) struct Votes {
     validators: Validators,
     validator: u16,
-    key: SigningKey,
+    /// `None` for an [external key](crate::external_key).
+    key: Option<SigningKey>,
     heights: BTreeMap<BlockHeight, HeightVotes>,
     executed: BlockHeight,
     last_certified: Option<(Header, Certificate)>,
@@ -78,7 +81,7 @@ impl Votes {
     pub fn new(
         validators: Validators,
         validator: u16,
-        key: SigningKey,
+        key: Option<SigningKey>,
         executed: BlockHeight,
         last_certified: Option<(Header, Certificate)>,
     ) -> Self {
@@ -136,6 +139,29 @@ impl Votes {
     /// Signs the last executed header, unless that is already done.
     pub fn sign_last(&mut self) -> Counted {
         self.sign(self.executed)
+    }
+
+    /// The header that an external key should sign next: the newest of those with the most votes. So
+    /// validators that skip headers still sign the same ones.
+    pub fn next_to_sign(&self) -> Option<(BlockHeight, Hash)> {
+        let wanted = self.heights.iter().filter(|(_, height)| height.is_wanted);
+        let ranked = wanted.filter_map(|(at, height)| {
+            let hash = self.unsigned(height)?;
+            Some((height.votes.values().filter(|(signed, _)| *signed == hash).count(), *at, hash))
+        });
+        ranked.max_by_key(|(votes, at, _)| (*votes, *at)).map(|(_, at, hash)| (at, hash))
+    }
+
+    /// Takes this replica's signature of a header. It is dropped if it is no longer needed.
+    pub fn signed(&mut self, at: BlockHeight, header_hash: Hash, signature: Signature) -> Counted {
+        let is_needed = self.heights.get(&at).and_then(|it| self.unsigned(it)) == Some(header_hash);
+        let Some(height) = self.heights.get_mut(&at).filter(|_| is_needed) else {
+            return Counted::nothing();
+        };
+        let vote = Vote { validator: self.validator, signature };
+        height.own = Some(HeaderVote { height: at, header_hash, vote });
+        height.votes.insert(self.validator, (header_hash, vote));
+        Counted { vote: height.own, tallied: self.tally(at) }
     }
 
     /// Takes a peer's vote. If this replica has executed that height, it signs its own header too,
@@ -207,6 +233,15 @@ impl Votes {
         self.last_certified.as_ref().map_or(BlockHeight::new(0), |(header, _)| header.height)
     }
 
+    /// The executed blocks after the last certified one. None count after an installed state, because
+    /// this replica can only sign a further block.
+    pub fn uncertified(&self) -> u64 {
+        match self.heights.get(&self.executed).is_some_and(|last| last.installed) {
+            true => 0,
+            false => self.executed.get().saturating_sub(self.last_certified().get()),
+        }
+    }
+
     /// The last certified header with its certificate.
     pub fn last_certificate(&self) -> Option<&(Header, Certificate)> {
         self.last_certified.as_ref()
@@ -240,21 +275,23 @@ impl Votes {
         (last.next() == height).then_some(header)
     }
 
-    /// Signs the header executed at a height and counts the votes. Does not sign if this replica
-    /// has signed already, if the header is certified, if others executed it, or if it is no member.
+    /// Signs the header executed at a height, or marks it for the external key. Counts the votes.
     fn sign(&mut self, at: BlockHeight) -> Counted {
-        let Some(height) = self.heights.get_mut(&at) else { return Counted::nothing() };
+        if let Some(hash) = self.heights.get(&at).and_then(|height| self.unsigned(height)) {
+            if let Some(key) = &self.key {
+                return self.signed(at, hash, key.sign(&hash));
+            }
+            self.heights.entry(at).and_modify(|height| height.is_wanted = true);
+        }
+        Counted { vote: None, tallied: self.tally(at) }
+    }
+
+    /// The hash of the executed header. `None` if this replica has signed it already, if it is
+    /// certified, if others executed it, or if this replica is no member.
+    fn unsigned(&self, height: &HeightVotes) -> Option<Hash> {
         let unsigned = height.own.is_none() && !height.certified && !height.installed;
         let unsigned = unsigned && self.validators.is_member(self.validator);
-        let vote = height.executed.as_ref().filter(|_| unsigned).map(|(_, hash)| {
-            let vote = Vote::sign(self.validator, &self.key, hash);
-            HeaderVote { height: at, header_hash: *hash, vote }
-        });
-        if let Some(own) = vote {
-            height.own = vote;
-            height.votes.insert(self.validator, (own.header_hash, own.vote));
-        }
-        Counted { vote, tallied: self.tally(at) }
+        height.executed.as_ref().filter(|_| unsigned).map(|(_, hash)| *hash)
     }
 
     /// The vote as a certificate has it. `None` if it is of no member.

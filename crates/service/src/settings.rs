@@ -24,6 +24,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 use toml::{Table, Value};
+use tributary_keys::{is_uri, without_pin};
 
 use crate::args::ServiceArgs;
 
@@ -105,7 +106,7 @@ pub fn load_from<T: Settings>(
         }
     }
     for flag in flags {
-        let origin = format!("--set {flag}");
+        let origin = format!("--set {}", without_pin(flag));
         let Some((key, value)) = flag.split_once('=') else {
             let rule = "a setting is given as key=value".to_owned();
             return Err(SettingsError::BadOverride { origin, rule });
@@ -126,7 +127,8 @@ pub fn log_effective<T: Settings>(settings: &T) {
         Ok(value) => {
             let mut lines = Vec::new();
             flatten("", &value, &mut lines);
-            let all: Vec<_> = lines.iter().map(|(key, value)| format!("{key} = {value}")).collect();
+            let all: Vec<_> =
+                lines.iter().map(|(key, value)| without_pin(&format!("{key} = {value}"))).collect();
             let (version, commit) = crate::status::version();
             tracing::info!(target: "settings", version, commit, "settings: {}", all.join(", "));
         }
@@ -144,6 +146,13 @@ pub const fn yes() -> bool {
 pub fn resolve(base: &Path, path: &mut PathBuf) {
     if path.is_relative() {
         *path = base.join(&*path);
+    }
+}
+
+/// Like [`resolve`], for a signing key. That can be a PKCS#11 URI.
+pub fn resolve_key(base: &Path, key: &mut PathBuf) {
+    if !is_uri(key) {
+        resolve(base, key);
     }
 }
 

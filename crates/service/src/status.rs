@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
+use tributary_keys::DeviceStatus;
 use tributary_types::{ChainId, InstitutionId, PublicKey};
 
 use crate::forecast::Forecast;
@@ -36,6 +37,9 @@ pub struct ProcessStatus {
     /// Of a router that signs batches.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signer: Option<SignerStatus>,
+    /// Its signing keys that are in devices.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub devices: Vec<DeviceStatus>,
     /// Of a router or gateway: whether it reaches each chain that payments need.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub reaches: BTreeMap<ChainId, bool>,

@@ -1,9 +1,11 @@
 //! The metrics that every process has. They are measured when they are read, so a thread that hangs
 //! cannot leave an old value behind.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::time::Duration;
 
+use tributary_keys::DeviceStatus;
 use tributary_types::ChainId;
 
 use crate::forecast::Forecast;
@@ -55,6 +57,7 @@ pub(crate) fn add(text: &mut String, status: &ProcessStatus) {
         "1 if this router or gateway reaches the chain.",
         reached,
     );
+    page.devices(&status.devices);
     page.limits(status);
 }
 
@@ -125,6 +128,25 @@ impl Page<'_> {
         let recoveries = all().map(|(chain, ledger)| (chain, ledger.recoveries.len()));
         let help = "Members whose keys an open proposal would replace.";
         self.many("tributary_chain_open_recoveries", help, recoveries);
+    }
+
+    fn devices(&mut self, devices: &[DeviceStatus]) {
+        // Several chains can have the same key, but a series must not come twice.
+        let by_label: BTreeMap<_, _> =
+            devices.iter().map(|it| (label("device", &it.device), it)).collect();
+        let all = || by_label.clone().into_iter();
+        let up = all().map(|(device, it)| (device, u8::from(it.problem.is_none())));
+        self.many("tributary_key_device_up", "1 if the key in this device signs.", up);
+        let waits =
+            all().map(|(device, it)| (device, Duration::from_micros(it.wait_micros).as_secs_f64()));
+        let help = "The median wait for the last five signatures of this key.";
+        self.many("tributary_key_device_wait_seconds", help, waits);
+        let signatures = all().map(|(device, it)| (device, it.signatures));
+        let help = "Signatures of this key, with one test each second.";
+        self.many("tributary_key_device_signatures_total", help, signatures);
+        let failures = all().map(|(device, it)| (device, it.failures));
+        let help = "Requests to this key that got no valid signature in time.";
+        self.many("tributary_key_device_failures_total", help, failures);
     }
 
     fn forecasts(&mut self, forecasts: &[Forecast]) {

@@ -8,6 +8,11 @@ use serde::{Deserialize, Serialize};
 use tributary_types::AccountId;
 
 use crate::released::{denial, outdated, placed};
+use crate::router::RouterError;
+
+/// This refusal is for single items, whose errors are not translated for released programs. So it is
+/// a text for all programs.
+const UNSIGNED: &str = "not executed, because the router cannot sign: ";
 
 /// Why a request is refused. The request did nothing. The texts are for people only.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,5 +32,23 @@ impl fmt::Display for RefusalCause {
             Self::Outdated(reason) => outdated::text(reason),
             Self::Placed(account) => placed::text(*account),
         })
+    }
+}
+
+impl RouterError {
+    /// The router got no signature for a batch, and has not sent it. Another router may get one.
+    #[must_use]
+    pub fn unsigned(cause: &dyn fmt::Display) -> Self {
+        Self::Refused(format!("{UNSIGNED}{cause}"))
+    }
+
+    #[must_use]
+    pub fn is_unsigned(&self) -> bool {
+        matches!(self, Self::Refused(reason) if Self::is_unsigned_reason(reason))
+    }
+
+    #[must_use]
+    pub fn is_unsigned_reason(reason: &str) -> bool {
+        reason.starts_with(UNSIGNED)
     }
 }

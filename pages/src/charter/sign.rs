@@ -11,11 +11,11 @@ use axum::extract::Request;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect};
 use maud::{Markup, html};
-use tributary_client::{AdminAction, GovernanceView, Resolution, SigningKey, TimeMs};
+use tributary_client::{AdminAction, GovernanceView, Resolution, TimeMs};
 use tributary_gateway::api_keys::Scope;
 use tributary_reports::charter::ballots;
 use tributary_reports::charter::proposals::Chains;
-use tributary_service::keys::read_signing_key;
+use tributary_service::keys::Signer;
 use tributary_service::with_causes;
 
 use super::{failure, patient_client, proposal_url};
@@ -130,9 +130,9 @@ fn key_for<'a>(
     Ok(path)
 }
 
-async fn open(path: &Path) -> anyhow::Result<SigningKey> {
+async fn open(path: &Path) -> anyhow::Result<Signer> {
     let path = path.to_owned();
-    Ok(tokio::task::spawn_blocking(move || read_signing_key(&path)).await??)
+    Ok(tokio::task::spawn_blocking(move || Signer::open(&path)).await??)
 }
 
 fn unsigned(status: StatusCode, reason: &str) -> Failure {

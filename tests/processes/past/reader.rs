@@ -70,6 +70,7 @@ impl Reader {
             credentials: issue(Role::Institution(BANK)),
             genesis,
             signing_key: None,
+            signing_device: None,
             placement: Vec::new(),
             deadline: Duration::from_secs(60),
         };

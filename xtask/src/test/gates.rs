@@ -62,9 +62,13 @@ const RUSTDOC_FLAGS: &str = "-D warnings -A rustdoc::private_intra_doc_links";
 /// Installs the programs that tests call. A test that lacks one says so itself.
 fn install_tools() -> Result<()> {
     chaos::install_tools()?;
-    match setup::install_tools(&[("xmllint", "libxml2-utils"), ("promtool", "prometheus")]) {
+    let tools =
+        [("xmllint", "libxml2-utils"), ("promtool", "prometheus"), ("softhsm2-util", "softhsm2")];
+    match setup::install_tools(&tools) {
         Err(error) if !setup::can_install() => {
-            println!("statements and alert rules are not checked by other programs: {error:#}");
+            println!(
+                "some tests of statements, alert rules and key devices are skipped: {error:#}"
+            );
             Ok(())
         }
         installed => installed,

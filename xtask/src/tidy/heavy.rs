@@ -7,7 +7,8 @@ use super::Finding;
 use crate::repository::Repository;
 
 /// A heavy dependency, and the crates that may use it.
-const OWNERS: [(&str, &[&str]); 8] = [
+const OWNERS: [(&str, &[&str]); 9] = [
+    ("cryptoki", &["tributary-keys"]),
     ("rocksdb", &["tributary-storage"]),
     ("raft-engine", &["tributary-storage"]),
     ("quinn", &["tributary-transport"]),

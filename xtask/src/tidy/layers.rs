@@ -9,9 +9,10 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 30] = [
+const LAYERS: [(&str, u8); 31] = [
     ("tributary-types", 0),
-    (FILES, 0),
+    ("tributary-files", 0),
+    ("tributary-keys", 1),
     ("tributary-chain", 1),
     ("tributary-routing", 1),
     ("tributary-ledger", 2),
@@ -51,8 +52,8 @@ const PURE_MAX: u8 = 3;
 /// The only pure crate above [`PURE_MAX`].
 const DECISIONS: &str = "tributary-decisions";
 
-/// The only crate up to [`PURE_MAX`] that is not pure. Pure crates must not import it.
-const FILES: &str = "tributary-files";
+/// The only crates up to [`PURE_MAX`] that are not pure. Pure crates must not import them.
+const IMPURE: [&str; 2] = ["tributary-files", "tributary-keys"];
 
 const TEST_DATA: &str = "tributary-testing";
 /// Programs that only test: they may contain [`TEST_DATA`].
@@ -63,7 +64,7 @@ const TEST_PROGRAMS: [&str; 2] = [SIMULATOR, "tributary-fuzz"];
 #[must_use]
 pub fn pure_crates() -> Vec<&'static str> {
     let low = LAYERS.iter().filter(|(_, layer)| *layer <= PURE_MAX).map(|(name, _)| *name);
-    low.filter(|name| ![FILES, TEST_DATA].contains(name)).chain([DECISIONS]).collect()
+    low.filter(|name| *name != TEST_DATA && !IMPURE.contains(name)).chain([DECISIONS]).collect()
 }
 
 pub fn check(repository: &Repository) -> Vec<Finding> {
@@ -87,8 +88,9 @@ fn check_package(package: &Package, layers: &BTreeMap<&str, u8>) -> Vec<Finding>
             }
             continue;
         }
-        if dependency.name == FILES && (own <= PURE_MAX || [SIMULATOR, DECISIONS].contains(&name)) {
-            findings.push(finding(format!("{name} is pure and imports {FILES}")));
+        let is_pure = [SIMULATOR, TEST_DATA].contains(&name) || pure_crates().contains(&name);
+        if is_pure && IMPURE.contains(&dependency.name.as_str()) {
+            findings.push(finding(format!("{name} is pure and imports {}", dependency.name)));
             continue;
         }
         let is_sideways = other == own && dependency.is_dev && own != SERVICES;
@@ -153,6 +155,7 @@ mod tests {
         assert!(check_one("tributary-storage", &["tributary-files"]).is_empty());
         for pure in ["tributary-ledger", "tributary-decisions", "tributary-sim"] {
             assert_eq!(check_one(pure, &["tributary-files"]).len(), 1, "{pure}");
+            assert_eq!(check_one(pure, &["tributary-keys"]).len(), 1, "{pure}");
         }
     }
 

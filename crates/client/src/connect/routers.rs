@@ -85,6 +85,10 @@ impl Routers {
         Ok(Self { endpoint, all, current: AtomicUsize::new(0), _lookups: lookups })
     }
 
+    pub(crate) const fn count(&self) -> usize {
+        self.all.len()
+    }
+
     pub(crate) const fn endpoint(&self) -> &Endpoint {
         &self.endpoint
     }
@@ -172,15 +176,20 @@ impl Routers {
     }
 }
 
-/// Whether no outcome is unknown. If one is, the router may have no connection to the chain, and
-/// another router may have one.
+/// Whether another router could do no better. This one may have no connection to the chain, or a key
+/// that does not sign.
 fn has_all_outcomes(reply: &RouterReply) -> bool {
-    let is_unknown = |error: &RouterError| matches!(error, RouterError::OutcomeUnknown(_));
+    !has_error(reply, |error| {
+        matches!(error, RouterError::OutcomeUnknown(_)) || error.is_unsigned()
+    })
+}
+
+pub(crate) fn has_error(reply: &RouterReply, is_meant: impl Fn(&RouterError) -> bool) -> bool {
     match reply {
-        RouterReply::Error(error) => !is_unknown(error),
+        RouterReply::Error(error) => is_meant(error),
         RouterReply::Outcomes(outcomes) => {
-            !outcomes.iter().any(|outcome| outcome.as_ref().is_err_and(is_unknown))
+            outcomes.iter().any(|outcome| outcome.as_ref().is_err_and(&is_meant))
         }
-        _ => true,
+        _ => false,
     }
 }

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use thiserror::Error;
+use tributary_keys::{KeyError, KeySource, KeyUri, is_uri};
 use tributary_ledger::genesis::Genesis;
 use tributary_routing::PlacementRule;
 use tributary_transport::Credentials;
@@ -43,6 +44,9 @@ pub struct ClientConfig {
     /// [`Client::sign_batches`](crate::Client::sign_batches). Payments that are submitted in other
     /// ways are signed by the router.
     pub signing_key: Option<SigningKey>,
+    /// That key, if it is in a device. Open it with [`Signer::in_device`](crate::Signer::in_device),
+    /// for [`Client::sign_batches_with`](crate::Client::sign_batches_with).
+    pub signing_device: Option<KeyUri>,
     /// Rules that choose the slot of an account when it is opened. Without rules, accounts are
     /// spread over all slots.
     pub placement: Vec<PlacementRule>,
@@ -100,7 +104,12 @@ impl ClientConfig {
             let reason = format!("{identity} is no front-end of institution {expected}");
             return Err(ConfigError::Credentials(reason));
         }
-        let signing_key = file.signing_key.map(|path| load_key(&base.join(path))).transpose()?;
+        let key = file.signing_key.map(|key| if is_uri(&key) { key } else { base.join(key) });
+        let (signing_key, signing_device) = match key.map(|it| load_key(path, &it)).transpose()? {
+            Some(KeySource::Seed(seed)) => (Some(SigningKey::from_seed(seed)), None),
+            Some(KeySource::Device(uri)) => (None, Some(*uri)),
+            None => (None, None),
+        };
         let (mut routers, mut named_routers) = (Vec::new(), Vec::new());
         for router in &file.routers {
             match router.parse() {
@@ -114,6 +123,7 @@ impl ClientConfig {
             credentials,
             genesis: load_genesis(&base.join(file.genesis))?,
             signing_key,
+            signing_device,
             placement: Vec::new(),
             deadline: DEADLINE_DEFAULT,
         })
@@ -135,9 +145,14 @@ pub fn load_genesis(path: &Path) -> Result<Genesis, ConfigError> {
 }
 
 /// Reads a signing key. The error never contains the content of the file.
-fn load_key(path: &Path) -> Result<SigningKey, ConfigError> {
-    let wrong = "does not hold a seed of 64 hexadecimal digits";
-    read(path)?.trim_end().parse().map_err(|_| malformed(path, &wrong))
+fn load_key(settings: &Path, key: &Path) -> Result<KeySource, ConfigError> {
+    KeySource::read(key).map_err(|error| match error {
+        KeyError::Io { path, source } => ConfigError::Unreadable { path, source },
+        KeyError::Malformed { .. } => {
+            malformed(key, &"does not hold a seed of 64 hexadecimal digits")
+        }
+        other => malformed(settings, &other),
+    })
 }
 
 /// `client.toml` tells the command line, the Rust SDK and a gateway how to reach the cluster.
@@ -154,7 +169,8 @@ struct ClientFile {
     /// The cluster's `genesis.json`. The client verifies all proofs against it.
     genesis: PathBuf,
     /// The file with a key that is registered for the institution, for a client that signs batches
-    /// itself. Otherwise the router signs them.
+    /// itself. Otherwise the router signs them. For a key in a device: its PKCS#11 URI, or a file
+    /// with that URI.
     signing_key: Option<PathBuf>,
     /// The certificates for mutual TLS with the rest of the cluster.
     tls: TlsFiles,

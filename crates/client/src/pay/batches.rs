@@ -4,6 +4,7 @@ use bytes::Bytes;
 use tributary_chain::batch::BATCH_PAYMENTS_MAX;
 use tributary_chain::{Batch, SealedBatch};
 use tributary_decisions::sdk::undecided::Undecided;
+use tributary_keys::{DeviceError, Signer};
 use tributary_routing::{RouteError, route};
 use tributary_types::{OutcomeCode, PaymentId, SigningKey, TimeMs};
 use tributary_wire::router::{Outcome, RouterRequest};
@@ -14,6 +15,18 @@ use crate::{Client, ItemResult, PaymentDraft};
 
 /// How long a refused batch waits for the new route table.
 const SHAPE_WAIT: std::time::Duration = std::time::Duration::from_secs(1);
+
+/// Why [`Client::sign_batches_with`] has made no batches. Nothing was submitted.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SignBatchesError {
+    /// No chain executes one of the payments.
+    #[error(transparent)]
+    Route(#[from] RouteError),
+    /// The device has not signed.
+    #[error(transparent)]
+    Device(#[from] DeviceError),
+}
 
 /// # Batches that the caller signs
 impl Client {
@@ -27,6 +40,28 @@ impl Client {
         key: &SigningKey,
         drafts: &[PaymentDraft],
     ) -> Result<Vec<Batch>, RouteError> {
+        let batches = self.unsigned_batches(drafts)?.into_iter();
+        Ok(batches.map(|batch| batch.signed(self.cluster(), key)).collect())
+    }
+
+    /// Like [`Client::sign_batches`], with a key that can be in a device.
+    ///
+    /// # Errors
+    /// [`SignBatchesError`].
+    pub async fn sign_batches_with(
+        &self,
+        signer: &Signer,
+        drafts: &[PaymentDraft],
+    ) -> Result<Vec<Batch>, SignBatchesError> {
+        let mut batches = self.unsigned_batches(drafts)?;
+        for batch in &mut batches {
+            batch.key = signer.public();
+            batch.signature = signer.sign(&batch.signing_hash(self.cluster())).await?;
+        }
+        Ok(batches)
+    }
+
+    fn unsigned_batches(&self, drafts: &[PaymentDraft]) -> Result<Vec<Batch>, RouteError> {
         let routes = &self.known_shape().routes;
         let mut by_chain = std::collections::BTreeMap::<_, Vec<&PaymentDraft>>::new();
         for draft in drafts {
@@ -35,16 +70,9 @@ impl Client {
         let mut batches = Vec::new();
         for (chain, drafts) in by_chain {
             for part in drafts.chunks(BATCH_PAYMENTS_MAX) {
-                let (records, signatures) = split(part.iter().copied());
-                batches.push(Batch::sign(
-                    self.cluster(),
-                    chain,
-                    self.institution(),
-                    key,
-                    Vec::new(),
-                    records,
-                    signatures,
-                ));
+                let (payments, owner_signatures) = split(part.iter().copied());
+                let empty = Batch::empty(chain, self.institution());
+                batches.push(Batch { payments, owner_signatures, ..empty });
             }
         }
         Ok(batches)

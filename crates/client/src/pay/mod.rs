@@ -17,7 +17,7 @@ pub(crate) mod keys;
 pub(crate) mod order;
 pub(crate) mod refunds;
 
-mod batches;
+pub(crate) mod batches;
 pub(crate) mod lookup;
 pub(crate) mod reasons;
 mod voids;

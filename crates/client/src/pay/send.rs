@@ -62,7 +62,7 @@ impl Client {
     ) -> Result<Done, PayError> {
         let id = payment.id;
         let unknown = |reason: String| PayError::Unknown { id, reason };
-        let mut outcome = match result {
+        let mut outcome = match result.map_err(refused_if_unsigned) {
             Ok(outcome) => outcome,
             // Even if this call sent nothing, an earlier one may have.
             Err(ItemError::Unanswered { last, .. }) => return Err(unknown(last)),
@@ -94,6 +94,7 @@ impl Client {
     ) -> Result<Done, PayError> {
         let id = request.payment().id;
         let unknown = |reason: String| PayError::Unknown { id, reason };
+        let last = last.map_err(refused_if_unsigned);
         if let Err(ItemError::Unanswered { last, .. }) = last {
             return Err(unknown(last));
         }
@@ -236,4 +237,14 @@ fn replay(first: &LocatedOutcome) -> Outcome {
 
 const fn id_reused() -> Receipt {
     Receipt::refused(OutcomeCode::IdReused, Amount::ZERO)
+}
+
+/// A router that cannot sign still reads. So the chain can tell whether an earlier call has paid.
+fn refused_if_unsigned(error: ItemError) -> ItemError {
+    match &error {
+        ItemError::Unanswered { last, .. } if error.is_unsigned() => {
+            ItemError::Refused(last.clone())
+        }
+        _ => error,
+    }
 }

@@ -12,6 +12,8 @@
 //!   its own payers.
 //! - If a chain refuses an id as `from_future` although its time has come by this machine's clock,
 //!   the chain's clock is behind. The client waits for it and submits the item again.
+//! - If a router's key device does not sign, the client goes on with the next router. After as many
+//!   such answers as there are routers, the call ends as at its deadline, and sends no later items.
 //! - At the deadline ([`Client::with_deadline`]) an item without an answer is
 //!   [`ItemError::Unanswered`]. That says whether the item may have been executed.
 //!
@@ -24,10 +26,10 @@ use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_decisions::sdk::undecided::{ItemResult, RoundFailure, Undecided};
 use tributary_transport::Backoff;
 use tributary_types::{PaymentRecord, TimeMs};
-use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterReply, RouterRequest};
+use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError, RouterReply, RouterRequest};
 use tributary_wire::{BatchOutcomes, Canonical, encode};
 
-use crate::connect::routers::Attempt;
+use crate::connect::routers::{Attempt, has_error};
 use crate::{Client, Submittable, wall_clock};
 
 /// # Pay: many requests
@@ -93,15 +95,18 @@ impl Client {
     ) -> T {
         let deadline = Instant::now() + self.deadline();
         let mut items = Undecided::new(times);
-        let mut backoff = Backoff::new();
+        let (mut backoff, mut unsigned) = (Backoff::new(), 0);
         loop {
             let round = items.poll_round(round_items_max);
             if round.is_empty() || Instant::now() >= deadline {
                 return finish(items);
             }
             let attempt = self.routers().ask(request(&round), deadline).await;
+            if matches!(&attempt, Attempt::Reply(it) if has_error(it, RouterError::is_unsigned)) {
+                unsigned += 1;
+            }
             match record_attempt(&mut items, &round, attempt) {
-                _ if !self.retries() => return finish(items),
+                _ if !self.retries() || unsigned == self.routers().count() => return finish(items),
                 Some(wait_ms) => backoff.wait(wait_ms, deadline).await,
                 None => backoff.reset(),
             }

@@ -114,6 +114,7 @@ impl Setup {
             credentials: self.issue(Role::Institution(INSTITUTION), "front-end"),
             genesis: self.genesis.clone(),
             signing_key: None,
+            signing_device: None,
             placement: Vec::new(),
             deadline: DEADLINE,
         }

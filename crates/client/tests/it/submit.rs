@@ -6,7 +6,7 @@ use tributary_chain::SealedBatch;
 use tributary_chain::operation::FloatPolicy;
 use tributary_client::{
     AccountClass, AccountId, AccountName, Action, Amount, BlockHeight, Client, ItemError,
-    OutcomeCode, PaymentDraft, PaymentKind, Receipt, SigningKey,
+    OutcomeCode, PaymentDraft, PaymentKind, Receipt, Signer, SigningKey,
 };
 use tributary_types::Slot;
 use tributary_wire::node::Submitted;
@@ -225,4 +225,35 @@ async fn accounts_are_opened_where_placement_puts_them() {
     assert!(opened.iter().all(|account| account.is_named(INSTITUTION, &name)));
     let classes: Vec<_> = opened.iter().map(|account| account.class()).collect();
     assert_eq!(classes, [AccountClass::User, AccountClass::Hf]);
+}
+
+#[tokio::test]
+async fn a_router_that_cannot_sign_is_left_and_later_items_do_not_overtake() {
+    let setup = Setup::new();
+    let (broken, router) = setup.router(|request| {
+        Some(RouterReply::Outcomes(vec![Err(RouterError::unsigned(&"away")); count(request)]))
+    });
+    let drafts: Vec<_> = (0..=REQUEST_PAYMENTS_MAX).map(|_| draft(0)).collect();
+    let results = setup.client(&[&broken]).await.submit(&drafts).await;
+    assert!(results[0].as_ref().is_err_and(ItemError::is_unsigned));
+    assert!(matches!(results.last(), Some(Err(ItemError::Unanswered { attempts: 0, .. }))));
+    assert_eq!(router.asked().len(), 1);
+
+    let (working, _) = setup.router(commit_all);
+    let results = setup.client(&[&broken, &working]).await.submit(&drafts).await;
+    assert!(results.iter().all(Result::is_ok));
+}
+
+#[tokio::test]
+async fn a_signer_makes_the_batches_of_its_key_or_names_its_device() {
+    let setup = Setup::new();
+    let (listener, _) = setup.router(commit_all);
+    let (client, key) = (setup.client(&[&listener]).await, SigningKey::from_seed([9; 32]));
+    let drafts = [draft(0), draft(1)];
+    let signed = client.sign_batches_with(&key.clone().into(), &drafts).await.unwrap();
+    assert_eq!(signed, client.sign_batches(&key, &drafts).unwrap());
+    let uri = format!("pkcs11:object=a?module-path=/no/such.so&x-public-key={}", key.public());
+    let away = Signer::in_device(&uri.parse().unwrap()).unwrap();
+    let error = client.sign_batches_with(&away, &drafts).await.unwrap_err().to_string();
+    assert!(error.starts_with("key device pkcs11:object=a: its library"), "{error}");
 }

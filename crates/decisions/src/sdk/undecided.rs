@@ -61,6 +61,13 @@ impl ItemError {
     pub fn is_overloaded(&self) -> bool {
         matches!(self, Self::Unanswered { last, may_have_executed: false, .. } if last == OVERLOADED)
     }
+
+    /// Whether the key device of the last router did not sign, and no attempt was executed.
+    #[must_use]
+    pub fn is_unsigned(&self) -> bool {
+        matches!(self, Self::Unanswered { last, may_have_executed: false, .. }
+            if RouterError::is_unsigned_reason(last))
+    }
 }
 
 /// The result for one payment or operation: its outcome, or the reason why there is none.
@@ -240,6 +247,10 @@ impl Undecided {
             }
             RouterError::Malformed { field, rule } => {
                 self.items[index] = Item::Decided(Err(ItemError::Malformed { field, rule }));
+            }
+            RouterError::Refused(reason) if RouterError::is_unsigned_reason(&reason) => {
+                self.leave_open(index, reason, false);
+                return Some(0);
             }
             RouterError::Refused(reason) => {
                 self.items[index] = Item::Decided(Err(self.refusal_error(index, reason)));

@@ -13,8 +13,8 @@ use tributary_types::{BlockHeight, ChainId};
 use super::published::{CertifiedView, LeafProof};
 
 /// Executed heights that wait for their certificates. Beyond that the oldest are dropped,
-/// and the chain delivers from later headers.
-pub const CAPTURES_MAX: usize = 256;
+/// and the chain delivers from later headers. Votes are kept as long, and slow devices need that.
+pub const CAPTURES_MAX: usize = 1_024;
 
 /// Leaves of headers that are not certified yet.
 #[derive(Debug, Default)]

@@ -25,6 +25,7 @@ use super::input::{
 };
 use super::ledger_report::LedgerReporter;
 use super::published::{CertifiedView, Published};
+use super::signing::ChainKey;
 use super::snapshots::Snapshots;
 use crate::archive::ArchiveJob;
 use crate::archive::blocks::BlockReader;
@@ -74,6 +75,7 @@ pub struct Outputs {
     /// To other validators.
     pub network: PeerNetwork,
     pub snapshots: Snapshots,
+    pub key: ChainKey,
     /// To readers of blocks.
     pub reader: Arc<BlockReader>,
     /// To the backfill.
@@ -336,6 +338,9 @@ impl ChainDriver {
             Completion::SnapshotFetched => self.take_fetched_snapshot(),
             Completion::SealedRead(job, found) => self.replica.handle_sealed_read(job, found),
             Completion::SealedLoaded(job, pages) => self.replica.handle_sealed_loaded(job, &pages),
+            Completion::Signed(message, signature) => {
+                self.replica.handle_signed(message, signature)
+            }
             Completion::SealedUnavailable => self.replica.handle_sealed_unavailable(),
         }
     }

@@ -114,6 +114,10 @@ impl ChainDriver {
                 self.outputs.sealed.begin(job);
                 Ok(())
             }
+            Effect::Sign(message) => {
+                self.sign(message);
+                Ok(())
+            }
             Effect::LeaderChanged { leader, term } => {
                 self.note_leader(leader, term);
                 Ok(())

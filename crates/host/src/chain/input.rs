@@ -20,7 +20,9 @@ use tributary_ledger::proof::{
 use tributary_ledger::sealed::{self, SealedInfo, SealedPage, Search};
 use tributary_ledger::{KeptKey, RefundedPayment};
 use tributary_replica::PeerMessage;
-use tributary_types::{AccountId, BlockHeight, ChainId, PaymentId, Position, PublicKey, TimeMs};
+use tributary_types::{
+    AccountId, BlockHeight, ChainId, Hash, PaymentId, Position, PublicKey, Signature, TimeMs,
+};
 use tributary_wire::node::{NodeError, Submitted};
 use tributary_wire::query::{AnswerValue, Query};
 
@@ -45,6 +47,8 @@ pub enum Completion {
     SealedLoaded(u64, Vec<SealedPage>),
     /// All other replicas were asked for a sealed page in vain.
     SealedUnavailable,
+    /// A device has signed this message, or has failed to.
+    Signed(Hash, Option<Signature>),
 }
 
 /// An input from another validator of the chain.

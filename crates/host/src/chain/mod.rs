@@ -30,6 +30,7 @@ mod published;
 mod pulse;
 mod report;
 mod shared_chain;
+mod signing;
 mod snapshots;
 
 pub use driver::{ChainDriver, Outputs, Queues};
@@ -39,4 +40,5 @@ pub use proof::ProofCapture;
 #[cfg(test)]
 pub use published::PublishedStatus;
 pub use published::{CertifiedView, Published};
+pub use signing::ChainKey;
 pub use snapshots::Snapshots;

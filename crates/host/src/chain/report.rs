@@ -36,6 +36,7 @@ impl ChainDriver {
     /// Call it a few times a second.
     pub(super) fn inspect(&mut self, now: Instant) {
         self.replica.handle_lead_policy(self.outputs.drain.policy());
+        self.replica.handle_key_state(self.outputs.key.is_usable());
         self.metrics.measure(&self.replica, &self.queues);
         self.outputs.published.take_pulse(self.replica.health(), self.replica.status().commit, now);
         self.outputs.published.set_waiting_inputs(self.queues.requests.len());

@@ -41,7 +41,7 @@ fn vote(validator: u16, header: &Header) -> HeaderVote {
 fn votes(validators: u16) -> Votes {
     let keys = (0..validators).map(|validator| key(validator).public()).collect();
     let set = ValidatorSet::new(0, keys).unwrap();
-    Votes::new(Validators::first(set), 0, key(0), BlockHeight::new(0), None)
+    Votes::new(Validators::first(set), 0, Some(key(0)), BlockHeight::new(0), None)
 }
 
 fn receive(votes: &mut Votes, validator: u16, header: &Header) -> Counted {
@@ -240,4 +240,23 @@ fn only_a_window_of_heights_is_kept() {
         execute(&mut votes, &header(height, 0));
     }
     assert_eq!(votes.heights.len() as u64, HEIGHTS_KEPT + 1);
+}
+
+#[test]
+fn an_external_key_signs_what_peers_have_signed_first_and_a_late_signature_is_dropped() {
+    let mut votes = Votes { key: None, ..votes(3) };
+    let headers = [1, 2, 3].map(|height| header(height, 0));
+    let [first, second, third] = headers.each_ref().map(|it| (it.height, hash(it)));
+    let signed = |votes: &mut Votes, (at, hash)| votes.signed(at, hash, key(0).sign(&hash));
+    assert!(headers.iter().all(|it| votes.executed(it, hash(it)).vote.is_none()));
+    receive(&mut votes, 2, &header(1, 9));
+    assert_eq!(votes.next_to_sign(), Some(third));
+    receive(&mut votes, 1, &headers[1]);
+    assert_eq!(votes.next_to_sign(), Some(second));
+    assert!(signed(&mut votes, (second.0, third.1)).vote.is_none());
+    assert!(matches!(signed(&mut votes, second).tallied, Tallied::Certified(..)));
+    assert!(signed(&mut votes, first).vote.is_none());
+    votes.installed(&headers[2], third.1, None);
+    assert!(signed(&mut votes, third).vote.is_none());
+    assert_eq!((votes.next_to_sign(), votes.uncertified()), (None, 0));
 }

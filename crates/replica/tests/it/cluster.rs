@@ -34,6 +34,7 @@ pub enum Event {
     SnapshotLeft { to: u16, arrived: bool },
     Fetched(Box<SnapshotFetch>),
     Sealed(SealedJob),
+    Signed(Hash),
 }
 
 pub struct Node {
@@ -46,6 +47,9 @@ pub struct Node {
     /// Counts starts and crashes. Events from before the last one are dropped.
     pub life: u64,
     pub wall_skew_ms: i64,
+    /// How long an external key takes.
+    pub sign_ms: u64,
+    pub is_key_usable: bool,
     pub fatality: Option<Fatality>,
     /// All certified header hashes, also from before a crash.
     pub certified: BTreeMap<BlockHeight, Hash>,
@@ -122,6 +126,8 @@ impl Cluster {
             to_keep: None,
             life: 0,
             wall_skew_ms: 0,
+            sign_ms: 30,
+            is_key_usable: true,
             fatality: None,
             certified: BTreeMap::new(),
         });

@@ -7,6 +7,7 @@ use tributary_types::TimeMs;
 use tributary_types::codec::{Encode, decode_exact};
 
 use crate::cluster::{Cluster, Event, Node};
+use crate::fixture::validator_key;
 
 const TICK_MS: u64 = 10;
 const SYNC_MS_MAX: u64 = 8;
@@ -45,6 +46,8 @@ impl Cluster {
                 let skew_ms = self.node(validator).wall_skew_ms;
                 let wall = TimeMs::new(self.wall().get().saturating_add_signed(skew_ms));
                 let now = Now { wall, monotonic_ms: self.now_ms };
+                let is_usable = self.node(validator).is_key_usable;
+                self.act_alone(validator, |replica| replica.handle_key_state(is_usable));
                 self.act(validator, |replica| replica.handle_tick(now));
                 self.after(TICK_MS, validator, Event::Tick);
             }
@@ -58,6 +61,11 @@ impl Cluster {
             Event::Synced { number } => {
                 self.node(validator).disk.sync(number);
                 self.act(validator, |replica| replica.handle_persisted(number));
+            }
+            Event::Signed(message) => {
+                let key = self.node(validator).is_key_usable.then(|| validator_key(validator));
+                let signature = key.map(|key| key.sign(&message));
+                self.act(validator, |replica| replica.handle_signed(message, signature));
             }
             Event::Sealed(job) => self.do_sealed(validator, job),
             Event::Saved { mut checkpoint, complete } => {
@@ -138,6 +146,10 @@ impl Cluster {
                     self.after(CHECKPOINT_MS, validator, Event::Saved { checkpoint, complete });
                 }
                 Effect::Sealed(job) => self.after(SEALED_MS, validator, Event::Sealed(job)),
+                Effect::Sign(message) => {
+                    let delay_ms = self.node(validator).sign_ms + self.draw(5);
+                    self.after(delay_ms, validator, Event::Signed(message));
+                }
                 Effect::LeaderChanged { term, .. } => self.note(term),
                 Effect::DiskRecovered => self.disk(validator).recovering_lost_disk = false,
                 Effect::Fatal(fatality) => self.node(validator).fatality = Some(fatality),

@@ -11,6 +11,7 @@ mod certificates;
 mod channels;
 mod clocks;
 mod disk_recovery;
+mod external_keys;
 mod failover;
 mod following;
 mod handover;

@@ -10,6 +10,7 @@ use tributary_replica::{Fatality, Limits, Replica, ReplicaConfig, Reply};
 use tributary_types::OutcomeCode;
 
 use crate::cluster::Cluster;
+use crate::external_keys::external;
 use crate::fixture::{BANK, CHAIN, START, bank_key, config, customer, id, validator_key};
 
 /// Sets the seeds of the random test, such as `0..500`.
@@ -334,4 +335,20 @@ fn strike(cluster: &mut Cluster, config: fn(u16) -> ReplicaConfig) {
     if let Some(leader) = cluster.leader() {
         cluster.submit_batch(leader, cluster.batch_of(&action));
     }
+}
+
+#[test]
+fn external_keys_sign_a_succession_and_a_validator_joins_only_once_its_key_signs() {
+    let mut cluster = upgraded(3, 1, external);
+    assert_eq!(cluster.operate(&change(Some(3), Some(0))), OutcomeCode::Committed);
+    cluster.add_node(external(3));
+    cluster.node(3).is_key_usable = false;
+    cluster.run(5_000);
+    assert_eq!((cluster.present().numbers, cluster.present().is_decided), (vec![0, 1, 2], false));
+    cluster.node(3).is_key_usable = true;
+    cluster.await_members(&[1, 2, 3]);
+    cluster.node(1).is_key_usable = false;
+    cluster.replace(1, external);
+    cluster.commit(1);
+    cluster.check_members_have(&[0, 1]);
 }

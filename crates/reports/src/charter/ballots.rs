@@ -5,9 +5,10 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use tributary_client::{
     AdminAction, AsOf, Ballot, Client, GovernanceView, Needed, Requirement, Resolution,
-    ShapeChange, SigningKey, operation, wall_clock,
+    ShapeChange, operation, wall_clock,
 };
 use tributary_ledger::limits::RESOLUTION_MS_MAX;
+use tributary_service::keys::Signer;
 use tributary_types::millis;
 
 use super::proposals::{Chains, Status};
@@ -60,7 +61,7 @@ pub async fn cast(
     chains: &Chains,
     resolution: &Resolution,
     approves: bool,
-    key: &SigningKey,
+    key: &Signer,
 ) -> Result<()> {
     let mut failure = Ok(());
     for action in open_actions(chains, resolution, approves) {
@@ -102,7 +103,7 @@ pub fn needed_for(view: &GovernanceView, action: &AdminAction) -> Result<Needed>
     view.needed_for(action).context(reason)
 }
 
-pub fn check_voter(needed: &Needed, key: &SigningKey) -> Result<()> {
+pub fn check_voter(needed: &Needed, key: &Signer) -> Result<()> {
     let key = key.public();
     match needed.voters.iter().any(|member| member.governing_key == key) {
         true => Ok(()),
@@ -125,10 +126,14 @@ pub async fn vote(
     resolution: &Resolution,
     action: &AdminAction,
     approves: bool,
-    key: &SigningKey,
+    key: &Signer,
 ) -> Result<()> {
     let chain = action.chain(client.genesis().hf_chain());
-    let ballot = Ballot::sign(client.cluster(), chain, resolution.clone(), approves, key);
+    let signature = key.sign(&resolution.signing_hash(client.cluster(), approves)).await;
+    let signature = signature.with_context(|| format!("no ballot was sent to chain {chain}"))?;
+    let governing_key = key.public();
+    let ballot =
+        Ballot { chain, resolution: resolution.clone(), approves, governing_key, signature };
     let voted = definite(client.admin().vote(ballot).await);
     voted.with_context(|| format!("the ballot on {} for chain {chain}", resolution.id()))
 }

@@ -70,6 +70,7 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     for process in &view.processes {
         findings.extend(of_state(view, process));
         findings.extend(of_machine(process, now));
+        findings.extend(of_devices(process));
         findings.extend(of_connections(view, process));
     }
     findings.extend(payments::of(view));
@@ -167,6 +168,19 @@ fn of_machine(process: &ProcessView, now: TimeMs) -> Vec<Finding> {
         findings.push(Finding::warning(format!("disk {name}"), text).with_command(drain));
     }
     findings
+}
+
+fn of_devices(process: &ProcessView) -> impl Iterator<Item = Finding> {
+    process.status.iter().flat_map(|status| &status.devices).filter_map(move |it| {
+        let (name, device, wait_ms) = (&process.name, &it.device, it.wait_micros / 1_000);
+        let subject = format!("device {name} {device}");
+        let Some(error) = it.error() else {
+            let text = format!("the key device {device} of {name} needs {wait_ms} ms to sign.");
+            return it.is_slow().then(|| Finding::warning(subject, text));
+        };
+        // A router gives this as the reason why it is not ready.
+        process.node().map(|_| Finding::error(subject, format!("{name} cannot sign: {error}.")))
+    })
 }
 
 /// One for each node's memory and disks, and for each limit of a chain.

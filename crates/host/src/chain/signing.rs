@@ -1,0 +1,53 @@
+//! Has a device sign for a chain. The chain does not wait: the answer comes as a completion.
+
+use tokio::runtime::Handle;
+use tributary_replica::ReplicaConfig;
+use tributary_service::keys::Signer;
+use tributary_types::{Hash, SigningKey};
+
+use super::driver::ChainDriver;
+use super::input::Completion;
+use crate::cluster::HostedReplica;
+
+pub struct ChainKey {
+    signer: Signer,
+    runtime: Handle,
+}
+
+impl ChainKey {
+    /// Needs a runtime.
+    pub fn new(signer: Signer) -> Self {
+        Self { signer, runtime: Handle::current() }
+    }
+
+    pub(super) fn is_usable(&self) -> bool {
+        self.signer.device().is_none_or(|device| device.status().problem.is_none())
+    }
+}
+
+impl HostedReplica {
+    /// The replica signs by itself if the key is in memory.
+    pub(crate) fn replica_config(&self) -> ReplicaConfig {
+        let with = |key| ReplicaConfig::new(self.place.chain, self.place.validator, key);
+        match &self.key {
+            Signer::Memory(key) => with(SigningKey::clone(key)),
+            Signer::Device(key) => ReplicaConfig {
+                external_key: Some(key.public()),
+                ..with(SigningKey::from_seed(rand::random()))
+            },
+        }
+    }
+}
+
+impl ChainDriver {
+    /// The replica has at most one request open.
+    pub(super) fn sign(&self, message: Hash) {
+        let (signer, completed) = (self.outputs.key.signer.clone(), self.outputs.completed.clone());
+        self.outputs.key.runtime.spawn(async move {
+            // The device's watch reports failures.
+            let signature = signer.sign(&message).await.ok();
+            // The queue is never full, but the chain may have ended.
+            drop(completed.send(Completion::Signed(message, signature)));
+        });
+    }
+}

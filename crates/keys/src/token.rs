@@ -1,0 +1,196 @@
+//! A session with the token that a URI names. Every call here can block for ever.
+//!
+//! A token locks itself after a few wrong PINs. So a process does not repeat a refused PIN, and never
+//! uses a token's last attempt.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use cryptoki::error::{Error, RvError};
+use cryptoki::mechanism::Mechanism;
+use cryptoki::mechanism::eddsa::{EddsaParams, EddsaSignatureScheme};
+use cryptoki::object::{Attribute, AttributeType, KeyType, ObjectClass, ObjectHandle};
+use cryptoki::session::{Session, UserType};
+use cryptoki::slot::TokenInfo;
+use tributary_types::{Hash, PublicKey, Signature, SigningKey};
+
+use crate::library::{Library, reason};
+use crate::lock;
+use crate::uri::{KeyUri, Pin};
+
+/// The object identifier 1.3.101.112 in DER.
+const ED25519: [u8; 5] = [0x06, 0x03, 0x2b, 0x65, 0x70];
+/// What precedes 32 bytes in a DER octet string.
+const POINT_PREFIX: [u8; 2] = [0x04, 0x20];
+const WRONG_PIN: &str = "the token has refused the PIN";
+const NO_KEY: &str = "the token has no such Ed25519 key pair";
+
+/// Locked during a login.
+type RefusedPins = Arc<Mutex<Vec<String>>>;
+/// By the description of the token.
+static REFUSED_PINS: Mutex<BTreeMap<[String; 4], RefusedPins>> = Mutex::new(BTreeMap::new());
+
+#[derive(Clone, Copy)]
+pub enum Access {
+    Read,
+    Write,
+}
+
+pub struct Token {
+    uri: KeyUri,
+    info: TokenInfo,
+    private_key: Option<ObjectHandle>,
+    session: Session,
+    /// Dropped after the session.
+    _library: Library,
+}
+
+impl Token {
+    pub fn open(uri: &KeyUri, access: Access) -> Result<Self, String> {
+        let library = Library::open(&uri.module)?;
+        let (mut found, mut absence) = (Vec::new(), "the token is not present".to_owned());
+        let slots = library.context.get_slots_with_token().map_err(reason)?;
+        for slot in slots.into_iter().filter(|it| uri.slot.is_none_or(|id| id == it.id())) {
+            match library.context.get_token_info(slot) {
+                Ok(info) if is_named(uri, &info) => found.push((slot, info)),
+                Ok(_) => {}
+                // This may be another token.
+                Err(error) => absence = format!("the token is not present ({})", reason(error)),
+            }
+        }
+        let (slot, info) = found.pop().ok_or(absence)?;
+        if !found.is_empty() {
+            return Err("several tokens match: add token= or serial= to the URI".to_owned());
+        }
+        let session = match access {
+            Access::Read => library.context.open_ro_session(slot),
+            Access::Write => library.context.open_rw_session(slot),
+        };
+        let session = session.map_err(reason)?;
+        Ok(Self { uri: uri.clone(), info, private_key: None, session, _library: library })
+    }
+
+    /// The signature is verified.
+    pub fn sign(&mut self, public: PublicKey, message: &Hash) -> Result<Signature, String> {
+        if self.private_key.is_none() {
+            self.log_in()?;
+            self.private_key = self.find(ObjectClass::PRIVATE_KEY)?;
+        }
+        let mechanism = Mechanism::Eddsa(EddsaParams::new(EddsaSignatureScheme::Pure));
+        let key = self.private_key.ok_or(NO_KEY)?;
+        let bytes = self.session.sign(&mechanism, key, message.as_bytes()).map_err(reason)?;
+        let signature = bytes.try_into().ok().map(Signature::from_bytes);
+        signature
+            .filter(|signature| public.verifies(message, signature))
+            .ok_or_else(|| format!("its signature is not valid for the key {public}"))
+    }
+
+    /// Uses the PIN only if the token shows no key without it.
+    pub fn public_key(&self) -> Result<PublicKey, String> {
+        if self.find(ObjectClass::PUBLIC_KEY)?.is_none() {
+            self.log_in()?;
+        }
+        let key = self.find(ObjectClass::PUBLIC_KEY)?.ok_or(NO_KEY)?;
+        let found = self.session.get_attributes(key, &[AttributeType::EcPoint]).map_err(reason)?;
+        let [Attribute::EcPoint(point)] = found.as_slice() else { return Err(NO_KEY.to_owned()) };
+        // Some devices leave the prefix out.
+        let bare = point.strip_prefix(&POINT_PREFIX).filter(|it| it.len() == 32).unwrap_or(point);
+        bare.try_into().map(PublicKey::from_bytes).map_err(|_| NO_KEY.to_owned())
+    }
+
+    /// Whether it has either half of the pair. Logs in.
+    pub fn has_key(&self) -> Result<bool, String> {
+        self.log_in()?;
+        Ok(self.find(ObjectClass::PRIVATE_KEY)?.or(self.find(ObjectClass::PUBLIC_KEY)?).is_some())
+    }
+
+    pub fn generate(&self) -> Result<(), String> {
+        let (public, private) = self.templates();
+        let mechanism = Mechanism::EccEdwardsKeyPairGen;
+        self.session.generate_key_pair(&mechanism, &public, &private).map(drop).map_err(reason)
+    }
+
+    pub fn import(&self, seed: [u8; 32]) -> Result<(), String> {
+        let (mut public, mut private) = self.templates();
+        private.extend([Attribute::EcParams(ED25519.into()), Attribute::Value(seed.into())]);
+        self.session.create_object(&private).map_err(reason)?;
+        // Some devices add the public half by themselves.
+        if self.find(ObjectClass::PUBLIC_KEY)?.is_none() {
+            let key = SigningKey::from_seed(seed).public();
+            public.push(Attribute::EcPoint([&POINT_PREFIX[..], key.as_bytes()].concat()));
+            self.session.create_object(&public).map_err(reason)?;
+        }
+        Ok(())
+    }
+
+    /// For the public and the private half of a new pair.
+    fn templates(&self) -> (Vec<Attribute>, Vec<Attribute>) {
+        use Attribute::{EcParams, Extractable, Private, Sensitive, Sign, Verify};
+        let mut public = self.name(ObjectClass::PUBLIC_KEY);
+        public.extend([Private(false), Verify(true), EcParams(ED25519.into())]);
+        let mut private = self.name(ObjectClass::PRIVATE_KEY);
+        private.extend([Private(true), Sign(true), Sensitive(true), Extractable(false)]);
+        (public, private)
+    }
+
+    fn name(&self, class: ObjectClass) -> Vec<Attribute> {
+        let kind = Attribute::KeyType(KeyType::EC_EDWARDS);
+        let mut all = vec![Attribute::Class(class), kind, Attribute::Token(true)];
+        all.extend(self.uri.label.clone().map(Attribute::Label));
+        all.extend(self.uri.id.clone().map(Attribute::Id));
+        all
+    }
+
+    fn find(&self, class: ObjectClass) -> Result<Option<ObjectHandle>, String> {
+        match self.session.find_objects(&self.name(class)).map_err(reason)?.as_slice() {
+            [] => Ok(None),
+            [only] => Ok(Some(*only)),
+            _ => Err("several keys match: give both object= and id= in the URI".to_owned()),
+        }
+    }
+
+    fn log_in(&self) -> Result<(), String> {
+        let pin = match &self.uri.pin {
+            Some(Pin::Value(pin)) => pin.clone(),
+            Some(Pin::File(path)) => std::fs::read_to_string(path)
+                .map(|text| text.lines().next().unwrap_or_default().to_owned())
+                .map_err(|error| format!("its PIN file {}: {error}", path.display()))?,
+            None if !self.info.login_required() => return Ok(()),
+            None => String::new(),
+        };
+        if pin.is_empty() {
+            return Err("the token needs a PIN: give a file with it by &pin-source=FILE".to_owned());
+        }
+        let token = description(&self.info).map(str::to_owned);
+        let refused = Arc::clone(lock(&REFUSED_PINS).entry(token).or_default());
+        let mut refused = lock(&refused);
+        if refused.contains(&pin) {
+            return Err(WRONG_PIN.to_owned());
+        }
+        if self.info.user_pin_final_try() {
+            return Err("one more wrong PIN locks the token: log in with its maker's tool".into());
+        }
+        match self.session.login(UserType::User, Some(&pin.as_str().into())) {
+            Err(Error::Pkcs11(RvError::UserAlreadyLoggedIn, _)) => Ok(()),
+            Err(Error::Pkcs11(
+                RvError::PinIncorrect | RvError::PinInvalid | RvError::PinLenRange,
+                _,
+            )) => {
+                refused.push(pin);
+                Err(WRONG_PIN.to_owned())
+            }
+            result => result.map_err(reason),
+        }
+    }
+}
+
+/// In the order of [`KeyUri::token`].
+fn description(info: &TokenInfo) -> [&str; 4] {
+    [info.label(), info.manufacturer_id(), info.model(), info.serial_number()]
+}
+
+fn is_named(uri: &KeyUri, info: &TokenInfo) -> bool {
+    let mut pairs = uri.token.iter().zip(description(info));
+    info.token_initialized()
+        && pairs.all(|(wanted, found)| wanted.as_ref().is_none_or(|it| it == found))
+}
