@@ -29,6 +29,7 @@ use crate::keys::KeysCommand;
 use crate::names::display::NamesCommand;
 use crate::node::NodeCommand;
 use crate::output::Format;
+use crate::records::RecordsCommand;
 use crate::run::Role;
 use crate::status::StatusArguments;
 use crate::{help, old_forms};
@@ -130,7 +131,10 @@ pub enum UserCommand {
     Names(NamesCommand),
     /// Check the books of all chains together. The exit code is 1 if money is missing.
     Books,
-    /// Check the proof of a payment or a balance.
+    /// Record the fingerprints of documents, and confirm those of other institutions.
+    #[command(subcommand)]
+    Records(RecordsCommand),
+    /// Check the proof of a payment, a balance or a record.
     #[command(subcommand)]
     Proofs(ProofsCommand),
     /// List the institutions, add one, or change their keys.

@@ -6,7 +6,7 @@ use clap::Command;
 pub const GROUPS: [(&str, &[&str]); 9] = [
     ("Payments", &["pay", "refund", "holds", "payments", "import"]),
     ("Accounts", &["accounts", "merchants", "names"]),
-    ("Audit", &["books", "proofs"]),
+    ("Audit", &["books", "records", "proofs"]),
     ("Institutions and access", &["institutions", "keys", "assets", "certificates", "api"]),
     ("Run a cluster", &["status", "top", "cluster", "deploy", "run", "node", "backup"]),
     ("Change a cluster", &["chain", "validator", "placement", "operations", "rules"]),

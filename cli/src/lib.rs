@@ -16,6 +16,7 @@ mod currencies;
 mod demo;
 mod deploy;
 mod directory;
+mod documents;
 mod exit;
 mod help;
 mod import;
@@ -26,6 +27,7 @@ mod old_forms;
 mod old_names;
 mod output;
 mod owner;
+mod records;
 mod reference;
 mod run;
 mod sample;
@@ -142,6 +144,7 @@ async fn execute(
         UserCommand::Payments(PaymentsCommand::Show(it)) => {
             return payment::run(&root(), &it, format).await;
         }
+        UserCommand::Records(it) => records::run(root, it, format).await?,
         UserCommand::Rules(it) => rules::run(&client().await?, &root(), it, format).await?,
         UserCommand::Assets(it) => registry::assets(&client().await?, &root(), it, format).await?,
         UserCommand::Charter(it) => charter::run(&client().await?, &root(), it, format).await?,
@@ -153,9 +156,12 @@ async fn execute(
         UserCommand::Shape(it) => shape::run(&client().await?, &root(), it, format).await?,
         UserCommand::Top { once } => top::run(&root(), once).await?,
         UserCommand::Books => commands::books::run(&client().await?, format).await?,
-        UserCommand::Proofs(ProofsCommand::Verify { proof, genesis, epochs }) => {
-            let genesis = genesis_file(genesis, cluster);
-            print_line!("{}", commands::verify::run(&proof, &genesis, epochs.as_deref())?)?;
+        UserCommand::Proofs(ProofsCommand::Verify { proof, genesis, epochs, document }) => {
+            let (genesis, document) = (genesis_file(genesis, cluster), document.fingerprint()?);
+            print_line!(
+                "{}",
+                commands::verify::run(&proof, &genesis, epochs.as_deref(), document)?
+            )?;
         }
         UserCommand::Proofs(ProofsCommand::Epochs { record }) => {
             commands::epochs::run(&client().await?, record.as_deref(), format).await?;

@@ -13,7 +13,7 @@ use tributary_ledger::{BlockOutcomes, DeliveryCheck, Ledger};
 use tributary_types::codec::{Decode, decode_exact};
 use tributary_types::{Encode, PaymentRecord, Receipt, SigningKey};
 
-use crate::samples::WORLD;
+use crate::samples::{DOCUMENTS, WORLD};
 
 /// Most samples of one kind. libFuzzer does not minimise its first inputs.
 const SAMPLES_MAX: usize = 24;
@@ -54,7 +54,7 @@ pub(crate) fn batch(bytes: &[u8]) {
 }
 
 fn sampled_batches() -> impl Iterator<Item = &'static Batch> {
-    WORLD.blocks.iter().flat_map(|(_, body, _)| &body.batches)
+    DOCUMENTS.blocks.iter().flat_map(|(_, body, _)| &body.batches)
 }
 
 pub(crate) fn batches() -> Vec<Vec<u8>> {

@@ -2,22 +2,17 @@
 //! of its text.
 
 use tributary_cli::fuzzing::Proof;
-use tributary_client::{verify_balance, verify_outcome};
+use tributary_ledger::proof::{DocumentProof, OutcomeProof, PaymentDocumentProof};
 
 use crate::proofs::{outcomes, states};
-use crate::samples::WORLD;
+use crate::samples::{DOCUMENTS, HF, WORLD, subject};
 
 pub(crate) fn check(bytes: &[u8]) {
     let Ok(proof) = serde_json::from_slice::<Proof>(bytes) else { return };
     let text = text_of(&proof);
     let again: Proof = serde_json::from_str(&text).expect("a proof that was just written");
     assert_eq!(text_of(&again), text, "the proof changed");
-    let holds = match &proof {
-        Proof::Outcome(proof) => verify_outcome(proof, &WORLD.genesis),
-        Proof::Block(proof) => proof.verify(&WORLD.genesis),
-        Proof::Balance(proof) => verify_balance(proof, &WORLD.genesis),
-    };
-    if holds.is_ok() {
+    if proof.verify(&WORLD.genesis).is_ok() {
         assert!(proofs().any(|sample| text_of(&sample) == text), "a forged proof: {text}");
     }
 }
@@ -28,7 +23,22 @@ fn text_of(proof: &Proof) -> String {
 
 fn proofs() -> impl Iterator<Item = Proof> {
     let states = states().into_iter().map(|proof| Proof::Balance(Box::new(proof)));
-    states.chain(outcomes().into_iter().map(|proof| Proof::Outcome(Box::new(proof))))
+    states
+        .chain(outcomes().into_iter().map(|proof| Proof::Outcome(Box::new(proof))))
+        .chain(of_documents())
+}
+
+fn of_documents() -> [Proof; 2] {
+    let (_, body, result) = DOCUMENTS.blocks.last().expect("a block");
+    let (header, certificate) = (result.header.clone(), DOCUMENTS.certificate(&result.header));
+    let record = DOCUMENTS.ledgers[&HF].prove_record(&subject()).expect("a record");
+    let record = record.certified(header.clone(), Vec::new(), certificate.clone());
+    let block = record.block.clone();
+    let document = DocumentProof::from_block(block, body, &result.outcomes, 0).expect("a document");
+    let outcome =
+        OutcomeProof::from_block(header, Vec::new(), certificate, body, &result.outcomes, 2);
+    let payment = PaymentDocumentProof { document, outcome: outcome.expect("a payment") };
+    [Proof::Record(Box::new(record)), Proof::Payment(Box::new(payment))]
 }
 
 pub(crate) fn samples() -> Vec<Vec<u8>> {

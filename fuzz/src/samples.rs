@@ -9,6 +9,9 @@ use std::sync::LazyLock;
 use tributary_chain::certificate::Vote;
 use tributary_chain::channel::DELIVERY_BYTES_MAX;
 use tributary_chain::operation::{FloatPolicy, OpenAccount, OpenMerchant, SetFloat};
+use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, RecordSubject};
+use tributary_chain::set_rules::SetRules;
+use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_chain::{Action, Batch, Body, Certificate, ClockReport, Delivery, Header, Operation};
 use tributary_ledger::{BlockResult, Genesis, Ledger};
 use tributary_types::payment::Payment;
@@ -46,6 +49,8 @@ pub struct World {
 }
 
 pub static WORLD: LazyLock<World> = LazyLock::new(World::busy);
+/// The same cluster later. Its last block has two entries of a record, and a payment with a document.
+pub static DOCUMENTS: LazyLock<World> = LazyLock::new(World::with_documents);
 
 /// The key of a chain's validator.
 #[must_use]
@@ -70,6 +75,12 @@ pub fn user(genesis: &Genesis, name: &str, chain: ChainId) -> AccountId {
 pub fn merchant(name: &str) -> AccountId {
     let name = name.parse().expect("names of samples are valid");
     AccountId::named(AccountClass::Hf, BANK, &name, Slot::new(5).expect("5 is a slot"))
+}
+
+/// That of the record in [`DOCUMENTS`].
+#[must_use]
+pub fn subject() -> RecordSubject {
+    RecordSubject { owner: BANK, name: "deal".parse().expect("a name") }
 }
 
 fn bank_key() -> SigningKey {
@@ -117,6 +128,31 @@ impl World {
         for ledger in world.ledgers.values() {
             ledger.validate().expect("the states of the samples are valid");
         }
+        world
+    }
+
+    fn with_documents() -> Self {
+        let mut world = Self::busy();
+        world.act(HF, Action::SetRules(SetRules { chain: HF, version: 8, limits: None }));
+        let (subject, document) = (subject(), DocumentFingerprint::from_bytes([7; 32]));
+        let actions = [
+            Action::AddDocument(AddDocument { subject, document, needs: Vec::new() }),
+            Action::AnswerDocument(AnswerDocument { subject, document, confirms: false }),
+        ];
+        let mut batch = Batch::empty(HF, BANK);
+        batch.operations.extend(actions.map(|action| Operation { id: world.id(), action }));
+        batch.payments.push(PaymentRecord::from(&Payment {
+            id: world.id(),
+            kind: PaymentKind::Issue,
+            debit: AccountId::issuer(BANK, ASSET, HF),
+            credit: merchant("shop"),
+            amount: Amount::new(5),
+            asset: ASSET,
+            reference: Reference::default(),
+        }));
+        let terms = Terms { document: Some(document), ..Terms::default() };
+        batch.terms.push(PaymentTerms { payment: 0, terms });
+        world.block(HF, vec![batch.signed(&world.genesis.hash(), &bank_key())], Vec::new());
         world
     }
 

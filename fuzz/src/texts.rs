@@ -4,7 +4,7 @@
 use std::fmt::{Debug, Display};
 use std::str::FromStr;
 
-use tributary_client::{EventCursor, ShortId};
+use tributary_client::{DocumentFingerprint, EventCursor, Salt, ShortId};
 use tributary_ledger::Balance;
 use tributary_transport::Identity;
 use tributary_types::hash::parse_hex;
@@ -37,6 +37,8 @@ pub(crate) fn check(bytes: &[u8]) {
         assert_eq!(parse_hex::<32>(text).ok().as_ref(), Some(hash.as_bytes()));
     }
     same_value::<PublicKey>(text);
+    same_value::<DocumentFingerprint>(text);
+    same_value::<Salt>(text);
 }
 
 fn same_value<T>(text: &str) -> Option<T>

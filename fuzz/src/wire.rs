@@ -259,6 +259,9 @@ fn queries() -> Vec<Query> {
         Query::Epochs,
         Query::Governance(None),
         Query::Acts(3),
+        Query::Records { before: Some(3), limit: 5 },
+        Query::ProveRecord(crate::samples::subject()),
+        Query::ProveDocument(id),
         Query::VoidedHolds(vec![tributary_types::Position::NONE]),
         Query::StuckSlots(tributary_types::SlotRange {
             first: tributary_types::Slot::new(0).expect("a slot"),

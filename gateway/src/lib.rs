@@ -46,6 +46,7 @@ mod catalogue;
 mod event;
 mod payment;
 mod problem;
+pub mod record;
 
 mod openapi;
 mod webhooks;

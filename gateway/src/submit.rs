@@ -6,7 +6,8 @@ use std::sync::PoisonError;
 
 use futures_util::{StreamExt as _, stream};
 use tributary_client::{
-    AssetCode, ItemResult, Outcome, PaymentId, Purpose, Request, Submittable, Terms,
+    AssetCode, DocumentFingerprint, ItemResult, Outcome, PaymentId, Purpose, Request, Submittable,
+    Terms,
 };
 use tributary_types::Signature;
 
@@ -55,6 +56,11 @@ impl Submission {
         Self { request, currency, identity }
     }
 
+    pub fn with_document(self, document: Option<DocumentFingerprint>) -> Self {
+        let Some(document) = document else { return self };
+        Self { request: self.request.with_document(document), ..self }
+    }
+
     /// The signature covers the id, so the caller must have chosen that.
     pub fn signed(self, signature: Option<Signature>) -> Result<Self, Problem> {
         let Some(signature) = signature else { return Ok(self) };
@@ -79,7 +85,10 @@ impl Submission {
     pub async fn send(self, caller: &Caller) -> Result<Payment, Problem> {
         let (api, running) = (&caller.api, Running::begin(&caller.api, &self)?);
         let (client, deadline) = (caller.client(), caller.deadline());
-        let result = if running.count > JOIN_ABOVE && matches!(self.purpose(), Purpose::Plain) {
+        // An older router or chain would refuse all joined payments because of one document.
+        let may_join =
+            matches!(self.request.terms(), Terms { purpose: Purpose::Plain, document: None, .. });
+        let result = if running.count > JOIN_ABOVE && may_join {
             let joiner = if self.request.has_terms() { &api.keyed } else { &api.plain };
             joiner.submit(&client, self.request.clone(), running.count).await
         } else {

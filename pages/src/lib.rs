@@ -33,7 +33,7 @@ use axum::routing::{get, post};
 use tributary_gateway::{Api, GatewaySettings};
 
 use crate::charter::{proposals, propose, vote};
-use crate::explorer::{account, block, chains, payment, proofs, search, settlement};
+use crate::explorer::{account, block, chains, payment, proofs, records, search, settlement};
 pub use crate::operator::top::Top;
 use crate::visit::{Failure, Site};
 
@@ -72,6 +72,8 @@ pub fn routes(api: &Arc<Api>, settings: &GatewaySettings) -> Router {
         .route("/app/chains/{chain}/statements/{number}", get(settlement::page))
         .route("/app/payments/{id}", get(payment::page))
         .route("/app/accounts/{account}", get(account::page))
+        .route("/app/records", get(records::all))
+        .route("/app/records/{subject}", get(records::one))
         .route("/app/search", get(search::page))
         .route("/app/proofs/accounts/{account}", get(proofs::of_account))
         .route("/app/proofs/chains/{chain}/blocks/{height}", get(proofs::of_block))

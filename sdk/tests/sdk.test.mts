@@ -83,6 +83,25 @@ async function take<T>(items: AsyncIterable<T>, count = Infinity): Promise<T[]> 
   return taken;
 }
 
+test("documents in records and payments", async () => {
+  const [{ order }, bytes] = [await market("ts/documents"), new TextEncoder().encode("abc")];
+  const bySha256sum = "f0075e4dc2585a269417ab3a40eb2993b01a894a972a48daf53e4106a803f651";
+  assert.equal(sdk.fingerprint(bytes, "AB".repeat(32) + "\n"), bySha256sum);
+  assert.match(sdk.fingerprint(bytes), /^ba7816bf8f01cfea/);
+  assert.throws(() => sdk.fingerprint(bytes, ""), TypeError);
+  const [subject, document] = ["ts?deal", sdk.fingerprint(bytes, sdk.newSalt())];
+  const added = await (await serve(loseReply, forward)).client.addDocument({ subject, document });
+  assert.deepEqual(await api.confirmDocument(added.subject, document), added);
+  const { entries } = await api.withdrawDocument(subject, document);
+  assert.deepEqual(entries.map((it) => it.kind), ["added", "withdrawn"]);
+  await assert.rejects(api.confirmDocument(subject, document), sdk.RefusedError);
+  assert.deepEqual(await take(api.records(), 1), [await api.getRecord(subject)]);
+  assert.ok(Buffer.from(await api.recordProof(subject)).includes(document));
+  const { id } = await api.pay("invoice", { ...order(5n), document });
+  assert.deepEqual(await api.getPaymentDocument(id), { document });
+  assert.ok(Buffer.from(await api.paymentDocumentProof(id)).includes(document));
+});
+
 test("outcomes are distinct", async () => {
   const { order, topUp, has } = await market("ts/outcomes");
   const paid = await api.pay("é €", order(250n));

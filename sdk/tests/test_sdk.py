@@ -28,6 +28,8 @@ from tributary_api import (
     RefusedError,
     SignatureError,
     UnknownError,
+    fingerprint,
+    new_salt,
     verify_webhook,
 )
 from tributary_api.models import NewHold, NewPayment, NewSplit
@@ -135,6 +137,24 @@ class Market(unittest.TestCase):
 
     def through(self, *steps: Callable[[Request], object], seconds: float = 30) -> Client:
         return Client(self.serve(*steps), API_KEY, deadline_seconds=seconds)
+
+    def test_documents_in_records_and_payments(self) -> None:
+        by_sha256sum = "f0075e4dc2585a269417ab3a40eb2993b01a894a972a48daf53e4106a803f651"
+        self.assertEqual(fingerprint(b"abc", "AB" * 32 + "\n"), by_sha256sum)
+        self.assertTrue(fingerprint(b"abc").startswith("ba7816bf8f01cfea"))
+        self.assertRaises(ValueError, fingerprint, b"abc", "")
+        document = fingerprint(b"abc", new_salt())
+        lossy = self.through(Request.lose_reply, Request.forward)
+        added = lossy.add_document({"subject": "py?deal", "document": document})
+        self.assertEqual(api.confirm_document(added["subject"], document), added)
+        record = api.withdraw_document("py?deal", document)
+        self.assertEqual([it["kind"] for it in record["entries"]], ["added", "withdrawn"])
+        self.assertRaises(RefusedError, api.confirm_document, "py?deal", document)
+        self.assertIn(api.get_record("py?deal"), list(api.records({"limit": 1})))
+        self.assertIn(document.encode(), api.record_proof("py?deal"))
+        paid = api.pay("invoice", {**self.order(5), "document": document})["id"]
+        self.assertEqual(api.get_payment_document(paid), {"document": document})
+        self.assertIn(document.encode(), api.payment_document_proof(paid))
 
     def test_outcomes_are_distinct(self) -> None:
         paid = api.pay("é €", self.order(250))

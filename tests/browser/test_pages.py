@@ -263,6 +263,31 @@ class BRights(unittest.TestCase):
 
 
 class CTheExplorer(unittest.TestCase):
+    def test_a_record_and_a_payment_prove_their_document(self) -> None:
+        (demo.folder / "deal.txt").write_text("a deal")
+        record = demo.json("records", "add", ODD_NAME, "deal.txt")
+        fingerprint = record["documents"][0]["fingerprint"]
+        paid = demo.json("pay", "guest-1", "cinema", "1.00", "--document", "deal.txt")["id"]
+        with demo.visit(demo.key("explorer"), "/app/explorer") as page:
+            page.get_by_role("link", name="Records of documents").click()
+            expect(rows(page, "Records")).to_contain_text([f"{ODD_NAME}confirmed"])
+            look_at(page, "records")
+            demo.run("records", "withdraw", ODD_NAME, "deal.txt")
+            for text in [ODD_NAME, fingerprint]:
+                search(page, text)
+                page.get_by_role("link", name=record["subject"]).click()
+                expect(rows(page, "Entries")).to_contain_text(["added", "withdrawn"])
+                page.wait_for_load_state()
+            look_at(page, "record")
+            self.assertIn(f"{fingerprint} withdrawn", verify(page))
+            page.goto(f"/app/payments/{paid}")
+            expect(page.locator(".facts")).to_contain_text(fingerprint)
+            look_at(page, "payment-with-document")
+            self.assertIn(f"carries the fingerprint {fingerprint}", verify(page))
+        with demo.visit(merchant_key("kiosk")) as page:
+            for path in ["/app/records", "/app/records/deal"]:
+                self.assertEqual(page.request.get(path).status, 403)
+
     def test_search_finds_what_the_tables_print(self) -> None:
         payment = pay("needle", "3.21", "cinema")
         with demo.visit(demo.key("explorer"), "/app/explorer") as page:

@@ -8,6 +8,7 @@ mod faults;
 mod input;
 mod money;
 mod outage;
+mod records;
 mod refusals;
 mod replies;
 mod service;

@@ -72,23 +72,30 @@ fn the_tutorial_prints_what_its_page_shows() {
     if !needs::has_program("curl") {
         return;
     }
-    let page = std::fs::read_to_string(tests_folder().join("../docs/TUTORIAL.md")).unwrap();
     let scratch = scratch();
     let folder = scratch.path().to_owned();
     // The page starts the cluster. This stops it, also after a failure.
     let _cluster = Cluster::in_directory(scratch);
+    let outputs_checked = follow_page("TUTORIAL.md", &folder);
+    assert!(outputs_checked >= 10, "only {outputs_checked} outputs were found on the page");
+}
+
+/// Runs the commands of a page of docs/ in `folder`. Returns how many outputs it has compared.
+pub fn follow_page(name: &str, folder: &Path) -> usize {
+    let page =
+        std::fs::read_to_string(tests_folder().join("../docs").join(name)).expect("the page");
     let mut gateway: Option<Gateway> = None;
     let mut outputs_checked = 0;
     for (command, on_page) in examples(page.split("```").skip(1).step_by(2)) {
         if command.starts_with("tributary api serve") {
-            gateway = Some(Gateway::start(&folder, &command));
+            gateway = Some(Gateway::start(folder, &command));
             continue;
         }
         let printed = if command.contains(READERS_URL) {
             let gateway = gateway.as_ref().expect("the page has started the gateway");
-            run(&folder, &command.replace(READERS_URL, &gateway.url))
+            run(folder, &command.replace(READERS_URL, &gateway.url))
         } else {
-            run(&folder, &command)
+            run(folder, &command)
         };
         if !on_page.trim().is_empty() {
             let is_same = is_as_on_page(&on_page, &printed);
@@ -96,7 +103,7 @@ fn the_tutorial_prints_what_its_page_shows() {
             outputs_checked += 1;
         }
     }
-    assert!(outputs_checked >= 10, "only {outputs_checked} outputs were found on the page");
+    outputs_checked
 }
 
 #[test]

@@ -8,8 +8,8 @@ use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use serde_json::json;
 use tributary_client::{
-    Access, AssetId, ChainId, Client, Detail, Money, OutcomeCode, PaymentId, PaymentKind,
-    PaymentReport, Verdict,
+    Access, AssetId, ChainId, Client, Detail, DocumentFingerprint, Money, OutcomeCode,
+    OutcomeProof, Payment, PaymentDocumentProof, PaymentId, PaymentKind, PaymentReport, Verdict,
 };
 
 use tributary_reports::{PaymentWords, party_word};
@@ -50,6 +50,7 @@ const COLUMNS: &[&str] = &[
     "until",
     "void_of",
     "released",
+    "document",
 ];
 /// Those of [`HoldFacts::cells`].
 const HOLD_COLUMNS: [&str; 5] = ["is_open", "remaining", "until", "void_of", "released"];
@@ -63,6 +64,9 @@ pub struct PaymentArguments {
     /// Also write a proof of its outcome to this file.
     #[arg(long, value_name = "FILE")]
     proof: Option<PathBuf>,
+    /// Also write a proof of its outcome and of the fingerprint that it carries to this file.
+    #[arg(long, value_name = "FILE")]
+    document_proof: Option<PathBuf>,
     /// How long the whole command may take, such as 5s.
     #[arg(long, default_value = "60s", value_parser = parse_timeout)]
     timeout: Duration,
@@ -89,24 +93,26 @@ pub async fn run(root: &Path, arguments: &PaymentArguments, format: Format) -> R
 }
 
 async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Result<ExitCode> {
-    let PaymentArguments { id, proof, timeout } = arguments;
+    let PaymentArguments { id, proof, timeout, .. } = arguments;
     let client = connect_within(root, *timeout).await?.with_deadline(*timeout);
     let report = client.payment(*id).await?;
     if let Some(path) = proof {
-        let proof = client.prove_payment(*id).await?;
-        let proof = proof.with_context(|| format!("{id} has no outcome to prove"))?;
-        write(path, &Proof::Outcome(Box::new(proof)))?;
+        write(path, &Proof::Outcome(Box::new(prove(&client, *id).await?)))?;
     }
     let unpaid = match &report.verdict {
         Verdict::Committed(at) if report.payment.is_none() => Some(at.chain),
         _ => None,
     };
-    let (asset, hold) = match unpaid {
+    let (held, hold) = match unpaid {
         Some(chain) => hold_or_void(&client, chain, *id).await?.unzip(),
         None => (None, None),
     };
     let hold = hold.unwrap_or_default();
-    show(&client, root, &report, (asset, &hold), format).await?;
+    let document = document(&client, report.payment.or(held), arguments).await?;
+    show(&client, root, &report, (held.map(|it| it.asset), &hold), document, format).await?;
+    if let Some(document) = document {
+        tell(&format!("It carries the fingerprint {document}."));
+    }
     if unpaid.is_some() {
         tell(&what_it_is(&hold));
     }
@@ -122,12 +128,36 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
     Ok(if report.verdict.outcome().is_some() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+async fn prove(client: &Client, id: PaymentId) -> Result<OutcomeProof> {
+    client.prove_payment(id).await?.with_context(|| format!("{id} has no outcome to prove"))
+}
+
+/// The fingerprint that the payment carries. Writes its proof if that is asked for.
+async fn document(
+    client: &Client,
+    payment: Option<Payment>,
+    PaymentArguments { id, document_proof, .. }: &PaymentArguments,
+) -> Result<Option<DocumentFingerprint>> {
+    let proof = match &payment {
+        Some(payment) if document_proof.is_some() => client.prove_document(payment).await?,
+        Some(payment) => if_known(client.prove_document(payment).await)?.flatten(),
+        None => None,
+    };
+    let fingerprint = proof.as_ref().map(|proof| proof.fingerprint);
+    if let Some(path) = document_proof {
+        let document = proof.with_context(|| format!("{id} was not accepted with a document"))?;
+        let outcome = prove(client, *id).await?;
+        write(path, &Proof::Payment(Box::new(PaymentDocumentProof { document, outcome })))?;
+    }
+    Ok(fingerprint)
+}
+
 /// `None` if the id is neither a hold's nor a void's. Their reports have no payment.
 async fn hold_or_void(
     client: &Client,
     chain: ChainId,
     id: PaymentId,
-) -> Result<Option<(AssetId, HoldFacts)>> {
+) -> Result<Option<(Payment, HoldFacts)>> {
     let Some(found) = if_known(client.outcome_on(chain, id).await)?.flatten() else {
         return Ok(None);
     };
@@ -143,7 +173,7 @@ async fn hold_or_void(
         },
         _ => return Ok(None),
     };
-    Ok(Some((payment.asset, facts)))
+    Ok(Some((payment, facts)))
 }
 
 /// For a committed id without a payment.
@@ -166,6 +196,7 @@ async fn show(
     root: &Path,
     report: &PaymentReport,
     (asset, hold): (Option<AssetId>, &HoldFacts),
+    document: Option<DocumentFingerprint>,
     format: Format,
 ) -> Result<()> {
     let (at, payment) = (report.verdict.outcome(), report.payment);
@@ -194,6 +225,7 @@ async fn show(
         "movement": movement,
         "payer_type": payer_type,
         "payee_type": payee_type,
+        "document": document,
     });
     hold.add_to(&mut more);
     let mut cells = vec![
@@ -208,6 +240,7 @@ async fn show(
         ("refunded", refunded.clone().into()),
         ("payer_type", payer_type.into()),
         ("payee_type", payee_type.into()),
+        ("document", document.map(|it| it.to_string()).into()),
     ];
     if let (Some(payment), Some(payer), Some(payee)) = (&payment, &payer, &payee) {
         cells.extend(payment_cells::of_payment(client, payment, payer, payee));

@@ -2,20 +2,27 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Subcommand;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tributary_client::{
-    BlockProof, Genesis, OutcomeProof, StateProof, is_remembered, load_genesis, verify_balance,
+    BlockProof, DocumentFingerprint, DocumentStatus, Genesis, OutcomeProof, PaymentDocumentProof,
+    ProofError, Record, RecordProof, StateProof, is_remembered, load_genesis, verify_balance,
     verify_outcome,
 };
+use tributary_gateway::record::InstitutionNames;
+
+use crate::documents::DocumentOptions;
 
 #[derive(Debug, Subcommand)]
 pub enum ProofsCommand {
     /// Check a proof offline, with the genesis file alone.
+    ///
+    /// With a document, the exit code is 0 only if all its parties have confirmed it in the record, or
+    /// if the payment carries it and was carried out.
     Verify {
-        /// A file written by `payments show --proof` or `merchants show --proof`.
+        /// A file written by `payments show`, `merchants show` or `records show` with --proof.
         proof: PathBuf,
         /// The genesis file, by default that of --cluster.
         #[arg(long)]
@@ -23,6 +30,8 @@ pub enum ProofsCommand {
         /// A file of `proofs epochs --record`. With it, a proof of a block that a restore has lost is refused.
         #[arg(long, value_name = "FILE")]
         epochs: Option<PathBuf>,
+        #[command(flatten)]
+        document: DocumentOptions,
     },
     /// List the cluster's restores from a backup, with the last block that each has kept of every chain.
     Epochs {
@@ -42,6 +51,24 @@ pub enum Proof {
     Balance(Box<StateProof>),
     /// Of a block's header.
     Block(Box<BlockProof>),
+    /// Of all entries of a record.
+    Record(Box<RecordProof>),
+    /// Of the outcome of a payment, and of the fingerprint that it carries.
+    Payment(Box<PaymentDocumentProof>),
+}
+
+impl Proof {
+    /// # Errors
+    /// [`ProofError`] for the first invalid part.
+    pub fn verify(&self, genesis: &Genesis) -> Result<(), ProofError> {
+        match self {
+            Self::Outcome(proof) => verify_outcome(proof, genesis),
+            Self::Balance(proof) => verify_balance(proof, genesis),
+            Self::Block(proof) => proof.verify(genesis),
+            Self::Record(proof) => proof.verify(genesis),
+            Self::Payment(proof) => proof.verify(genesis),
+        }
+    }
 }
 
 pub fn write(path: &Path, proof: &Proof) -> Result<()> {
@@ -50,7 +77,12 @@ pub fn write(path: &Path, proof: &Proof) -> Result<()> {
 }
 
 /// Checks the proof in `path` against `genesis`. Returns what it proves, in words.
-pub fn run(path: &Path, genesis: &Path, epochs: Option<&Path>) -> Result<String> {
+pub fn run(
+    path: &Path,
+    genesis: &Path,
+    epochs: Option<&Path>,
+    document: Option<DocumentFingerprint>,
+) -> Result<String> {
     let text =
         std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     let no_proof = || format!("{} holds no proof", path.display());
@@ -60,44 +92,98 @@ pub fn run(path: &Path, genesis: &Path, epochs: Option<&Path>) -> Result<String>
         bail!("{} has fields that are not part of a proof", path.display());
     }
     let genesis = load_genesis(genesis)?;
-    check(&proof, &genesis).with_context(|| format!("{} does not hold", path.display()))?;
-    let header = match &proof {
-        Proof::Outcome(proof) => &proof.header,
-        Proof::Balance(proof) => &proof.header,
-        Proof::Block(proof) => &proof.header,
+    let does_not_hold = || format!("{} does not hold", path.display());
+    proof.verify(&genesis).with_context(does_not_hold)?;
+    let (header, earlier) = match &proof {
+        Proof::Outcome(proof) => (&proof.header, None),
+        Proof::Balance(proof) => (&proof.header, None),
+        Proof::Block(proof) => (&proof.header, None),
+        Proof::Record(proof) => (&proof.block.header, None),
+        Proof::Payment(proof) => (&proof.outcome.header, Some(&proof.document.block.header)),
     };
     if let Some(record) = epochs {
-        let kept = super::epochs::read_record(record, &genesis)?.check(header);
-        kept.with_context(|| format!("{} does not hold", path.display()))?;
+        let epochs = super::epochs::read_record(record, &genesis)?;
+        for header in earlier.into_iter().chain([header]) {
+            epochs.check(header).with_context(does_not_hold)?;
+        }
     }
+    let names = InstitutionNames(genesis.institutions);
+    let mut facts = vec![fact(&proof, &names)?];
+    facts.extend(document.map(|it| check_document(&proof, it, &names)).transpose()?);
     Ok(format!(
         "verified: certified by a quorum of chain {} at block {} ({})\n{}",
         header.chain,
         header.height,
         crate::times::iso(header.time),
-        fact(&proof)?
+        facts.join("\n")
     ))
 }
 
 /// What a valid proof proves.
-fn fact(proof: &Proof) -> Result<String> {
+fn fact(proof: &Proof, names: &InstitutionNames) -> Result<String> {
     Ok(match proof {
         Proof::Block(proof) => serde_json::to_string(&proof.header)?,
         Proof::Balance(proof) => serde_json::to_string(&proof.leaf)?,
-        Proof::Outcome(proof) => {
-            let (subject, code) = (serde_json::to_string(&proof.subject)?, proof.receipt.code);
-            let attempt = if is_remembered(code) { "" } else { ", this attempt at least" };
-            let link = proof.receipt.link().map(|link| format!("\n{}", serde_json::json!(link)));
-            format!("{code}{attempt}: {subject}{}", link.unwrap_or_default())
+        Proof::Outcome(proof) => outcome(proof)?,
+        Proof::Payment(proof) => {
+            let fingerprint = proof.document.fingerprint;
+            format!("{}\nIt carries the fingerprint {fingerprint}.", outcome(&proof.outcome)?)
         }
+        Proof::Record(proof) => entries(&proof.record, names),
     })
 }
 
-fn check(proof: &Proof, genesis: &Genesis) -> Result<()> {
-    match proof {
-        Proof::Outcome(proof) => verify_outcome(proof, genesis)?,
-        Proof::Balance(proof) => verify_balance(proof, genesis)?,
-        Proof::Block(proof) => proof.verify(genesis)?,
+fn outcome(proof: &OutcomeProof) -> Result<String> {
+    let (subject, code) = (serde_json::to_string(&proof.subject)?, proof.receipt.code);
+    let attempt = if is_remembered(code) { "" } else { ", this attempt at least" };
+    let link = proof.receipt.link().map(|link| format!("\n{}", serde_json::json!(link)));
+    Ok(format!("{code}{attempt}: {subject}{}", link.unwrap_or_default()))
+}
+
+fn entries(record: &Record, names: &InstitutionNames) -> String {
+    let shown = names.show(record);
+    let mut text = format!("These are all entries of {} up to that block:", shown.subject);
+    for it in shown.entries {
+        text += &format!("\n{} {} {} by {}", it.time, it.document, it.kind, it.by);
+        if !it.needs.is_empty() {
+            text += &format!(", needs {}", it.needs.join(", "));
+        }
     }
-    Ok(())
+    text
+}
+
+/// What a valid proof says about a document. A script must not take a withdrawn one for agreed, so
+/// that is an error too.
+fn check_document(
+    proof: &Proof,
+    document: DocumentFingerprint,
+    names: &InstitutionNames,
+) -> Result<String> {
+    let other = || {
+        format!(
+            "the proof is not of this document, whose fingerprint is {document}. Was it changed, or does it need its --salt?"
+        )
+    };
+    match proof {
+        Proof::Record(proof) => {
+            let mut all = proof.record.documents().zip(names.show(&proof.record).documents);
+            let (found, shown) = all.find(|it| it.0.fingerprint == document).with_context(other)?;
+            let (is_confirmed, words) =
+                (found.status() == DocumentStatus::Confirmed, shown.in_words());
+            ensure!(is_confirmed, "the record has this document, but it is {words}");
+            let later = if all.next().is_some() { " The record has a later document." } else { "" };
+            Ok(format!("The document matches, and is {words}.{later}"))
+        }
+        Proof::Payment(proof) => {
+            ensure!(proof.document.fingerprint == document, other());
+            let code = proof.outcome.receipt.code;
+            let is_done = code.is_committed() || code.is_hold_or_void();
+            ensure!(is_done, "the payment carries this document, but its outcome is {code}");
+            let unpaid = if code.is_committed() { "" } else { " A hold or void pays nothing." };
+            Ok(format!("The document matches.{unpaid}"))
+        }
+        Proof::Outcome(_) | Proof::Balance(_) | Proof::Block(_) => bail!(
+            "this proof has no fingerprint: take one of `records show --proof` or `payments show --document-proof`"
+        ),
+    }
 }

@@ -59,6 +59,11 @@ pub async fn create(caller: Caller, key: KeyHeader, body: JsonBody) -> Result<Re
         let rule = "either all payments of a batch have a key, or none";
         return Err(Code::InvalidRequest.because(rule).at(format!("[{index}].idempotency_key")));
     }
+    let has_terms = |it: &NewPayment| has_key(it) || it.document.is_some();
+    if let Some(index) = payments.iter().position(|it| has_terms(it) != has_terms(&payments[0])) {
+        let rule = "in a batch without keys, either all payments have a document, or none";
+        return Err(Code::InvalidRequest.because(rule).at(format!("[{index}].document")));
+    }
     let (submissions, problems) = prepare(payments, &caller).await?;
     let others = Submission::send_all(&submissions, &caller).await;
     let reply = Reply { json: results(&submissions, others, problems), _room: caller.room };

@@ -6,7 +6,8 @@ use axum::Json;
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, Amount, AssetCode, LookupError, PaymentDraft, PaymentId, Request,
+    AccountId, Amount, AssetCode, DocumentFingerprint, LookupError, PaymentDraft, PaymentId,
+    Request,
 };
 use tributary_reports::times::iso;
 use tributary_types::Signature;
@@ -47,6 +48,9 @@ pub struct NewHold {
     seconds: u64,
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
+    /// The SHA-256 hash of a document, such as an invoice. A repetition must have the same one.
+    #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
+    document: Option<DocumentFingerprint>,
     #[schema(value_type = Option<String>, format = "uuid")]
     pub id: Option<PaymentId>,
     /// For an account with an owner: Ed25519 over the dry run's `signing_hash`, in hexadecimal.
@@ -61,6 +65,9 @@ pub struct NewCapture {
     amount: Amount,
     #[schema(value_type = String, example = "GBP")]
     currency: AssetCode,
+    /// The SHA-256 hash of a document, such as an invoice. A repetition must have the same one.
+    #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
+    document: Option<DocumentFingerprint>,
     #[schema(value_type = Option<String>, format = "uuid")]
     id: Option<PaymentId>,
 }
@@ -136,7 +143,9 @@ impl NewHold {
         let draft = PaymentDraft::between(payer, payee, self.amount, asset);
         let draft = draft.with_reference(reference(self.reference.as_ref()));
         let hold = Request::hold(&draft, Duration::from_secs(self.seconds));
-        Submission::new(hold, self.currency, identity).signed(self.owner_signature)
+        Submission::new(hold, self.currency, identity)
+            .with_document(self.document)
+            .signed(self.owner_signature)
     }
 }
 
@@ -198,7 +207,8 @@ pub async fn capture_hold(
     let hold = held_payment(&caller, id, query).await?;
     check_currency(&caller, request.currency, hold.asset).await?;
     let capture = Request::capture(&hold, request.amount);
-    Ok(Submission::new(capture, request.currency, identity).send(&caller).await?.submitted())
+    let capture = Submission::new(capture, request.currency, identity);
+    Ok(capture.with_document(request.document).send(&caller).await?.submitted())
 }
 
 /// Release the rest of a hold

@@ -19,6 +19,7 @@ mod webhooks;
 
 mod customers;
 mod merchants;
+mod records;
 mod registry;
 
 mod description;
@@ -46,6 +47,8 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(payments::create_payment, lists::list_payments))
         .routes(routes!(status::get_payment))
         .routes(routes!(status::get_payment_proof))
+        .routes(routes!(status::get_payment_document))
+        .routes(routes!(status::get_payment_document_proof))
         .routes(routes!(first_uses::get_idempotency_key))
         .routes(routes!(dry_runs::dry_run))
         .routes(routes!(dry_runs::dry_run_split))
@@ -61,6 +64,11 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(merchants::create_merchant, merchants::list_merchants))
         .routes(routes!(merchants::get_merchant))
         .routes(routes!(statements::get_statement))
+        .routes(routes!(records::add_document, records::list_records))
+        .routes(routes!(records::get_record))
+        .routes(routes!(records::get_record_proof))
+        .routes(routes!(records::confirm_document))
+        .routes(routes!(records::withdraw_document))
         .routes(routes!(events::list_events))
         .routes(routes!(webhooks::create_webhook, webhooks::list_webhooks))
         .routes(routes!(webhooks::get_webhook, webhooks::delete_webhook))

@@ -6,8 +6,8 @@ use axum::http::Request;
 use axum::response::{IntoResponse as _, Response};
 use serde::Deserialize;
 use tributary_client::{
-    AccountId, AccountName, Amount, AssetCode, AssetId, PaymentDraft, PaymentId, Reference,
-    new_payment_id, reference_of,
+    AccountId, AccountName, Amount, AssetCode, AssetId, DocumentFingerprint, PaymentDraft,
+    PaymentId, Reference, new_payment_id, reference_of,
 };
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
@@ -51,6 +51,9 @@ pub struct NewPayment {
     /// Stored in 16 bytes: a longer one as its hash. Lists can be searched for both.
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
+    /// The SHA-256 hash of a document, such as an invoice. A repetition must have the same one.
+    #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
+    pub document: Option<Box<DocumentFingerprint>>,
     /// A UUIDv7 of the last ten minutes. It can replace the idempotency key.
     #[schema(value_type = Option<String>, format = "uuid")]
     pub id: Option<PaymentId>,
@@ -149,7 +152,10 @@ impl NewPayment {
             asset,
             reference: reference(self.reference.as_ref()),
         });
-        let submission = Submission::new(draft, self.currency, identity);
+        let mut submission = Submission::new(draft, self.currency, identity);
+        if let Some(document) = &self.document {
+            submission = submission.with_document(Some(**document));
+        }
         match &self.owner_signature {
             Some(signature) => submission.signed(Some(**signature)),
             None => Ok(submission),

@@ -3,7 +3,8 @@
 use axum::response::Response;
 use serde::Deserialize;
 use tributary_client::{
-    AccountId, Amount, AssetCode, AssetId, LookupError, OutcomeCode, PaymentId, Refundable,
+    AccountId, Amount, AssetCode, AssetId, DocumentFingerprint, LookupError, OutcomeCode,
+    PaymentId, Refundable,
 };
 use utoipa::ToSchema;
 
@@ -37,6 +38,9 @@ pub struct NewRefund {
     /// By default the payment's.
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
+    /// The SHA-256 hash of a document, such as an invoice. A repetition must have the same one.
+    #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
+    document: Option<DocumentFingerprint>,
     #[schema(value_type = Option<String>, format = "uuid")]
     id: Option<PaymentId>,
 }
@@ -73,7 +77,8 @@ pub async fn create_refund(
         refund = refund.with_reference(reference(request.reference.as_ref()));
     }
     let other_legs = other_legs(&caller, &found).await?;
-    match Submission::new(refund, request.currency, identity).send(&caller).await {
+    let refund = Submission::new(refund, request.currency, identity);
+    match refund.with_document(request.document).send(&caller).await {
         Ok(refund) => Ok(Payment { other_legs, ..refund }.submitted()),
         Err(mut problem)
             if other_legs.is_some() && problem.is(OutcomeCode::RefundExceedsPayment) =>

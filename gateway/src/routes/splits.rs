@@ -3,7 +3,9 @@
 use axum::Json;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use tributary_client::{Amount, AssetCode, Leg, PaymentDraft, PaymentId, Request, SPLIT_LEGS_MAX};
+use tributary_client::{
+    Amount, AssetCode, DocumentFingerprint, Leg, PaymentDraft, PaymentId, Request, SPLIT_LEGS_MAX,
+};
 use tributary_types::Signature;
 use utoipa::ToSchema;
 
@@ -34,6 +36,9 @@ pub struct NewSplit {
     currency: AssetCode,
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
+    /// The SHA-256 hash of a document, such as an invoice. A repetition must have the same one.
+    #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
+    document: Option<DocumentFingerprint>,
     #[schema(value_type = Option<String>, format = "uuid")]
     pub id: Option<PaymentId>,
     /// For an account with an owner: Ed25519 over the dry run's `signing_hash`, in hexadecimal.
@@ -109,6 +114,8 @@ impl NewSplit {
         let draft = PaymentDraft::between(payer, first.merchant, first.amount, asset);
         let draft = draft.with_reference(reference(self.reference.as_ref()));
         let split = Request::split(&draft, legs);
-        Submission::new(split, self.currency, identity).signed(self.owner_signature)
+        Submission::new(split, self.currency, identity)
+            .with_document(self.document)
+            .signed(self.owner_signature)
     }
 }

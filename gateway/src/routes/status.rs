@@ -1,10 +1,10 @@
-//! What became of a payment: by its id, and as a proof.
+//! What became of a payment: by its id, and as a proof. Also the document that it carries.
 
 use axum::Json;
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, AskError, Client, LocatedOutcome, OutcomeCode, OutcomeProof, PaymentId,
-    PaymentReport, Verdict,
+    AccountId, AskError, Client, DocumentFingerprint, DocumentProof, LocatedOutcome, OutcomeCode,
+    OutcomeProof, PaymentDocumentProof, PaymentId, PaymentReport, Verdict,
 };
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
@@ -52,6 +52,19 @@ impl OfPayer {
 pub struct ProofFile {
     #[schema(value_type = Object)]
     outcome: OutcomeProof,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct PaymentDocument {
+    /// The SHA-256 hash that the payment was sent with.
+    #[schema(value_type = String)]
+    document: DocumentFingerprint,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct DocumentProofFile {
+    #[schema(value_type = Object)]
+    payment: PaymentDocumentProof,
 }
 
 /// Read a payment, hold or void
@@ -146,11 +159,58 @@ pub async fn get_payment_proof(
     _: Query<Nothing>,
 ) -> Result<Json<ProofFile>, Problem> {
     let (_, at) = find(&caller, id, None).await?;
+    Ok(Json(ProofFile { outcome: prove_outcome(&caller, id, &at).await? }))
+}
+
+/// Read the fingerprint that a payment carries
+///
+/// Status 404 if it was accepted with none. Scope `read`, or the merchant's key.
+#[utoipa::path(get, path = "/v1/payments/{id}/document", tag = "payments", params(("id" = String, Path, format = "uuid"), OfPayer), responses(
+    (status = 200, body = PaymentDocument, description = "It does not mean paid."),
+))]
+pub async fn get_payment_document(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(payer): Query<OfPayer>,
+) -> Result<Json<PaymentDocument>, Problem> {
+    let (payment, _) = find(&caller, id, payer.find(&caller).await?).await?;
+    Ok(Json(PaymentDocument { document: prove_document(&caller, &payment).await?.fingerprint }))
+}
+
+/// Prove a payment's outcome and its document
+///
+/// `tributary proofs verify --document` checks it beside the document. Scope `read`, or the merchant's key.
+#[utoipa::path(get, path = "/v1/payments/{id}/document/proof", tag = "payments", params(("id" = String, Path, format = "uuid")), responses(
+    (status = 200, body = DocumentProofFile, description = "The proof."),
+))]
+pub async fn get_payment_document_proof(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    _: Query<Nothing>,
+) -> Result<Json<DocumentProofFile>, Problem> {
+    let (payment, at) = find(&caller, id, None).await?;
+    let outcome = prove_outcome(&caller, id, &at).await?;
+    let document = prove_document(&caller, &payment).await?;
+    Ok(Json(DocumentProofFile { payment: PaymentDocumentProof { document, outcome } }))
+}
+
+async fn prove_document(
+    caller: &Caller,
+    payment: &tributary_client::Payment,
+) -> Result<DocumentProof, Problem> {
+    let proof = caller.client().prove_document(payment).await?;
+    proof.ok_or_else(|| Code::NotFound.because("no chain has accepted it with a document"))
+}
+
+async fn prove_outcome(
+    caller: &Caller,
+    id: PaymentId,
+    at: &LocatedOutcome,
+) -> Result<OutcomeProof, Problem> {
     if caller.only_merchant()?.is_some() && at.receipt.code.is_refused() {
         return Err(Code::Forbidden.because("the proof of a refusal can show the payer's balance"));
     }
     let proof = caller.client().prove_payment(id).await?;
     let proof = proof.filter(|proof| proof.header.chain == at.chain);
-    let outcome = proof.ok_or_else(|| Code::NotFound.because("several payments have this id"))?;
-    Ok(Json(ProofFile { outcome }))
+    proof.ok_or_else(|| Code::NotFound.because("several payments have this id"))
 }

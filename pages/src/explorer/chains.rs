@@ -39,6 +39,7 @@ pub async fn all(visit: Visit) -> Outcome {
     let content = html! {
         h1 { "Explorer" }
         section { h2 { "Chains" } (table) }
+        p { a href="/app/records" { "Records of documents" } }
         section {
             h2 { "Newest payments" }
             (newest.or(html! { "None in the newest blocks. " (cell::command("tributary pay CUSTOMER MERCHANT 2.50")) }))

@@ -1,10 +1,11 @@
-//! The explorer: chains, blocks, statements, accounts and payments, as far as the key may read them.
+//! The explorer: chains, blocks, statements, accounts, payments and records, as far as the key may read them.
 
 pub mod account;
 pub mod block;
 pub mod chains;
 pub mod payment;
 pub mod proofs;
+pub mod records;
 pub mod search;
 pub mod settlement;
 

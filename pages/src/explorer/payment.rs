@@ -6,13 +6,13 @@
 use futures_util::future::join_all;
 use maud::{Markup, Render, html};
 use tributary_client::{
-    AccountClass, AccountId, ChainId, Link, OutcomeCode, Payment, PaymentFound, PaymentId,
-    PaymentKind, Status, Verdict,
+    AccountClass, AccountId, AskError, ChainId, DocumentProof, Link, OutcomeCode, Payment,
+    PaymentFound, PaymentId, PaymentKind, Status, Verdict,
 };
 use tributary_reports::PaymentWords;
 
 use super::timeline::{self, Story};
-use super::{hold, show};
+use super::{hold, records, show};
 use crate::cell::{self, Tone};
 use crate::frame::{self, Live};
 use crate::visit::{Failure, Outcome, Visit, capital, encoded};
@@ -40,8 +40,11 @@ pub async fn page(visit: Visit) -> Outcome {
         return unknown(&visit, id, &silent).await;
     };
     found.retain(|it| it.1.payment == Some(payment));
-    let story = timeline::of(&visit, &payment, &found, &silent).await;
-    known(&visit, &payment, &found[0], story).await
+    let (story, document) = tokio::join!(
+        timeline::of(&visit, &payment, &found, &silent),
+        visit.client.prove_document(&payment)
+    );
+    known(&visit, &payment, &found[0], story, document).await
 }
 
 /// Of two chains' outcomes, the lighter one decides. A transfer is paid once the payee has the money,
@@ -60,6 +63,7 @@ async fn known(
     payment: &Payment,
     found: &(ChainId, PaymentFound),
     mut story: Story,
+    document: Result<Option<DocumentProof>, AskError>,
 ) -> Outcome {
     let (decisive, hold) = (&found.1, hold::of(visit, payment, found, &mut story).await);
     let (reference, code) = (payment.reference.to_string(), decisive.receipt.code);
@@ -71,6 +75,12 @@ async fn known(
     ];
     facts.extend(related(visit, payment, decisive).await);
     facts.extend(hold.facts);
+    facts.extend(match &document {
+        Ok(Some(proof)) => Some(("Document", cell::code(proof.fingerprint).render())),
+        // Older programs refuse the read.
+        Ok(None) | Err(AskError::Refused(_)) => None,
+        Err(_) => Some(("Document", html! { "not known just now" })),
+    });
     facts.push(("Id", cell::code(payment.id).render()));
     let table = story.table();
     let content = html! {
@@ -83,7 +93,12 @@ async fn known(
         section { h2 { "Timeline" } (story.list()) }
         // The proof of a refusal can show the payer's balance.
         @if weight(code) < 3 && !(code.is_refused() && visit.own_merchant().is_some()) {
-            (frame::proof(&format!("/v1/payments/{}/proof", payment.id), "this outcome"))
+            @if let Ok(Some(_)) = document {
+                (frame::proof(&format!("/v1/payments/{}/document/proof", payment.id), "this outcome and the document’s fingerprint"))
+                (records::with_document())
+            } @else {
+                (frame::proof(&format!("/v1/payments/{}/proof", payment.id), "this outcome"))
+            }
         }
     };
     let live = if story.tone == Tone::Waiting || hold.is_open { Live::Always } else { Live::Never };

@@ -16,7 +16,7 @@ use tributary_client::{
 use tributary_gateway::limits::TEXT_CHARACTERS_MAX;
 
 use super::list::payments;
-use super::show;
+use super::{records, show};
 use crate::cell;
 use crate::frame::Live;
 use crate::table::Table;
@@ -120,7 +120,12 @@ pub async fn page(visit: Visit) -> Outcome {
         let what = if account.class() == AccountClass::Hf { "a merchant" } else { "a customer" };
         places.push([visit.account(*account).await, cell::text(what)]);
     }
-    for (name, what, url) in other_places(&visit, &words.lowercase).await {
+    let (others, records) =
+        tokio::join!(other_places(&visit, &words.lowercase), records::search(&visit, &text));
+    for link in records.iter().flatten() {
+        places.push([link.clone(), cell::text("a record")]);
+    }
+    for (name, what, url) in others {
         places.push([cell::text(name).linked(&url), cell::text(what)]);
     }
     let found = newest(&visit, PAGE_PAYMENTS, MANY_ENTRIES, &|payment| words.find(payment)).await;
@@ -128,6 +133,7 @@ pub async fn page(visit: Visit) -> Outcome {
     let content = html! {
         h1 { "Search for “" (text) "”" }
         @if !places.is_empty() { section { (places) } }
+        @if records.is_err() { p.quiet { "The records could not be searched." } }
         section {
             h2 { "Payments" }
             (table.or("No payment has this reference, amount, account or id."))

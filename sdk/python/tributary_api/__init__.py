@@ -1,6 +1,7 @@
 """Client for the HTTP API of Tributary. The types of requests and replies are in `models`."""
 
 from .client import Client
+from .documents import fingerprint, new_salt
 from .errors import NotAcceptedError, PendingError, RefusedError, TributaryError, UnknownError
 from .webhooks import SignatureError, verify_webhook
 
@@ -12,5 +13,7 @@ __all__ = [
     "SignatureError",
     "TributaryError",
     "UnknownError",
+    "fingerprint",
+    "new_salt",
     "verify_webhook",
 ]

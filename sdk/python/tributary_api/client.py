@@ -128,9 +128,40 @@ class Client:
 
     def statement(self, merchant: str, query: m.GetStatementQuery | None = None) -> bytes:
         """The whole file."""
-        request = target("GET /v1/merchants/{merchant}/statement", merchant, query)
-        call = self._call()
-        return call.repeat(lambda: call.read(request, None, {}, bytes))
+        return self._file(target("GET /v1/merchants/{merchant}/statement", merchant, query))
+
+    def add_document(self, document: m.NewDocument) -> m.DocumentRecord:
+        """Repeating it changes nothing, so it needs no key. The same holds for the next two."""
+        return cast(m.DocumentRecord, self._send(target("POST /v1/records"), document))
+
+    def confirm_document(self, subject: str, fingerprint: str) -> m.DocumentRecord:
+        request = target("POST /v1/records/{subject}/confirmations", subject)
+        return cast(m.DocumentRecord, self._send(request, {"document": fingerprint}))
+
+    def withdraw_document(self, subject: str, fingerprint: str) -> m.DocumentRecord:
+        """This is final."""
+        request = target("POST /v1/records/{subject}/withdrawals", subject)
+        return cast(m.DocumentRecord, self._send(request, {"document": fingerprint}))
+
+    def get_record(self, subject: str) -> m.DocumentRecord:
+        return cast(m.DocumentRecord, self._send(target("GET /v1/records/{subject}", subject)))
+
+    def records(self, query: m.ListRecordsQuery | None = None) -> Iterator[m.DocumentRecord]:
+        return self._list(target("GET /v1/records", query=query))
+
+    def record_proof(self, subject: str) -> bytes:
+        """A file for `tributary proofs verify`."""
+        return self._file(target("GET /v1/records/{subject}/proof", subject))
+
+    def get_payment_document(
+        self, payment_id: str, query: m.GetPaymentDocumentQuery | None = None
+    ) -> m.PaymentDocument:
+        request = target("GET /v1/payments/{id}/document", payment_id, query)
+        return cast(m.PaymentDocument, self._send(request))
+
+    def payment_document_proof(self, payment_id: str) -> bytes:
+        """A file for `tributary proofs verify`."""
+        return self._file(target("GET /v1/payments/{id}/document/proof", payment_id))
 
     def event_page(self, query: m.ListEventsQuery | None = None) -> m.EventList:
         """Oldest first. Give its `cursor` as `after` for the next page."""
@@ -178,6 +209,10 @@ class Client:
     def _send(self, request: str, body: object = None, key: str | None = None) -> Any:
         call, headers = self._call(), {"Idempotency-Key": key} if key else {}
         return call.repeat(lambda: call.read(request, body, headers, decode))
+
+    def _file(self, request: str) -> bytes:
+        call = self._call()
+        return call.repeat(lambda: call.read(request, None, {}, bytes))
 
     def _send_once(self, request: str, body: object, key: str | None) -> Any:
         """It takes effect once: by its key, or because it is not repeated."""

@@ -49,6 +49,20 @@ DeliveryList = TypedDict("DeliveryList", {
     "data": 'list[Delivery]',
 })
 
+DocumentAnswer = TypedDict("DocumentAnswer", {
+    "document": 'str',
+})
+
+DocumentProofFile = TypedDict("DocumentProofFile", {
+    "payment": 'dict[str, Any]',
+})
+
+DocumentRecord = TypedDict("DocumentRecord", {
+    "documents": 'list[RecordedDocument]',
+    "entries": 'list[RecordEntry]',
+    "subject": 'str',
+})
+
 DryRun = TypedDict("DryRun", {
     "id": 'str',
     "is_covered": NotRequired['bool | None'],
@@ -134,6 +148,7 @@ MerchantList = TypedDict("MerchantList", {
 NewCapture = TypedDict("NewCapture", {
     "amount": 'int',
     "currency": 'str',
+    "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
 })
 
@@ -144,9 +159,16 @@ NewCustomer = TypedDict("NewCustomer", {
     "purpose": NotRequired['str | None'],
 })
 
+NewDocument = TypedDict("NewDocument", {
+    "document": 'str',
+    "needs": NotRequired['list[str]'],
+    "subject": 'str',
+})
+
 NewHold = TypedDict("NewHold", {
     "amount": 'int',
     "currency": 'str',
+    "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
     "owner_signature": NotRequired['str | None'],
     "payee": 'str',
@@ -171,6 +193,7 @@ NewMerchant = TypedDict("NewMerchant", {
 NewPayment = TypedDict("NewPayment", {
     "amount": 'int',
     "currency": 'str',
+    "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
     "idempotency_key": NotRequired['str | None'],
     "kind": NotRequired['Kind'],
@@ -188,6 +211,7 @@ NewRefund = TypedDict("NewRefund", {
     "amount": 'int',
     "currency": 'str',
     "customer": NotRequired['str | None'],
+    "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
     "payment": 'str',
     "reference": NotRequired['str | None'],
@@ -201,6 +225,7 @@ NewReplay = TypedDict("NewReplay", {
 
 NewSplit = TypedDict("NewSplit", {
     "currency": 'str',
+    "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
     "legs": 'list[NewLeg]',
     "owner_signature": NotRequired['str | None'],
@@ -264,6 +289,10 @@ Payment = TypedDict("Payment", {
     "void_of": NotRequired['str | None'],
 })
 
+PaymentDocument = TypedDict("PaymentDocument", {
+    "document": 'str',
+})
+
 PaymentList = TypedDict("PaymentList", {
     "data": 'list[Payment]',
     "next": NotRequired['str | None'],
@@ -298,6 +327,31 @@ ProblemType = TypedDict("ProblemType", {
 
 ProofFile = TypedDict("ProofFile", {
     "outcome": 'dict[str, Any]',
+})
+
+RecordEntry = TypedDict("RecordEntry", {
+    "by": 'str',
+    "document": 'str',
+    "kind": 'str',
+    "needs": 'list[str]',
+    "time": 'str',
+})
+
+RecordList = TypedDict("RecordList", {
+    "data": 'list[DocumentRecord]',
+    "next": NotRequired['str | None'],
+})
+
+RecordProofFile = TypedDict("RecordProofFile", {
+    "record": 'dict[str, Any]',
+})
+
+RecordedDocument = TypedDict("RecordedDocument", {
+    "confirmed_by": 'list[str]',
+    "fingerprint": 'str',
+    "status": 'str',
+    "waiting_for": 'list[str]',
+    "withdrawn_by": 'list[str]',
 })
 
 Restore = TypedDict("Restore", {
@@ -396,8 +450,18 @@ GetPaymentQuery = TypedDict("GetPaymentQuery", {
     "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
 })
 
+GetPaymentDocumentQuery = TypedDict("GetPaymentDocumentQuery", {
+    "payer": NotRequired['str'],
+    "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
+})
+
+ListRecordsQuery = TypedDict("ListRecordsQuery", {
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['int'],
+})
+
 ListDeliveriesQuery = TypedDict("ListDeliveriesQuery", {
     "limit": NotRequired['int'],
 })
 
-Route: TypeAlias = 'Literal["GET /v1/assets", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/dry-runs", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "GET /v1/events", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "GET /v1/merchants/{merchant}/statement", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/proof", "GET /v1/problems", "GET /v1/problems/{code}", "POST /v1/refunds", "POST /v1/splits", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays"]'
+Route: TypeAlias = 'Literal["GET /v1/assets", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/dry-runs", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "GET /v1/events", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "GET /v1/merchants/{merchant}/statement", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/proof", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "POST /v1/splits", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays"]'

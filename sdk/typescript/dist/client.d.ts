@@ -41,6 +41,18 @@ export declare class Client {
     merchants(query?: m.ListMerchantsQuery): AsyncGenerator<m.Merchant, void>;
     /** The whole file. */
     statement(merchant: string, query?: m.GetStatementQuery): Promise<Uint8Array>;
+    /** Repeating it changes nothing, so it needs no key. The same holds for the next two. */
+    addDocument(document: m.NewDocument): Promise<m.DocumentRecord>;
+    confirmDocument(subject: string, document: string): Promise<m.DocumentRecord>;
+    /** This is final. */
+    withdrawDocument(subject: string, document: string): Promise<m.DocumentRecord>;
+    getRecord(subject: string): Promise<m.DocumentRecord>;
+    records(query?: m.ListRecordsQuery): AsyncGenerator<m.DocumentRecord, void>;
+    /** A file for `tributary proofs verify`. */
+    recordProof(subject: string): Promise<Uint8Array>;
+    getPaymentDocument(paymentId: string, query?: m.GetPaymentDocumentQuery): Promise<m.PaymentDocument>;
+    /** A file for `tributary proofs verify`. */
+    paymentDocumentProof(paymentId: string): Promise<Uint8Array>;
     /** Oldest first. Give its `cursor` as `after` for the next page. */
     eventPage(query?: m.ListEventsQuery): Promise<m.EventList>;
     /**

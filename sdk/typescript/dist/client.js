@@ -118,8 +118,35 @@ export class Client {
     }
     /** The whole file. */
     async statement(merchant, query) {
-        const call = this.#call();
-        return call.repeat(() => call.bytes(target("GET /v1/merchants/{merchant}/statement", merchant, query)));
+        return this.#file(target("GET /v1/merchants/{merchant}/statement", merchant, query));
+    }
+    /** Repeating it changes nothing, so it needs no key. The same holds for the next two. */
+    async addDocument(document) {
+        return this.#send({ ...target("POST /v1/records"), body: structuredClone(document) });
+    }
+    async confirmDocument(subject, document) {
+        return this.#send({ ...target("POST /v1/records/{subject}/confirmations", subject), body: { document } });
+    }
+    /** This is final. */
+    async withdrawDocument(subject, document) {
+        return this.#send({ ...target("POST /v1/records/{subject}/withdrawals", subject), body: { document } });
+    }
+    async getRecord(subject) {
+        return this.#send(target("GET /v1/records/{subject}", subject));
+    }
+    records(query) {
+        return this.#list(target("GET /v1/records", "", query));
+    }
+    /** A file for `tributary proofs verify`. */
+    async recordProof(subject) {
+        return this.#file(target("GET /v1/records/{subject}/proof", subject));
+    }
+    async getPaymentDocument(paymentId, query) {
+        return this.#send(target("GET /v1/payments/{id}/document", paymentId, query));
+    }
+    /** A file for `tributary proofs verify`. */
+    async paymentDocumentProof(paymentId) {
+        return this.#file(target("GET /v1/payments/{id}/document/proof", paymentId));
     }
     /** Oldest first. Give its `cursor` as `after` for the next page. */
     async eventPage(query) {
@@ -171,6 +198,10 @@ export class Client {
     #send(request, isRepeatable = true) {
         const call = this.#call();
         return call.repeat(() => call.json(request), isRepeatable);
+    }
+    #file(request) {
+        const call = this.#call();
+        return call.repeat(() => call.bytes(request));
     }
     #keyed(request, key, body) {
         // The caller may change its object while the request is repeated.

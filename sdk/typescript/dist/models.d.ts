@@ -36,6 +36,17 @@ export interface Delivery {
 export interface DeliveryList {
     data: Array<Delivery>;
 }
+export interface DocumentAnswer {
+    document: string;
+}
+export interface DocumentProofFile {
+    payment: Record<string, unknown>;
+}
+export interface DocumentRecord {
+    documents: Array<RecordedDocument>;
+    entries: Array<RecordEntry>;
+    subject: string;
+}
 export interface DryRun {
     id: string;
     is_covered?: boolean | null;
@@ -111,6 +122,7 @@ export interface MerchantList {
 export interface NewCapture {
     amount: bigint;
     currency: string;
+    document?: string | null;
     id?: string | null;
 }
 export interface NewCustomer {
@@ -119,9 +131,15 @@ export interface NewCustomer {
     owner?: string | null;
     purpose?: string | null;
 }
+export interface NewDocument {
+    document: string;
+    needs?: Array<string>;
+    subject: string;
+}
 export interface NewHold {
     amount: bigint;
     currency: string;
+    document?: string | null;
     id?: string | null;
     owner_signature?: string | null;
     payee: string;
@@ -143,6 +161,7 @@ export interface NewMerchant {
 export interface NewPayment {
     amount: bigint;
     currency: string;
+    document?: string | null;
     id?: string | null;
     idempotency_key?: string | null;
     kind?: Kind;
@@ -158,6 +177,7 @@ export interface NewRefund {
     amount: bigint;
     currency: string;
     customer?: string | null;
+    document?: string | null;
     id?: string | null;
     payment: string;
     reference?: string | null;
@@ -169,6 +189,7 @@ export interface NewReplay {
 }
 export interface NewSplit {
     currency: string;
+    document?: string | null;
     id?: string | null;
     legs: Array<NewLeg>;
     owner_signature?: string | null;
@@ -225,6 +246,9 @@ export interface Payment {
     url?: string | null;
     void_of?: string | null;
 }
+export interface PaymentDocument {
+    document: string;
+}
 export interface PaymentList {
     data: Array<Payment>;
     next?: string | null;
@@ -255,6 +279,27 @@ export interface ProblemType {
 }
 export interface ProofFile {
     outcome: Record<string, unknown>;
+}
+export interface RecordEntry {
+    by: string;
+    document: string;
+    kind: string;
+    needs: Array<string>;
+    time: string;
+}
+export interface RecordList {
+    data: Array<DocumentRecord>;
+    next?: string | null;
+}
+export interface RecordProofFile {
+    record: Record<string, unknown>;
+}
+export interface RecordedDocument {
+    confirmed_by: Array<string>;
+    fingerprint: string;
+    status: string;
+    waiting_for: Array<string>;
+    withdrawn_by: Array<string>;
 }
 export interface Restore {
     backup: string;
@@ -336,7 +381,15 @@ export interface GetPaymentQuery {
     payer?: string;
     payer_type?: "customer" | "merchant" | "issuer";
 }
+export interface GetPaymentDocumentQuery {
+    payer?: string;
+    payer_type?: "customer" | "merchant" | "issuer";
+}
+export interface ListRecordsQuery {
+    limit?: number;
+    cursor?: number;
+}
 export interface ListDeliveriesQuery {
     limit?: number;
 }
-export type Route = "GET /v1/assets" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/dry-runs" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "GET /v1/events" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "GET /v1/merchants/{merchant}/statement" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/proof" | "GET /v1/problems" | "GET /v1/problems/{code}" | "POST /v1/refunds" | "POST /v1/splits" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays";
+export type Route = "GET /v1/assets" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/dry-runs" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "GET /v1/events" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "GET /v1/merchants/{merchant}/statement" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/proof" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "POST /v1/splits" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays";

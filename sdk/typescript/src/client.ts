@@ -134,8 +134,43 @@ export class Client {
 
   /** The whole file. */
   async statement(merchant: string, query?: m.GetStatementQuery): Promise<Uint8Array> {
-    const call = this.#call();
-    return call.repeat(() => call.bytes(target("GET /v1/merchants/{merchant}/statement", merchant, query)));
+    return this.#file(target("GET /v1/merchants/{merchant}/statement", merchant, query));
+  }
+
+  /** Repeating it changes nothing, so it needs no key. The same holds for the next two. */
+  async addDocument(document: m.NewDocument): Promise<m.DocumentRecord> {
+    return this.#send({ ...target("POST /v1/records"), body: structuredClone(document) });
+  }
+
+  async confirmDocument(subject: string, document: string): Promise<m.DocumentRecord> {
+    return this.#send({ ...target("POST /v1/records/{subject}/confirmations", subject), body: { document } });
+  }
+
+  /** This is final. */
+  async withdrawDocument(subject: string, document: string): Promise<m.DocumentRecord> {
+    return this.#send({ ...target("POST /v1/records/{subject}/withdrawals", subject), body: { document } });
+  }
+
+  async getRecord(subject: string): Promise<m.DocumentRecord> {
+    return this.#send(target("GET /v1/records/{subject}", subject));
+  }
+
+  records(query?: m.ListRecordsQuery): AsyncGenerator<m.DocumentRecord, void> {
+    return this.#list(target("GET /v1/records", "", query));
+  }
+
+  /** A file for `tributary proofs verify`. */
+  async recordProof(subject: string): Promise<Uint8Array> {
+    return this.#file(target("GET /v1/records/{subject}/proof", subject));
+  }
+
+  async getPaymentDocument(paymentId: string, query?: m.GetPaymentDocumentQuery): Promise<m.PaymentDocument> {
+    return this.#send(target("GET /v1/payments/{id}/document", paymentId, query));
+  }
+
+  /** A file for `tributary proofs verify`. */
+  async paymentDocumentProof(paymentId: string): Promise<Uint8Array> {
+    return this.#file(target("GET /v1/payments/{id}/document/proof", paymentId));
   }
 
   /** Oldest first. Give its `cursor` as `after` for the next page. */
@@ -192,6 +227,11 @@ export class Client {
   #send<T>(request: Request, isRepeatable = true): Promise<T> {
     const call = this.#call();
     return call.repeat(() => call.json<T>(request), isRepeatable);
+  }
+
+  #file(request: Request): Promise<Uint8Array> {
+    const call = this.#call();
+    return call.repeat(() => call.bytes(request));
   }
 
   #keyed<T>(request: Request, key: string, body: object): Promise<T> {

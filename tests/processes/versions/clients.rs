@@ -49,6 +49,7 @@ fn old_clients(release: Release) {
     if release != FIRST {
         terms::check(&cluster, &released, [&released, &today]);
         shop::run(&cluster, &released, Sdk::Today);
+        terms::check_documents(&cluster, [&released, &today]);
     }
 }
 
@@ -61,6 +62,14 @@ fn old_cluster(release: Release) {
     if release != FIRST {
         terms::check(&cluster, &today, [&released, &today]);
         shop::run(&cluster, &today, Sdk::Released);
+        let fingerprint = "ab".repeat(32);
+        for command in ["pay eve inn 1.00", "records add deal"] {
+            cluster.says(
+                &format!("{command} --fingerprint {fingerprint}"),
+                1,
+                &["knows no documents"],
+            );
+        }
     }
 }
 

@@ -61,6 +61,21 @@ pub fn check(cluster: &Cluster, client: &Programs, [released, today]: [&Programs
     }
 }
 
+/// After [`check`]. To the release, a payment with a document is like any other, and a record leaves the
+/// proofs of the HF chain as they were.
+pub fn check_documents(cluster: &Cluster, [released, today]: [&Programs; 2]) {
+    let (root, document) = (cluster.path(), format!("--fingerprint {}", "ab".repeat(32)));
+    today.run(root, &words(&format!("records add deal {document}")));
+    let paid = today.json(root, &words(&format!("pay eve inn 2.00 {document}")));
+    let (id, proof) = (paid["id"].as_str().expect("an id"), root.join("terms.proof.json"));
+    for [noun, name] in [["payment", id], ["merchant", "inn"]] {
+        released.run(root, &[noun, name, "--proof", shown(&proof)]);
+        released.run(root, &["verify", shown(&proof)]);
+    }
+    assert!(released.json(root, &words("account eve --history 5")).to_string().contains(id));
+    released.run(root, &["refund", id, "--require-final"]);
+}
+
 /// A statement without its last row, which has the time at which it was made.
 pub fn movements(statement: &str) -> &str {
     let (movements, last) = statement.trim_end().rsplit_once('\n').expect("several rows");

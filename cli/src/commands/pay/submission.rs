@@ -10,6 +10,7 @@ use tributary_client::{
 };
 
 use super::related::Leg;
+use crate::documents::DocumentOptions;
 use crate::names::{HurriedLabels, Name, find_customer};
 use crate::output::Format;
 use crate::times::{parse_key_period, parse_timeout};
@@ -19,6 +20,8 @@ pub struct SubmitOptions {
     /// Your own reference, at most 16 bytes.
     #[arg(long)]
     reference: Option<String>,
+    #[command(flatten)]
+    pub document: DocumentOptions,
     /// Payment id (UUIDv7) to use; the same id never pays twice.
     #[arg(long)]
     pub id: Option<PaymentId>,

@@ -20,6 +20,7 @@ impl Submission<'_> {
         self,
         prepare: impl AsyncFnOnce(&Client) -> Result<Prepared>,
     ) -> Result<ExitCode> {
+        let document = self.options.document.fingerprint()?;
         let timeout = self.options.timeout;
         let deadline = Instant::now() + timeout;
         let stopped = stop_signal()?;
@@ -29,7 +30,10 @@ impl Submission<'_> {
             // A little less than all the time, so that a cluster that is down is named as the cause.
             let client = connect_within(self.root, timeout * 9 / 10).await?.with_deadline(timeout);
             let prepared = prepare(&client).await?;
-            let request = self.options.apply(prepared.request, id)?;
+            let mut request = self.options.apply(prepared.request, id)?;
+            if let Some(document) = document {
+                request = request.with_document(document);
+            }
             anyhow::Ok((client, Prepared { request, ..prepared }))
         };
         let prepared = tokio::select! {

@@ -1,0 +1,69 @@
+//! Documents as commands name them: by a file and its salt, or by a fingerprint.
+
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result};
+use clap::Args;
+use tributary_client::{DocumentFingerprint, Salt, fingerprint};
+
+/// More than a salt with its line end.
+const SALT_FILE_BYTES_MAX: u64 = 128;
+
+/// The options of a command that can have a document.
+#[derive(Debug, Args)]
+pub struct DocumentOptions {
+    /// The document that belongs to it, such as an invoice. Only its SHA-256 fingerprint is used.
+    #[arg(long, value_name = "FILE")]
+    document: Option<PathBuf>,
+    #[command(flatten)]
+    hashing: Hashing,
+}
+
+/// The arguments of a command that needs a document.
+#[derive(Debug, Args)]
+pub struct DocumentArguments {
+    /// The file. Only its SHA-256 fingerprint leaves this machine.
+    #[arg(required_unless_present = "fingerprint")]
+    document: Option<PathBuf>,
+    #[command(flatten)]
+    hashing: Hashing,
+}
+
+#[derive(Debug, Args)]
+struct Hashing {
+    /// The document's salt, from `records new-salt`.
+    #[arg(long, value_name = "FILE", requires = "document")]
+    salt: Option<PathBuf>,
+    /// In place of the document: its fingerprint, as `sha256sum` prints it.
+    #[arg(long, value_name = "HEX", conflicts_with_all = ["document", "salt"])]
+    fingerprint: Option<DocumentFingerprint>,
+}
+
+impl DocumentOptions {
+    pub fn fingerprint(&self) -> Result<Option<DocumentFingerprint>> {
+        self.hashing.of(self.document.as_deref())
+    }
+}
+
+impl DocumentArguments {
+    pub fn fingerprint(&self) -> Result<DocumentFingerprint> {
+        self.hashing.of(self.document.as_deref())?.context("give a document or --fingerprint")
+    }
+}
+
+impl Hashing {
+    fn of(&self, document: Option<&Path>) -> Result<Option<DocumentFingerprint>> {
+        let Some(path) = document else { return Ok(self.fingerprint) };
+        let salt = self.salt.as_deref().map(read_salt).transpose()?;
+        let hashed = File::open(path).and_then(|file| fingerprint(file, salt.as_ref()));
+        hashed.map(Some).with_context(|| format!("cannot read {}", path.display()))
+    }
+}
+
+fn read_salt(path: &Path) -> Result<Salt> {
+    let text = File::open(path).and_then(|file| io::read_to_string(file.take(SALT_FILE_BYTES_MAX)));
+    let text = text.with_context(|| format!("cannot read the salt {}", path.display()))?;
+    text.parse().with_context(|| format!("{} holds no salt of `records new-salt`", path.display()))
+}
