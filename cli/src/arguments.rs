@@ -21,6 +21,7 @@ use crate::commands::payment::PaymentArguments;
 use crate::commands::registry::{AssetsCommand, InstitutionsCommand};
 use crate::commands::rules::RulesCommand;
 use crate::commands::shape::ShapeCommand;
+use crate::commands::signatures::SignArguments;
 use crate::commands::users::AccountsCommand;
 use crate::commands::verify::ProofsCommand;
 use crate::deploy::DeployCommand;
@@ -105,7 +106,7 @@ pub enum UserCommand {
     /// --order.
     ///
     /// A retry shows what became of the first submission, however late it comes.
-    Pay(PayArguments),
+    Pay(Box<PayArguments>),
     /// Give back a payment or a part of it.
     ///
     /// The refunds of a payment never exceed it. Exit codes are as for `pay`.
@@ -120,9 +121,11 @@ pub enum UserCommand {
     ///
     /// Exit code 0: every row is paid, or left out by --skip-bad or the map. 1: it is not so.
     Import(ImportArguments),
-    /// Show, open, freeze, reopen or close a customer's account.
+    /// Show, open, freeze, reopen or close a customer's account, or change its keys.
     #[command(subcommand)]
     Accounts(AccountsCommand),
+    /// Add your signature to a payment or a change of keys, as one of an account's signers.
+    Sign(SignArguments),
     /// List, show, open or change merchants, and write their statements.
     #[command(subcommand)]
     Merchants(MerchantsCommand),

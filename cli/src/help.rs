@@ -4,7 +4,7 @@ use clap::Command;
 
 /// Every listed command is in one group.
 pub const GROUPS: [(&str, &[&str]); 9] = [
-    ("Payments", &["pay", "refund", "holds", "payments", "import"]),
+    ("Payments", &["pay", "refund", "holds", "sign", "payments", "import"]),
     ("Accounts", &["accounts", "merchants", "names"]),
     ("Audit", &["books", "records", "proofs"]),
     ("Institutions and access", &["institutions", "keys", "assets", "certificates", "api"]),

@@ -11,6 +11,7 @@ mod certificates;
 mod charter;
 mod cluster;
 mod commands;
+mod confirm;
 mod connect;
 mod currencies;
 mod demo;
@@ -139,6 +140,7 @@ async fn execute(
         UserCommand::Merchants(it) => merchants::run(&client().await?, &root(), it, format).await?,
         UserCommand::Accounts(it) => users::run(&client().await?, &root(), it, format).await?,
         UserCommand::Pay(it) => return pay::run(&root(), &it, format).await,
+        UserCommand::Sign(it) => commands::signatures::sign(&it).await?,
         UserCommand::Refund(it) => return pay::refund::run(&root(), &it, format).await,
         UserCommand::Holds(it) => return pay::hold::run(&root(), &it, format).await,
         UserCommand::Payments(PaymentsCommand::Show(it)) => {

@@ -158,7 +158,7 @@ groups:
         expr: max by (chain) (tributary_chain_open_recoveries) > 0
         labels: {severity: page}
         annotations:
-          summary: "A proposal would replace all keys of a member."
+          summary: "A proposal would replace or end all keys of a member."
           description: "Run `tributary proposals`. If the member has not asked for it, it must object within the delay."
       - alert: TributaryChainStuck
         expr: >-

@@ -18,6 +18,7 @@ use crate::input::Text;
 use crate::limits::{JOIN_ABOVE, READS_AT_ONCE_MAX};
 use crate::payment::Payment;
 use crate::problem::Problem;
+use crate::routes::signers::PaymentSignatures;
 
 /// What makes a repeated request the same payment.
 pub struct Identity {
@@ -61,6 +62,15 @@ impl Submission {
         Self { request: self.request.with_document(document), ..self }
     }
 
+    pub fn signed_jointly(self, given: Option<&PaymentSignatures>) -> Result<Self, Problem> {
+        let Some(given) = given else { return Ok(self) };
+        if self.identity.key.is_none() {
+            return Err(Code::IdempotencyMissing
+                .because("signers sign a payment under its idempotency key"));
+        }
+        Ok(Self { request: self.request.with_joint_signature(given.checked()?), ..self })
+    }
+
     /// The signature covers the id, so the caller must have chosen that.
     pub fn signed(self, signature: Option<Signature>) -> Result<Self, Problem> {
         let Some(signature) = signature else { return Ok(self) };
@@ -85,9 +95,11 @@ impl Submission {
     pub async fn send(self, caller: &Caller) -> Result<Payment, Problem> {
         let (api, running) = (&caller.api, Running::begin(&caller.api, &self)?);
         let (client, deadline) = (caller.client(), caller.deadline());
-        // An older router or chain would refuse all joined payments because of one document.
-        let may_join =
-            matches!(self.request.terms(), Terms { purpose: Purpose::Plain, document: None, .. });
+        // An older router or chain would refuse all joined payments because of one such term.
+        let may_join = matches!(
+            self.request.terms(),
+            Terms { purpose: Purpose::Plain, document: None, joint_signature: None, .. }
+        );
         let result = if running.count > JOIN_ABOVE && may_join {
             let joiner = if self.request.has_terms() { &api.keyed } else { &api.plain };
             joiner.submit(&client, self.request.clone(), running.count).await

@@ -74,8 +74,8 @@ pub struct BatchSender {
     gauge: Gauge,
     /// Whether the chain has executed a batch with terms.
     takes_terms: bool,
-    /// The same for the fingerprints of documents.
-    takes_documents: bool,
+    /// The same for fingerprints of documents, or joint signatures.
+    has_version_8: bool,
     /// Whether the chain is known to have rules with aliases of keys.
     takes_key_aliases: bool,
 }
@@ -133,7 +133,7 @@ impl BatchQueue {
             signer,
             gauge,
             takes_terms: false,
-            takes_documents: false,
+            has_version_8: false,
             takes_key_aliases: false,
         };
         (Self { parts: sender, capacity }, task)
@@ -176,7 +176,7 @@ impl BatchSender {
             None => self.parts.recv().await,
         } {
             let mut builder = BatchBuilder::default();
-            let is_alone = first.part.must_go_alone(self.takes_terms, self.takes_documents);
+            let is_alone = first.part.must_go_alone(self.takes_terms, self.has_version_8);
             builder.add(first);
             if !is_alone {
                 left_over = self.fill(&mut builder, pause_end).await;
@@ -200,12 +200,12 @@ impl BatchSender {
             }
         }
         let has_terms = !builder.joined.terms.is_empty();
-        self.takes_documents |= terms::has_documents(&builder.joined.terms);
+        self.has_version_8 |= terms::need_version_8(&builder.joined.terms);
         let is_executed = builder.send(&self.chain, &self.signer).await;
         self.takes_terms |= has_terms && is_executed;
         // The chain may have been restored from a backup with older rules.
         self.takes_key_aliases &= is_executed;
-        self.takes_documents &= is_executed;
+        self.has_version_8 &= is_executed;
     }
 
     /// Adds the waiting parts to the batch, and those that arrive before `pause_end`. Returns the
@@ -219,7 +219,7 @@ impl BatchSender {
                 Err(_) => timeout_at(pause_end, self.parts.recv()).await.ok()??,
             };
             if !builder.has_room_for(&queued.part, queued.bytes)
-                || queued.part.must_go_alone(self.takes_terms, self.takes_documents)
+                || queued.part.must_go_alone(self.takes_terms, self.has_version_8)
             {
                 return Some(queued);
             }

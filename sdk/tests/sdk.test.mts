@@ -102,6 +102,16 @@ test("documents in records and payments", async () => {
   assert.ok(Buffer.from(await api.paymentDocumentProof(id)).includes(document));
 });
 
+test("signers are set once", async () => {
+  const { name } = await api.createCustomer({ name: "ts?signers", currency: "GBP" });
+  const signers = { keys: ["58" + "66".repeat(31)], threshold: 1 };
+  const order = { action: "set", version: 0, signers } as const;
+  assert.equal((await api.dryRunSigners(name, order)).signing_hash.length, 64);
+  const changed = await (await serve(loseReply, forward)).client.changeSigners(name, order);
+  assert.deepEqual(changed, { version: 1, signers });
+  assert.deepEqual(await api.getSigners(name), changed);
+});
+
 test("outcomes are distinct", async () => {
   const { order, topUp, has } = await market("ts/outcomes");
   const paid = await api.pay("é €", order(250n));

@@ -32,7 +32,7 @@ from tributary_api import (
     new_salt,
     verify_webhook,
 )
-from tributary_api.models import NewHold, NewPayment, NewSplit
+from tributary_api.models import NewHold, NewPayment, NewSignersOrder, NewSplit
 
 API, API_KEY = os.environ["API"], os.environ["API_KEY"]
 EXAMPLES = Path(__file__).parents[1] / "examples"
@@ -155,6 +155,18 @@ class Market(unittest.TestCase):
         paid = api.pay("invoice", {**self.order(5), "document": document})["id"]
         self.assertEqual(api.get_payment_document(paid), {"document": document})
         self.assertIn(document.encode(), api.payment_document_proof(paid))
+
+    def test_signers_are_set_once(self) -> None:
+        name = api.create_customer({"name": "py?signers", "currency": "GBP"})["name"]
+        order: NewSignersOrder = {
+            "action": "set",
+            "version": 0,
+            "signers": {"keys": ["58" + "66" * 31], "threshold": 1},
+        }
+        self.assertEqual(len(api.dry_run_signers(name, order)["signing_hash"]), 64)
+        changed = self.through(Request.lose_reply, Request.forward).change_signers(name, order)
+        self.assertEqual(changed, {"version": 1, "signers": order["signers"]})
+        self.assertEqual(api.get_signers(name), changed)
 
     def test_outcomes_are_distinct(self) -> None:
         paid = api.pay("é €", self.order(250))

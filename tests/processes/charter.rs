@@ -1,5 +1,8 @@
 //! Three institutions adopt a charter, and none of them acts alone afterwards.
 
+mod leaving;
+mod signers;
+
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -62,21 +65,29 @@ impl<'a> Member<'a> {
     }
 }
 
-#[test]
-fn the_example_of_the_page_works_and_each_class_needs_its_members() {
-    let cluster = Cluster::in_directory(scratch());
-    let blocks = code_blocks("docs/CONSORTIUM.md", "## Try it");
+/// Runs the commands of one section beside the cluster's directory, each with these options.
+fn run_example(cluster: &Cluster, (page, heading): (&str, &str), options: &str) {
+    let blocks = code_blocks(page, heading);
     let (commands, outputs): (Vec<_>, Vec<_>) =
         examples(blocks.iter().map(String::as_str)).into_iter().unzip();
     let script = format!(
-        "exec 2>&1\ntributary() {{ '{}' \"$@\"; }}\n{}",
+        "exec 2>&1\ntributary() {{ '{}' {options} \"$@\"; }}\n{}",
         shown(&program()),
         commands.join("\n")
     );
     let mut shell = Command::new("bash");
-    shell.args(["-c", &script]).current_dir(cluster.path().parent().unwrap()).stdin(Stdio::null());
-    let printed = text(&shell.output().unwrap().stdout);
+    shell
+        .args(["-c", &script])
+        .current_dir(cluster.path().parent().expect("a parent"))
+        .stdin(Stdio::null());
+    let printed = text(&shell.output().expect("bash runs").stdout);
     assert!(is_excerpt(&outputs.join("\n"), &printed), "{printed}");
+}
+
+#[test]
+fn the_example_of_the_page_works_and_each_class_needs_its_members() {
+    let cluster = Cluster::in_directory(scratch());
+    run_example(&cluster, ("docs/CONSORTIUM.md", "## Try it"), "");
 
     let [alpha, bravo, charlie] = Member::all(&cluster);
     bravo.resolves("rules set --holds-max 77", &charlie);

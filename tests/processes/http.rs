@@ -12,6 +12,7 @@ mod records;
 mod refusals;
 mod replies;
 mod service;
+mod signers;
 mod spellings;
 mod statements;
 mod webhooks;

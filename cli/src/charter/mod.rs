@@ -5,14 +5,15 @@ pub mod consent;
 mod proposals;
 mod show;
 pub mod voting;
+mod wind_down;
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, Subcommand};
 use tributary_client::{
-    AccountName, ActionClass, Charter, CharterChange, Client, InstitutionId, InstitutionKey,
-    Member, MemberKeys, PublicKey, Requirements,
+    AccountName, ActionClass, Charter, CharterChange, Client, Departure, InstitutionId,
+    InstitutionKey, Member, MemberKeys, PublicKey, Requirements,
 };
 use tributary_reports::charter::words;
 use tributary_types::millis;
@@ -56,6 +57,15 @@ pub enum CharterCommand {
         #[command(flatten)]
         terms: ProposalTerms,
     },
+    /// List the accounts that an institution has left behind, or pay them out as its successor.
+    WindDown {
+        /// The institution that has left.
+        name: AccountName,
+        /// Void its merchants' holds, redeem every free balance at your issuer, and close the accounts.
+        /// Each payout is added to this CSV file before it is sent, and again with its outcome.
+        #[arg(long, value_name = "FILE")]
+        pay_out: Option<PathBuf>,
+    },
     #[command(flatten)]
     Change(ChangeCommand),
 }
@@ -77,6 +87,25 @@ pub enum ChangeCommand {
     },
     /// Replace all keys of a member that has lost them. That member can object during the delay.
     Recover(NewKeys),
+    /// Stop the payments from and to a member's accounts.
+    Suspend {
+        /// The member's name.
+        name: AccountName,
+    },
+    /// End a suspension.
+    Reinstate {
+        /// The member's name.
+        name: AccountName,
+    },
+    /// Let an institution leave for good. Unless it approves, this waits as long as a recovery.
+    #[command(alias = "leave")]
+    Remove {
+        /// The institution's name.
+        name: AccountName,
+        /// The member that pays out and closes its accounts. It must approve.
+        #[arg(long, value_name = "NAME")]
+        successor: AccountName,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -107,6 +136,9 @@ pub async fn run(
 ) -> Result<()> {
     match command {
         CharterCommand::Show => show::charter(client, format).await,
+        CharterCommand::WindDown { name, pay_out } => {
+            wind_down::run(client, name, pay_out.as_deref(), format).await
+        }
         CharterCommand::Log => show::log(client, format).await,
         CharterCommand::Init { key, batch_keys, out } => {
             let keys = adoption::state_keys(client, root, &key, batch_keys).await?;
@@ -143,7 +175,7 @@ impl ChangeCommand {
         Ok(match self {
             Self::Amend { requirements } => {
                 let new = changed(&charter.requirements, &requirements);
-                new.validate(charter.members.len())?;
+                Charter { requirements: new.clone(), ..charter.clone() }.validate()?;
                 CharterChange::Amend(new)
             }
             Self::Admit(new) => {
@@ -156,6 +188,26 @@ impl ChangeCommand {
             Self::ReplaceKey { file } => {
                 let (institution, key) = (client.institution(), crate::keys::tested(&file).await?);
                 CharterChange::ReplaceKey(InstitutionKey { institution, key })
+            }
+            Self::Suspend { name } => {
+                let (id, mut after) = (member(charter, name, false)?, charter.clone());
+                after.inactive.suspended.push(id);
+                after.validate()?;
+                CharterChange::Suspend(id)
+            }
+            Self::Reinstate { name } => CharterChange::Reinstate(member(charter, name, true)?),
+            Self::Remove { name, successor } => {
+                let known = Institutions::of(client.clone()).await?.find(name.as_str())?;
+                ensure!(known.name != successor, "{successor} cannot be its own successor");
+                let departure = Departure {
+                    institution: known.id,
+                    name: known.name,
+                    successor: member(charter, successor, false)?,
+                };
+                let mut after = charter.clone();
+                after.remove(departure);
+                after.validate()?;
+                CharterChange::Remove(departure)
             }
             Self::Recover(new) => {
                 let known = Institutions::of(client.clone()).await?.find(new.name.as_str())?;
@@ -171,6 +223,15 @@ impl NewKeys {
         ensure!(!batch_keys.contains(&governing_key), "a batch key cannot be the governing key");
         Ok(MemberKeys { member: Member { institution, name, governing_key }, batch_keys })
     }
+}
+
+/// The member of this name, which must be suspended or not.
+fn member(charter: &Charter, name: AccountName, is_suspended: bool) -> Result<InstitutionId> {
+    let found = charter.members.iter().find(|it| it.name == name);
+    let id = found.with_context(|| format!("{name} is no member: see `charter show`"))?.institution;
+    let state = if is_suspended { "not suspended" } else { "suspended" };
+    ensure!(charter.is_suspended(id) == is_suspended, "{name} is {state}");
+    Ok(id)
 }
 
 fn changed(before: &Requirements, given: &[GivenRequirement]) -> Requirements {

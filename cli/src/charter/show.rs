@@ -31,12 +31,14 @@ pub async fn charter(client: &Client, format: Format) -> Result<()> {
     }
     let document = json!({
         "members": charter.members, "requirements": requirements, "unapproved_chains": view.unapproved,
+        "suspended": charter.inactive.suspended, "departed": charter.inactive.departed,
     });
     print(format, &members, &document)?;
     if format == Format::Table {
         print_line!("")?;
         print(format, &classes, &())?;
     }
+    words::inactive(&charter).iter().for_each(|line| tell(line));
     for chain in view.unapproved {
         tell(&format!("warning: {}", words::unapproved(chain)));
     }

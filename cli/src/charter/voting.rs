@@ -1,7 +1,7 @@
 //! `propose`, `approve` and `proposals`.
 
 use std::ffi::OsString;
-use std::io::{self, IsTerminal as _};
+
 use std::path::Path;
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ use tributary_service::keys;
 use super::adoption;
 use super::consent::{GoverningKey, NeedsResolution};
 use super::proposals::{print_all, print_one, read_all};
+use crate::confirm::confirm_signing;
 use crate::connect::connect;
 use crate::exit::tell;
 use crate::output::{Format, print_line};
@@ -76,12 +77,7 @@ pub enum ProposalsCommand {
 impl Signer {
     fn confirm(&self, root: &Path, effects: &[String], verb: &str) -> Result<keys::Signer> {
         let key = self.key.read(root)?;
-        tell(&effects.join("\n"));
-        if !self.yes && io::stdin().is_terminal() {
-            tell(&format!("Do you {verb} this? Type yes to sign."));
-            let answer = io::stdin().lines().next().transpose()?;
-            ensure!(answer.is_some_and(|it| it.trim() == "yes"), "nothing was signed");
-        }
+        confirm_signing(&effects.join("\n"), verb, self.yes)?;
         Ok(key)
     }
 }

@@ -12,6 +12,8 @@ mod payment_cells;
 pub mod registry;
 pub mod rules;
 pub mod shape;
+pub mod signatures;
+mod signers;
 pub mod statement;
 pub mod users;
 pub mod verify;

@@ -9,6 +9,7 @@ use tributary_client::{AccountId, ChainId, Client, HistoryEntry};
 use tributary_reports::{PaymentWords, PresentPayment};
 
 use super::manage::{self, AccountChange};
+use super::signers::{self, SignersCommand};
 use super::{currency, if_known, payment_cells, word};
 use crate::names::{Found, HurriedLabels, Name, display, find_customer};
 use crate::output::{Extended, Format, Rows, print, print_line};
@@ -41,6 +42,8 @@ pub enum AccountsCommand {
     Show(AccountArguments),
     #[command(flatten)]
     Change(AccountChange),
+    #[command(flatten)]
+    Keys(SignersCommand),
 }
 
 #[derive(Debug, Args)]
@@ -62,6 +65,7 @@ pub async fn run(
 ) -> Result<()> {
     match command {
         AccountsCommand::Show(it) => show(client, root, &it, format).await,
+        AccountsCommand::Keys(it) => signers::run(client, root, it, format).await,
         AccountsCommand::Change(it) => manage::accounts(client, root, it, format).await,
     }
 }

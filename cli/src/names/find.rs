@@ -18,6 +18,8 @@ use tributary_reports::ISSUER;
 
 use super::customers::{self, labels};
 use super::hurried::HurriedLabels;
+use crate::commands::if_known;
+use crate::exit::is_unanswered;
 use crate::output::quoted;
 
 const SUGGESTIONS_MAX: usize = 3;
@@ -166,7 +168,21 @@ async fn find_in_order(
     {
         return Ok(found);
     }
-    among_all_merchants(client, root, &name.0).await
+    match among_all_merchants(client, root, &name.0).await {
+        Err(error) if !is_unanswered(&error) && is_at_succeeded(client, &name.0).await? => {
+            at_institution(client, &name.0, classes).await?.ok_or(error)
+        }
+        found => found,
+    }
+}
+
+/// Whether `INSTITUTION/NAME` is of an institution whose successor the client is.
+async fn is_at_succeeded(client: &Client, wanted: &str) -> Result<bool> {
+    let Some((at, _)) = wanted.split_once('/') else { return Ok(false) };
+    let view = if_known(client.admin().governance(client.genesis().hf_chain()).await)?;
+    let mut departed =
+        view.and_then(|it| it.value.charter).into_iter().flat_map(|it| it.inactive.departed);
+    Ok(departed.any(|it| it.name.as_str() == at && it.successor == client.institution()))
 }
 
 /// The account `INSTITUTION/NAME`, also if it is a customer's.

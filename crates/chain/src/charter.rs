@@ -6,6 +6,7 @@ use tributary_types::{
     AccountName, ChainId, Hash, InstitutionId, PublicKey, canonical, canonical_enum,
 };
 
+use crate::membership::{DEPARTED_MAX, Departure, Inactive};
 use crate::operation::{InstitutionEntry, InstitutionKey};
 
 /// Most members of a charter.
@@ -20,8 +21,9 @@ pub struct Charter {
     pub version: u64,
     pub members: Vec<Member>,
     pub requirements: Requirements,
+    pub inactive: Inactive,
 }
-canonical!(Charter { version: u64, members: Vec<Member>, requirements: Requirements });
+canonical!(Charter { version: u64, members: Vec<Member>, requirements: Requirements, inactive: Inactive });
 
 /// An institution with a vote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,7 +54,7 @@ pub enum ActionClass {
     /// Moves between approved chains.
     Slots,
     Assets,
-    /// New members, and changes of the requirements.
+    /// Who is a member, suspensions, and changes of the requirements.
     Members,
     /// New keys for a member that has lost its own.
     Recovery,
@@ -89,6 +91,11 @@ pub enum CharterChange {
     /// The other members replace all keys of this one. An institution that the adoption left out
     /// becomes a member by this.
     Recover(MemberKeys),
+    /// The member can no longer pay or be paid. It keeps its vote only about members and recoveries.
+    Suspend(InstitutionId),
+    Reinstate(InstitutionId),
+    /// All keys of the institution lapse. For one that has left already, it names another successor.
+    Remove(Departure),
 }
 canonical_enum!(CharterChange, "charter change", {
     1 => Adopt(Adoption),
@@ -96,6 +103,9 @@ canonical_enum!(CharterChange, "charter change", {
     3 => Admit(MemberKeys),
     4 => ReplaceKey(InstitutionKey),
     5 => Recover(MemberKeys),
+    10 => Suspend(InstitutionId),
+    11 => Reinstate(InstitutionId),
+    12 => Remove(Departure),
 });
 
 /// What every member signs at the beginning. Batch keys that it does not list lapse.
@@ -131,6 +141,10 @@ pub enum CharterError {
     LongDelay(ActionClass),
     #[error("a recovery needs a delay, in which its member can object")]
     RecoveryAtOnce,
+    #[error("without the suspended members, too few would be left for the threshold for {}", .0.name())]
+    Suspended(ActionClass),
+    #[error("at most {DEPARTED_MAX} institutions can leave")]
+    ManyDeparted,
 }
 
 impl Charter {
@@ -164,7 +178,18 @@ impl Charter {
                 return Err(CharterError::WeakKey(member.name));
             }
         }
-        self.requirements.validate(count)
+        if self.inactive.departed.len() > DEPARTED_MAX {
+            return Err(CharterError::ManyDeparted);
+        }
+        self.requirements.validate(count)?;
+        let most = count.saturating_sub(self.inactive.suspended.len());
+        let is_unmet = |class: &ActionClass| {
+            !class.counts_suspended() && usize::from(self.requirements.of(*class).threshold) > most
+        };
+        ActionClass::ALL
+            .into_iter()
+            .find(is_unmet)
+            .map_or(Ok(()), |class| Err(CharterError::Suspended(class)))
     }
 }
 
@@ -180,6 +205,17 @@ impl MemberKeys {
 impl ActionClass {
     pub const ALL: [Self; 6] =
         [Self::Rules, Self::Validators, Self::Slots, Self::Assets, Self::Members, Self::Recovery];
+
+    /// Whether suspended members vote in it. So no suspension makes the charter unchangeable.
+    #[must_use]
+    pub const fn counts_suspended(self) -> bool {
+        matches!(self, Self::Members | Self::Recovery)
+    }
+
+    /// Two members may do without recoveries, so that neither can take the other's keys.
+    pub(crate) fn threshold_max(self, members: usize) -> usize {
+        members - usize::from(self == Self::Recovery && members > 2)
+    }
 
     #[must_use]
     pub const fn name(self) -> &'static str {
@@ -228,8 +264,7 @@ impl Requirements {
         for class in ActionClass::ALL {
             let Requirement { threshold: found, delay_ms } = self.of(class);
             let is_recovery = class == ActionClass::Recovery;
-            // Two members may do without recoveries, so that neither can take the other's keys.
-            let most = members - usize::from(is_recovery && members > 2);
+            let most = class.threshold_max(members);
             if !(1..=most).contains(&usize::from(found)) {
                 return Err(CharterError::Threshold { class, most, found });
             } else if found > self.of(ActionClass::Members).threshold {
@@ -248,6 +283,11 @@ impl Adoption {
     #[must_use]
     pub fn charter(&self) -> Charter {
         let members = self.members.iter().map(|keys| keys.member).collect();
-        Charter { version: 1, members, requirements: self.requirements.clone() }
+        Charter {
+            version: 1,
+            members,
+            requirements: self.requirements.clone(),
+            inactive: Inactive::default(),
+        }
     }
 }

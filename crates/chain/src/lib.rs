@@ -17,6 +17,7 @@ pub mod channel;
 pub mod charter;
 pub mod epoch;
 pub mod header;
+pub mod membership;
 pub mod merkle;
 pub mod message;
 pub mod operation;
@@ -25,6 +26,7 @@ pub mod record;
 pub mod resolution;
 pub mod set_rules;
 pub mod shape;
+pub mod signers;
 pub mod succession;
 pub mod terms;
 

@@ -17,6 +17,7 @@ use crate::record::{AddDocument, AnswerDocument};
 use crate::resolution::Ballot;
 use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
+use crate::signers::{SignersChange, SignersOrder};
 use crate::succession::{ChangeValidators, ValidatorOrder};
 
 /// Most batch keys of one institution. The limit ensures that a registry message fits a delivery.
@@ -93,6 +94,8 @@ pub enum Action {
     AddDocument(AddDocument),
     /// HF chain: confirms a document of a record, or withdraws from it.
     AnswerDocument(AnswerDocument),
+    /// User chain: changes or resets the keys of a user account.
+    ChangeSigners(Box<SignersOrder>),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -109,6 +112,7 @@ canonical_enum!(Action, "action", {
     12 => Vote(Box<Ballot>),
     13 => AddDocument(AddDocument),
     14 => AnswerDocument(AnswerDocument),
+    15 => ChangeSigners(Box<SignersOrder>),
 });
 
 /// The properties of an action that routers, ledger and SDK go by: see [`Action::info`].
@@ -135,6 +139,8 @@ pub enum Target {
     Proposals(ChainId),
     /// A record, on the HF chain. The record says which institutions may write to it.
     Record,
+    /// A user account, on the chain that has its slot. Its owner's signature gives the right.
+    OwnAccount(AccountId),
 }
 
 /// What an action means for the payments that follow it.
@@ -186,6 +192,13 @@ impl Action {
             Self::ChangeCharter(_) => (8, Cluster, AllowsPayments),
             Self::Vote(ballot) => (8, Proposals(ballot.chain), Other),
             Self::AddDocument(_) | Self::AnswerDocument(_) => (8, Record, Other),
+            Self::ChangeSigners(order) => match order.change {
+                SignersChange::ObjectToReset(_) => (8, Target::OwnAccount(order.account), Other),
+                SignersChange::Set(_)
+                | SignersChange::RequestReset(_)
+                | SignersChange::CompleteReset(_)
+                | SignersChange::WithdrawReset(_) => (8, User(order.account), Other),
+            },
         };
         ActionInfo { first_rules, target, effect }
     }
@@ -199,7 +212,11 @@ impl Action {
     /// The user account that it opens or changes.
     #[must_use]
     pub const fn user(&self) -> Option<AccountId> {
-        if let Target::User(account) = self.info().target { Some(account) } else { None }
+        if let Target::User(account) | Target::OwnAccount(account) = self.info().target {
+            Some(account)
+        } else {
+            None
+        }
     }
 
     /// The chain of an action that names its chain itself.
@@ -207,7 +224,11 @@ impl Action {
     pub const fn named_chain(&self) -> Option<ChainId> {
         match self.info().target {
             Target::Chain(chain) | Target::Proposals(chain) => Some(chain),
-            Target::User(_) | Target::Merchant(_) | Target::Cluster | Target::Record => None,
+            Target::User(_)
+            | Target::OwnAccount(_)
+            | Target::Merchant(_)
+            | Target::Cluster
+            | Target::Record => None,
         }
     }
 

@@ -10,6 +10,7 @@ use tributary_types::{
 
 use crate::charter::{Adoption, CharterChange, Member};
 use crate::epoch::ShortId;
+use crate::membership::Departure;
 use crate::operation::{Action, InstitutionKey, RegistryChange};
 use crate::set_rules::SetRules;
 use crate::shape::ShapeChange;
@@ -94,6 +95,7 @@ impl AdminAction {
             | Action::SetAccountStatus(_)
             | Action::OpenMerchant(_)
             | Action::SetMerchantStatus(_)
+            | Action::ChangeSigners(_)
             | Action::SetFloat(_)
             | Action::AddDocument(_)
             | Action::AnswerDocument(_)
@@ -135,6 +137,12 @@ impl AdminAction {
     pub fn adoption(&self) -> Option<&Adoption> {
         let CharterChange::Adopt(adoption) = self.charter_change()? else { return None };
         Some(adoption)
+    }
+
+    #[must_use]
+    pub fn departure(&self) -> Option<&Departure> {
+        let CharterChange::Remove(departure) = self.charter_change()? else { return None };
+        Some(departure)
     }
 
     /// The member whose keys it replaces, if it is a recovery.

@@ -13,6 +13,7 @@ use crate::certificate::Certificate;
 use crate::header::Header;
 use crate::merkle::{MerklePath, TreeCommitment};
 use crate::record::DocumentFingerprint;
+use crate::signers::{JointSignature, KeySignature};
 
 /// Most legs of one split, the payment's own included.
 pub const SPLIT_LEGS_MAX: usize = 64;
@@ -23,6 +24,8 @@ pub struct Terms {
     pub purpose: Purpose,
     /// The fingerprint of a document, such as an invoice, from version 8 of the rules on.
     pub document: Option<DocumentFingerprint>,
+    /// Of the payer's signers, from version 8 on. It is no part of [`Terms::content`].
+    pub joint_signature: Option<Box<JointSignature>>,
 }
 
 /// The terms of one payment of a batch or request.
@@ -136,7 +139,13 @@ impl Terms {
     /// Terms with nothing but a key and a purpose.
     #[must_use]
     pub const fn new(key: Option<CallerKey>, purpose: Purpose) -> Self {
-        Self { key, purpose, document: None }
+        Self { key, purpose, document: None, joint_signature: None }
+    }
+
+    /// Whether older rules and programs must refuse them. The alias of a key can be removed instead.
+    #[must_use]
+    pub const fn need_version_8(&self) -> bool {
+        self.document.is_some() || self.joint_signature.is_some()
     }
 
     /// The legs besides the payment's own. Each counts as a payment in the limits of requests,
@@ -169,6 +178,9 @@ impl Terms {
         FIXED_BYTES
             + if self.has_key_alias() { u128::BYTES_MIN } else { 0 }
             + if self.document.is_some() { DocumentFingerprint::BYTES_MIN } else { 0 }
+            + self.joint_signature.as_ref().map_or(0, |it| {
+                JointSignature::BYTES_MIN + it.signatures.len() * KeySignature::BYTES_MIN
+            })
             + match &self.purpose {
                 Purpose::Split(legs) => legs.len() * Leg::BYTES_MIN,
                 Purpose::Refund(refund) => refund.to_bytes().len(),
@@ -245,10 +257,10 @@ pub fn bytes_max(list: &[PaymentTerms]) -> usize {
     list.iter().map(|entry| entry.terms.bytes_max()).sum()
 }
 
-/// Whether one of the payments carries the fingerprint of a document.
+/// Whether [`Terms::need_version_8`] holds for one of the payments.
 #[must_use]
-pub fn has_documents(list: &[PaymentTerms]) -> bool {
-    list.iter().any(|entry| entry.terms.document.is_some())
+pub fn need_version_8(list: &[PaymentTerms]) -> bool {
+    list.iter().any(|entry| entry.terms.need_version_8())
 }
 
 /// Whether the entries ascend strictly, and each belongs to one of `payments` payments.
@@ -270,10 +282,13 @@ const KEY: u8 = 1;
 const KEY_AND_ALIAS: u8 = 2;
 /// A bit beside the form of the key: a fingerprint follows the purpose.
 const WITH_DOCUMENT: u8 = 4;
+/// A joint signature comes last.
+const WITH_JOINT_SIGNATURE: u8 = 8;
 
 impl Encode for Terms {
     fn encode(&self, out: &mut Vec<u8>) {
-        let flags = if self.document.is_some() { WITH_DOCUMENT } else { 0 };
+        let flags = if self.document.is_some() { WITH_DOCUMENT } else { 0 }
+            | if self.joint_signature.is_some() { WITH_JOINT_SIGNATURE } else { 0 };
         match self.key {
             None => out.push(NO_KEY | flags),
             Some(key @ CallerKey { alias: None, .. }) => (KEY | flags, key).encode(out),
@@ -283,6 +298,7 @@ impl Encode for Terms {
         }
         self.purpose.encode(out);
         self.document.inspect(|document| document.encode(out));
+        self.joint_signature.as_ref().inspect(|joint| joint.encode(out));
     }
 }
 
@@ -291,7 +307,7 @@ impl Decode for Terms {
 
     fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let form = u8::decode(reader)?;
-        let key = match form & !WITH_DOCUMENT {
+        let key = match form & !(WITH_DOCUMENT | WITH_JOINT_SIGNATURE) {
             NO_KEY => None,
             KEY => Some(CallerKey::decode(reader)?),
             KEY_AND_ALIAS => {
@@ -302,7 +318,9 @@ impl Decode for Terms {
         };
         let purpose = Purpose::decode(reader)?;
         let document = (form & WITH_DOCUMENT != 0).then(|| Decode::decode(reader)).transpose()?;
-        Ok(Self { key, purpose, document })
+        let joint_signature =
+            (form & WITH_JOINT_SIGNATURE != 0).then(|| Decode::decode(reader)).transpose()?;
+        Ok(Self { key, purpose, document, joint_signature })
     }
 }
 

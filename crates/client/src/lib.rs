@@ -206,6 +206,7 @@ pub use tributary_chain::charter::{
 };
 /// Restores from a backup.
 pub use tributary_chain::epoch::{Cut, Epoch, Epochs, LostBlock, Restore, ShortId};
+pub use tributary_chain::membership::Departure;
 /// Operations and what they contain.
 pub use tributary_chain::operation::{
     AccountStatus, Action, AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, Operation,
@@ -220,6 +221,9 @@ pub use tributary_chain::record::{
 pub use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 pub use tributary_chain::set_rules::{SetRules, TermLimits};
 pub use tributary_chain::shape::{MoveSlots, NewChain, ShapeChange};
+pub use tributary_chain::signers::{
+    JointSignature, KeyReset, KeySignature, SIGNERS_MAX, Signers, SignersChange, SignersOrder,
+};
 pub use tributary_chain::succession::{
     ChangeValidators, NewValidator, Succession, ValidatorChange, ValidatorOrder,
 };
@@ -229,7 +233,7 @@ pub use tributary_keys::{DeviceError, KeyError, KeyUri, Signer};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
 pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
 pub use tributary_ledger::governance::{
-    Act, GovernanceView, Needed, Proposal, RecordedVote, Standing,
+    Act, GovernanceView, Inventory, Needed, Proposal, RecordedVote, Standing,
 };
 #[doc(hidden)]
 pub use tributary_ledger::party;
@@ -242,6 +246,7 @@ pub use tributary_ledger::shape::{
     AddedChain, ChainStatus, Group, Joining, Move, Obstacle, Phase, ShapeView, Step, StuckCause,
     StuckSlot, StuckSlots,
 };
+pub use tributary_ledger::signers::{AccountSigners, PendingReset};
 pub use tributary_ledger::validators::{Validators, ValidatorsView};
 pub use tributary_ledger::{
     AccountHolds, AccountView, Balance, ChannelStatus, Hold, KeptKey, MerchantView, ProxyView,

@@ -65,6 +65,16 @@ impl Reader {
         record.parties().any(|party| self.covers_institution(Some(party)))
     }
 
+    /// The one of `succeeded` whose accounts the query names, or else this reader.
+    #[must_use]
+    pub fn or_succeeded(self, succeeded: &[Self], query: &Query) -> Self {
+        let is_named = |other: &Self| match query {
+            Query::Signers(account) => other.covers(*account),
+            _ => other.check(query).is_ok() && self.check(query).is_err(),
+        };
+        succeeded.iter().copied().find(is_named).unwrap_or(self)
+    }
+
     /// # Errors
     /// What the query names and this reader may not read.
     pub fn check(self, query: &Query) -> Result<(), String> {
@@ -75,6 +85,8 @@ impl Reader {
                 Some(account) => Err(format!("account {account}")),
                 None => Ok(()),
             },
+            Readers::OfInstitution(own) if self.covers_institution(Some(own)) => Ok(()),
+            Readers::OfInstitution(other) => Err(format!("the accounts of institution {other}")),
             Readers::OfKeys(scopes) => {
                 let mut owners = scopes.iter().map(|scope| scope.institution);
                 match owners.find(|owner| !self.covers_institution(Some(*owner))) {
@@ -118,6 +130,14 @@ impl Reader {
                 }
                 true
             }
+            AnswerValue::Signers(found) => {
+                // An owner must not depend on its own institution to learn of a reset.
+                let is_institution = matches!(self, Self::Institution(_));
+                found.take_if(|it| {
+                    !(self.covers(it.account) || is_institution && it.reset.is_some())
+                });
+                true
+            }
             AnswerValue::Hold(Some(hold)) => either(hold.payer, hold.merchant),
             AnswerValue::Refunded(Some(payment)) => either(payment.payer, payment.merchant),
             AnswerValue::DocumentProof(proof) => {
@@ -155,6 +175,7 @@ impl Reader {
             | AnswerValue::Institutions(_)
             | AnswerValue::KnownRules(_)
             | AnswerValue::Rules(_)
+            | AnswerValue::Inventory(_)
             | AnswerValue::Holds(_)
             | AnswerValue::Key(_)
             | AnswerValue::Keys(_)

@@ -11,7 +11,7 @@ use crate::collections::expiring::{Entry, ExpiringTable};
 use crate::ledger::{ChainState, Ledger};
 use crate::limits::{
     EXPIRED_PER_BLOCK_MAX, OUTBOX_REQUESTS_MAX, PARTIES_OF_ALL_RECORDS_MAX, PARTIES_OF_OWNER_MAX,
-    ROWS_MAX, SEALED_PAGES_MAX, UNANSWERED_MAX,
+    ROWS_MAX, SEALED_PAGES_MAX, SIGNED_ACCOUNTS_OF_INSTITUTION_MAX, UNANSWERED_MAX,
 };
 use crate::resharding::ANSWERS_OF_INSTITUTION_MAX;
 use crate::sealed::{LogId, PAGE_RECORDS_MAX};
@@ -45,6 +45,8 @@ pub struct Capacity {
     pub moved_ids: Option<TableFill>,
     /// The parties of the documents in records, by the owner.
     pub records: Option<TableFill>,
+    /// Accounts whose keys have changed since their opening.
+    pub signers: Option<TableFill>,
     pub accounts: Fill,
     pub merchants: Option<Fill>,
     /// Of the merchant with the longest queue. `None` too if the genesis lets no refund wait.
@@ -100,6 +102,8 @@ impl Ledger {
                 self.table_fill(&core.shape.answers, ANSWERS_OF_INSTITUTION_MAX, oldest_id)
             }),
             records: self.records_fill(),
+            signers: (user.is_some() && rules.version.has_signers)
+                .then(|| self.table_fill(&core.signers, SIGNED_ACCOUNTS_OF_INSTITUTION_MAX, now)),
             accounts: Fill::of(core.accounts.rows().len(), ROWS_MAX),
             merchants,
             waiting_refunds: user

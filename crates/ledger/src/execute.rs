@@ -257,6 +257,7 @@ impl Ledger {
                             row_hints,
                             institution,
                             owner_signature,
+                            is_signed_jointly: false,
                             position,
                         };
                         match terms {

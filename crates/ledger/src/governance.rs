@@ -12,6 +12,7 @@
 
 mod ballots;
 mod changes;
+mod inactive;
 mod log;
 mod standing;
 
@@ -24,6 +25,7 @@ use tributary_chain::resolution::{AdminAction, Resolution};
 use tributary_types::{ChainId, Encode, Hash, InstitutionId, PublicKey, TimeMs, canonical};
 
 pub(crate) use self::changes::CharterNotice;
+pub use self::inactive::Inventory;
 pub use self::log::Act;
 pub(crate) use self::log::ActLog;
 pub use self::standing::{Needed, Standing};

@@ -118,6 +118,8 @@ pub enum AdmissionError {
     NoRegistry,
     #[error("the rules know no documents until an operator runs `tributary rules upgrade`")]
     NoDocuments,
+    #[error("the keys of accounts are fixed until an operator runs `tributary rules upgrade`")]
+    NoSigners,
 }
 
 impl Ledger {
@@ -266,6 +268,7 @@ impl Ledger {
                     Action::AddDocument(_) | Action::AnswerDocument(_) => {
                         AdmissionError::NoDocuments
                     }
+                    Action::ChangeSigners(_) => AdmissionError::NoSigners,
                     _ => AdmissionError::FixedShape,
                 });
             }
@@ -279,7 +282,19 @@ impl Ledger {
         {
             return Err(AdmissionError::NoKeyAliases { chain, version });
         }
-        if !self.core.rules.version.has_documents && terms::has_documents(&batch.terms) {
+        if !self.core.rules.version.has_signers
+            && batch.terms.iter().any(|it| it.terms.joint_signature.is_some())
+        {
+            return Err(AdmissionError::NoSigners);
+        }
+        let verifications = batch.operations.iter().map(|it| match &it.action {
+            Action::ChangeSigners(order) => order.verifications(),
+            _ => 0,
+        });
+        check_count("keys and signatures of signers", verifications.sum(), BATCH_OPERATIONS_MAX)?;
+        if !self.core.rules.version.has_documents
+            && batch.terms.iter().any(|it| it.terms.document.is_some())
+        {
             return Err(AdmissionError::NoDocuments);
         }
         if !terms::is_in_order(&batch.terms, batch.payments.len()) {

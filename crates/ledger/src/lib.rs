@@ -28,6 +28,7 @@ pub mod epochs;
 pub mod governance;
 mod resharding;
 pub mod sealed;
+pub mod signers;
 mod terms;
 pub mod validators;
 

@@ -61,6 +61,9 @@ pub const HOLDS_OF_CHAIN_MAX: usize = 1 << 25;
 /// reference. References have room of their own. A page lasts as long as its latest key, so with a
 /// higher bound a few longer keys would keep all keys of a day.
 pub const SHORT_KEY_MS_MAX: u64 = 25 * 3_600 * 1_000;
+/// Most accounts of one chain whose keys have changed since their opening, and most of one institution.
+pub const SIGNED_ACCOUNTS_MAX: usize = 1 << 25;
+pub const SIGNED_ACCOUNTS_OF_INSTITUTION_MAX: u64 = 1 << 22;
 /// Most bytes of a resolution: more than a move of all slots, or the largest adoption.
 pub const RESOLUTION_BYTES_MAX: usize = 128 << 10;
 /// A resolution expires at most 180 days after its first ballot.

@@ -61,6 +61,8 @@ pub(crate) struct RulesVersion {
     pub(crate) has_documents: bool,
     /// A user cannot be closed while a refund or payout to it waits for the merchant's money.
     pub(crate) keeps_refunded_users_open: bool,
+    /// Accounts can have several signers, and their keys can change.
+    pub(crate) has_signers: bool,
     /// Keys and refunded sums leave their tables in sealed pages, and are copied ahead of a move.
     /// References have room of their own, and the limits are higher.
     pub(crate) has_sealed_pages: bool,
@@ -87,6 +89,7 @@ impl RulesVersion {
             has_key_aliases: version >= RULES_WITH_KEY_ALIASES,
             has_documents: version >= 8,
             keeps_refunded_users_open: version >= 8,
+            has_signers: version >= 8,
             has_sealed_pages: version >= RULES_WITH_SEALED_PAGES,
             allows_patches: version >= 8,
         }

@@ -37,7 +37,7 @@ use crate::collections::expiring::Entry;
 use crate::collections::index_key::IndexKey;
 
 /// An entry that can be sealed. Its canonical bytes have a fixed size.
-pub(crate) trait Record: Entry {
+pub(crate) trait Record: Entry + Copy {
     fn record_key(key: Self::Key) -> RecordKey;
 
     /// The inverse of [`Record::record_key`], which ignores what that leaves zero.

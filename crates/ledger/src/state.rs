@@ -22,6 +22,7 @@ use tributary_chain::operation::RegistryChange;
 use tributary_chain::{Delivery, Inbox, InboxError, Message};
 use tributary_types::{AccountId, AssetId, ChainId, InstitutionId};
 
+use crate::collections::expiring::ExpiringTable;
 use crate::collections::hashed::Hashed;
 use crate::collections::index_key::IndexKey;
 use crate::collections::table::Table;
@@ -29,6 +30,7 @@ use crate::epochs::EpochState;
 use crate::genesis::{Genesis, GenesisError};
 use crate::governance::{ActLog, Governance};
 use crate::resharding::ShapeState;
+use crate::signers::AccountSigners;
 use crate::state::account::Account;
 use crate::state::channels::Channels;
 use crate::state::id_window::IdWindow;
@@ -42,6 +44,7 @@ pub(crate) struct Core {
     pub(crate) rules: Rules,
     pub(crate) registry: Hashed<Registry>,
     pub(crate) accounts: Table<Account>,
+    pub(crate) signers: ExpiringTable<AccountSigners>,
     pub(crate) window: IdWindow,
     pub(crate) channels: Channels,
     pub(crate) terms: TermsState,
@@ -81,6 +84,7 @@ impl Core {
             registry: Hashed::new(Registry::of(&genesis.assets, &genesis.institutions)?),
             accounts: Table::new(index_key),
             channels: Channels::new(chain, inboxes),
+            signers: ExpiringTable::default(),
             terms: TermsState::new(index_key),
             epochs: Hashed::new(EpochState::default()),
             governance: Hashed::new(Governance::default()),

@@ -47,6 +47,7 @@ impl Ledger {
         if !version.has_terms
             || terms.has_key_alias() && !version.has_key_aliases
             || terms.document.is_some() && !version.has_documents
+            || terms.joint_signature.is_some() && !version.has_signers
         {
             return Err(OutcomeCode::Malformed.into());
         }
@@ -71,7 +72,17 @@ impl Ledger {
             if let Some((key, kept)) = terms.key.zip(key) {
                 this.core.check_new_key(key, &kept)?;
             }
-            let result = this.run_purpose(block, context, &terms.purpose, fingerprint, is_proved);
+            let mut context = *context;
+            if let Some(joint) = &terms.joint_signature {
+                let kept_until = key.map(|key| key.until);
+                context.is_signed_jointly = this.core.check_joint_signature(
+                    &context,
+                    (terms, joint),
+                    kept_until,
+                    block.time,
+                )?;
+            }
+            let result = this.run_purpose(block, &context, &terms.purpose, fingerprint, is_proved);
             let receipt = result.unwrap_or_else(Receipt::from);
             // A malformed payment is refused before its slot is checked. Its key would hide the true
             // one once that slot moves here.
@@ -140,8 +151,11 @@ impl Ledger {
             _ => return Err(OutcomeCode::WrongChain.into()),
         }
         self.core.check_asset(payment.asset)?;
-        if sponsored.institution() != context.institution {
-            return Err(OutcomeCode::Unauthorized.into());
+        match purpose {
+            // A suspension must not lock the money of other members' customers.
+            Purpose::Void(_) if sponsored.institution() == context.institution => {}
+            Purpose::Hold { .. } => self.core.check_sponsor(context.institution, sponsored)?,
+            _ => self.core.check_sponsor_or_successor(context.institution, sponsored)?,
         }
         context.check_amount(&self.core)
     }

@@ -65,6 +65,9 @@ limits! {
     HOLDS "holds": "open holds", "new holds",
         "Raise the limit with `tributary rules set --holds-max N`";
     ALL_HOLDS "all_holds": "open holds of all institutions", "new holds", SPREAD;
+    SIGNERS "signers": "accounts whose keys have changed", "the first change of an account's keys", SPREAD;
+    ALL_SIGNERS "all_signers": "accounts of all institutions whose keys have changed",
+        "the first change of an account's keys", SPREAD;
     REFUNDED "refunded": "refunded payments", "the first refund of a payment",
         "Raise the limit with `tributary rules set --refunded-max N`";
     ALL_REFUNDED "all_refunded": "refunded payments of all institutions",

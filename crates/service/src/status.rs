@@ -126,8 +126,10 @@ pub struct LedgerReport {
     pub has_charter: bool,
     /// Proposals that can still pass, or have passed and are not carried out.
     pub open_proposals: usize,
-    /// The members whose keys such a proposal would replace.
+    /// The members whose keys such a proposal would replace, or that it would remove.
     pub recoveries: Vec<String>,
+    /// The members that can neither pay nor be paid.
+    pub suspended: Vec<String>,
     /// Of a limit for each institution or other chain, only the fullest ones.
     pub limits: Vec<LimitUse>,
 }

@@ -126,8 +126,10 @@ impl Page<'_> {
             open,
         );
         let recoveries = all().map(|(chain, ledger)| (chain, ledger.recoveries.len()));
-        let help = "Members whose keys an open proposal would replace.";
+        let help = "Members whose keys an open proposal would replace or end.";
         self.many("tributary_chain_open_recoveries", help, recoveries);
+        let suspended = all().map(|(chain, ledger)| (chain, ledger.suspended.len()));
+        self.many("tributary_chain_suspended_members", "Members that are suspended.", suspended);
     }
 
     fn devices(&mut self, devices: &[DeviceStatus]) {

@@ -216,6 +216,10 @@ domains! {
     RecordSubject = "tributary 2026 record subject v1",
     /// Running digest of a record, and its leaf in the tree of records.
     RecordEntry = "tributary 2026 record entry v1",
+    /// A change of an account's signers. Its present signers sign this hash.
+    SignersOrder = "tributary 2026 signers order v1",
+    /// A payment without its id. The signers of its payer sign this hash.
+    JointPayment = "tributary 2026 joint payment v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

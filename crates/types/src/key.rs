@@ -108,6 +108,12 @@ impl PublicKey {
         })
     }
 
+    /// Whether it is a point of the curve. No signature verifies under other bytes.
+    #[must_use]
+    pub fn is_point(&self) -> bool {
+        zebra::VerificationKey::try_from(self.0).is_ok()
+    }
+
     /// Whether anybody can sign for this key without a secret. This is so for the points of small
     /// order, including the all-zero key: under them, ZIP-215 accepts one signature for every
     /// message. Such a key must not be registered.

@@ -6,11 +6,12 @@ use std::slice;
 use serde::{Deserialize, Serialize};
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
 use tributary_chain::record::{Record, RecordSubject};
-use tributary_ledger::governance::{Act, GovernanceView};
+use tributary_ledger::governance::{Act, GovernanceView, Inventory};
 use tributary_ledger::proof::{
     BlockProof, DocumentProof, OutcomeProof, RecordProof, RoutesProof, ShapeProof, StateProof,
 };
 use tributary_ledger::shape::{ShapeView, StuckSlots};
+use tributary_ledger::signers::AccountSigners;
 use tributary_ledger::{
     AccountHolds, AccountView, BooksReport, ChannelStatus, EpochsView, Hold, KeptKey, KeyScope,
     MerchantView, ProxyView, RefundedPayment, RulesView, SettlementStatus, ValidatorsView,
@@ -165,6 +166,13 @@ pub enum Query {
     ProveRecord(RecordSubject),
     /// The fingerprint that a payment carries, with its proof, on the chain that accepted it.
     ProveDocument(PaymentId),
+    /// The keys of a user account. Other institutions see them only while a reset is requested.
+    Signers(AccountId),
+    /// One page of an institution's open accounts and holds.
+    Inventory {
+        institution: InstitutionId,
+        from: u32,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -195,6 +203,8 @@ pub enum Readers<'a> {
     OfKeys(&'a [KeyScope]),
     /// Every caller may ask, and gets only the part of the answer that concerns it.
     Concerned,
+    /// This institution, and auditors.
+    OfInstitution(InstitutionId),
 }
 
 /// Which chains have the right answer to a query after slots have moved.
@@ -230,6 +240,10 @@ impl Query {
             | Self::Totals { merchant: account, .. }
             | Self::Events { account: Some(account), .. } => (OfAccount(*account), Chains::All),
             Self::AccountIds(all) => (OfAccounts(all.as_slice()), HomeOfAll(all.as_slice())),
+            Self::Signers(account) => (Concerned, HomeOf(*account)),
+            Self::Inventory { institution, .. } => {
+                (Readers::OfInstitution(*institution), Chains::All)
+            }
             Self::Merchant(account) => (OfAccount(*account), Asked),
             Self::Key(scope) => (OfKeys(slice::from_ref(scope)), HomeOfKey(scope)),
             Self::Keys(scopes) => (OfKeys(scopes.as_slice()), HomeOfKeys(scopes.as_slice())),
@@ -341,6 +355,8 @@ pub enum AnswerValue {
     Records(Vec<(u32, Record)>),
     RecordProof(Option<Box<RecordProof>>),
     DocumentProof(Option<Box<DocumentProof>>),
+    Signers(Option<AccountSigners>),
+    Inventory(Inventory),
 }
 
 /// One page of events.

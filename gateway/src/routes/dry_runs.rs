@@ -7,7 +7,7 @@ use serde::Serialize;
 use tributary_client::party::{Party, check_accounts};
 use tributary_client::{
     AccountClass, AccountId, AskError, Client, Hash, OutcomeCode, Payment, PaymentId, Purpose,
-    new_payment_id,
+    Request, new_payment_id,
 };
 use utoipa::ToSchema;
 
@@ -35,6 +35,14 @@ pub struct DryRun {
     /// The 32 bytes that the account's owner signs, in hexadecimal. They cover id and key.
     #[schema(value_type = String)]
     signing_hash: Hash,
+    /// What each of an account's several signers signs. It covers the key and `joint_expires_ms`, but not
+    /// the id. Both are absent without a key, and for a payer without keys.
+    #[schema(value_type = Option<String>)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    joint_hash: Option<Hash>,
+    /// That of the request's `joint_signature`, or else almost a day from now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    joint_expires_ms: Option<u64>,
     /// Whether a customer has the amount now. Absent for other payers, and without the scope `read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     is_covered: Option<bool>,
@@ -116,7 +124,40 @@ async fn check(caller: &Caller, submission: &Submission) -> Result<Json<DryRun>,
     let (signing_hash, refusal) =
         (submission.request().signing_hash(client.cluster()), refusal.map(OutcomeCode::as_str));
     let (payer_type, payee_type) = (AccountType::of(payer), AccountType::of(payee));
-    Ok(Json(DryRun { id, payer, payer_type, payee, payee_type, signing_hash, is_covered, refusal }))
+    let (joint_hash, joint_expires_ms) =
+        Box::pin(to_sign_jointly(&client, submission.request())).await?.unzip();
+    Ok(Json(DryRun {
+        id,
+        payer,
+        payer_type,
+        payee,
+        payee_type,
+        signing_hash,
+        joint_hash,
+        joint_expires_ms,
+        is_covered,
+        refusal,
+    }))
+}
+
+/// The hash and its expiry.
+async fn to_sign_jointly(
+    client: &Client,
+    request: &Request,
+) -> Result<Option<(Hash, u64)>, AskError> {
+    let (payer, given) = (request.payment().debit, request.terms().joint_signature.as_ref());
+    let expires = given.map(|it| it.expires).or(client.joint_expiry(request));
+    let Some(expires) = expires.filter(|_| payer.class() == AccountClass::User) else {
+        return Ok(None);
+    };
+    let signers = match client.admin().signers(payer).await {
+        // Released routers and nodes know no signers.
+        Err(AskError::Refused(_)) => None,
+        read => read?,
+    };
+    let hash =
+        |version| request.joint_hash(client.cluster(), client.institution(), version, expires);
+    Ok(signers.map(|it| (hash(it.version), expires.get())))
 }
 
 /// Checks the payer and then each payee by the ledger's own rules.

@@ -15,6 +15,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::payments::{Headers, reference};
 use super::refunds::{check_currency, lookup_problem, optional_customer};
+use super::signers::PaymentSignatures;
 use crate::accounts::Account;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
@@ -56,6 +57,7 @@ pub struct NewHold {
     /// For an account with an owner: Ed25519 over the dry run's `signing_hash`, in hexadecimal.
     #[schema(value_type = Option<String>)]
     owner_signature: Option<Signature>,
+    joint_signature: Option<PaymentSignatures>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -145,6 +147,7 @@ impl NewHold {
         let hold = Request::hold(&draft, Duration::from_secs(self.seconds));
         Submission::new(hold, self.currency, identity)
             .with_document(self.document)
+            .signed_jointly(self.joint_signature.as_ref())?
             .signed(self.owner_signature)
     }
 }

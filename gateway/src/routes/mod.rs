@@ -6,6 +6,7 @@ mod batches;
 mod dry_runs;
 mod holds;
 mod refunds;
+pub mod signers;
 mod splits;
 
 mod first_uses;
@@ -61,6 +62,8 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(holds::void_hold))
         .routes(routes!(customers::create_customer))
         .routes(routes!(customers::get_customer))
+        .routes(routes!(signers::get_signers, signers::change_signers))
+        .routes(routes!(signers::dry_run_signers))
         .routes(routes!(merchants::create_merchant, merchants::list_merchants))
         .routes(routes!(merchants::get_merchant))
         .routes(routes!(statements::get_statement))

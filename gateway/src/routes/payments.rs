@@ -13,6 +13,7 @@ use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
 
 use super::batches::{self, BatchResults};
+use super::signers::PaymentSignatures;
 use crate::accounts::Account;
 use crate::api::Api;
 use crate::api_keys::Scope;
@@ -63,6 +64,7 @@ pub struct NewPayment {
     /// For an account with an owner: Ed25519 over the dry run's `signing_hash`, in hexadecimal.
     #[schema(value_type = Option<String>)]
     owner_signature: Option<Box<Signature>>,
+    pub joint_signature: Option<Box<PaymentSignatures>>,
 }
 
 #[derive(ToSchema)]
@@ -155,6 +157,9 @@ impl NewPayment {
         let mut submission = Submission::new(draft, self.currency, identity);
         if let Some(document) = &self.document {
             submission = submission.with_document(Some(**document));
+        }
+        if let Some(given) = &self.joint_signature {
+            submission = submission.signed_jointly(Some(given))?;
         }
         match &self.owner_signature {
             Some(signature) => submission.signed(Some(**signature)),

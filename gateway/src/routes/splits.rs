@@ -10,6 +10,7 @@ use tributary_types::Signature;
 use utoipa::ToSchema;
 
 use super::payments::{Headers, reference};
+use super::signers::PaymentSignatures;
 use crate::accounts::Account;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
@@ -44,6 +45,7 @@ pub struct NewSplit {
     /// For an account with an owner: Ed25519 over the dry run's `signing_hash`, in hexadecimal.
     #[schema(value_type = Option<String>)]
     owner_signature: Option<Signature>,
+    joint_signature: Option<PaymentSignatures>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -116,6 +118,7 @@ impl NewSplit {
         let split = Request::split(&draft, legs);
         Submission::new(split, self.currency, identity)
             .with_document(self.document)
+            .signed_jointly(self.joint_signature.as_ref())?
             .signed(self.owner_signature)
     }
 }

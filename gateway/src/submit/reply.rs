@@ -128,6 +128,13 @@ impl Submission {
         (problem.0.id, problem.0.first_id) = (id, first_id);
         match (code, self.purpose()) {
             (OutcomeCode::PeriodTooLong, Purpose::Hold { .. }) => problem.at("seconds"),
+            (OutcomeCode::OwnerSignatureInvalid, _)
+                if self.request.terms().joint_signature.is_some() =>
+            {
+                problem
+                    .and("or it has expired: check the payer's payments before you sign again")
+                    .at("joint_signature")
+            }
             (OutcomeCode::OwnerSignatureMissing | OutcomeCode::OwnerSignatureInvalid, _) => {
                 problem.at("owner_signature")
             }

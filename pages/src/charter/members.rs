@@ -42,6 +42,7 @@ pub async fn page(visit: Visit) -> Outcome {
     };
     let content = html! {
         (warnings(doubts))
+        @for line in words::inactive(charter) { p { (line) } }
         (members)
         section {
             h2 { "Who must agree" }

@@ -99,6 +99,18 @@ class Client:
     def create_customer(self, customer: m.NewCustomer) -> m.Opened:
         return cast(m.Opened, self._send(target("POST /v1/customers"), customer))
 
+    def get_signers(self, customer: str) -> m.CustomerSigners:
+        request = target("GET /v1/customers/{customer}/signers", customer)
+        return cast(m.CustomerSigners, self._send(request))
+
+    def change_signers(self, customer: str, order: m.NewSignersOrder) -> m.CustomerSigners:
+        request = target("POST /v1/customers/{customer}/signers", customer)
+        return cast(m.CustomerSigners, self._send(request, order))
+
+    def dry_run_signers(self, customer: str, order: m.NewSignersOrder) -> m.SignersDryRun:
+        request = target("POST /v1/dry-runs/customers/{customer}/signers", customer)
+        return cast(m.SignersDryRun, self._send(request, order))
+
     def create_merchant(self, merchant: m.NewMerchant) -> m.Opened:
         return cast(m.Opened, self._send(target("POST /v1/merchants"), merchant))
 

@@ -97,6 +97,19 @@ export class Client {
     return this.#send({ ...target("POST /v1/customers"), body: customer });
   }
 
+  async getSigners(customer: string): Promise<m.CustomerSigners> {
+    return this.#send(target("GET /v1/customers/{customer}/signers", customer));
+  }
+
+  async changeSigners(customer: string, order: m.NewSignersOrder): Promise<m.CustomerSigners> {
+    return this.#send({ ...target("POST /v1/customers/{customer}/signers", customer), body: structuredClone(order) });
+  }
+
+  async dryRunSigners(customer: string, order: m.NewSignersOrder): Promise<m.SignersDryRun> {
+    const request = target("POST /v1/dry-runs/customers/{customer}/signers", customer);
+    return this.#send({ ...request, body: structuredClone(order) });
+  }
+
   async createMerchant(merchant: m.NewMerchant): Promise<m.Opened> {
     return this.#send({ ...target("POST /v1/merchants"), body: merchant });
   }

@@ -141,6 +141,9 @@ fn line_of_act(action: &Action) -> Option<&'static str> {
         Action::ChangeShape(_) => "charter: resolved, slots",
         Action::ChangeCharter(change) => match **change {
             CharterChange::Adopt(_) => "charter: adopted",
+            CharterChange::Suspend(_) => "charter: resolved, suspension",
+            CharterChange::Reinstate(_) => "charter: resolved, reinstatement",
+            CharterChange::Remove(_) => "charter: resolved, removal",
             CharterChange::Amend(_) => "charter: resolved, amendment",
             CharterChange::Admit(_) => "charter: resolved, admission",
             CharterChange::ReplaceKey(_) => "charter: resolved, governing key",

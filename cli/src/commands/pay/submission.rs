@@ -10,6 +10,7 @@ use tributary_client::{
 };
 
 use super::related::Leg;
+use crate::commands::signatures::SignatureOptions;
 use crate::documents::DocumentOptions;
 use crate::names::{HurriedLabels, Name, find_customer};
 use crate::output::Format;
@@ -39,6 +40,8 @@ pub struct SubmitOptions {
     /// Exit with 3 instead of 0 if a refund or transfer is still pending.
     #[arg(long)]
     pub require_final: bool,
+    #[command(flatten)]
+    pub signatures: SignatureOptions,
 }
 
 /// A payment or hold that a command acts on.

@@ -34,6 +34,8 @@ impl Submission<'_> {
             if let Some(document) = document {
                 request = request.with_document(document);
             }
+
+            let request = self.options.signatures.sign_request(&client, request).await?;
             anyhow::Ok((client, Prepared { request, ..prepared }))
         };
         let prepared = tokio::select! {

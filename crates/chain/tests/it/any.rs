@@ -11,6 +11,7 @@ use tributary_chain::operation::{
     RegistryChange, SetFloat, SetStatus,
 };
 use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, RecordSubject};
+use tributary_chain::signers::{JointSignature, KeySignature};
 use tributary_chain::terms::{
     CallerKey, Leg, PaymentTerms, ProvedPayment, Purpose, RefundTerms, Terms,
 };
@@ -136,8 +137,19 @@ fn terms() -> BoxedStrategy<Terms> {
         payment_id().prop_map(Purpose::Void),
         prop::collection::vec(leg, 0..3).prop_map(Purpose::Split)
     ];
-    (prop::option::of(key), purpose, prop::option::of(document()))
-        .prop_map(|(key, purpose, document)| Terms { key, purpose, document })
+    let signed =
+        (public_key(), signature()).prop_map(|(key, signature)| KeySignature { key, signature });
+    let joint =
+        (any::<u64>(), prop::collection::vec(signed, 0..3)).prop_map(|(expires, signatures)| {
+            Box::new(JointSignature { expires: TimeMs::new(expires), signatures })
+        });
+    (prop::option::of(key), purpose, prop::option::of(document()), prop::option::of(joint))
+        .prop_map(|(key, purpose, document, joint_signature)| Terms {
+            key,
+            purpose,
+            document,
+            joint_signature,
+        })
         .boxed()
 }
 

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use tributary_chain::certificate::Vote;
 use tributary_chain::channel::message_hash;
 use tributary_chain::operation::RegistryChange;
+use tributary_chain::signers::{JointSignature, KeySignature, joint_message};
 use tributary_chain::succession::{Succession, ValidatorStep};
 use tributary_chain::terms::Terms;
 use tributary_chain::{
@@ -97,6 +98,7 @@ fn action_name(action: &Action) -> &'static str {
         Action::Vote(_) => "action vote",
         Action::AddDocument(_) => "action add document",
         Action::AnswerDocument(_) => "action answer document",
+        Action::ChangeSigners(_) => "action change signers",
         Action::ChangeShape(_) => "action change shape",
         Action::PlaceAccount(_) => "action place account",
     }
@@ -133,6 +135,17 @@ fn values() -> BTreeMap<&'static str, Vec<u8>> {
     let later = Certificate { successions: vec![succession.clone()], votes: Vec::new() };
     let switch = ValidatorStep::Switch(succession);
     let with_document = Terms { document: Some(sample::DOCUMENT), ..Terms::default() };
+    let expires = TimeMs::new(1_000);
+    let signed = joint_message(
+        &cluster(),
+        sample::batch().institution,
+        &sample::batch().payments[0],
+        &with_document,
+        (2, expires),
+    );
+    let joint =
+        JointSignature { expires, signatures: vec![KeySignature::new(&signing_key(1), &signed)] };
+    let signed = Terms { joint_signature: Some(Box::new(joint)), ..with_document.clone() };
     let mut values = BTreeMap::from([
         ("header", header().to_bytes()),
         ("header hash", header().hash(&cluster()).to_bytes()),
@@ -144,6 +157,7 @@ fn values() -> BTreeMap<&'static str, Vec<u8>> {
         ("batch", sample::batch().to_bytes()),
         ("batch signing hash", sample::batch().signing_hash(&cluster()).to_bytes()),
         ("terms with a document", with_document.to_bytes()),
+        ("terms with a joint signature", signed.to_bytes()),
         ("body", body().to_bytes()),
         ("body root", Body::root_of_bytes(&body().to_bytes()).to_bytes()),
         ("body with a switch", Body { step: Some(switch), ..Body::default() }.to_bytes()),

@@ -12,6 +12,7 @@ use tributary_chain::record::{AddDocument, AnswerDocument, DocumentFingerprint, 
 use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 use tributary_chain::set_rules::SetRules;
 use tributary_chain::shape::{ShapeBytes, ShapeChange};
+use tributary_chain::signers::{KeyReset, KeySignature, Signers, SignersChange, SignersOrder};
 use tributary_chain::succession::{
     ChangeValidators, NewValidator, ValidatorChange, ValidatorOrder,
 };
@@ -118,10 +119,19 @@ pub fn actions() -> Vec<Action> {
             document: DOCUMENT,
             confirms: true,
         }),
+        Action::ChangeSigners(Box::new(signers_order())),
     ]
 }
 
 pub const DOCUMENT: DocumentFingerprint = DocumentFingerprint::from_bytes([0xd0; 32]);
+
+fn signers_order() -> SignersOrder {
+    let signers = Signers { reset_delay_ms: Some(9), ..Signers::single(signing_key(6).public()) };
+    let change = SignersChange::RequestReset(KeyReset { signers, document: DOCUMENT });
+    let order = SignersOrder { account: user(), version: 2, change, signatures: Vec::new() };
+    let signatures = vec![KeySignature::new(&signing_key(5), &order.signing_hash(&cluster()))];
+    SignersOrder { signatures, ..order }
+}
 
 fn subject() -> RecordSubject {
     RecordSubject { owner: InstitutionId::new(7), name: "deal".parse().unwrap() }

@@ -4,8 +4,8 @@
 
 use tributary_chain::Action;
 use tributary_chain::resolution::Ballot;
-use tributary_ledger::governance::{Act, GovernanceView};
-use tributary_types::{ChainId, Hash};
+use tributary_ledger::governance::{Act, GovernanceView, Inventory};
+use tributary_types::{ChainId, Hash, InstitutionId};
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::admin::operations::operation;
@@ -45,6 +45,35 @@ impl Admin<'_> {
                 acts => all.extend(acts),
             }
         }
+    }
+
+    /// The open accounts and holds of an institution on all user chains, for itself, its successor or
+    /// an auditor. An account that moves meanwhile can be missing, or be listed twice.
+    ///
+    /// # Errors
+    /// [`AskError`] if a chain does not answer.
+    pub async fn inventory(self, institution: InstitutionId) -> Result<Inventory, AskError> {
+        let read = self.client.following(|client| async move {
+            let mut all = Inventory::default();
+            for chain in client.user_chains() {
+                let mut next = Some(0);
+                while let Some(from) = next {
+                    let query = Query::Inventory { institution, from };
+                    let page = client.read_as(chain, query, "an inventory", |value| match value {
+                        AnswerValue::Inventory(page) if page.next.is_none_or(|it| it > from) => {
+                            Some(page)
+                        }
+                        _ => None,
+                    });
+                    let page = page.await?.value;
+                    all.accounts.extend(page.accounts);
+                    all.holds.extend(page.holds);
+                    next = page.next;
+                }
+            }
+            Ok(all)
+        });
+        read.await
     }
 
     /// Has a chain record a ballot. A repeated one changes nothing. After the adoption, any

@@ -10,6 +10,7 @@ pub(crate) mod opening;
 pub(crate) mod operations;
 pub(crate) mod rules;
 pub(crate) mod shape;
+pub(crate) mod signers;
 pub(crate) mod validators;
 
 use crate::Client;
@@ -19,6 +20,7 @@ use crate::Client;
 /// | subject | methods |
 /// | --- | --- |
 /// | accounts, merchants and the registry | [`apply`](Self::apply), [`operate`](Self::operate), [`open_users`](Self::open_users) |
+/// | the keys of an account | [`signers`](Self::signers), [`change_signers`](Self::change_signers) |
 /// | the rules of the chains | [`rules`](Self::rules), [`upgrade_rules`](Self::upgrade_rules), [`change_limits`](Self::change_limits) |
 /// | chains and slots | [`shape`](Self::shape), [`change_shape`](Self::change_shape) |
 /// | validators | [`validators`](Self::validators), [`change_validators`](Self::change_validators) |

@@ -38,8 +38,8 @@ impl RouterAge {
             let reply = link.request(plain.clone().unwrap_or_else(|| request.clone())).await;
             let is_undecodable =
                 matches!(&reply, Err(RequestError::Refused(why)) if why.starts_with(UNDECODABLE));
-            if is_undecodable && has_documents(&request) {
-                let reason = "the router knows no documents: upgrade the programs first";
+            if is_undecodable && needs_version_8(&request) {
+                let reason = "the router knows no documents or signers: upgrade the programs first";
                 return Err(RequestError::Refused(reason.to_owned()));
             }
             if !is_undecodable || plain.is_some() {
@@ -69,9 +69,9 @@ pub(crate) fn probe() -> Bytes {
     encode(&RouterRequest::PayWithTerms { payments, owner_signatures, terms }).into()
 }
 
-fn has_documents(request: &[u8]) -> bool {
+fn needs_version_8(request: &[u8]) -> bool {
     match decode(request) {
-        Ok(RouterRequest::PayWithTerms { terms, .. }) => terms::has_documents(&terms.0),
+        Ok(RouterRequest::PayWithTerms { terms, .. }) => terms::need_version_8(&terms.0),
         Ok(RouterRequest::Operate(all)) => {
             all.0.iter().any(|it| it.action.info().target == Target::Record)
         }

@@ -7,11 +7,13 @@
 
 use std::time::Duration;
 
+use tributary_chain::signers::{JointSignature, joint_message};
 use tributary_chain::terms::{CallerKey, Leg, Purpose, Terms, owner_message};
 use tributary_ledger::{Balance, KeptKey};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    Amount, Hash, PaymentId, PaymentRecord, Reference, Signature, SigningKey, millis,
+    Amount, Hash, InstitutionId, PaymentId, PaymentRecord, Reference, Signature, SigningKey,
+    TimeMs, millis,
 };
 
 use crate::{DocumentFingerprint, Key, PaymentDraft, new_payment_id};
@@ -119,6 +121,33 @@ impl Request {
             &PaymentRecord::from(&self.payment),
             self.has_terms.then_some(&self.terms),
         )
+    }
+
+    /// What each of the payer's signers signs, if the institution `sender` is to submit it before
+    /// `expires`. It covers the [`Key`] and all else but the id. `version` is that of
+    /// [`Admin::signers`](crate::Admin::signers).
+    #[must_use]
+    pub fn joint_hash(
+        &self,
+        cluster: &Hash,
+        sender: InstitutionId,
+        version: u64,
+        expires: TimeMs,
+    ) -> Hash {
+        joint_message(
+            cluster,
+            sender,
+            &PaymentRecord::from(&self.payment),
+            &self.terms,
+            (version, expires),
+        )
+    }
+
+    /// The same request with signatures of [`Request::joint_hash`]. It needs a [`Key`] that is kept beyond
+    /// their expiry: see [`Client::joint_expiry`](crate::Client::joint_expiry).
+    pub fn with_joint_signature(self, signature: JointSignature) -> Self {
+        let terms = Terms { joint_signature: Some(Box::new(signature)), ..self.terms };
+        Self { terms, has_terms: true, ..self }
     }
 
     /// Whether the first payment of a key had this request's content, whatever its id.

@@ -70,9 +70,9 @@ impl RequestPart {
     /// Whether a node may refuse a whole batch because of this part. It then gets a batch of its own.
     /// The arguments tell what the chain's rules are known to have.
     #[must_use]
-    pub fn must_go_alone(&self, takes_terms: bool, takes_documents: bool) -> bool {
+    pub fn must_go_alone(&self, takes_terms: bool, has_version_8: bool) -> bool {
         !self.terms.is_empty() && !takes_terms
-            || !takes_documents && terms::has_documents(&self.terms)
+            || !has_version_8 && terms::need_version_8(&self.terms)
             || self.operations.iter().any(|it| !it.action.is_of_first_release())
     }
 }

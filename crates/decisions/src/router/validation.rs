@@ -103,7 +103,7 @@ pub fn chain_of_operation(
 #[must_use]
 pub fn account_of_operation(action: &Action) -> Option<(AccountId, AccountClass)> {
     match action.info().target {
-        Target::User(account) => Some((account, AccountClass::User)),
+        Target::User(account) | Target::OwnAccount(account) => Some((account, AccountClass::User)),
         Target::Merchant(account) => Some((account, AccountClass::Hf)),
         Target::Cluster | Target::Chain(_) | Target::Proposals(_) | Target::Record => None,
     }

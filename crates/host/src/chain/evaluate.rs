@@ -157,6 +157,10 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
             let later = ledger.registry().institutions().filter(|entry| Some(entry.id) > *after);
             AnswerValue::Institutions(later.take(PAGE_ENTRIES_MAX as usize).cloned().collect())
         }
+        Query::Signers(account) => AnswerValue::Signers(ledger.signers(*account)),
+        Query::Inventory { institution, from } => {
+            AnswerValue::Inventory(ledger.inventory(*institution, *from, PAGE_ENTRIES_MAX as usize))
+        }
         Query::Books => AnswerValue::Books(Box::new(ledger.books())),
         Query::Shape => AnswerValue::Shape(ledger.shape().map(Box::new)),
         Query::StuckSlots(slots) => AnswerValue::StuckSlots(ledger.stuck_slots(*slots)),

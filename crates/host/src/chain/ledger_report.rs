@@ -45,12 +45,23 @@ impl LedgerReporter {
         let open = ledger.proposals(wall_clock());
         let open: Vec<_> = open.filter(|it| !it.0.is_used && it.1.requirement.is_some()).collect();
         let actions = open.iter().flat_map(|(proposal, _)| &proposal.resolution.actions);
-        let recoveries =
-            actions.filter_map(|action| Some(action.recovered_member()?.name.to_string()));
+        let recoveries = actions
+            .filter_map(|action| {
+                action.recovered_member().map(|it| it.name).or(action.departure().map(|it| it.name))
+            })
+            .map(|it| it.to_string());
+        let suspended = ledger.charter().into_iter().flat_map(|charter| {
+            charter
+                .inactive
+                .suspended
+                .iter()
+                .filter_map(|it| Some(charter.member(*it)?.name.to_string()))
+        });
         let report = LedgerReport {
             has_charter: ledger.charter().is_some(),
             open_proposals: open.len(),
             recoveries: recoveries.collect::<BTreeSet<_>>().into_iter().collect(),
+            suspended: suspended.collect(),
             lacks_terms: rules.limits.is_none(),
             rules_in_use: is_in_use.then_some(rules.version),
             validators: ledger.validators().numbers.clone(),
@@ -73,6 +84,7 @@ fn limits(capacity: Capacity) -> Vec<LimitUse> {
         refunded,
         moved_ids,
         records,
+        signers,
         accounts,
         merchants,
         waiting_refunds,
@@ -85,6 +97,7 @@ fn limits(capacity: Capacity) -> Vec<LimitUse> {
         (keys, Limit::KEYS, Limit::ALL_KEYS),
         (references, Limit::REFERENCES, Limit::ALL_REFERENCES),
         (holds, Limit::HOLDS, Limit::ALL_HOLDS),
+        (signers, Limit::SIGNERS, Limit::ALL_SIGNERS),
         (refunded, Limit::REFUNDED, Limit::ALL_REFUNDED),
         (moved_ids, Limit::MOVED_IDS, Limit::ALL_MOVED_IDS),
         (records, Limit::RECORDS, Limit::ALL_RECORDS),

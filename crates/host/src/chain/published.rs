@@ -6,9 +6,11 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Instant;
 
 use tributary_chain::epoch::Epochs;
+use tributary_chain::membership::Departure;
 use tributary_chain::merkle::{MerklePath, TreeCommitment};
 use tributary_chain::succession::Succession;
 use tributary_chain::{Certificate, ChannelLeaf, Header};
+use tributary_decisions::rights::Reader;
 use tributary_replica::{Health, ReplicaStatus};
 use tributary_service::status::LedgerReport;
 use tributary_types::{ChainId, TimeMs};
@@ -23,6 +25,7 @@ pub struct Published {
     /// In an `Arc`, so that the chain never waits for a reader's copy.
     ledger: Mutex<Option<Arc<LedgerReport>>>,
     waiting_inputs: AtomicUsize,
+    departed: Mutex<Vec<Departure>>,
     epochs: Mutex<Option<Arc<Epochs>>>,
     /// The HF chain's epochs, for an added chain whose own state cannot tell yet.
     pub epochs_of_hf_chain: OnceLock<Epochs>,
@@ -55,6 +58,18 @@ impl Published {
     #[must_use]
     pub fn pulse(&self) -> Option<Pulse> {
         *self.pulse.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn set_departed(&self, departed: &[Departure]) {
+        departed.clone_into(&mut self.departed.lock().unwrap_or_else(PoisonError::into_inner));
+    }
+
+    /// The institutions that have left, and whose rights to read this reader has as their successor.
+    #[must_use]
+    pub fn succeeded_by(&self, reader: Reader) -> Vec<Reader> {
+        let departed = self.departed.lock().unwrap_or_else(PoisonError::into_inner);
+        let own = departed.iter().filter(|it| Reader::Institution(it.successor) == reader);
+        own.map(|it| Reader::Institution(it.institution)).collect()
     }
 
     pub fn set_ledger(&self, report: LedgerReport) {

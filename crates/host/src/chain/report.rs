@@ -19,6 +19,9 @@ impl ChainDriver {
         if let Some(report) = self.reporter.report_if_due(ledger) {
             self.outputs.published.set_ledger(report);
         }
+        if let Some(charter) = ledger.charter() {
+            self.outputs.published.set_departed(&charter.inactive.departed);
+        }
         if let Some(epochs) = ledger.known_epochs()
             && self.outputs.published.set_epochs(epochs)
             && !epochs.is_empty()

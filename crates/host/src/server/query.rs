@@ -33,6 +33,8 @@ impl Queries {
         chains: u64,
         query: Query,
     ) -> Result<Answer, NodeError> {
+        let succeeded = chain.published.succeeded_by(reader);
+        let reader = reader.or_succeeded(&succeeded, &query);
         let check = |as_of: AsOf| {
             let reader = reader.under_rules(as_of.restricts_reads);
             reader.check(&query).map(|()| reader).map_err(|what| denied(reader, &what))
@@ -51,7 +53,8 @@ impl Queries {
             Reader::Institution(_) => payment::submitter(self, chain, &value).await?,
             _ => None,
         };
-        let value = match (reader.narrow(value, submitter), query) {
+        let inherited = succeeded.iter().find_map(|it| it.narrow(value.clone(), submitter));
+        let value = match (reader.narrow(value, submitter).or(inherited), query) {
             (Some(value), Query::Payment(_) | Query::ProvePayment(_)) => {
                 first_release::reword(value)?
             }

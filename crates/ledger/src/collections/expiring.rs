@@ -22,7 +22,7 @@ use crate::state::parts::{InvalidPage, Pages};
 const ROWS_PER_LEAF: u32 = 8;
 const ROWS_PER_PAGE: u32 = 512;
 
-pub(crate) trait Entry: Encode + Decode + Copy + PartialEq {
+pub(crate) trait Entry: Encode + Decode + Clone + PartialEq {
     type Key: Ord + Copy + Debug;
     /// Most entries of all institutions together. Those of one hand-over may come on top.
     const COUNT_MAX: usize;
@@ -79,6 +79,11 @@ impl<E: Entry> ExpiringTable<E> {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &E> {
         self.rows.iter().flatten()
+    }
+
+    /// By row number, with the free ones.
+    pub(crate) fn rows(&self) -> &[Option<E>] {
+        &self.rows
     }
 
     /// Ascending by key.
@@ -203,7 +208,7 @@ impl<E: Entry> ExpiringTable<E> {
                 Some(entry) if self.get(entry.key()).is_some() => {
                     return Err("an entry exists twice".to_owned());
                 }
-                Some(entry) => self.fill(number, *entry),
+                Some(entry) => self.fill(number, entry.clone()),
                 None => drop(self.indexes.free.insert(number)),
             }
         }

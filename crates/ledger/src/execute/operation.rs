@@ -27,8 +27,9 @@ impl Core {
     ) -> Result<(), Refusal> {
         let (rules, target) = (&self.rules, action.info().target);
         let is_right_kind = match target {
-            Target::User(_) => rules.kind == ChainKind::User,
             Target::Merchant(_) | Target::Cluster | Target::Record => rules.kind == ChainKind::Hf,
+            Target::User(_) | Target::OwnAccount(_) => rules.kind == ChainKind::User,
+
             Target::Chain(_) | Target::Proposals(_) => true,
         };
         if !is_right_kind {
@@ -37,13 +38,23 @@ impl Core {
         if !self.has_action(action) {
             return Err(OutcomeCode::Malformed.into());
         }
-        match target {
-            Target::User(account) => check_account(rules, institution, account, AccountClass::User),
-            Target::Merchant(account) => {
-                check_account(rules, institution, account, AccountClass::Hf)
+        let check_sponsored = |account, class| {
+            check_account(rules, account, class)?;
+            if action.opening().is_some() || matches!(action, Action::OpenMerchant(_)) {
+                self.check_sponsor(institution, account)
+            } else {
+                self.check_sponsor_or_successor(institution, account)
             }
+        };
+        match target {
+            Target::User(account) => check_sponsored(account, AccountClass::User),
+            Target::Merchant(account) => check_sponsored(account, AccountClass::Hf),
+            Target::OwnAccount(account) => check_account(rules, account, AccountClass::User),
             Target::Chain(chain) | Target::Proposals(chain) if chain != rules.chain => {
                 Err(OutcomeCode::WrongChain.into())
+            }
+            Target::Record if self.is_suspended(institution) => {
+                Err(OutcomeCode::Unauthorized.into())
             }
             Target::Proposals(_) | Target::Record => Ok(()),
             Target::Chain(_) | Target::Cluster => {
@@ -68,29 +79,18 @@ impl Core {
     }
 }
 
-/// Checks that an account has the class `class`, belongs on this chain and is sponsored by
-/// `institution`.
+/// Checks that an account has the class `class` and belongs on this chain.
 ///
 /// # Errors
-/// `kind_mismatch`, `moved`, `unauthorized`.
-fn check_account(
-    rules: &Rules,
-    institution: InstitutionId,
-    account: AccountId,
-    class: AccountClass,
-) -> Result<(), Refusal> {
+/// `kind_mismatch`, `moved`.
+fn check_account(rules: &Rules, account: AccountId, class: AccountClass) -> Result<(), Refusal> {
     if account.class() != class {
         return Err(OutcomeCode::KindMismatch.into());
     }
     if class == AccountClass::Hf {
-        check_hf_slot(account, rules)?;
+        check_hf_slot(account, rules)
     } else {
-        check_user_slot(account, rules)?;
-    }
-    if account.institution() == institution {
-        Ok(())
-    } else {
-        Err(OutcomeCode::Unauthorized.into())
+        check_user_slot(account, rules)
     }
 }
 

@@ -64,7 +64,8 @@ impl Core {
         debit: Option<Party>,
         credit: Option<Party>,
     ) -> Result<(), Refusal> {
-        Ok(check_accounts(payment, debit, credit)?)
+        check_accounts(payment, debit, credit)?;
+        self.check_payee_is_active(payment)
     }
 
     /// Finds both parties in their tables and checks them. Returns their row numbers.

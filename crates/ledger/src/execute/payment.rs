@@ -24,6 +24,8 @@ pub(crate) struct PaymentContext<'a> {
     /// The institution that signed the batch.
     pub(crate) institution: InstitutionId,
     pub(crate) owner_signature: Option<PaymentSignature<'a>>,
+    /// Whether its terms have a valid joint signature, which takes the place of the owner's.
+    pub(crate) is_signed_jointly: bool,
     /// The position that its outcome will have.
     pub(crate) position: Position,
 }
@@ -55,14 +57,10 @@ pub(crate) const fn moved(
 }
 
 impl PaymentContext<'_> {
-    /// Checks that the asset exists and that the institution sponsors the debit account.
+    /// Checks that the asset exists and that the institution acts for the debit account.
     pub(crate) fn check_authority(&self, core: &Core) -> Result<(), Refusal> {
         core.check_asset(self.payment.asset)?;
-        if self.payment.debit.institution() == self.institution {
-            Ok(())
-        } else {
-            Err(OutcomeCode::Unauthorized.into())
-        }
+        core.check_sponsor_or_successor(self.institution, self.payment.debit)
     }
 
     /// Checks the upper limit of one payment.
@@ -76,6 +74,9 @@ impl PaymentContext<'_> {
     /// Checks the owner's signature if the debit account requires one.
     pub(crate) fn check_owner(&self, debit: &Account, core: &Core) -> Result<(), Refusal> {
         let Some(owner) = &debit.owner else { return Ok(()) };
+        if self.is_signed_jointly {
+            return Ok(());
+        }
         let missing = OutcomeCode::OwnerSignatureMissing;
         let PaymentSignature { signature, terms, result } = self.owner_signature.ok_or(missing)?;
         let holds = match result {

@@ -2,10 +2,11 @@
 
 use tributary_chain::Header;
 use tributary_chain::charter::{Adoption, Charter, CharterChange, MemberKeys};
+use tributary_chain::membership::Departure;
 use tributary_chain::operation::{InstitutionEntry, RegistryChange};
 use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules};
 use tributary_chain::shape::NewChain;
-use tributary_types::{ChainId, OutcomeCode, canonical};
+use tributary_types::{ChainId, InstitutionId, OutcomeCode, canonical};
 
 use crate::execute::block::Block;
 use crate::refusal::{Refusal, RuleBroken};
@@ -128,10 +129,20 @@ impl Core {
                 member.ok_or(OutcomeCode::RegistryConflict)?.governing_key = own.key;
                 (charter, &[][..])
             }
+            (CharterChange::Suspend(member), Some(charter)) => {
+                (with_suspension(charter, *member, true)?, &[][..])
+            }
+            (CharterChange::Reinstate(member), Some(charter)) => {
+                (with_suspension(charter, *member, false)?, &[][..])
+            }
+            (CharterChange::Remove(departure), Some(charter)) => {
+                return self.after_departure(charter, *departure);
+            }
             (CharterChange::Recover(keys), Some(mut charter)) => {
                 let new = keys.member;
                 ensure(
-                    registry.institution(new.institution).is_some_and(|it| it.name == new.name),
+                    registry.institution(new.institution).is_some_and(|it| it.name == new.name)
+                        && charter.departure(new.institution).is_none(),
                 )?;
                 charter.members.retain(|it| it.institution != new.institution);
                 charter.members.push(new);
@@ -148,6 +159,24 @@ impl Core {
         ensure(institutions.iter().all(|entry| !entry.keys.is_empty()))?;
         ensure(charter.members.iter().all(|it| after.owner_of(&it.governing_key).is_none()))?;
         Ok(self.notice(charter, institutions))
+    }
+
+    fn after_departure(
+        &self,
+        mut charter: Charter,
+        departure: Departure,
+    ) -> Result<CharterNotice, Refusal> {
+        let Departure { institution: id, name, successor } = departure;
+        ensure(self.registry.get().institution(id).is_some_and(|it| it.name == name))?;
+        ensure(charter.departure(id) != Some(&departure))?;
+        charter.remove(departure);
+        charter.version += 1;
+        ensure(charter.member(successor).is_some() && !charter.is_suspended(successor))?;
+        charter.validate().map_err(|_| OutcomeCode::Malformed)?;
+        Ok(self.notice(
+            charter,
+            vec![InstitutionEntry { id, name, keys: Vec::new(), operator: false }],
+        ))
     }
 
     /// Whether it has every institution that can act, and the chains as they are. No order of the
@@ -209,6 +238,17 @@ impl Core {
         let governance = self.governance.change();
         (governance.charter, governance.cancelled) = (Some(notice.charter), notice.cancelled);
     }
+}
+
+fn with_suspension(
+    mut charter: Charter,
+    member: InstitutionId,
+    is_suspended: bool,
+) -> Result<Charter, Refusal> {
+    ensure(charter.member(member).is_some() && charter.is_suspended(member) != is_suspended)?;
+    charter.inactive.suspended.retain(|it| *it != member);
+    charter.inactive.suspended.extend(is_suspended.then_some(member));
+    Ok(charter)
 }
 
 fn ensure(holds: bool) -> Result<(), Refusal> {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::charter::{ActionClass, Charter, CharterChange, Member, Requirement};
+use tributary_chain::membership::Departure;
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::resolution::AdminAction;
 use tributary_chain::shape::ShapeChange;
@@ -18,6 +19,8 @@ pub struct Needed {
     pub requirement: Requirement,
     /// This member's objection ends the proposal.
     pub veto: Option<InstitutionId>,
+    /// Its successor must be among those that approve. If the leaver is too, this delay applies instead.
+    pub departure: Option<(Departure, u64)>,
 }
 
 /// How far a proposal has come under the present charter.
@@ -74,7 +77,17 @@ impl Needed {
     fn to_change(charter: &Charter, change: &CharterChange) -> Option<Self> {
         match change {
             CharterChange::Adopt(_) => None,
-            CharterChange::Admit(_) => Some(Self::by_class(charter, ActionClass::Members)),
+            CharterChange::Admit(_) | CharterChange::Suspend(_) | CharterChange::Reinstate(_) => {
+                Some(Self::by_class(charter, ActionClass::Members))
+            }
+            // The successor can spend the leaver's money, as new keys can after a recovery.
+            CharterChange::Remove(departure) => {
+                let mut needed = Self::by_class(charter, ActionClass::Members);
+                let usual_ms = needed.requirement.delay_ms;
+                needed.requirement.delay_ms =
+                    usual_ms.max(charter.requirements.of(ActionClass::Recovery).delay_ms);
+                Some(Self { departure: Some((*departure, usual_ms)), ..needed })
+            }
             CharterChange::Amend(new) => {
                 let mut needed = Self::by_class(charter, ActionClass::Members);
                 // Otherwise the members could shorten a delay, and act at once.
@@ -102,12 +115,22 @@ impl Needed {
 
     fn by_class(charter: &Charter, class: ActionClass) -> Self {
         let requirement = charter.requirements.of(class);
-        Self { voters: charter.members.clone(), requirement, veto: None }
+
+        let voters = charter
+            .members
+            .iter()
+            .filter(|it| class.counts_suspended() || !charter.is_suspended(it.institution));
+        Self { voters: voters.copied().collect(), requirement, veto: None, departure: None }
     }
 
     fn all_of(voters: Vec<Member>) -> Option<Self> {
         let threshold = u16::try_from(voters.len()).ok()?;
-        Some(Self { voters, requirement: Requirement { threshold, delay_ms: 0 }, veto: None })
+        Some(Self {
+            voters,
+            requirement: Requirement { threshold, delay_ms: 0 },
+            veto: None,
+            departure: None,
+        })
     }
 
     fn standing(&self, votes: &[RecordedVote]) -> Standing {
@@ -119,12 +142,23 @@ impl Needed {
         let approvals: Vec<_> = votes.iter().filter(counts).collect();
         let mut objections = votes.iter().filter(|vote| !vote.approves);
         let threshold = usize::from(self.requirement.threshold);
-        let can_pass = threshold + objections.clone().count() <= self.voters.len()
+        let mut can_pass = threshold + objections.clone().count() <= self.voters.len()
             && !objections.any(|vote| Some(vote.member) == self.veto);
-        let deciding = threshold.checked_sub(1).and_then(|place| approvals.get(place));
-        let allowed_from = deciding.map(|vote| vote.time.plus_ms(self.requirement.delay_ms));
+        let mut deciding = threshold.checked_sub(1).and_then(|place| approvals.get(place));
+        let mut requirement = self.requirement;
+        if let Some((Departure { institution, successor, .. }, usual_ms)) = self.departure {
+            let approval_of = |member| approvals.iter().find(|vote| vote.member == member);
+            deciding = deciding
+                .zip(approval_of(successor))
+                .map(|(a, b)| if a.time < b.time { b } else { a });
+            can_pass &= votes.iter().all(|vote| vote.approves || vote.member != successor);
+            if approval_of(institution).is_some() {
+                requirement.delay_ms = usual_ms;
+            }
+        }
+        let allowed_from = deciding.map(|vote| vote.time.plus_ms(requirement.delay_ms));
         Standing {
-            requirement: can_pass.then_some(self.requirement),
+            requirement: can_pass.then_some(requirement),
             approvals: approvals.iter().map(|vote| vote.member).collect(),
             allowed_from: allowed_from.filter(|_| can_pass),
         }

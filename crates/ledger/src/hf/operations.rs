@@ -41,9 +41,10 @@ impl HfChain {
                 self.records.add(core.registry.get(), institution, add, time)
             }
             Action::AnswerDocument(answer) => self.records.answer(institution, answer, time),
-            Action::OpenAccount(_) | Action::PlaceAccount(_) | Action::SetAccountStatus(_) => {
-                Err(OutcomeCode::WrongChain.into())
-            }
+            Action::OpenAccount(_)
+            | Action::PlaceAccount(_)
+            | Action::ChangeSigners(_)
+            | Action::SetAccountStatus(_) => Err(OutcomeCode::WrongChain.into()),
         }
     }
 

@@ -17,6 +17,7 @@ use crate::execute::block::Block;
 use crate::limits::{FORMER_OWNERS_MAX, GROUP_ROWS_MAX};
 use crate::sealed::{Log, PAGE_RECORDS_MAX};
 use crate::shape::{Group, Obstacle};
+use crate::signers::AccountSigners;
 use crate::state::Core;
 use crate::state::account::Account;
 use crate::terms::Hold;
@@ -95,7 +96,9 @@ impl UserChain {
             return Err(Obstacle::Channel);
         }
         core.shape.rows_by_slot.update(core.accounts.rows());
-        if Account::count(core, group.slots) > GROUP_ROWS_MAX {
+        if Account::count(core, group.slots) + AccountSigners::count(core, group.slots)
+            > GROUP_ROWS_MAX
+        {
             return Err(Obstacle::SlotTooLarge);
         }
         let has_begun = self.begin_copy(core, time)?;
@@ -142,7 +145,7 @@ impl UserChain {
         }
         let rows = Account::count(core, group.slots) + Hold::count(core, group.slots);
         match room_for_holds {
-            None if rows > GROUP_ROWS_MAX => {
+            None if rows > GROUP_ROWS_MAX || AccountSigners::count(core, group.slots) > 0 => {
                 core.ask_for_room();
                 return Ok(false);
             }
@@ -248,7 +251,9 @@ impl Core {
         }
         let holds_follow = rows + holds > GROUP_ROWS_MAX;
         let sent_at_once = if holds_follow { rows } else { rows + holds };
-        if sent_at_once as u64 > room || holds_follow && room_for_holds.is_none() {
+        // Only a receiver that answers has the rules for these.
+        let needs_answer = holds_follow || AccountSigners::count(self, group.slots) > 0;
+        if sent_at_once as u64 > room || needs_answer && room_for_holds.is_none() {
             self.ask_for_room();
             return Ok(false);
         }

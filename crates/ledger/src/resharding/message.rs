@@ -13,6 +13,7 @@ use super::former_owners::{FormerOwner, IdQuestion};
 use crate::governance::CharterNotice;
 use crate::refusal::RuleBroken;
 use crate::shape::{AddedChain, Group, IdUse, Obstacle};
+use crate::signers::AccountSigners;
 use crate::state::account::Account;
 use crate::terms::{Hold, KeptKey, RefundedPayment};
 
@@ -46,6 +47,8 @@ pub(crate) enum ShapeMessage {
     Holds(Vec<Hold>),
     Refunded(Vec<RefundedPayment>),
     Keys(Vec<KeptKey>),
+    /// Only after a `Room`, which shows that the receiver has version 8 of the rules.
+    Signers(Vec<AccountSigners>),
     HandOver(HandOver),
     /// The receiver's answer to `Keys` without keys: the number of the group, and the further holds
     /// that it can take. It has room for as many rows as at first.
@@ -83,6 +86,7 @@ canonical_enum!(ShapeMessage, "shape message", {
     20 => Room((u64, u64)),
     21 => Charter(CharterNotice),
     22 => CharterTaken(u64),
+    23 => Signers(Vec<AccountSigners>),
     64 => Epochs(Vec<Epoch>),
 });
 

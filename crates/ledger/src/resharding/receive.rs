@@ -35,7 +35,12 @@ impl UserChain {
                 core.take_room(source, number, holds);
                 Ok(())
             }
-            ShapeMessage::Room(_) => Err(RuleBroken("malformed message about the shape")),
+            ShapeMessage::Signers(rows) if core.rules.version.has_signers => {
+                core.take_rows(source, rows, block.time)
+            }
+            ShapeMessage::Room(_) | ShapeMessage::Signers(_) => {
+                Err(RuleBroken("malformed message about the shape"))
+            }
             ShapeMessage::Keys(rows) => core.take_rows(source, rows, block.time),
             ShapeMessage::HandOver(hand_over) => {
                 core.take_slots(source, hand_over, block.time)?;

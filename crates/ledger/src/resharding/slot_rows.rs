@@ -12,17 +12,24 @@ use crate::refusal::RuleBroken;
 use crate::shape::Group;
 use crate::state::Core;
 
-const ROW_BYTES_MAX: usize = 100;
+pub(crate) const ROW_BYTES_MAX: usize = 100;
 pub(super) const ROWS_PER_MESSAGE: usize = 3_072;
-const _: () = assert!(ROWS_PER_MESSAGE * ROW_BYTES_MAX < SHAPE_MESSAGE_BYTES_MAX);
+/// The highest [`SlotRow::weight`].
+const WEIGHT_MAX: usize = 32;
+const _: () = assert!((ROWS_PER_MESSAGE + WEIGHT_MAX) * ROW_BYTES_MAX < SHAPE_MESSAGE_BYTES_MAX);
 /// So many rows do not fit a hand-over, so it is needless to count further ones.
 pub(crate) const ROWS_COUNTED_MAX: usize = GROUP_ROWS_MAX + 1;
 
-/// A row that belongs to the slot of a user. It takes at most [`ROW_BYTES_MAX`] in a message.
+/// A row that belongs to the slot of a user.
 pub(crate) trait SlotRow: Clone {
     /// Tables are sent in ascending order of this number. Accounts come first.
     const TURN: u8;
     const MESSAGE: fn(Vec<Self>) -> ShapeMessage;
+
+    /// It counts as this many rows, each of at most [`ROW_BYTES_MAX`] in a message.
+    fn weight(&self) -> usize {
+        1
+    }
 
     /// The number of rows in these slots. It may end at [`ROWS_COUNTED_MAX`].
     fn count(core: &Core, slots: SlotRange) -> usize;
@@ -83,7 +90,12 @@ impl Core {
 }
 
 pub(super) fn send_rows<R: SlotRow>(core: &mut Core, receiver: ChainId, rows: &[R]) {
-    for rows in rows.chunks(ROWS_PER_MESSAGE) {
+    let mut weight = 0;
+    let fills_message = |row: &R| {
+        weight = row.weight() + if weight < ROWS_PER_MESSAGE { weight } else { 0 };
+        weight >= ROWS_PER_MESSAGE
+    };
+    for rows in rows.split_inclusive(fills_message) {
         core.channels.send(receiver, R::MESSAGE(rows.to_vec()).into());
     }
 }

@@ -23,6 +23,7 @@ use crate::hf::HfChain;
 use crate::ledger::{ChainState, Ledger};
 use crate::resharding::OnMove::{self, Stays};
 use crate::sealed::{Directory, Records};
+use crate::signers::AccountSigners;
 use crate::state::Core;
 use crate::state::account::Account;
 use crate::state::page::PageBytes;
@@ -109,6 +110,7 @@ impl Core {
             rules: _,
             registry: _,
             accounts,
+            signers,
             window,
             channels,
             terms,
@@ -144,6 +146,9 @@ impl Core {
                 visit(section::SEALED_DIRECTORY + offset, &mut Directory(log), Stays);
                 visit(section::SEALED_PAGES + offset, &mut Records(log), Stays);
             }
+        }
+        if version.has_signers {
+            visit(section::SIGNERS, &mut Entries::of(signers), OnMove::rows::<AccountSigners>());
         }
         visit(section::EPOCHS, epochs, Stays);
         visit(section::GOVERNANCE, governance, Stays);
@@ -228,6 +233,8 @@ pub(crate) mod section {
     pub(crate) const SEALED_DIRECTORY: u8 = 19;
     /// This section and the next two: the pages of each log.
     pub(crate) const SEALED_PAGES: u8 = 22;
+    /// By row number, from version 8 of the rules on.
+    pub(crate) const SIGNERS: u8 = 25;
     /// One page, from the first restore on.
     pub(crate) const EPOCHS: u8 = 32;
     /// One page, from the first ballot or charter on.

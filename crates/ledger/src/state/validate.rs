@@ -57,6 +57,12 @@ impl Ledger {
     /// The first [`Violation`] found.
     pub fn validate_rows(&self) -> Result<(), Violation> {
         self.validate_accounts()?;
+        let core = &self.core;
+        check(
+            "signers belong to their accounts",
+            core.signers.iter().all(|it| core.fits_its_account(it)),
+            || "an account with signers is missing, or has another owner".to_owned(),
+        )?;
         check("holds are covered and counted", self.core.are_holds_consistent(), || {
             "a payer's holds exceed its balance, or have another sum".to_owned()
         })?;

@@ -121,7 +121,7 @@ impl UserChain {
             return Err(Refusal { code: OutcomeCode::RefundExceedsPayment, detail: rest });
         }
         if core.terms.refunded.get(key).is_none()
-            && !core.has_room_for_refunded(context.institution, known.is_some())
+            && !core.has_room_for_refunded(context.payment.debit.institution(), known.is_some())
         {
             return Err(OutcomeCode::LimitReached.into());
         }

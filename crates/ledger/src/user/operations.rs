@@ -26,6 +26,7 @@ impl UserChain {
             Action::OpenAccount(open) => open_account(core, open, time),
             Action::PlaceAccount(place) => place_account(core, place, time),
             Action::SetAccountStatus(set) => self.set_status(core, set),
+            Action::ChangeSigners(order) => core.change_signers(order, time),
             // It takes effect at the end of the block.
             Action::SetRules(_) => Ok(()),
             Action::ChangeValidators(order) => core.change_validators(order),
@@ -54,6 +55,9 @@ impl UserChain {
             return Err(OutcomeCode::AccountNotEmpty.into());
         }
         core.accounts.row_mut(number).status = set.status;
+        if set.status == AccountStatus::Closed {
+            core.signers.remove(set.account.get());
+        }
         Ok(())
     }
 }

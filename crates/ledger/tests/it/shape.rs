@@ -9,6 +9,7 @@ mod liars;
 mod moves;
 mod placement;
 mod random;
+mod signers;
 mod validators;
 
 use tributary_chain::operation::OpenAccount;
@@ -21,7 +22,7 @@ use tributary_ledger::{Ledger, Parameters, ShapeProof};
 use tributary_types::OutcomeCode::{self, *};
 use tributary_types::payment::Payment;
 use tributary_types::{
-    AccountClass, AccountId, ChainId, Detail, PaymentKind, Receipt, Slot, SlotRange,
+    AccountClass, AccountId, ChainId, Detail, InstitutionId, PaymentKind, Receipt, Slot, SlotRange,
 };
 
 use crate::harness::{
@@ -131,10 +132,20 @@ impl World {
     }
 
     fn send(&mut self, chain: ChainId, payment: &Payment, terms: &Option<Terms>) -> Receipt {
-        let mut batch = Batch::empty(chain, BANK);
+        self.send_as(BANK, chain, payment, terms)
+    }
+
+    fn send_as(
+        &mut self,
+        sender: InstitutionId,
+        chain: ChainId,
+        payment: &Payment,
+        terms: &Option<Terms>,
+    ) -> Receipt {
+        let mut batch = Batch::empty(chain, sender);
         batch.payments.push(payment.into());
         batch.terms.extend(terms.clone().map(|terms| PaymentTerms { payment: 0, terms }));
-        let batch = batch.signed(&self.genesis.hash(), &institution_key(BANK));
+        let batch = batch.signed(&self.genesis.hash(), &institution_key(sender));
         self.block(chain, vec![batch], Vec::new()).outcomes.receipts[0]
     }
 

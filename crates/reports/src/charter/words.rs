@@ -37,8 +37,21 @@ pub fn unapproved(chain: ChainId) -> String {
 }
 
 pub fn name(institution: InstitutionId, charter: Option<&Charter>) -> String {
-    let member = charter.and_then(|charter| charter.member(institution));
-    member.map_or_else(|| format!("institution {institution}"), |member| member.name.to_string())
+    let member = charter.and_then(|charter| Some(charter.member(institution)?.name));
+    let name = member.or_else(|| Some(charter?.departure(institution)?.name));
+    name.map_or_else(|| format!("institution {institution}"), |name| name.to_string())
+}
+
+/// One sentence for each institution that is suspended or has left.
+pub fn inactive(charter: &Charter) -> Vec<String> {
+    let name = |institution| name(institution, Some(charter));
+    let suspended =
+        charter.inactive.suspended.iter().map(|it| format!("{} is suspended.", name(*it)));
+    let departed =
+        charter.inactive.departed.iter().map(|it| {
+            format!("{} has left, and {} is its successor.", it.name, name(it.successor))
+        });
+    suspended.chain(departed).collect()
 }
 
 /// Such as "2 members, and a delay of 7d".
@@ -160,6 +173,18 @@ fn of_charter(change: &CharterChange, charter: Option<&Charter>) -> String {
                 of_requirements(&adoption.requirements)
             )
         }
+        CharterChange::Suspend(it) => {
+            format!("Suspend {}: its accounts can neither pay nor be paid.", name(*it, charter))
+        }
+        CharterChange::Reinstate(it) => format!("End the suspension of {}.", name(*it, charter)),
+        CharterChange::Remove(it) => format!(
+            "Remove {} for good, with {successor} as its successor.\n  The keys and certificates of \
+             institution {} lapse, also those of its validators.\n  {successor} must approve, and \
+             can spend the money of those accounts.",
+            it.name,
+            it.institution,
+            successor = name(it.successor, charter)
+        ),
         CharterChange::Amend(new) => format!("Amend the charter.{}", of_requirements(new)),
         CharterChange::Admit(keys) => {
             format!("Admit {} as a member.{}", keys.member.name, of_keys(keys))

@@ -194,7 +194,11 @@ fn new_keys(action: &Action) -> Option<(InstitutionId, Vec<PublicKey>)> {
                 keys.push(new.member.governing_key);
                 Some((new.member.institution, keys))
             }
-            CharterChange::Adopt(_) | CharterChange::Amend(_) => None,
+            CharterChange::Adopt(_)
+            | CharterChange::Amend(_)
+            | CharterChange::Suspend(_)
+            | CharterChange::Reinstate(_)
+            | CharterChange::Remove(_) => None,
         },
         _ => None,
     }

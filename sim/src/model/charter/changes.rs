@@ -131,7 +131,19 @@ impl Chain {
             CharterChange::Adopt(adoption) => {
                 (present.is_none() && self.is_described_by(adoption)).then_some(())?;
                 let requirements = adoption.requirements.clone();
-                (Charter { version, members: Vec::new(), requirements }, adoption.members.clone())
+                (
+                    Charter {
+                        version,
+                        members: Vec::new(),
+                        requirements,
+                        inactive: Default::default(),
+                    },
+                    adoption.members.clone(),
+                )
+            }
+            // No workload proposes these.
+            CharterChange::Suspend(_) | CharterChange::Reinstate(_) | CharterChange::Remove(_) => {
+                return None;
             }
             CharterChange::Amend(new) => {
                 (Charter { version, requirements: new.clone(), ..present? }, Vec::new())

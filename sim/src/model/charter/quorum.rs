@@ -55,7 +55,12 @@ impl Governance {
                 let voters: Vec<_> = adoption.members.iter().map(|it| it.member).collect();
                 Quorum { threshold: voters.len(), voters, delay_ms: 0 }
             }
-            CharterChange::Admit(_) => members,
+            CharterChange::Admit(_) | CharterChange::Suspend(_) | CharterChange::Reinstate(_) => {
+                members
+            }
+            CharterChange::Remove(_) => {
+                Quorum { delay_ms: members.delay_ms.max(recovery.delay_ms), ..members }
+            }
             CharterChange::Amend(new) => {
                 let delays =
                     ActionClass::ALL.map(|it| (self.of_class(it).delay_ms, new.of(it).delay_ms));

@@ -2,6 +2,7 @@
 
 mod adoption;
 mod keys;
+mod leaving;
 mod resolutions;
 
 use tributary_chain::charter::{
@@ -10,7 +11,7 @@ use tributary_chain::charter::{
 use tributary_chain::operation::{InstitutionKey, RegistryChange};
 use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 use tributary_chain::succession::ChangeValidators;
-use tributary_types::{AssetId, InstitutionId, PublicKey, SigningKey};
+use tributary_types::{AssetId, PublicKey, SigningKey};
 
 use super::validators::change;
 use super::*;

@@ -83,6 +83,6 @@ fn the_header_after_aliases_never_changes() {
     let hash = scene.world.tick(ONE).header.hash(&scene.world.genesis.hash());
     assert_eq!(
         hash.to_string(),
-        "a0795a1305dd7bd72c9d1a3aa3d4e434204ddc03766a71477291f9bc28bba154"
+        "5dc01cb9e6dab9854e902fb1266526cf67423c1ab086fb1bfc4441d65f382012"
     );
 }

@@ -44,10 +44,14 @@ fn of_ledger(view: &ChainView) -> Vec<Finding> {
     findings.extend(ledger.frozen.iter().map(|source| frozen_channel(*source, chain)));
     findings.extend(ledger.recoveries.iter().map(|member| {
         let text = format!(
-            "a proposal would replace all keys of {member}. If {member} has not asked for that, it must \
-             object."
+            "a proposal would replace or end all keys of {member}. If {member} has not asked for \
+             that, it must object."
         );
         Finding::warning(format!("recovery {member}"), text).with_command("tributary proposals")
+    }));
+    findings.extend(ledger.suspended.iter().map(|member| {
+        let text = format!("{member} is suspended: its accounts can neither pay nor be paid.");
+        Finding::warning(format!("suspended {member}"), text).with_command("tributary charter show")
     }));
     let (now, most) = (ledger.validators.len(), ledger.validators_most);
     if now < VALIDATORS_MIN && most >= VALIDATORS_MIN {

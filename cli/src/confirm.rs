@@ -1,0 +1,18 @@
+//! Asks a person before a key signs.
+
+use std::io::{self, IsTerminal as _};
+
+use anyhow::{Result, ensure};
+
+use crate::exit::tell;
+
+/// Says what would be signed. In a terminal it then waits for "yes", unless that `is_given`.
+pub fn confirm_signing(effect: &str, verb: &str, is_given: bool) -> Result<()> {
+    tell(effect);
+    if !is_given && io::stdin().is_terminal() {
+        tell(&format!("Do you {verb} this? Type yes to sign."));
+        let answer = io::stdin().lines().next().transpose()?;
+        ensure!(answer.is_some_and(|it| it.trim() == "yes"), "nothing was signed");
+    }
+    Ok(())
+}

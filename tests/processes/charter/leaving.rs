@@ -1,0 +1,73 @@
+//! A member's keys and machines are gone. The others suspend it, remove it, and empty its accounts.
+
+use super::*;
+
+#[test]
+fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone() {
+    let cluster = Cluster::up(&["--chains", "2", "--institutions", "alpha,bravo,charlie"]);
+    let all @ [alpha, bravo, charlie] = &Member::all(&cluster);
+    let files = NAMES.map(|name| format!("{}/{name}.json", cluster.dir()));
+    all.iter()
+        .zip(&files)
+        .for_each(|(it, file)| it.says(&format!("charter init --out {file}"), 0, &[]));
+    let id = alpha
+        .id_of(&format!("charter adopt {} --threshold 2 --require recovery=2:1s", files.join(" ")));
+    [bravo, charlie].iter().for_each(|it| it.says(&format!("approve {id}"), 0, &[]));
+    for (member, customer, merchant) in
+        [(alpha, "al", "cafe"), (charlie, "ann", "shop"), (charlie, "ben", "kiosk")]
+    {
+        member.says(&format!("accounts open {customer} --currency GBP"), 0, &[]);
+        member.says(&format!("merchants open {merchant} --currency GBP --float 2.00"), 0, &[]);
+        member.says(&format!("pay issuer {customer} 10.00"), 0, &[]);
+    }
+    alpha.says("pay al charlie/shop 3.00", 0, &[]);
+    alpha.says("holds create al charlie/shop 7.00 --for 1d", 0, &[]);
+    let promised = charlie.id_of("holds create ann alpha/cafe 4.00 --for 1d");
+    charlie.says("accounts freeze ben", 0, &[]);
+
+    alpha.resolves("charter suspend charlie", bravo);
+    charlie.says("pay ann shop 1.00", 1, &["unauthorized"]);
+    wait_until("status warns", LIMIT, || {
+        text(&cluster.run_raw(&["status"]).stdout).contains("charlie is suspended")
+    });
+    let machines = cluster.processes("charlie-");
+    machines.iter().for_each(|name| cluster.signal(name, Signal::SIGSTOP));
+    std::fs::remove_dir_all(&charlie.directory).unwrap();
+
+    let remove = "charter remove charlie --successor bravo";
+    bravo.says(remove, 1, NEEDS_TWO);
+    let id = alpha.id_of(&format!("propose -- {remove}"));
+    bravo.says(&format!("approve {id}"), 0, &["can spend the money"]);
+    wait_until("the delay is over", LIMIT, || {
+        cluster.run_raw(&["proposals", "enact", &id]).status.success()
+    });
+    alpha.says("charter show", 0, &["charlie has left"]);
+    alpha.says("charter wind-down charlie", 1, &["may not read"]);
+    let journal = format!("{}/paid.csv", bravo.directory);
+    let pay_out = &format!("charter wind-down charlie --pay-out {journal}");
+    alpha.says(pay_out, 1, &["only the successor"]);
+    assert_eq!(bravo.json("charter wind-down charlie").as_array().unwrap().len(), 4);
+    bravo.says(
+        pay_out,
+        1,
+        &["4.00 GBP 6.00 GBP a hold is open", "frozen", "0.00 GBP 3.00 GBP closed"],
+    );
+    alpha.says("pay al charlie/shop 1.00", 1, &["credit_account_closed"]);
+    alpha.says("pay al cafe 7.00", 0, &[]);
+
+    alpha.says(&format!("holds capture {promised}"), 0, &[]);
+    bravo.says("accounts reopen charlie/ben", 0, &[]);
+    bravo.says("pay charlie/ben alpha/cafe 1.00", 0, &[]);
+    bravo.says(pay_out, 0, &["0.00 GBP 9.00 GBP closed", "is empty and closed"]);
+    assert_eq!(bravo.json("charter wind-down charlie"), json!([]));
+    bravo.says("accounts show charlie/ann", 0, &["closed", "balance 0.00 GBP"]);
+    let journal = std::fs::read_to_string(journal).unwrap();
+    let paid = journal
+        .lines()
+        .filter(|it| it.ends_with(",committed"))
+        .map(|it| it.split(',').nth(2).unwrap());
+    assert_eq!(paid.collect::<Vec<_>>(), ["600", "300", "900"]);
+    bravo.says("books", 0, &[]);
+    bravo.says("charter log", 0, &["alpha, bravo, charlie Adopt", "alpha, bravo Suspend charlie"]);
+    machines.iter().for_each(|name| cluster.signal(name, Signal::SIGCONT));
+}
