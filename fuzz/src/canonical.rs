@@ -4,11 +4,12 @@
 use tributary_chain::charter::{Adoption, CharterChange, Member, MemberKeys, Requirements};
 use tributary_chain::epoch::{CertifiedBlock, EpochStart, EpochStep};
 use tributary_chain::resolution::{Ballot, Resolution};
+use tributary_chain::trust::{Assignment, Auditor, CaCertificate};
 use tributary_chain::{
     Action, Batch, Body, Certificate, Delivery, Header, Message, Operation, ValidatorSet,
 };
 use tributary_decisions::relay::verify::{Verdict, Verifier};
-use tributary_ledger::proof::{BlockProof, EpochsProof};
+use tributary_ledger::proof::{BlockProof, EpochsProof, TrustProof};
 use tributary_ledger::{BlockOutcomes, DeliveryCheck, Ledger};
 use tributary_types::codec::{Decode, decode_exact};
 use tributary_types::{Encode, PaymentRecord, Receipt, SigningKey};
@@ -61,19 +62,43 @@ pub(crate) fn batches() -> Vec<Vec<u8>> {
     [encoded(sampled_batches()), vec![batch_with_ballot().to_bytes()]].concat()
 }
 
+/// The samples' cluster has no charter, so no list is valid.
+pub(crate) fn trust_proof(bytes: &[u8]) {
+    let Some(proof) = one_encoding::<TrustProof>(bytes) else { return };
+    assert!(proof.verify(&WORLD.genesis).is_err(), "a forged trust list");
+}
+
+pub(crate) fn trust_proofs() -> Vec<Vec<u8>> {
+    let routes = crate::proofs::routes().expect("a block of the HF chain");
+    let (header, descendants, certificate) =
+        (routes.header, routes.descendants, routes.certificate);
+    let (list, block) =
+        (adoption().charter().trust, CertifiedBlock { header, descendants, certificate });
+    vec![TrustProof { list, epoch_ms: 0, parts: routes.parts, block }.to_bytes()]
+}
+
+fn adoption() -> Adoption {
+    let (genesis, key) = (&WORLD.genesis, SigningKey::from_seed([9; 32]));
+    let (bank, chain) = (&genesis.institutions[0], genesis.hf_chain());
+    let member = Member { institution: bank.id, name: bank.name, governing_key: key.public() };
+    let (ca, name) = (CaCertificate { der: vec![0x30, 0] }, || "one".parse().expect("a name"));
+    let members = vec![MemberKeys { member, batch_keys: bank.keys.clone(), cas: vec![ca.clone()] }];
+    let assignments = vec![Assignment { process: name(), institution: bank.id }];
+    let auditors = vec![Auditor { name: name(), key: genesis.hash(), ca }];
+    let (requirements, validators) = (Requirements::usual(2, 3), vec![(chain, genesis.hash())]);
+    Adoption { members, requirements, validators, assignments, auditors }
+}
+
 fn batch_with_ballot() -> Batch {
     let (genesis, key) = (&WORLD.genesis, SigningKey::from_seed([9; 32]));
-    let (bank, chain, time) = (&genesis.institutions[0], genesis.hf_chain(), genesis.created);
-    let member = Member { institution: bank.id, name: bank.name, governing_key: key.public() };
-    let members = vec![MemberKeys { member, batch_keys: bank.keys.clone() }];
-    let (requirements, validators) = (Requirements::usual(2, 3), vec![(chain, genesis.hash())]);
-    let actions = vec![CharterChange::Adopt(Adoption { members, requirements, validators }).into()];
+    let (chain, time) = (genesis.hf_chain(), genesis.created);
+    let actions = vec![CharterChange::Adopt(adoption()).into()];
     let resolution =
         Resolution { actions, charter: 0, epoch: None, drafted: time, expires: time, nonce: 1 };
     let action =
         Action::Vote(Box::new(Ballot::sign(&genesis.hash(), chain, resolution, true, &key)));
     let first = sampled_batches().find_map(|batch| batch.operations.first());
-    let mut batch = Batch::empty(chain, bank.id);
+    let mut batch = Batch::empty(chain, crate::samples::BANK);
     batch.operations.extend(first.map(|first| Operation { id: first.id, action }));
     batch.signed(&genesis.hash(), &key)
 }

@@ -2,8 +2,10 @@
 //! gives the process another identity, and no error message quotes a key.
 
 use rustls_pki_types::CertificateDer;
+use tributary_chain::trust::CaCertificate;
 use tributary_service::keys::{KeyError, KeyUri, read_signing_key, without_pin, write_seed};
 use tributary_transport::authority::{AuthorityError, CertificateAuthority};
+use tributary_transport::trust;
 use tributary_transport::{Credentials, Identity, IdentityError};
 use tributary_types::SigningKey;
 
@@ -109,6 +111,9 @@ fn authority(ca: Option<&[u8]>, key: Option<&[u8]>) {
 
 /// The identity in a certificate. A listener reads it after the certificate was verified.
 fn peer(content: &[u8]) {
+    // A member can put any bytes into the charter as its CA.
+    let key = trust::ca_key(&CaCertificate { der: content.to_vec() });
+    assert!(trust::read_cas(&to_pem(content)).is_err() || key.is_some(), "a CA without a key");
     match Identity::of_certificate(&CertificateDer::from(content)) {
         Ok(identity) => assert_eq!(identity.to_string().parse(), Ok(identity)),
         Err(IdentityError::Count(count)) => assert_ne!(count, 1),

@@ -27,7 +27,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 40] = [
+pub const TARGETS: [Target; 41] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -37,6 +37,7 @@ pub const TARGETS: [Target; 40] = [
     target("serde_values", wire::values, wire::value_samples, MESSAGE),
     target("peer_message", raft_messages::check, raft_messages::samples, MESSAGE),
     target("body", canonical::body, canonical::bodies, MESSAGE),
+    target("trust_proof", canonical::trust_proof, canonical::trust_proofs, MESSAGE),
     target("batch", canonical::batch, canonical::batches, MESSAGE),
     target("delivery", canonical::delivery, canonical::deliveries, MESSAGE),
     target("message", canonical::message, canonical::messages, MESSAGE),

@@ -41,6 +41,9 @@ async fn serve(loaded: &LoadedConfig) -> Result<(), Box<dyn std::error::Error>> 
     let observer = observer.with_revocations(move || revocations.to_text());
     let endpoint = relay.endpoint.clone();
     let observer = observer.with_details(move |status| {
+        status.issuers = endpoint.issuers();
+        status.trust_list = endpoint.trust().list().map(|it| it.hash());
+        status.trust_serial = endpoint.trust().version().map(|it| it.serial);
         status.certificate_ends_ms = Some(endpoint.certificate_ends_ms());
     });
     supervisor.task("http", observer.serve(readiness, Some(metrics)));

@@ -8,7 +8,8 @@ use tributary_service::topology::{RelayEntry, TopologyError};
 use tributary_service::topology_file::TopologyFile;
 use tributary_service::{Supervisor, Topology};
 use tributary_transport::{
-    BindError, Credentials, CredentialsError, Endpoint, NodeLinks, Renewal, Revocations, Role,
+    BindError, Credentials, CredentialsError, Endpoint, NodeLinks, Renewal, RevocationFile,
+    RevocationFileError, Role, Trust,
 };
 use tributary_types::ChainId;
 
@@ -33,6 +34,8 @@ pub enum StartError {
     OtherIdentity { expected: String, found: String },
     #[error(transparent)]
     Bind(#[from] BindError),
+    #[error(transparent)]
+    Trust(#[from] RevocationFileError),
 }
 
 /// A configuration, and the content of all files that it names.
@@ -82,10 +85,14 @@ impl Relay {
     /// Starts all tasks on the current runtime.
     ///
     /// # Errors
-    /// [`StartError::Bind`] if no local port can be opened.
+    /// [`StartError`] if no local port can be opened, or the stored trust list cannot be read.
     pub fn start(loaded: &LoadedConfig, supervisor: &Supervisor) -> Result<Self, StartError> {
         let LoadedConfig { config, genesis, topology, credentials, .. } = loaded;
+        credentials.trust().follow(genesis);
+        let stored = config.tls.trust_file(&config.name);
+        let stored = RevocationFile::open_for_charter(stored, credentials.trust())?;
         let endpoint = Endpoint::client(credentials)?;
+        supervisor.task("trust list", async { Err::<(), _>(stored.run().await) });
         let links = NodeLinks::new(endpoint.clone());
         let started =
             Channels::start(genesis, topology.clone(), config.rank, links, supervisor.clone());
@@ -109,8 +116,8 @@ impl Relay {
 
     /// The certificates that the relay refuses.
     #[must_use]
-    pub const fn revocations(&self) -> &Revocations {
-        self.endpoint.revocations()
+    pub const fn revocations(&self) -> &Trust {
+        self.endpoint.trust()
     }
 
     /// The state of all channels, for the readiness check.

@@ -260,7 +260,7 @@ impl Handler for FrontEndHandler {
         }
     }
 
-    /// A router stores nothing. It has the revocations of every node that has answered it, and a
+    /// A router's own file may be old. It has the revocations of every node that has answered it, and a
     /// leader has those of a quorum.
     fn knows_revocations(&self) -> bool {
         self.queues.borrow().values().any(|queues| queues.chain().has_had_leader())

@@ -111,6 +111,7 @@ impl Router {
             None if role == Role::Auditor => None,
             None => return Err(StartError::NoAuditor(found)),
         };
+        credentials.trust().follow(&genesis);
         let endpoint = Endpoint::client(&credentials)?.with_typed_errors();
         if let Some(spec) = genesis.chains.iter().find(|it| topology.nodes_of(it.id).is_empty()) {
             return Err(StartError::NoReplica(spec.id));

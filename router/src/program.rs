@@ -13,7 +13,7 @@ use tributary_service::shutdown::stop_signal;
 use tributary_service::topology_file::TopologyFile;
 use tributary_service::with_causes;
 use tributary_service::{ServiceArgs, Supervisor, Topology, keys, runtime, settings, telemetry};
-use tributary_transport::{Credentials, UnixSockets};
+use tributary_transport::{Credentials, RevocationFile, UnixSockets};
 
 use crate::{LoadedConfig, Router, RouterSettings, metric};
 
@@ -33,7 +33,7 @@ fn run(arguments: &ServiceArgs) -> anyhow::Result<()> {
     }
     settings::log_effective(&settings);
     let runtime = runtime::builder().build()?;
-    runtime.block_on(serve(&settings.name, config, http))
+    runtime.block_on(serve(&settings, config, http))
 }
 
 /// Reads every file that the configuration names.
@@ -86,17 +86,20 @@ fn read_genesis(path: &Path) -> anyhow::Result<Genesis> {
 
 /// Serves until a signal stops the router or one of its tasks ends.
 async fn serve(
-    name: &str,
+    settings: &RouterSettings,
     config: LoadedConfig<keys::Signer>,
     http: SocketAddr,
 ) -> anyhow::Result<()> {
     let metrics = telemetry::install_metrics()?;
     telemetry::describe_metrics(metric::HELP);
     metric::start_counters();
-    let revocations = config.credentials.revocations().clone();
-    let observer = Observer::bind(http).await?.with_revocations(move || revocations.to_text());
+    let (name, trust) = (&settings.name, config.credentials.trust().clone());
+    trust.follow(&config.genesis);
+    let stored = RevocationFile::open_for_charter(settings.tls.trust_file(name), &trust)?;
+    let observer = Observer::bind(http).await?.with_revocations(move || trust.to_text());
     let (supervisor, mut deaths) = Supervisor::new();
     let router = Router::start_with(config, &supervisor)?;
+    supervisor.task("trust list", async { Err::<(), _>(stored.run().await) });
     let sources = Arc::new(router.status_sources());
     let details = Arc::clone(&sources);
     let observer = observer.named("router", name).with_details(move |it| details.complete(it));

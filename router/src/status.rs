@@ -25,6 +25,9 @@ impl StatusSources {
     }
 
     pub fn complete(&self, status: &mut ProcessStatus) {
+        status.issuers = self.endpoint.issuers();
+        status.trust_list = self.endpoint.trust().list().map(|it| it.hash());
+        status.trust_serial = self.endpoint.trust().version().map(|it| it.serial);
         status.certificate_ends_ms = Some(self.endpoint.certificate_ends_ms());
         status.signer = self.key.as_ref().map(|key| key.status());
         status.devices.extend(self.device());

@@ -1,5 +1,6 @@
 //! Three institutions adopt a charter, and none of them acts alone afterwards.
 
+mod cas;
 mod leaving;
 mod signers;
 
@@ -99,8 +100,12 @@ fn the_example_of_the_page_works_and_each_class_needs_its_members() {
     alpha.says("validator add --chain 4", 1, NEEDS_TWO);
     let [governing, batch] = ["a", "b"].map(|name| alpha.new_key(name).1);
     alpha.says(&format!("institutions add delta --key {batch}"), 1, &["charter admit"]);
+    let ca = format!("{}/delta", cluster.dir());
+    alpha.says(&format!("certificates new-ca delta --ca {ca}"), 0, &[]);
     alpha.resolves(
-        &format!("charter admit delta --governing-key {governing} --batch-key {batch}"),
+        &format!(
+            "charter admit delta --governing-key {governing} --batch-key {batch} --ca {ca}/ca.pem"
+        ),
         &bravo,
     );
     alpha.says("propose -- charter amend members=5", 1, &["from 1 to 4, not 5"]);

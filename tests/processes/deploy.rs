@@ -1,6 +1,7 @@
 //! The commands of deploy/README.md and docs/GROWTH.md work as written, and the example
 //! configuration is one that the programs take.
 
+mod change_over;
 mod currencies;
 mod guide;
 mod machine;
@@ -65,9 +66,10 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     old[1].says("tributary books", 0, "");
     old[1].says("tributary deploy join first.json", 1, "the bundle lacks delta-shard");
     adopt_a_charter(&mut old);
+    change_over::under_load(&mut old, &site);
     old.iter().chain(&new).chain([&golf]).for_each(Machine::assert_secrets_stayed);
 
-    let charlie = &mut old[2];
+    let [alpha, _, charlie] = &mut old;
     if fs::exists(FAKETIME).expect("readable") {
         charlie.clock = Some("+5m");
         charlie.says("tributary deploy check", 1, "ahead of its clock: set both by NTP");
@@ -83,6 +85,9 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     charlie.says(&format!("{create} replacement"), 0, "");
     charlie.says("tributary deploy check", 3, "alpha-shard ok");
     charlie.edit("/etc/tributary/genesis.json", |genesis| genesis["cluster"] = "other".into());
+    // With this genesis it can verify no trust list, so it needs alpha's CA in its file.
+    let cas = [alpha.etc(), charlie.etc()].map(|it| fs::read(it.join("ca.pem")).expect("a CA"));
+    fs::write(charlie.etc().join("ca.pem"), cas.concat()).expect("written");
     charlie.says("tributary deploy check", 1, "alpha-shard wrong it is in cluster");
 }
 

@@ -13,7 +13,7 @@ use tributary_service::Topology;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{Identity, Role};
 
-use crate::cluster::certificates::{VALIDITY_DAYS, keep_copy};
+use crate::cluster::certificates::{VALIDITY_DAYS, cas_of_nodes, keep_copy};
 use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
 use crate::cluster::layout::Layout;
 use crate::cluster::ports::FreePorts;
@@ -101,7 +101,11 @@ pub async fn run(
     let identity = Identity { role, name };
     let issued = authority.issue(&identity, days)?;
     let mut files = configuration(layout, &identity)?;
-    files.push(("ca.pem", authority.certificate_pem().to_owned()));
+    let trusted = match role {
+        Role::Auditor => cas_of_nodes(layout, authority)?,
+        _ => authority.certificate_pem().to_owned(),
+    };
+    files.push(("ca.pem", trusted));
     files.push(("certificate.pem", issued.certificate_pem.clone()));
     let created = DirBuilder::new().mode(DIRECTORY_MODE).create(&out);
     created.with_context(|| format!("cannot create {}", out.display()))?;
@@ -111,6 +115,12 @@ pub async fn run(
     }
     replace(&out.join("key.pem"), &issued.key_pem, PRIVATE_MODE)?;
     if role == Role::Auditor {
+        if layout.member().exists() {
+            let file = quoted(out.join("certificate.pem"));
+            tell(&format!(
+                "Under a charter it needs: tributary propose -- charter add-auditor {file}"
+            ));
+        }
         let config = quoted(out.join("router.toml"));
         tell(&format!("The auditor first starts: tributary run router --config {config}"));
     }

@@ -1,17 +1,17 @@
-//! `certificates`: issues and revokes certificates with the key of the cluster's CA.
+//! `certificates`: makes a CA, and issues and revokes certificates with its key.
 
 mod issue;
 mod revoke;
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
-use tributary_transport::authority::CertificateAuthority;
 
-use crate::cluster::files::read;
 use crate::cluster::layout::Layout;
-use crate::output::Format;
+use crate::deploy::files::{CA, CA_KEY, Issuer, parse_name};
+use crate::exit::tell;
+use crate::output::{Format, quoted};
 
 #[derive(Debug, Args)]
 pub struct CertificatesArguments {
@@ -24,6 +24,12 @@ pub struct CertificatesArguments {
 
 #[derive(Debug, Subcommand)]
 enum CertificatesCommand {
+    /// Make a CA of your own institution, for `charter add-ca` or `charter admit`.
+    NewCa {
+        /// The institution's name, for people.
+        #[arg(value_parser = parse_name)]
+        name: String,
+    },
     /// Write a new certificate and its configuration to a directory, for use with --cluster.
     #[command(subcommand)]
     Issue(issue::Holder),
@@ -36,12 +42,21 @@ enum CertificatesCommand {
 pub async fn run(root: &Path, arguments: CertificatesArguments, format: Format) -> Result<()> {
     let layout = Layout::new(root);
     let ca = arguments.ca.unwrap_or_else(|| layout.ca());
-    let file = |name| read(&ca.join(name)).context("this command needs the CA: see --ca");
-    let authority = CertificateAuthority::load(&file("ca.pem")?, &file("ca.key.pem")?)?;
+    let authority = || Issuer::load(ca.clone()).map(|issuer| issuer.authority);
     match arguments.command {
-        CertificatesCommand::Issue(holder) => {
-            issue::run(&layout, &ca, &authority, holder, format).await
+        CertificatesCommand::NewCa { name } => {
+            let is_free = !ca.join(CA).exists() && !ca.join(CA_KEY).exists();
+            ensure!(is_free, "{} has a CA already: give another directory by --ca", ca.display());
+            Issuer::load_or_create(ca.clone(), &name)?;
+            tell(&format!(
+                "The CA's certificate is {}. Keep {CA_KEY} secret.",
+                quoted(ca.join(CA))
+            ));
+            Ok(())
         }
-        CertificatesCommand::Revoke(it) => revoke::run(&layout, &authority, &it, format).await,
+        CertificatesCommand::Issue(holder) => {
+            issue::run(&layout, &ca, &authority()?, holder, format).await
+        }
+        CertificatesCommand::Revoke(it) => revoke::run(&layout, &authority()?, &it, format).await,
     }
 }

@@ -11,12 +11,15 @@ use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout_at};
+use tributary_client::load_genesis;
 use tributary_service::Topology;
 use tributary_transport::authority::CertificateAuthority;
+use tributary_transport::trust::announcer;
 use tributary_transport::{
-    Credentials, Endpoint, Expected, Identity, NotConfirmed, Revocation, Role, RoleKind,
+    Credentials, Endpoint, Expected, NotConfirmed, Revocation, Role, RoleKind,
 };
 
+use crate::cluster::certificates::cas_of_nodes;
 use crate::cluster::files::read;
 use crate::cluster::layout::{Layout, Process, processes};
 use crate::cluster::status::http_get;
@@ -46,7 +49,7 @@ pub async fn run(
     let revoked = authority.revoke(&read(path)?);
     let (identity, revocation) = revoked.with_context(|| path.display().to_string())?;
     let processes = processes(&Topology::load(&layout.topology())?);
-    let endpoint = endpoint(authority)?;
+    let endpoint = endpoint(layout, authority)?;
     let deadline = Instant::now() + arguments.timeout;
     // Nodes close the connections of a revoked relay, so it never learns of its own revocation.
     let is_holder = |it: &Process| identity.role == Role::Relay && it.name == identity.name;
@@ -84,12 +87,14 @@ pub async fn run(
 }
 
 /// Has a certificate that is never written down, because the operator's own may be the stolen one.
-/// Both nodes and routers let an auditor connect.
-fn endpoint(authority: &CertificateAuthority) -> Result<Endpoint> {
-    let identity = Identity { role: Role::Auditor, name: "certificates-revoke".to_owned() };
-    let issued = authority.issue(&identity, 1)?;
-    let ca = authority.certificate_pem();
-    Ok(Endpoint::client(&Credentials::from_pem(ca, &issued.certificate_pem, &issued.key_pem)?)?)
+fn endpoint(layout: &Layout, authority: &CertificateAuthority) -> Result<Endpoint> {
+    let (issued, cas) = (authority.issue(&announcer(), 1)?, cas_of_nodes(layout, authority)?);
+    let credentials = Credentials::from_pem(&cas, &issued.certificate_pem, &issued.key_pem)?;
+    // Without a charter, a topology is all that the command needs.
+    if layout.genesis().exists() {
+        credentials.trust().follow(&load_genesis(&layout.genesis())?);
+    }
+    Ok(Endpoint::client(&credentials)?)
 }
 
 async fn confirm(

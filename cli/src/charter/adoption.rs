@@ -4,9 +4,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use clap::Args;
 use tributary_client::{
-    AdminAction, Adoption, ChainId, CharterChange, Client, Member, MemberKeys, PublicKey,
-    Requirements, ValidatorSet, operation,
+    AdminAction, Adoption, Assignment, ChainId, CharterChange, Client, Member, MemberKeys,
+    PublicKey, Requirements, ValidatorSet, operation,
 };
 use tributary_ledger::rules_version::RULES_WITH_CHARTERS;
 use tributary_reports::charter::ballots::{draft, vote};
@@ -15,6 +16,8 @@ use tributary_reports::progress::active_chains;
 use tributary_service::keys::{create_if_missing, public_key};
 
 use super::consent::GoverningKey;
+use super::in_use;
+use super::trust::{GivenAssignment, parse_assignment, read_auditor, read_cas};
 use crate::cluster::layout::{FRONT_END_KEY, Layout, ROUTER_KEY};
 use crate::commands::apply;
 use crate::connect::connect;
@@ -24,6 +27,17 @@ use crate::exit::tell;
 /// For a local cluster, whose members all sign at once.
 const LOCAL_ADOPTION_LASTS: Duration = Duration::from_secs(600);
 
+#[derive(Debug, Default, Args)]
+pub struct Peers {
+    /// Whose node or relay this is. By default bravo-shard is bravo's, and a name that begins with no
+    /// member's is the operator's.
+    #[arg(long, value_name = "PROCESS=MEMBER", value_parser = parse_assignment)]
+    assign: Vec<GivenAssignment>,
+    /// The certificate of an auditor or a backup that stays valid. The ca.pem of its CA must be beside it.
+    #[arg(long, value_name = "FILE")]
+    auditor: Vec<PathBuf>,
+}
+
 /// Makes the governing key if it is missing, and keeps what this member will sign. Without
 /// `batch_keys`, it lists those whose secret files are in this directory.
 pub async fn state_keys(
@@ -31,6 +45,7 @@ pub async fn state_keys(
     root: &Path,
     key: &GoverningKey,
     mut batch_keys: Vec<PublicKey>,
+    cas: &[PathBuf],
 ) -> Result<MemberKeys> {
     let (layout, institution) = (Layout::new(root), client.institution());
     let entry = client.institutions().await?.into_iter().find(|it| it.id == institution);
@@ -43,6 +58,7 @@ pub async fn state_keys(
         }
         batch_keys.retain(|key| entry.keys.contains(key));
     }
+    let cas = if cas.is_empty() { in_use::own_cas(root)? } else { read_cas(cas)? };
     batch_keys.sort_unstable();
     batch_keys.dedup();
     let name = entry.name;
@@ -58,7 +74,7 @@ pub async fn state_keys(
     }
     let governing_key = create_if_missing(&key.path(root))?;
     ensure!(!entry.keys.contains(&governing_key), "a batch key cannot be the governing key");
-    let keys = MemberKeys { member: Member { institution, name, governing_key }, batch_keys };
+    let keys = MemberKeys { member: Member { institution, name, governing_key }, batch_keys, cas };
     write_json(&layout.member(), &keys)?;
     Ok(keys)
 }
@@ -70,15 +86,30 @@ pub fn read_keys(file: &Path) -> Result<MemberKeys> {
 /// Says in words what the chain would refuse with a code.
 pub async fn action(
     client: &Client,
+    root: &Path,
     members: Vec<MemberKeys>,
     requirements: Requirements,
+    peers: &Peers,
 ) -> Result<AdminAction> {
     let all = client.institutions().await?;
     let is_operator = all.iter().any(|it| it.id == client.institution() && it.operator);
     ensure!(is_operator, "only an operator can propose a charter, and only while there is none");
     let sets = validator_sets(client).await?;
     let validators = sets.iter().map(|(chain, set)| (*chain, set.hash())).collect();
-    let adoption = Adoption { members, requirements, validators };
+    let auditors = peers.auditor.iter().map(|it| read_auditor(it)).collect::<Result<_>>()?;
+    let mut adoption =
+        Adoption { members, requirements, validators, assignments: Vec::new(), auditors };
+    let (mut trust, topology) = (adoption.charter().trust, in_use::topology(root)?);
+    trust.assignments = peers.assign.iter().map(|it| it.within(&trust)).collect::<Result<_>>()?;
+    let relays = topology.relays.iter().map(|it| &it.name);
+    for name in topology.nodes.iter().map(|it| &it.name).chain(relays) {
+        if trust.owner_of(name).is_none() {
+            trust
+                .assignments
+                .push(Assignment { process: name.parse()?, institution: client.institution() });
+        }
+    }
+    adoption.assignments = trust.assignments;
     let charter = adoption.charter();
     charter.validate()?;
     for entry in all.iter().filter(|entry| !entry.keys.is_empty()) {
@@ -101,10 +132,17 @@ pub async fn check(client: &Client, root: &Path, adoption: &Adoption) -> Result<
     let is_present =
         sets.iter().map(|(chain, set)| (*chain, set.hash())).eq(adoption.validators.clone());
     ensure!(is_present, "nothing was signed: the validators have changed since the proposal");
+    in_use::check_none_has_a_list(root).await?;
+    let refused = in_use::cut_off(root, None, &adoption.charter().trust).await?;
+    ensure!(
+        refused.is_empty(),
+        "nothing was signed: the adoption has no CA for the present certificate of {}",
+        list(refused)
+    );
     let line = |(chain, set): (ChainId, ValidatorSet)| {
         format!("  The validators of chain {chain} are {}.", list(set.keys()))
     };
-    let advice = "Ask each other member by another way whether these are its keys and validators.";
+    let advice = "Ask each other member by another way whether these are its keys, CAs, nodes and validators.";
     Ok(sets.into_iter().map(line).chain([advice.to_owned()]).collect())
 }
 
@@ -118,15 +156,17 @@ pub async fn adopt_locally(directories: &[PathBuf], requirements: Requirements) 
     let (key, mut members, mut signers) = (GoverningKey::default(), Vec::new(), Vec::new());
     for root in directories {
         let client = connect(root).await?;
-        members.push(state_keys(&client, root, &key, Vec::new()).await?);
+        members.push(state_keys(&client, root, &key, Vec::new(), &[]).await?);
         signers.push((client, key.read(root)?));
     }
-    let action = action(&operator, members, requirements).await?;
+    let action =
+        action(&operator, &directories[0], members, requirements, &Peers::default()).await?;
     let resolution = draft(&view, vec![action.clone()], LOCAL_ADOPTION_LASTS);
     for (client, key) in &signers {
         vote(client, &resolution, &action, true, key).await?;
     }
-    apply(&operator, operation(action.into())).await
+    apply(&operator, operation(action.into())).await?;
+    in_use::wait_until_applied(&directories[0], 1).await
 }
 
 /// Ascending by chain. Fails while the rules are old, or the cluster changes.

@@ -2,8 +2,10 @@
 
 pub mod adoption;
 pub mod consent;
+pub mod in_use;
 mod proposals;
 mod show;
+mod trust;
 pub mod voting;
 mod wind_down;
 
@@ -39,6 +41,10 @@ pub enum CharterCommand {
         /// A batch key that stays valid; repeat it for several. By default those in this directory.
         #[arg(long = "batch-key", value_name = "KEY")]
         batch_keys: Vec<PublicKey>,
+        /// A CA that may certify this member; repeat it for several. By default the one that has issued
+        /// this directory's certificate.
+        #[arg(long = "ca", value_name = "FILE")]
+        cas: Vec<PathBuf>,
         /// The file to write. By default NAME.member.json.
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
@@ -55,6 +61,8 @@ pub enum CharterCommand {
         #[arg(long, value_name = "CLASS=N[:DELAY]", value_parser = parse_requirement)]
         require: Vec<GivenRequirement>,
         #[command(flatten)]
+        peers: adoption::Peers,
+        #[command(flatten)]
         terms: ProposalTerms,
     },
     /// List the accounts that an institution has left behind, or pay them out as its successor.
@@ -68,6 +76,8 @@ pub enum CharterCommand {
     },
     #[command(flatten)]
     Change(ChangeCommand),
+    #[command(flatten)]
+    Trust(trust::TrustCommand),
 }
 
 #[derive(Debug, Subcommand)]
@@ -118,6 +128,10 @@ pub struct NewKeys {
     /// A public key that signs its batches. Repeat the option for several keys.
     #[arg(long = "batch-key", value_name = "KEY", required = true)]
     batch_keys: Vec<PublicKey>,
+    /// The certificate of its CA, as PEM. Repeat the option for several. Without it, a recovery keeps
+    /// the member's CAs.
+    #[arg(long = "ca", value_name = "FILE")]
+    cas: Vec<PathBuf>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -140,8 +154,8 @@ pub async fn run(
             wind_down::run(client, name, pay_out.as_deref(), format).await
         }
         CharterCommand::Log => show::log(client, format).await,
-        CharterCommand::Init { key, batch_keys, out } => {
-            let keys = adoption::state_keys(client, root, &key, batch_keys).await?;
+        CharterCommand::Init { key, batch_keys, cas, out } => {
+            let keys = adoption::state_keys(client, root, &key, batch_keys, &cas).await?;
             let Member { name, governing_key, .. } = keys.member;
             let usual = || format!("{}.member.json", name.as_str().replace('/', "-")).into();
             let out = out.unwrap_or_else(usual);
@@ -154,13 +168,15 @@ pub async fn run(
             ));
             Ok(())
         }
-        CharterCommand::Adopt { members, threshold, require, terms } => {
+        CharterCommand::Adopt { members, threshold, require, peers, terms } => {
             let usual = Requirements::usual(threshold, members.len().try_into()?);
             let members =
                 members.iter().map(|it| adoption::read_keys(it)).collect::<Result<_>>()?;
-            let action = adoption::action(client, members, changed(&usual, &require)).await?;
+            let action =
+                adoption::action(client, root, members, changed(&usual, &require), &peers).await?;
             voting::propose(client, root, vec![action], &terms, format).await
         }
+        CharterCommand::Trust(command) => trust::run(client, root, command, format).await,
         CharterCommand::Change(command) => {
             let view = client.admin().governance(client.genesis().hf_chain()).await?.value;
             let change = command.change(client, &view.charter.context(words::NO_CHARTER)?).await?;
@@ -180,7 +196,7 @@ impl ChangeCommand {
             }
             Self::Admit(new) => {
                 let number = Institutions::of(client.clone()).await?.number_for(new.name, None)?;
-                let (keys, mut after) = (new.of(number)?, charter.clone());
+                let (keys, mut after) = (new.of(number, charter)?, charter.clone());
                 after.members.push(keys.member);
                 after.validate()?;
                 CharterChange::Admit(keys)
@@ -211,17 +227,28 @@ impl ChangeCommand {
             }
             Self::Recover(new) => {
                 let known = Institutions::of(client.clone()).await?.find(new.name.as_str())?;
-                CharterChange::Recover(new.of(known.id)?)
+                CharterChange::Recover(new.of(known.id, charter)?)
             }
         })
     }
 }
 
 impl NewKeys {
-    fn of(self, institution: InstitutionId) -> Result<MemberKeys> {
-        let Self { name, governing_key, batch_keys } = self;
+    fn of(self, institution: InstitutionId, charter: &Charter) -> Result<MemberKeys> {
+        let Self { name, governing_key, batch_keys, cas } = self;
         ensure!(!batch_keys.contains(&governing_key), "a batch key cannot be the governing key");
-        Ok(MemberKeys { member: Member { institution, name, governing_key }, batch_keys })
+        let cas = match charter.trust.member(institution) {
+            Some(present) if cas.is_empty() => present.cas.clone(),
+            _ => trust::read_cas(&cas)?,
+        };
+        ensure!(!cas.is_empty(), "{name} needs a CA for its certificates: give it by --ca");
+        let keys =
+            MemberKeys { member: Member { institution, name, governing_key }, batch_keys, cas };
+        let mut after = charter.trust.clone();
+        ensure!(!after.would_take_names(&keys), "{name} looks like a machine of another member");
+        after.set_member(&keys);
+        after.validate()?;
+        Ok(keys)
     }
 }
 

@@ -12,9 +12,9 @@ use tributary_reports::charter::proposals::{Chains, Status};
 use tributary_reports::charter::{ballots, words};
 use tributary_service::keys;
 
-use super::adoption;
 use super::consent::{GoverningKey, NeedsResolution};
 use super::proposals::{print_all, print_one, read_all};
+use super::{adoption, trust};
 use crate::confirm::confirm_signing;
 use crate::connect::connect;
 use crate::exit::tell;
@@ -111,7 +111,7 @@ pub async fn propose(
     let chains = Chains::read_for(client, &actions).await?;
     let resolution = ballots::resolution_for(&chains, actions, terms.valid_for)?;
     cast(client, root, &chains, &resolution, &terms.signer, true).await?;
-    enact(client, &resolution, format).await.map(drop)
+    enact(client, root, &resolution, format).await.map(drop)
 }
 
 pub async fn approve(root: &Path, arguments: &BallotArguments, format: Format) -> Result<()> {
@@ -119,7 +119,7 @@ pub async fn approve(root: &Path, arguments: &BallotArguments, format: Format) -
     let chains = read_all(&client).await?;
     let resolution = chains.find(&arguments.proposal)?;
     cast(&client, root, &chains, resolution, &arguments.signer, true).await?;
-    enact(&client, resolution, format).await.map(drop)
+    enact(&client, root, resolution, format).await.map(drop)
 }
 
 pub async fn run(root: &Path, command: Option<ProposalsCommand>, format: Format) -> Result<()> {
@@ -147,7 +147,7 @@ pub async fn run(root: &Path, command: Option<ProposalsCommand>, format: Format)
             print_one(&read_all(&client).await?.listed(resolution)?, format)
         }
         ProposalsCommand::Enact { proposal } => {
-            let status = enact(&client, chains.find(&proposal)?, format).await?;
+            let status = enact(&client, root, chains.find(&proposal)?, format).await?;
             ensure!(status == Status::Done, "the proposal cannot be carried out now");
             Ok(())
         }
@@ -176,10 +176,18 @@ async fn cast(
 }
 
 /// Carries out the actions that have passed, and says how the proposal stands.
-async fn enact(client: &Client, resolution: &Resolution, format: Format) -> Result<Status> {
+async fn enact(
+    client: &Client,
+    root: &Path,
+    resolution: &Resolution,
+    format: Format,
+) -> Result<Status> {
     let (id, actions) = (resolution.id(), &resolution.actions);
     ballots::enact(client, resolution).await?;
     let listed = Chains::read_for(client, actions).await?.listed(resolution)?;
+    if listed.status == Status::Done && actions.iter().any(|it| it.charter_change().is_some()) {
+        trust::applied(client, root).await?;
+    }
     tell(&match (listed.status, &listed.allowed_from) {
         (Status::Done, _) if actions.iter().any(ballots::has_nodes) => {
             "It is ordered. To go on with the nodes, repeat the proposed command without `propose`."

@@ -1,9 +1,11 @@
-//! The development CA of a local cluster, and the certificates that it issues.
+//! The development CAs of a local cluster, and the certificates that they issue. Each member of a
+//! consortium has its own.
 //!
 //! `cluster renew` replaces the files while processes run. These read them again every few seconds
 //! (`tributary_transport::Renewal`).
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
@@ -20,14 +22,39 @@ pub const VALIDITY_DAYS: u32 = 365;
 /// The command line uses the certificate of this front-end.
 pub const FRONT_END: &str = "front-end";
 
-/// Creates the CA, and a certificate for each process and the front-end.
+/// Creates the CAs, and a certificate for each process and front-end.
 pub fn create(layout: &Layout, cluster: &str, topology: &Topology) -> anyhow::Result<()> {
-    let authority = CertificateAuthority::create(cluster, VALIDITY_DAYS)?;
-    replace(&layout.ca_key(), &authority.key_pem(), PRIVATE_MODE)?;
-    replace(&layout.ca_certificate(), authority.certificate_pem(), PUBLIC_MODE)?;
-    identities(layout, topology)
-        .iter()
-        .try_for_each(|identity| issue(layout, &authority, identity, VALIDITY_DAYS))
+    write_authorities(layout, cluster, topology, |own, name| {
+        let authority = CertificateAuthority::create(name, VALIDITY_DAYS)?;
+        fs::create_dir_all(own.ca())?;
+        replace(&own.ca_key(), &authority.key_pem(), PRIVATE_MODE).map(|()| authority)
+    })?;
+    if let Some(operator) = LocalMember::all(layout, topology).first() {
+        let above = Layout::new("..".as_ref());
+        symlink(Layout::new(&operator.directory(&above)).ca_key(), layout.ca_key())?;
+    }
+    let all = identities(layout, topology);
+    all.iter().try_for_each(|identity| issue(layout, topology, identity, VALIDITY_DAYS))
+}
+
+/// Writes the certificate of each CA. The cluster's own file has all of them, the operator's first.
+fn write_authorities(
+    layout: &Layout,
+    cluster: &str,
+    topology: &Topology,
+    make: impl Fn(&Layout, &str) -> anyhow::Result<CertificateAuthority>,
+) -> anyhow::Result<()> {
+    let mut all = String::new();
+    for member in LocalMember::all(layout, topology) {
+        let own = Layout::new(&member.directory(layout));
+        let authority = make(&own, &member.name)?;
+        replace(&own.ca_certificate(), authority.certificate_pem(), PUBLIC_MODE)?;
+        all += authority.certificate_pem();
+    }
+    if all.is_empty() {
+        all += make(layout, cluster)?.certificate_pem();
+    }
+    replace(&layout.ca_certificate(), &all, PUBLIC_MODE)
 }
 
 /// Replaces certificates and keys of the named processes. Without names, replaces those of all
@@ -40,26 +67,28 @@ pub fn renew(root: &Path, names: &[String], days: u32) -> anyhow::Result<()> {
     {
         bail!("{unknown} is no process of {}", root.display());
     }
-    let authority = if names.is_empty() {
+    if names.is_empty() {
         let genesis = load_genesis(&layout.genesis())?;
-        let key = read(&layout.ca_key())?;
-        let authority = CertificateAuthority::renew(&genesis.cluster, &key, days)?;
-        replace(&layout.ca_certificate(), authority.certificate_pem(), PUBLIC_MODE)?;
-        authority
+        write_authorities(&layout, &genesis.cluster, &topology, |own, name| {
+            Ok(CertificateAuthority::renew(name, &read(&own.ca_key())?, days)?)
+        })?;
     } else {
         identities.retain(|one| names.contains(&one.name));
-        authority(&layout)?
-    };
-    identities.iter().try_for_each(|identity| issue(&layout, &authority, identity, days))
+    }
+    identities.iter().try_for_each(|identity| issue(&layout, &topology, identity, days))
 }
 
-pub fn issue_for_node(layout: &Layout, name: &str) -> anyhow::Result<()> {
-    let identity = Identity { role: Role::Node, name: name.to_owned() };
-    issue(layout, &authority(layout)?, &identity, VALIDITY_DAYS)
+pub fn issue_for_node(layout: &Layout, topology: &Topology, name: &str) -> anyhow::Result<()> {
+    issue(layout, topology, &Identity { role: Role::Node, name: name.to_owned() }, VALIDITY_DAYS)
 }
 
-fn authority(layout: &Layout) -> anyhow::Result<CertificateAuthority> {
-    Ok(CertificateAuthority::load(&read(&layout.ca_certificate())?, &read(&layout.ca_key())?)?)
+/// The CAs for a holder that connects to all nodes. A local consortium has several before its charter.
+pub fn cas_of_nodes(layout: &Layout, authority: &CertificateAuthority) -> anyhow::Result<String> {
+    let (whole, own) = (Layout::of_whole(layout.root()), authority.certificate_pem());
+    match whole.root() == layout.root() {
+        true => Ok(own.to_owned()),
+        false => Ok(format!("{own}\n{}", read(&whole.ca_certificate())?)),
+    }
 }
 
 /// Keeps a certificate beside its CA, so that it can be revoked when its holder's file is gone.
@@ -73,8 +102,7 @@ pub fn keep_copy(ca: &Path, identity: &Identity, certificate: &str) -> anyhow::R
     Ok(path)
 }
 
-/// All processes and front-ends.
-fn identities(layout: &Layout, topology: &Topology) -> Vec<Identity> {
+pub fn process_identities(topology: &Topology) -> Vec<Identity> {
     let of = |process: Process| {
         let role = match process.role {
             ProcessRole::ShardNode | ProcessRole::HfAggregator => Role::Node,
@@ -85,23 +113,36 @@ fn identities(layout: &Layout, topology: &Topology) -> Vec<Identity> {
         };
         Identity { role, name: process.name }
     };
+    processes(topology).into_iter().map(of).collect()
+}
+
+/// All processes and front-ends.
+fn identities(layout: &Layout, topology: &Topology) -> Vec<Identity> {
     let front_end = Identity { role: Role::Institution(INSTITUTION), name: FRONT_END.to_owned() };
     let members = LocalMember::all(layout, topology).into_iter();
     let members = members
         .map(|it| Identity { role: Role::Institution(it.institution), name: it.front_end() });
-    processes(topology).into_iter().map(of).chain([front_end]).chain(members).collect()
+    process_identities(topology).into_iter().chain([front_end]).chain(members).collect()
 }
 
 fn issue(
     layout: &Layout,
-    authority: &CertificateAuthority,
+    topology: &Topology,
     identity: &Identity,
     days: u32,
 ) -> anyhow::Result<()> {
     let directory = layout.process(&identity.name);
     fs::create_dir_all(&directory)?;
+    let owners = LocalMember::all(layout, topology).into_iter().filter(|it| match identity.role {
+        Role::Router(institution) | Role::Institution(institution) => institution == it.institution,
+        _ => identity.name.starts_with(&format!("{}-", it.name)),
+    });
+    let owner = owners.max_by_key(|it| it.name.len());
+    let own = owner.map_or_else(|| layout.clone(), |it| Layout::new(&it.directory(layout)));
+    let authority =
+        CertificateAuthority::load(&read(&own.ca_certificate())?, &read(&own.ca_key())?)?;
     let issued = authority.issue(identity, days)?;
-    keep_copy(&layout.ca(), identity, &issued.certificate_pem)?;
+    keep_copy(&own.ca(), identity, &issued.certificate_pem)?;
     replace(&directory.join("key.pem"), &issued.key_pem, PRIVATE_MODE)?;
     replace(&directory.join("certificate.pem"), &issued.certificate_pem, PUBLIC_MODE)
 }

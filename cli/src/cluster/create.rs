@@ -256,7 +256,7 @@ fn client_config(
     format!(
         "institution = {institution}\nrouters = {routers:?}\ngenesis = \"genesis.json\"\n\
          signing_key = \"{keys}/{FRONT_END_KEY}\"\n\n\
-         [tls]\nca = \"{up}ca/ca.pem\"\ncertificate = \"{up}{front_end}/certificate.pem\"\n\
+         [tls]\nca = \"ca/ca.pem\"\ncertificate = \"{up}{front_end}/certificate.pem\"\n\
          key = \"{up}{front_end}/key.pem\"\n"
     )
 }

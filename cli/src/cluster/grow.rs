@@ -16,8 +16,10 @@ use super::certificates;
 use super::create::{DATA, config, new_key, replica_config, validator_key_name};
 use super::files::{PUBLIC_MODE, read, replace};
 use super::layout::{Layout, processes};
+use super::members::LocalMember;
 use super::ports::FreePorts;
 use super::processes::is_supervised;
+use crate::charter::adoption::read_keys;
 
 const UNFINISHED: &str = "adding-chain";
 const BIRTH_FILE: &str = "birth.json";
@@ -26,6 +28,8 @@ const BIRTH_FILE: &str = "birth.json";
 pub struct LocalCluster {
     layout: Layout,
     lock: File,
+    /// Under a charter, a new node's name begins with that of the member that adds it.
+    prefix: String,
 }
 
 impl LocalCluster {
@@ -37,7 +41,14 @@ impl LocalCluster {
         }
         let lock = File::create(layout.run().join("change.lock"))?;
         lock.try_lock().context("another command is changing the chains or validators here")?;
-        Ok(Some(Self { layout, lock }))
+        let operator =
+            LocalMember::all(&layout, &Topology::load(&layout.topology())?).into_iter().next();
+        let directories =
+            [root.to_owned()].into_iter().chain(operator.map(|it| it.directory(&layout)));
+        let stated = directories.map(|it| Layout::new(&it).member()).find(|it| it.exists());
+        let keys = stated.map(|file| read_keys(&file)).transpose()?;
+        let prefix = keys.map(|it| format!("{}-", it.member.name)).unwrap_or_default();
+        Ok(Some(Self { layout, lock, prefix }))
     }
 
     /// The chain of a `chain add` that has not ended.
@@ -151,8 +162,10 @@ impl LocalCluster {
         for validator in validators {
             topology.nodes.push(NodeEntry {
                 name: match role {
-                    NodeRole::ShardNode => format!("shard-{chain}-{}", validator + 1),
-                    NodeRole::HfAggregator => format!("hf-{}", validator + 1),
+                    NodeRole::ShardNode => {
+                        format!("{}shard-{chain}-{}", self.prefix, validator + 1)
+                    }
+                    NodeRole::HfAggregator => format!("{}hf-{}", self.prefix, validator + 1),
                 },
                 role,
                 address: ports.next()?,
@@ -164,7 +177,7 @@ impl LocalCluster {
         let known = processes(&before);
         for process in processes(&topology).into_iter().filter(|it| !known.contains(it)) {
             let directory = layout.process(&process.name);
-            certificates::issue_for_node(layout, &process.name)?;
+            certificates::issue_for_node(layout, &topology, &process.name)?;
             let mut config = config(layout, &topology, &process, shortcuts)?;
             if let Some(birth) = birth {
                 replace(&directory.join(BIRTH_FILE), birth, PUBLIC_MODE)?;

@@ -9,7 +9,7 @@
 //! D/drains.json             the chains that an operator has begun to drain
 //! D/ca/                     the development CA; copies of its certificates in issued/
 //! D/keys/                   validators' and institutions' signing keys
-//! D/institutions/<name>/    of a consortium: a member's client.toml, keys/ and governing.key
+//! D/institutions/<name>/    of a consortium: a member's client.toml, ca/, keys/ and governing.key
 //! D/<process>/              config.toml, certificate.pem, key.pem, data/
 //! D/logs/<process>.log      stderr of each process
 //! D/run/<process>.pid       process ids, also of the supervisor

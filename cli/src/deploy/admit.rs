@@ -5,12 +5,13 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
-use tributary_client::{ChainId, ChainStatus, Genesis, load_genesis};
+use tributary_client::{ChainId, ChainStatus, Genesis, TrustList, load_genesis};
 use tributary_service::Address;
 use tributary_service::topology::{ReplicaPlace, Topology};
+use tributary_transport::trust::{ca_key, read_cas};
 
 use super::create::Files;
-use super::files::{Bundle, CA, Issuer, Request, write_json};
+use super::files::{Bundle, CA, Holder, Issuer, Request, write_json};
 use crate::cluster::files::{PUBLIC_MODE, read, replace};
 use crate::cluster::layout::Layout;
 use crate::connect::connect;
@@ -41,7 +42,8 @@ pub async fn run(layout: &Layout, arguments: &AdmitArguments, format: Format) ->
     };
     let (genesis, topology) = (load_genesis(&layout.genesis())?, layout.topology());
     let mut bundle = Bundle::new(genesis, Topology::read(&topology)?, ca);
-    let shape = connect(layout.root()).await?.admin().prove_shape().await?;
+    let client = connect(layout.root()).await?;
+    let shape = client.admin().prove_shape().await?;
     let shape = shape.context("chains and validators are fixed: run `rules upgrade` first")?;
     let known = shape.verify(&bundle.genesis)?;
     bundle.birth = (!shape.added.is_empty()).then_some(*shape);
@@ -56,12 +58,40 @@ pub async fn run(layout: &Layout, arguments: &AdmitArguments, format: Format) ->
     for chain in requests.iter().flat_map(|request| request.validator_keys.keys()) {
         check_complete(&known, &bundle.topology, *chain)?;
     }
+    if let Some(list) = client.trust_list() {
+        check_owner(&list, &issuer, &requests, &bundle)?;
+    }
     let out = &arguments.files.out;
     write_json(out, &bundle)?;
     // The next bundle builds on this one.
     replace(&topology, &toml::to_string_pretty(&bundle.topology)?, PUBLIC_MODE)?;
     tell(&format!("Take {} to every machine, old and new, for `deploy join`.", out.display()));
     bundle.print_replicas(&requests, format)
+}
+
+/// Under a charter, a node's certificate counts only from a CA of its member.
+fn check_owner(
+    list: &TrustList,
+    issuer: &Issuer,
+    requests: &[Request],
+    bundle: &Bundle,
+) -> Result<()> {
+    let key = read_cas(issuer.authority.certificate_pem())?.first().and_then(ca_key);
+    let names = requests.iter().flat_map(|request| Holder::NODES.map(|it| request.name_of(it)));
+    for name in names.filter(|name| bundle.topology.node(name).is_some()) {
+        let Some(owner) = list.owner_of(&name) else {
+            bail!(
+                "{name} belongs to no member: first run `propose -- charter assign {name}=MEMBER`"
+            );
+        };
+        if !owner.cas.iter().any(|ca| ca_key(ca) == key) {
+            tell(&format!(
+                "warning: {name} can connect only once {} has renewed its certificate.",
+                owner.name
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// `further` is the number for a key that is not among the chain's first validators.

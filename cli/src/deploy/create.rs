@@ -1,7 +1,6 @@
 //! `deploy create`: CA, genesis, topology and certificates of a new cluster. Each machine is one
 //! institution, with a replica of every chain, a router and a relay.
 
-use std::fs;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
@@ -13,18 +12,14 @@ use tributary_client::{
 use tributary_routing::RouteTable;
 use tributary_service::topology::{RelayEntry, ReplicaPlace, RouterEntry, Topology};
 use tributary_transport::Role;
-use tributary_transport::authority::CertificateAuthority;
 
-use super::files::{Bundle, CA, CA_KEY, Holder, Issuer, Request, write_json};
+use super::files::{Bundle, Holder, Issuer, Request, write_json};
 use crate::cluster::arguments::parse_replicas;
-use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, replace};
 use crate::cluster::layout::{LOCAL_CLUSTER_NAME, Layout};
 use crate::currencies::{self, DECIMALS_MAX};
 use crate::exit::tell;
 use crate::names::parse_currency;
 use crate::output::Format;
-
-const CA_VALIDITY_DAYS: u32 = 3_650;
 
 #[derive(Debug, Args)]
 pub struct CreateArguments {
@@ -70,7 +65,10 @@ pub fn run(layout: &Layout, arguments: &CreateArguments, format: Format) -> Resu
              `import` creates the money that customers lack without being asked."
         ));
     }
-    let issuer = issuer(arguments.files.ca.clone().unwrap_or_else(|| layout.ca()), &genesis)?;
+    let issuer = Issuer::load_or_create(
+        arguments.files.ca.clone().unwrap_or_else(|| layout.ca()),
+        &genesis.cluster,
+    )?;
     let ca = issuer.authority.certificate_pem().to_owned();
     let mut bundle = Bundle::new(genesis, Topology::default(), ca);
     for (validator, request) in (0..).zip(&requests) {
@@ -124,19 +122,6 @@ fn genesis(arguments: &CreateArguments, requests: &[Request]) -> Result<Genesis>
     };
     genesis.validate()?;
     Ok(genesis)
-}
-
-/// Creates the CA unless the directory has one.
-fn issuer(directory: PathBuf, genesis: &Genesis) -> Result<Issuer> {
-    let (certificate, key) = (directory.join(CA), directory.join(CA_KEY));
-    if !certificate.exists() && !key.exists() {
-        let created = fs::create_dir_all(&directory);
-        created.with_context(|| format!("cannot create {}", directory.display()))?;
-        let authority = CertificateAuthority::create(&genesis.cluster, CA_VALIDITY_DAYS)?;
-        replace(&key, &authority.key_pem(), PRIVATE_MODE)?;
-        replace(&certificate, authority.certificate_pem(), PUBLIC_MODE)?;
-    }
-    Issuer::load(directory)
 }
 
 fn add_machine(

@@ -23,7 +23,7 @@ use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{Identity, Role};
 
 use crate::cluster::certificates::{VALIDITY_DAYS, keep_copy};
-use crate::cluster::files::{PUBLIC_MODE, read, replace};
+use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
 use crate::output::{Format, Rows, print};
 
 pub const MACHINE: &str = "machine.json";
@@ -33,6 +33,7 @@ pub const CA_KEY: &str = "ca.key.pem";
 pub const INSTITUTION_SEED: &str = "institution.seed";
 /// How far the highest port of a machine is from its first one.
 pub const PORT_OFFSET_MAX: u16 = 1_200;
+const CA_VALIDITY_DAYS: u32 = 3_650;
 const HTTP_OFFSET: u16 = 1_000;
 /// Leaves room for the suffixes of processes within the name in a certificate.
 const NAME_BYTES_MAX: usize = 48;
@@ -265,6 +266,18 @@ pub struct Issuer {
 }
 
 impl Issuer {
+    pub fn load_or_create(directory: PathBuf, name: &str) -> Result<Self> {
+        let (certificate, key) = (directory.join(CA), directory.join(CA_KEY));
+        if !certificate.exists() && !key.exists() {
+            let created = std::fs::create_dir_all(&directory);
+            created.with_context(|| format!("cannot create {}", directory.display()))?;
+            let authority = CertificateAuthority::create(name, CA_VALIDITY_DAYS)?;
+            replace(&key, &authority.key_pem(), PRIVATE_MODE)?;
+            replace(&certificate, authority.certificate_pem(), PUBLIC_MODE)?;
+        }
+        Self::load(directory)
+    }
+
     pub fn load(directory: PathBuf) -> Result<Self> {
         let file =
             |name| read(&directory.join(name)).context("this command needs the CA: see --ca");

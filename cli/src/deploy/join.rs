@@ -54,7 +54,7 @@ struct Newcomer<'a> {
 pub async fn run(layout: &Layout, arguments: &JoinArguments) -> Result<()> {
     let bundle: Bundle = read_json(&arguments.bundle, "bundle of `deploy create` or `admit`")?;
     let known = check_bundle(layout, &bundle)?;
-    let renewed = renew::find(layout.root(), &bundle)?;
+    let renewed = renew::find(layout.root(), &bundle).await?;
     let newcomer = Newcomer::find(layout, &bundle, &arguments.data)?;
     if let Some(newcomer) = &newcomer {
         newcomer.check(&known)?;

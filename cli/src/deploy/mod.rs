@@ -12,6 +12,7 @@ mod create;
 pub mod files;
 mod init;
 mod join;
+mod new_ca;
 mod renew;
 
 use std::path::PathBuf;

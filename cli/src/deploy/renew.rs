@@ -10,11 +10,12 @@ use clap::Args;
 use serde_json::json;
 use tributary_client::load_genesis;
 use tributary_service::{Address, Topology};
-use tributary_transport::{Credentials, Identity, Role};
+use tributary_transport::{Credentials, CredentialsError, Identity, Role};
 
 use super::create::Files;
 use super::files::{Bundle, CA, Holder, Issuer, MACHINE, Request, write_json};
 use super::init::signing_request_of;
+use super::new_ca;
 use crate::cluster::files::{PUBLIC_MODE, read, replace};
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
@@ -86,15 +87,30 @@ pub fn certify(layout: &Layout, arguments: &CertifyArguments, format: Format) ->
     print(format, &rows, &documents)
 }
 
-/// The bundle's certificates for this machine's new keys. They must be of a CA that it trusts already.
-pub fn find<'a>(root: &Path, bundle: &'a Bundle) -> Result<Vec<(Holder, &'a str)>> {
-    let mut found = Vec::new();
+/// A bundle's certificates for this machine's new keys.
+#[derive(Default)]
+pub struct Renewed<'a> {
+    certificates: Vec<(Holder, &'a str)>,
+    /// A CA that this machine lacks.
+    cas: Option<&'a str>,
+}
+
+/// The certificates must be of a CA that this machine trusts already, or that the charter has for them.
+pub async fn find<'a>(root: &Path, bundle: &'a Bundle) -> Result<Renewed<'a>> {
+    let (mut found, mut of_new_ca) = (Renewed::default(), Vec::new());
     for holder in Holder::ALL.into_iter().filter(|holder| next_key(root, *holder).exists()) {
         let request = Request::load(&root.join(MACHINE))?;
         let issued = bundle.certificates.get(&request.name).and_then(|all| all.get(&holder));
         let Some(issued) = issued else { continue };
         let (ca, name) = (read(&root.join(CA))?, request.name_of(holder));
-        let credentials = Credentials::from_pem(&ca, issued, &read(&next_key(root, holder))?);
+        let key = read(&next_key(root, holder))?;
+        let credentials = match Credentials::from_pem(&ca, issued, &key) {
+            Err(CredentialsError::OtherAuthority { .. }) => {
+                Credentials::from_pem(&bundle.ca, issued, &key)
+                    .inspect(|it| of_new_ca.push(it.clone()))
+            }
+            known => known,
+        };
         let credentials = credentials.with_context(|| {
             format!("{name} cannot use the bundle (check the clock, {CA}, and the request in it)")
         })?;
@@ -102,14 +118,22 @@ pub fn find<'a>(root: &Path, bundle: &'a Bundle) -> Result<Vec<(Holder, &'a str)
         let is_own = identity.name == name
             && Some(identity.role) == role_of(&bundle.topology, &request, holder);
         ensure!(is_own, "the bundle's certificate for {name} is that of {identity}");
-        found.push((holder, issued.as_str()));
+        found.certificates.push((holder, issued.as_str()));
+    }
+    if !of_new_ca.is_empty() {
+        new_ca::check(root, bundle, &of_new_ca).await?;
+        found.cas = Some(&bundle.ca);
     }
     Ok(found)
 }
 
 /// The key comes last. While it has its first name, a repeated command finds the certificate again.
-pub fn install(root: &Path, found: &[(Holder, &str)]) -> Result<()> {
-    for (holder, certificate) in found {
+pub fn install(root: &Path, found: &Renewed<'_>) -> Result<()> {
+    if let Some(cas) = &found.cas {
+        replace(&root.join(CA), &format!("{}\n{cas}", read(&root.join(CA))?), PUBLIC_MODE)?;
+        tell(&format!("{CA} now has the new CA too."));
+    }
+    for (holder, certificate) in &found.certificates {
         let (new, used) = (next_key(root, *holder), root.join(holder.key()));
         Owner::of(&used).map(|owner| owner.give(&new)).transpose()?;
         replace(&root.join(holder.certificate()), certificate, PUBLIC_MODE)?;

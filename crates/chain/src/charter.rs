@@ -8,6 +8,7 @@ use tributary_types::{
 
 use crate::membership::{DEPARTED_MAX, Departure, Inactive};
 use crate::operation::{InstitutionEntry, InstitutionKey};
+use crate::trust::{Assignment, Auditor, CaCertificate, TrustChange, TrustError, TrustList};
 
 /// Most members of a charter.
 pub const MEMBERS_MAX: usize = 32;
@@ -22,8 +23,15 @@ pub struct Charter {
     pub members: Vec<Member>,
     pub requirements: Requirements,
     pub inactive: Inactive,
+    pub trust: TrustList,
 }
-canonical!(Charter { version: u64, members: Vec<Member>, requirements: Requirements, inactive: Inactive });
+canonical!(Charter {
+    version: u64,
+    members: Vec<Member>,
+    requirements: Requirements,
+    inactive: Inactive,
+    trust: TrustList,
+});
 
 /// An institution with a vote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,8 +48,9 @@ canonical!(Member { institution: InstitutionId, name: AccountName, governing_key
 pub struct MemberKeys {
     pub member: Member,
     pub batch_keys: Vec<PublicKey>,
+    pub cas: Vec<CaCertificate>,
 }
-canonical!(MemberKeys { member: Member, batch_keys: Vec<PublicKey> });
+canonical!(MemberKeys { member: Member, batch_keys: Vec<PublicKey>, cas: Vec<CaCertificate> });
 
 /// Actions that need the same agreement.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,6 +100,7 @@ pub enum CharterChange {
     /// The other members replace all keys of this one. An institution that the adoption left out
     /// becomes a member by this.
     Recover(MemberKeys),
+    Trust(TrustChange),
     /// The member can no longer pay or be paid. It keeps its vote only about members and recoveries.
     Suspend(InstitutionId),
     Reinstate(InstitutionId),
@@ -103,23 +113,28 @@ canonical_enum!(CharterChange, "charter change", {
     3 => Admit(MemberKeys),
     4 => ReplaceKey(InstitutionKey),
     5 => Recover(MemberKeys),
+    6 => Trust(TrustChange),
     10 => Suspend(InstitutionId),
     11 => Reinstate(InstitutionId),
     12 => Remove(Departure),
 });
 
-/// What every member signs at the beginning. Batch keys that it does not list lapse.
+/// What every member signs at the beginning. Batch keys, CAs and auditors that it does not list lapse.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Adoption {
     pub members: Vec<MemberKeys>,
     pub requirements: Requirements,
     /// The hash of each active chain's validator set, ascending by chain.
     pub validators: Vec<(ChainId, Hash)>,
+    pub assignments: Vec<Assignment>,
+    pub auditors: Vec<Auditor>,
 }
 canonical!(Adoption {
     members: Vec<MemberKeys>,
     requirements: Requirements,
     validators: Vec<(ChainId, Hash)>,
+    assignments: Vec<Assignment>,
+    auditors: Vec<Auditor>,
 });
 
 /// Why a charter cannot work.
@@ -145,6 +160,8 @@ pub enum CharterError {
     Suspended(ActionClass),
     #[error("at most {DEPARTED_MAX} institutions can leave")]
     ManyDeparted,
+    #[error(transparent)]
+    Trust(#[from] TrustError),
 }
 
 impl Charter {
@@ -178,6 +195,7 @@ impl Charter {
                 return Err(CharterError::WeakKey(member.name));
             }
         }
+        self.trust.validate()?;
         if self.inactive.departed.len() > DEPARTED_MAX {
             return Err(CharterError::ManyDeparted);
         }
@@ -283,11 +301,15 @@ impl Adoption {
     #[must_use]
     pub fn charter(&self) -> Charter {
         let members = self.members.iter().map(|keys| keys.member).collect();
+        let (assignments, auditors) = (self.assignments.clone(), self.auditors.clone());
+        let mut trust = TrustList { serial: 1, members: Vec::new(), assignments, auditors };
+        self.members.iter().take(MEMBERS_MAX).for_each(|keys| trust.set_member(keys));
         Charter {
             version: 1,
             members,
             requirements: self.requirements.clone(),
             inactive: Inactive::default(),
+            trust,
         }
     }
 }

@@ -29,6 +29,7 @@ pub mod shape;
 pub mod signers;
 pub mod succession;
 pub mod terms;
+pub mod trust;
 
 pub use batch::{Batch, SealedBatch};
 pub use body::{Body, ClockReport};

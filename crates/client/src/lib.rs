@@ -228,6 +228,9 @@ pub use tributary_chain::succession::{
     ChangeValidators, NewValidator, Succession, ValidatorChange, ValidatorOrder,
 };
 pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};
+pub use tributary_chain::trust::{
+    Assignment, Auditor, CaCertificate, MemberCas, PeerName, TrustChange, TrustError, TrustList,
+};
 pub use tributary_chain::{Batch, ValidatorSet};
 pub use tributary_keys::{DeviceError, KeyError, KeyUri, Signer};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};

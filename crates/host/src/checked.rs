@@ -37,6 +37,7 @@ impl Checked {
             let (expected, found) = (config.name, identity.to_string());
             return Err(StartError::OtherIdentity { expected, found });
         }
+        credentials.trust().follow(&cluster.genesis);
         Ok(Self { config, cluster: Arc::new(cluster), node, hosted, credentials })
     }
 

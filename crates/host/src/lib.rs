@@ -40,6 +40,7 @@ mod status;
 mod stop;
 mod storage;
 mod topology_follower;
+mod trust;
 mod unsaved;
 
 /// What the fuzz targets use. It may change at any time.

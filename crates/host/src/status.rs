@@ -34,6 +34,11 @@ impl StatusSources {
         let disks = disks.filter_map(|(name, path)| Some((name.to_owned(), Disk::measure(&path)?)));
         let disks = disks.collect();
         let peers = self.peers.borrow();
+        status.issuers = self.endpoint.issuers();
+        status.trust_list = self.endpoint.trust().list().map(|it| it.hash());
+        status.trust_serial = self.endpoint.trust().version().map(|it| it.serial);
+        let list = self.endpoint.trust().list().unwrap_or_default();
+        status.shared_cas = tributary_transport::trust::shared_cas(&list);
         status.certificate_ends_ms = Some(self.endpoint.certificate_ends_ms());
         status.node = Some(NodeStatus {
             drained: self.drain.policy().is_drained,

@@ -171,7 +171,7 @@ fn listen(checked: &Checked, server: Server) -> Result<(Listener, SharedLimits),
 }
 
 async fn observer(checked: &Checked) -> Result<Observer, StartError> {
-    let revocations = checked.credentials.revocations().clone();
+    let revocations = checked.credentials.trust().clone();
     Ok(Observer::bind(checked.node.http).await?.with_revocations(move || revocations.to_text()))
 }
 
@@ -201,7 +201,7 @@ fn open(checked: &Checked) -> Result<(Storage, RevocationFile), StartError> {
     let data_dir = &checked.config.data_dir;
     data_dir::check(data_dir)?;
     let log_bytes = checked.config.limits.log_bytes(checked.hosted.len());
-    let revocations = checked.credentials.revocations();
+    let revocations = checked.credentials.trust();
     let revocation_file = RevocationFile::open(data_dir::revocations(data_dir), revocations)?;
     Ok((Storage::open(data_dir, log_bytes)?, revocation_file))
 }
@@ -370,7 +370,8 @@ fn start_chain_tasks(
     }
 }
 
-/// Starts the tasks that compare this node's data with its peers', and begin epochs. Needs a runtime.
+/// Starts the tasks that compare this node's data with its peers', follow the trust list, and begin
+/// epochs. Needs a runtime.
 fn start_peer_checks(
     supervisor: &Supervisor,
     checked: &Checked,
@@ -380,6 +381,10 @@ fn start_peer_checks(
     generations: Arc<Generations>,
 ) {
     let epochs = NodeEpochs::of(wired.iter().map(|wired| &wired.handle));
+    let chains = wired.iter().map(|wired| wired.handle.clone()).collect();
+    let hf_chain = checked.cluster.genesis.hf_chain();
+    let trust = crate::trust::follow(chains, hf_chain, follower.topology(), endpoint.clone());
+    supervisor.task("trust list", trust);
     generations.start(supervisor, follower.peers(), epochs);
     for chain in wired.iter().map(|wired| wired.handle.clone()) {
         let (cluster, topology) = (Arc::clone(&checked.cluster), follower.topology());

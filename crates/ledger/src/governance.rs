@@ -39,6 +39,8 @@ const ANSWER_BYTES: usize = 256 << 10;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Governance {
     pub(crate) charter: Option<Charter>,
+    /// The hash of the charter's trust list, which every block of the HF chain needs.
+    pub(crate) trust_hash: Option<Hash>,
     /// Ascending by hash.
     proposals: Vec<Proposal>,
     /// On the HF chain: the user chains that have not confirmed the charter, each with the hash of the
@@ -49,6 +51,7 @@ pub(crate) struct Governance {
 }
 canonical!(Governance {
     charter: Option<Charter>,
+    trust_hash: Option<Hash>,
     proposals: Vec<Proposal>,
     unconfirmed: Vec<(ChainId, Hash)>,
     cancelled: Vec<ChainId>,

@@ -12,12 +12,14 @@ mod documents;
 mod epochs;
 mod routes;
 mod shape;
+mod trust;
 
 pub use block::BlockProof;
 pub use documents::{DocumentProof, PaymentDocumentProof, RecordProof, RecordProofParts};
 pub use epochs::EpochsProof;
 pub use routes::{RoutesError, RoutesProof, RoutesProofParts};
 pub use shape::{ShapeProof, ShapeProofParts};
+pub use trust::{TrustProof, TrustProofParts, TrustVersion};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

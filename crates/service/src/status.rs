@@ -32,6 +32,18 @@ pub struct ProcessStatus {
     pub clock_ms: u64,
     /// The earliest end of its own certificate and those above it.
     pub certificate_ends_ms: Option<u64>,
+    /// The hashes of the keys of the CAs above its certificate.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub issuers: Vec<tributary_types::Hash>,
+    /// The serial of the charter's trust list that it applies.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trust_serial: Option<u64>,
+    /// The hash of that list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trust_list: Option<tributary_types::Hash>,
+    /// Of a node: for each CA that several members have in that list, their names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub shared_cas: Vec<Vec<String>>,
     pub usage: Option<Usage>,
     pub node: Option<NodeStatus>,
     /// Of a router that signs batches.
@@ -124,6 +136,9 @@ pub struct LedgerReport {
     /// The chains whose messages it no longer takes, because they have broken a rule.
     pub frozen: Vec<ChainId>,
     pub has_charter: bool,
+    /// On the HF chain: the hash of its trust list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub trust_list: Option<tributary_types::Hash>,
     /// Proposals that can still pass, or have passed and are not carried out.
     pub open_proposals: usize,
     /// The members whose keys such a proposal would replace, or that it would remove.

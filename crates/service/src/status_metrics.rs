@@ -25,6 +25,8 @@ pub(crate) fn add(text: &mut String, status: &ProcessStatus) {
     page.one("tributary_ready", "1 if /readyz answers 200.", u8::from(status.reasons.is_empty()));
     let help = "When the process started, as Unix time.";
     page.one("process_start_time_seconds", help, seconds(status.started_ms));
+    let help = "The serial of the charter's list of CAs that the process applies; 0 without one.";
+    page.one("tributary_trust_list_serial", help, status.trust_serial.unwrap_or(0));
     if let Some(ends_ms) = status.certificate_ends_ms {
         let help = "When the first certificate of the process or its CA ends, as Unix time.";
         page.one("tributary_certificate_end_timestamp_seconds", help, seconds(ends_ms));

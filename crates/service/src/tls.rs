@@ -10,7 +10,8 @@ use crate::settings::{SettingsError, resolve};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TlsPaths {
-    /// The certificate of the cluster's CA, as PEM.
+    /// The certificate of the cluster's CA, as PEM. Under a charter, that of this process's own CA is
+    /// enough.
     pub ca: PathBuf,
     /// The certificate chain of this process, as PEM. It names the process and its role.
     pub certificate: PathBuf,
@@ -24,6 +25,17 @@ impl TlsPaths {
         resolve(base, &mut self.ca);
         resolve(base, &mut self.certificate);
         resolve(base, &mut self.key);
+    }
+
+    /// Where a router or relay keeps a charter's trust list: in the directory that systemd gives it, or
+    /// else beside its certificate.
+    #[must_use]
+    pub fn trust_file(&self, process: &str) -> PathBuf {
+        let (name, given) = (format!("{process}.trust"), std::env::var_os("STATE_DIRECTORY"));
+        match given.and_then(|all| std::env::split_paths(&all).next()) {
+            Some(directory) => directory.join(name),
+            None => self.certificate.with_file_name(name),
+        }
     }
 
     /// Checks that all three files exist.

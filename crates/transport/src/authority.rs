@@ -16,10 +16,10 @@ use time::{Duration, OffsetDateTime};
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use crate::identity::{Identity, IdentityError};
-use crate::revocation::{AuthorityKey, KeyId, Revocation};
+use crate::trust::{AuthorityKey, KeyId, Revocation};
 
 /// The DNS name in every certificate. It only satisfies TLS: the URI identifies the peer, and only
-/// the cluster's CA is trusted.
+/// the cluster's CAs are trusted.
 pub const SERVER_NAME: &str = "tributary.internal";
 
 /// How long before now a certificate becomes valid, because clocks differ.
@@ -224,7 +224,7 @@ pub fn signing_request(key_pem: &str) -> Result<String, AuthorityError> {
 }
 
 /// At least one.
-fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, RevokeError> {
+pub(crate) fn certificates(pem: &str) -> Result<Vec<CertificateDer<'static>>, RevokeError> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
     all.ok().filter(|all| !all.is_empty()).ok_or(RevokeError::NotCertificate)
 }

@@ -14,13 +14,14 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use thiserror::Error;
 use time::OffsetDateTime;
+use tributary_types::Hash;
 
 use crate::authority::SERVER_NAME;
 use crate::identity::{Identity, IdentityError};
 use crate::pem::{Fingerprint, PemFiles, PemPaths};
 use crate::protocol::Protocol;
 use crate::reset::ResetSecret;
-use crate::revocation::{AuthorityKey, Revocations};
+use crate::trust::{KeyId, Trust, verify_chain};
 use crate::validity::{CertificateFields, NotValidNow, UtcDate, Validity};
 use crate::verifier::{ClientVerifier, ServerVerifier};
 
@@ -78,11 +79,14 @@ pub struct Credentials {
     client: Arc<QuicClientConfig>,
     /// The same, and it also offers [`Protocol::TypedErrors`].
     typed_client: Arc<QuicClientConfig>,
+    /// The CAs of `tls.ca`.
+    pub(crate) cas: Arc<[CertificateDer<'static>]>,
+    issuers: Arc<[Hash]>,
     reset: ResetSecret,
     periods: Arc<[Period]>,
     files: Option<Arc<PemPaths>>,
     fingerprint: Fingerprint,
-    revocations: Revocations,
+    trust: Trust,
 }
 
 /// The validity of one certificate that this process depends on.
@@ -122,10 +126,22 @@ impl Credentials {
         &self.identity
     }
 
-    /// The certificates that endpoints and listeners with these credentials refuse.
+    /// The hashes of the keys of the CAs above its certificate.
     #[must_use]
-    pub const fn revocations(&self) -> &Revocations {
-        &self.revocations
+    pub fn issuers(&self) -> &[Hash] {
+        &self.issuers
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn revocations(&self) -> &Trust {
+        &self.trust
+    }
+
+    /// Whom endpoints and listeners with these credentials accept.
+    #[must_use]
+    pub const fn trust(&self) -> &Trust {
+        &self.trust
     }
 
     /// Whether this process's certificate and its CA's are valid at `now`. Peers use their own
@@ -202,7 +218,13 @@ impl Credentials {
     ///
     /// # Errors
     /// As [`Credentials::load`].
-    pub(crate) fn build(pem: &PemFiles) -> Result<Self, CredentialsError> {
+    fn build(pem: &PemFiles) -> Result<Self, CredentialsError> {
+        Self::build_with(pem, &Trust::new())
+            .inspect(|new| new.trust.configure(Arc::clone(&new.cas)))
+    }
+
+    /// The same for a running process, which keeps what it trusts.
+    pub(crate) fn build_with(pem: &PemFiles, trust: &Trust) -> Result<Self, CredentialsError> {
         let [ca, certificate, (key_bytes, key_path)] = pem.named();
         let ca_path = ca.1.clone();
         let ca = certificates(ca)?;
@@ -224,20 +246,20 @@ impl Credentials {
         let mut server = rustls::ServerConfig::builder_with_provider(Arc::clone(&provider))
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(|error| key_error(&error))?
-            .with_client_cert_verifier(Arc::new(ClientVerifier(clients)))
+            .with_client_cert_verifier(Arc::new(ClientVerifier(clients, trust.clone())))
             .with_single_cert(chain.clone(), key.clone_key())
             .map_err(|error| key_error(&error))?;
         // A resumed session skips the certificate check, so an expired certificate would stay in
         // use.
         server.send_tls13_tickets = 0;
         server.session_storage = Arc::new(NoServerSessionStorage {});
-        server.alpn_protocols = Protocol::TypedErrors.and_older();
+        server.alpn_protocols = Protocol::TypedErrorsAndTrust.and_older();
         let mut client = rustls::ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(|error| key_error(&error))?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(ServerVerifier(servers)))
-            .with_client_auth_cert(chain, key)
+            .with_custom_certificate_verifier(Arc::new(ServerVerifier(servers, trust.clone())))
+            .with_client_auth_cert(chain.clone(), key)
             .map_err(|error| key_error(&error))?;
         client.resumption = Resumption::disabled();
         let offering = |newest: Protocol| {
@@ -248,13 +270,15 @@ impl Credentials {
         let credentials = Self {
             identity,
             server: Arc::new(server.try_into().map_err(|error| key_error(&error))?),
-            client: offering(Protocol::Revocations)?,
-            typed_client: offering(Protocol::TypedErrors)?,
+            client: offering(Protocol::Trust)?,
+            typed_client: offering(Protocol::TypedErrorsAndTrust)?,
             reset,
             periods,
             files: pem.paths.clone(),
             fingerprint: pem.fingerprint(),
-            revocations: Revocations::new(ca.iter().filter_map(AuthorityKey::of).collect()),
+            trust: trust.clone(),
+            issuers: issuers(&chain, &ca),
+            cas: ca.into(),
         };
         credentials.check_at(OffsetDateTime::now_utc())?;
         Ok(credentials)
@@ -275,6 +299,12 @@ fn certificates(
         Ok(list) => Ok(list),
         Err(error) => Err(not_pem(error.to_string())),
     }
+}
+
+fn issuers(chain: &[CertificateDer<'_>], cas: &[CertificateDer<'_>]) -> Arc<[Hash]> {
+    let above = chain.iter().skip(1).map(|ca| verify_chain(chain, ca, UnixTime::now()));
+    let roots = cas.iter().map(|ca| verify_chain(chain, ca, UnixTime::now()));
+    above.chain(roots).flatten().map(KeyId::to_hash).collect()
 }
 
 fn roots(

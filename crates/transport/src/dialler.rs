@@ -16,19 +16,18 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::closed_port::Probe;
-use crate::identity::{Expected, Identity};
+use crate::identity::{Expected, Identity, RoleKind};
 use crate::limits::{
     ACKNOWLEDGE_WAIT, HANDSHAKE_WAIT, LARGE_MESSAGES_IN_FLIGHT_MAX, LINK_BYTES_MAX,
     LINK_MESSAGES_MAX, LINK_REQUESTS_MAX, RECONNECT_DELAY_MAX, RECONNECT_DELAY_MIN,
 };
 use crate::link::{Endpoint, Session};
-use crate::listener::identity_of;
 use crate::outage::Outage;
 use crate::outgoing::Outgoing;
 use crate::queue::frame_queue;
-use crate::revocation::{KeyId, exchange};
 use crate::stats::count;
 use crate::stream::{CloseCode, STREAM_OF_MESSAGES, write_frames};
+use crate::trust::{Peer, exchange};
 use crate::unix_sockets::{self, SocketPair};
 
 pub(crate) struct Dialler {
@@ -132,24 +131,39 @@ impl Dialler {
         }
     }
 
-    /// Checks the peer and reads its revocations. So a process knows them before any reply.
+    /// Checks the peer and reads its trust list and revocations. So a process knows them before any reply.
     async fn admit(&self, connection: Connection) -> Result<(Connection, Identity), NoConnection> {
-        let (found, key) = identity_of(&connection)?;
+        let peer = Peer::of(&connection)?;
+        let found = Identity::clone(&peer.identity);
         if !self.expected.admits(&found) {
             count(&self.endpoint.stats.identities_refused);
             let reason = format!("expected a {}, found {found}", self.expected.role);
             connection.close(CloseCode::NotAdmitted.code(), reason.as_bytes());
             return Err(reason.into());
         }
-        let revocations = &self.endpoint.revocations;
-        let later = exchange::receive_first(revocations, &connection).await;
+        let trust = &self.endpoint.trust;
+        // A front-end stores no list, so a removed CA could show it an old one.
+        if self.expected.role == RoleKind::Router && !peer.is_of_configured_ca(trust) {
+            let reason = format!("the front-end's ca.pem lacks the CA of {found}");
+            connection.close(CloseCode::NotAdmitted.code(), reason.as_bytes());
+            return Err(reason.into());
+        }
+        let later = exchange::receive_first(trust, &connection).await;
+        let known = peer.check_listener(trust);
         if let Some(ConnectionError::ApplicationClosed(close)) = connection.close_reason()
             && close.error_code == CloseCode::Revoked.code()
         {
-            return Err(NoConnection::Revoked(String::from_utf8_lossy(&close.reason).into_owned()));
+            let reason = String::from_utf8_lossy(&close.reason);
+            // A refused process gets no trust list, so it may not know the listener's CA.
+            return Err(NoConnection::Revoked(match known {
+                Ok(()) => reason.into_owned(),
+                Err(_) => format!("a listener of an unknown CA says: {}", reason.escape_debug()),
+            }));
         }
-        exchange::check(revocations, &connection, &found, key).map_err(NoConnection::Revoked)?;
-        self.exchange_revocations(connection.clone(), found.clone(), key, later?);
+        let later = later?;
+        known.inspect_err(|why| connection.close(CloseCode::NotAdmitted.code(), why.as_bytes()))?;
+        exchange::check(trust, &connection, &peer).map_err(NoConnection::Revoked)?;
+        self.exchange_revocations(connection.clone(), peer, later);
         Ok((connection, found))
     }
 
@@ -157,21 +171,20 @@ impl Dialler {
     fn exchange_revocations(
         &self,
         connection: Connection,
-        peer: Identity,
-        key: KeyId,
+        peer: Peer,
         incoming: Option<RecvStream>,
     ) {
-        let Endpoint { revocations, refusals, .. } = self.endpoint.clone();
+        let Endpoint { trust, refusals, .. } = self.endpoint.clone();
         tokio::spawn(async move {
             let receiving = async {
                 let Some(incoming) = incoming else { return Ok(()) };
-                exchange::receive(&revocations, incoming).await.inspect_err(|reason| {
+                exchange::receive(&trust, incoming, true).await.inspect_err(|reason| {
                     connection.close(CloseCode::Malformed.code(), reason.as_bytes());
                 })
             };
-            let guarding = exchange::guard(&revocations, &connection, &peer, key);
+            let guarding = exchange::guard(&trust, &connection, &peer);
             if let Err(reason) = tokio::try_join!(receiving, guarding) {
-                refusals.warn(&peer.to_string(), &reason);
+                refusals.warn(&peer.identity.to_string(), &reason);
             }
         });
     }

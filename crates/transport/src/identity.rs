@@ -15,10 +15,8 @@ use std::fmt;
 use std::str::FromStr;
 
 use thiserror::Error;
+use tributary_chain::trust::PeerName;
 use tributary_types::{AccountClass, AccountId, InstitutionId};
-
-/// Longest name, in bytes.
-pub const NAME_BYTES_MAX: usize = 64;
 
 /// The role decides which requests a peer may send and answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -158,8 +156,7 @@ impl FromStr for Identity {
             ["auditor", name] => (Some(Role::Auditor), *name),
             _ => (None, ""),
         };
-        let valid = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-        let well_named = (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(valid);
+        let well_named = name.parse::<PeerName>().is_ok();
         let identity = role.filter(|_| well_named).map(|role| Self { role, name: name.to_owned() });
         // Each identity has only one valid text: `01` and `+1` are refused.
         identity.filter(|identity| identity.to_string() == uri).ok_or_else(form)

@@ -3,7 +3,7 @@
 //!
 //! It carries bytes and does not know what they mean. A server listens with a [`Handler`]. A client
 //! holds a [`PeerLink`], which restores its connection by itself. Both sides show a certificate of
-//! the cluster's CA, which contains their role and name ([`Identity`]).
+//! a trusted CA, which contains their role and name ([`Identity`]).
 //!
 //! ```text
 //!  PeerLink::request ──▶ Handler::request        many at once, replies in any order
@@ -24,7 +24,8 @@
 //! ```
 //!
 //! All limits are in [`limits`]. Certificates are replaced on disk ([`Renewal`]), and connections
-//! spread the news of revoked ones ([`Revocations`]). A failed request is not retried, because only
+//! spread the news of revoked ones, and a charter's list of CAs ([`trust`]).
+//! A failed request is not retried, because only
 //! the caller knows whether that is safe ([`Backoff`] says when).
 
 pub mod authority;
@@ -50,11 +51,11 @@ mod queue;
 mod refusals;
 mod renewal;
 mod reset;
-mod revocation;
 mod server_connection;
 mod socket;
 mod stats;
 mod stream;
+pub mod trust;
 mod unix_sockets;
 mod validity;
 mod verifier;
@@ -75,11 +76,11 @@ pub use node_links::NodeLinks;
 pub use outage::Outage;
 pub use refusals::RefusalLog;
 pub use renewal::Renewal;
-pub use revocation::{
-    KeyId, NotConfirmed, Revocation, RevocationFile, RevocationFileError, Revocations,
-};
 pub use socket::BindError;
 pub use stats::TransportStats;
+#[doc(hidden)]
+pub use trust::Trust as Revocations;
+pub use trust::{KeyId, NotConfirmed, Revocation, RevocationFile, RevocationFileError, Trust};
 pub use unix_sockets::UnixSockets;
 pub use validity::NotValidNow;
 /// The old name of [`NotValidNow`].

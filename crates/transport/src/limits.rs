@@ -63,7 +63,8 @@ pub const EXPIRY_NOTICE: Duration = Duration::from_secs(30 * 24 * 3_600);
 pub const EXPIRY_NOTICE_INTERVAL: Duration = Duration::from_secs(3_600);
 /// How often an expired certificate is logged.
 pub const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
-/// Most revoked certificates. Those of a CA that is no longer trusted do not count after a restart.
+/// Most revoked certificates; under a charter, of each CA. Those of a CA that is no longer trusted do
+/// not count after a restart.
 pub const REVOCATIONS_MAX: usize = 4_096;
 /// Longest signature of a revocation, in bytes: that of RSA with 8,192 bits.
 pub const REVOCATION_SIGNATURE_BYTES_MAX: usize = 1_024;

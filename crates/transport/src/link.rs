@@ -27,10 +27,10 @@ use crate::limits::{
 use crate::outage::Outage;
 use crate::queue::{FrameSender, NotQueued};
 use crate::refusals::RefusalLog;
-use crate::revocation::Revocations;
 use crate::socket::{BindError, bind, close, take_large_datagrams, transport_config};
 use crate::stats::{TransportStats, count, count_bytes};
 use crate::stream::STREAM_OF_ONE_LARGE_MESSAGE;
+use crate::trust::Trust;
 
 /// Why a request has no reply.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -73,7 +73,7 @@ pub struct Endpoint {
     pub(crate) credentials: Arc<RwLock<Credentials>>,
     pub(crate) stats: Arc<TransportStats>,
     pub(crate) refusals: Arc<RefusalLog>,
-    pub(crate) revocations: Revocations,
+    pub(crate) trust: Trust,
     takes_typed_errors: bool,
 }
 
@@ -92,7 +92,7 @@ impl Endpoint {
             Arc::new(quinn::TokioRuntime),
         )
         .map_err(|error| BindError::Other { address, reason: error.to_string() })?;
-        let revocations = credentials.revocations().clone();
+        let trust = credentials.trust().clone();
         let credentials = Arc::new(RwLock::new(credentials.clone()));
         tokio::spawn(expiry::watch(Arc::downgrade(&credentials)));
         Ok(Self {
@@ -100,7 +100,7 @@ impl Endpoint {
             credentials,
             stats: Arc::default(),
             refusals: Arc::default(),
-            revocations,
+            trust,
             takes_typed_errors: false,
         })
     }
@@ -132,13 +132,25 @@ impl Endpoint {
     pub fn replace_credentials(&self, credentials: &Credentials) {
         let mut current = self.credentials.write().unwrap_or_else(PoisonError::into_inner);
         *current = credentials.clone();
-        self.revocations.trust_like(credentials.revocations());
+        self.trust.configure(Arc::clone(&credentials.cas));
     }
 
-    /// The certificates that this endpoint refuses.
+    /// [`Credentials::issuers`] of the certificate in use.
     #[must_use]
-    pub const fn revocations(&self) -> &Revocations {
-        &self.revocations
+    pub fn issuers(&self) -> Vec<tributary_types::Hash> {
+        self.credentials().issuers().to_vec()
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn revocations(&self) -> &Trust {
+        &self.trust
+    }
+
+    /// Whom this endpoint accepts.
+    #[must_use]
+    pub const fn trust(&self) -> &Trust {
+        &self.trust
     }
 
     pub(crate) fn start_handshake(
@@ -239,7 +251,7 @@ impl PeerLink {
     /// # Errors
     /// [`RequestError::NotConnected`].
     pub async fn is_of_first_release(&self) -> Result<bool, RequestError> {
-        Ok(!crate::revocation::exchange::is_supported(&self.connected().await?.connection))
+        Ok(!crate::trust::exchange::is_supported(&self.connected().await?.connection))
     }
 
     /// The reason, if the last attempt to connect failed because this end's or the peer's

@@ -17,11 +17,11 @@ use crate::limits::{
     CONNECTIONS_MAX, DRAIN_WAIT, HANDSHAKE_WAIT, HANDSHAKES_MAX, HANDSHAKES_UNPROVEN_MAX,
 };
 use crate::refusals::RefusalLog;
-use crate::revocation::{KeyId, Revocations, exchange};
 use crate::server_connection::ServerConnection;
 use crate::socket::{BindError, bind, close, take_large_datagrams, transport_config};
 use crate::stats::{TransportStats, count};
 use crate::stream::CloseCode;
+use crate::trust::{Peer, Trust, exchange};
 use crate::unix_sockets::{SocketAcceptor, UnixSockets, open_socket_listener};
 
 /// What a server does with requests and messages.
@@ -43,7 +43,8 @@ pub trait Handler: Send + Sync + 'static {
         None
     }
 
-    /// Tells that a connection was refused or closed because the peer's certificate is revoked.
+    /// Tells that a connection was refused or closed because the peer's certificate is revoked, or does
+    /// not count under the charter.
     fn refused_as_revoked(&self) {}
 
     /// Answers a request. An error refuses it with a reason.
@@ -94,7 +95,7 @@ pub struct Listener {
     closing: watch::Sender<bool>,
     writers: Arc<Semaphore>,
     stats: Arc<TransportStats>,
-    revocations: Revocations,
+    trust: Trust,
     connections: Arc<FairLimit>,
 }
 
@@ -103,13 +104,13 @@ pub struct Listener {
 pub(crate) struct ListenerHandle {
     endpoint: quinn::Endpoint,
     closing: watch::Receiver<bool>,
-    revocations: Revocations,
+    trust: Trust,
 }
 
 impl ListenerHandle {
     /// As [`Listener::replace_credentials`]. A stopping listener stays closed.
     pub(crate) fn replace_credentials(&self, credentials: &Credentials) {
-        self.revocations.trust_like(credentials.revocations());
+        self.trust.configure(Arc::clone(&credentials.cas));
         self.endpoint.set_server_config(Some(server_config(credentials)));
         if *self.closing.borrow() {
             self.endpoint.set_server_config(None);
@@ -122,8 +123,10 @@ pub(crate) struct Service<H> {
     pub(crate) handler: Arc<H>,
     pub(crate) stats: Arc<TransportStats>,
     pub(crate) refusals: RefusalLog,
-    pub(crate) revocations: Revocations,
+    pub(crate) trust: Trust,
     connections: Arc<FairLimit>,
+    /// The same connections by member, because a member can make any number of identities.
+    members: Arc<FairLimit>,
     /// Permits for handshakes. They end before the connection is counted, so unknown peers take no
     /// connection from known ones.
     handshakes: Arc<Semaphore>,
@@ -170,8 +173,9 @@ impl Listener {
             handler,
             stats: Arc::clone(&stats),
             refusals: RefusalLog::default(),
-            revocations: credentials.revocations().clone(),
+            trust: credentials.trust().clone(),
             connections: Arc::clone(&connections),
+            members: FairLimit::new(CONNECTIONS_MAX),
             handshakes: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
             acceptor: Arc::default(),
             closing: is_closing,
@@ -184,7 +188,7 @@ impl Listener {
             writers,
             stats,
             connections,
-            revocations: credentials.revocations().clone(),
+            trust: credentials.trust().clone(),
         })
     }
 
@@ -217,7 +221,7 @@ impl Listener {
         ListenerHandle {
             endpoint: self.endpoint.clone(),
             closing: self.closing.subscribe(),
-            revocations: self.revocations.clone(),
+            trust: self.trust.clone(),
         }
     }
 
@@ -292,8 +296,8 @@ impl<H: Handler> Service<H> {
             Ok(Err(error)) => return self.refuse_handshake(address, &error.to_string()),
             Err(_) => return self.refuse_handshake(address, "the handshake took too long"),
         };
-        let (peer, key) = match self.identify(&connection) {
-            Ok((peer, key)) => (Arc::new(peer), key),
+        let certificate = match self.identify(&connection) {
+            Ok(certificate) => certificate,
             Err(reason) => {
                 count(&self.stats.identities_refused);
                 self.refusals.warn(&address.ip().to_string(), &reason);
@@ -301,19 +305,30 @@ impl<H: Handler> Service<H> {
                 return;
             }
         };
-        drop(handshake);
-        if let Err(reason) = exchange::check(&self.revocations, &connection, &peer, key) {
+        let (peer, is_announcer) =
+            (Arc::clone(&certificate.identity), certificate.is_announcer(&self.trust));
+        if !is_announcer
+            && let Err(reason) = exchange::check(&self.trust, &connection, &certificate)
+        {
             return self.note_revoked(&peer, &reason);
         }
-        let Some(_place) = self.connections.acquire(&peer, 1) else {
+        drop(handshake);
+        let share = certificate.member(&self.trust).map(|it| self.members.acquire(&it, 1));
+        let Some(_place) =
+            self.connections.acquire(&peer, 1).filter(|_| !matches!(share, Some(None)))
+        else {
             let reason = "too many connections";
             self.refusals.warn(&peer.to_string(), reason);
             connection.close(CloseCode::NotAdmitted.code(), reason.as_bytes());
             return;
         };
+        if is_announcer {
+            let served = exchange::serve_announcer(&self.trust, &connection).await;
+            return served.unwrap_or_else(|reason| self.refusals.warn(&peer.to_string(), &reason));
+        }
         count(&self.stats.connections_accepted);
         count(&self.stats.connections_open);
-        ServerConnection::new(Arc::clone(&self), connection, peer, key).run().await;
+        ServerConnection::new(Arc::clone(&self), connection, certificate).run().await;
         self.stats.connections_open.fetch_sub(1, std::sync::atomic::Ordering::Relaxed);
     }
 
@@ -327,21 +342,9 @@ impl<H: Handler> Service<H> {
         self.refusals.warn(&address.ip().to_string(), reason);
     }
 
-    fn identify(&self, connection: &Connection) -> Result<(Identity, KeyId), String> {
-        let (peer, key) = identity_of(connection)?;
-        self.handler.admit(&peer)?;
-        Ok((peer, key))
+    fn identify(&self, connection: &Connection) -> Result<Peer, String> {
+        let peer = Peer::of(connection)?;
+        self.handler.admit(&peer.identity)?;
+        Ok(peer)
     }
-}
-
-/// The identity and the key in the certificate of a connection's peer.
-pub(crate) fn identity_of(connection: &Connection) -> Result<(Identity, KeyId), String> {
-    let chain = connection
-        .peer_identity()
-        .and_then(|any| any.downcast::<Vec<rustls_pki_types::CertificateDer<'static>>>().ok());
-    let Some(certificate) = chain.as_ref().and_then(|chain| chain.first()) else {
-        return Err("the peer shows no certificate".to_owned());
-    };
-    let identity = Identity::of_certificate(certificate).map_err(|error| error.to_string())?;
-    Ok((identity, KeyId::of(certificate).ok_or("the peer's certificate has no key")?))
 }

@@ -1,5 +1,6 @@
 //! The versions of the application protocol. The TLS handshake chooses the newest one that both
-//! ends offer, and each includes those before it. Peers without a common one cannot connect.
+//! ends offer, and each includes those before it,
+//! except for the trust list. Peers without a common one cannot connect.
 
 use quinn::Connection;
 use quinn::crypto::rustls::HandshakeData;
@@ -10,13 +11,18 @@ pub(crate) enum Protocol {
     First,
     /// It has a stream of revocations in each direction. The newest one of release 0.2.
     Revocations,
+    /// That stream also carries a charter's trust list.
+    Trust,
     /// The client needs no [`Handler::reword_for_released`](crate::Handler::reword_for_released).
     TypedErrors,
+    TypedErrorsAndTrust,
 }
 
 /// The names in the handshake, newest first.
-const NAMES: [(Protocol, &[u8]); 3] = [
+const NAMES: [(Protocol, &[u8]); 5] = [
+    (Protocol::TypedErrorsAndTrust, b"tributary/2+revocations+typed-errors+trust"),
     (Protocol::TypedErrors, b"tributary/2+revocations+typed-errors"),
+    (Protocol::Trust, b"tributary/2+revocations+trust"),
     (Protocol::Revocations, b"tributary/2+revocations"),
     (Protocol::First, b"tributary/2"),
 ];
@@ -28,6 +34,10 @@ impl Protocol {
         let chosen = data.and_then(|data| data.protocol);
         let found = NAMES.iter().find(|(_, name)| chosen.as_deref() == Some(*name));
         found.map_or(Self::First, |(protocol, _)| *protocol)
+    }
+
+    pub(crate) const fn has_trust_list(self) -> bool {
+        matches!(self, Self::Trust | Self::TypedErrorsAndTrust)
     }
 
     /// The names to offer, newest first.

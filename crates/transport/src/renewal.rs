@@ -71,7 +71,7 @@ impl Renewal {
         if found == current.fingerprint() {
             self.refused = None;
         } else if is_unchanged || on_signal {
-            let new = Credentials::build(&pem);
+            let new = Credentials::build_with(&pem, self.endpoint.trust());
             match new.and_then(|new| current.check_successor(&new).map(|()| new)) {
                 Ok(new) => self.replace(&new),
                 Err(error) => self.refuse(&error),

@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::sync::Semaphore;
 
 use crate::frame::{Frame, FrameError, FrameKind, too_long};
-use crate::identity::Identity;
+use crate::identity::{Identity, Role};
 use crate::limits::{
     FRAME_BYTES_MAX, LARGE_MESSAGE_BYTES_MAX, LINK_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX,
     WRITE_BYTES_MAX,
@@ -20,18 +20,18 @@ use crate::listener::{Handler, Service};
 use crate::outgoing::Outgoing;
 use crate::protocol::Protocol;
 use crate::queue::frame_queue;
-use crate::revocation::{KeyId, exchange};
 use crate::stats::{count, count_bytes};
 use crate::stream::{
     CloseCode, STREAM_OF_MESSAGES, STREAM_OF_ONE_LARGE_MESSAGE, STREAM_OF_REVOCATIONS, write_frames,
 };
+use crate::trust::{Peer, exchange};
 use crate::unix_sockets::PersistentStream;
 
 pub(crate) struct ServerConnection<H> {
     service: Arc<Service<H>>,
     connection: Connection,
     peer: Arc<Identity>,
-    key: KeyId,
+    certificate: Peer,
     /// Each running request holds a permit.
     in_flight: Arc<Semaphore>,
 }
@@ -40,11 +40,11 @@ impl<H: Handler> ServerConnection<H> {
     pub(crate) fn new(
         service: Arc<Service<H>>,
         connection: Connection,
-        peer: Arc<Identity>,
-        key: KeyId,
+        certificate: Peer,
     ) -> Arc<Self> {
         let in_flight = Arc::new(Semaphore::new(REQUESTS_IN_FLIGHT_MAX));
-        Arc::new(Self { service, connection, peer, key, in_flight })
+        let peer = Arc::clone(&certificate.identity);
+        Arc::new(Self { service, connection, peer, certificate, in_flight })
     }
 
     /// Serves the peer's streams until the connection is closed.
@@ -76,10 +76,10 @@ impl<H: Handler> ServerConnection<H> {
         }
     }
 
-    /// Tells the peer the revocations, and closes the connection once the peer is revoked.
+    /// Tells the peer the revocations, and closes the connection once the peer is refused.
     async fn guard(self: Arc<Self>) {
-        let Self { service, connection, peer, key, .. } = &*self;
-        if let Err(reason) = exchange::guard(&service.revocations, connection, peer, *key).await {
+        let Self { service, connection, peer, certificate, .. } = &*self;
+        if let Err(reason) = exchange::guard(&service.trust, connection, certificate).await {
             service.note_revoked(peer, &reason);
         }
     }
@@ -154,7 +154,7 @@ impl<H: Handler> ServerConnection<H> {
             count_bytes(&stats.bytes_received, frame.payload.len());
             if !is_checked {
                 is_checked = self.service.handler.knows_revocations();
-                if self.service.revocations.contains(self.key) {
+                if self.certificate.check(&self.service.trust).is_err() {
                     return Ok(());
                 }
                 if !is_checked && let Some(reply) = self.service.handler.early_reply(&frame.payload)
@@ -192,9 +192,11 @@ impl<H: Handler> ServerConnection<H> {
         match tag {
             STREAM_OF_MESSAGES => self.messages(receive).await,
             STREAM_OF_ONE_LARGE_MESSAGE => self.large_message(receive).await,
-            STREAM_OF_REVOCATIONS => exchange::receive(&self.service.revocations, receive)
-                .await
-                .map_err(Close::malformed),
+            STREAM_OF_REVOCATIONS => {
+                exchange::receive(&self.service.trust, receive, self.peer.role == Role::Node)
+                    .await
+                    .map_err(Close::malformed)
+            }
             other => Err(Close::malformed(format!("stream tag {other} does not exist"))),
         }
     }

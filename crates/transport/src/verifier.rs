@@ -2,6 +2,9 @@
 //! error also names the peer and the date.
 //!
 //! Both sides log this error: the side that refuses sends it to the other.
+//!
+//! Where a trust list may decide, the handshake checks only the dates, and that the peer has the
+//! certificate's key. `trust::Peer` then checks the issuer, before the connection is used.
 
 use std::sync::Arc;
 
@@ -13,6 +16,7 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use thiserror::Error;
 
 use crate::identity::Identity;
+use crate::trust::Trust;
 use crate::validity::NotValidNow;
 
 /// A peer's certificate is expired or not yet valid.
@@ -25,11 +29,11 @@ struct OutOfDate {
 
 /// Checks servers' certificates.
 #[derive(Debug)]
-pub(crate) struct ServerVerifier(pub(crate) Arc<WebPkiServerVerifier>);
+pub(crate) struct ServerVerifier(pub(crate) Arc<WebPkiServerVerifier>, pub(crate) Trust);
 
 /// Checks clients' certificates.
 #[derive(Debug)]
-pub(crate) struct ClientVerifier(pub(crate) Arc<dyn ClientCertVerifier>);
+pub(crate) struct ClientVerifier(pub(crate) Arc<dyn ClientCertVerifier>, pub(crate) Trust);
 
 /// Adds the peer and the date to an error about the validity period.
 fn dated(error: Error, certificate: &CertificateDer<'_>) -> Error {
@@ -52,7 +56,12 @@ impl ServerCertVerifier for ServerVerifier {
     ) -> Result<ServerCertVerified, Error> {
         let checked =
             self.0.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
-        checked.map_err(|error| dated(error, end_entity))
+        match checked.map_err(|error| dated(error, end_entity)) {
+            Err(Error::InvalidCertificate(_)) if self.1.follows() => {
+                Ok(ServerCertVerified::assertion())
+            }
+            checked => checked,
+        }
     }
 
     fn verify_tls12_signature(
@@ -90,7 +99,12 @@ impl ClientCertVerifier for ClientVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let checked = self.0.verify_client_cert(end_entity, intermediates, now);
-        checked.map_err(|error| dated(error, end_entity))
+        match checked.map_err(|error| dated(error, end_entity)) {
+            Err(Error::InvalidCertificate(_)) if self.1.version().is_some() => {
+                Ok(ClientCertVerified::assertion())
+            }
+            checked => checked,
+        }
     }
 
     fn verify_tls12_signature(

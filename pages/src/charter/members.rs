@@ -36,6 +36,14 @@ pub async fn page(visit: Visit) -> Outcome {
             }),
         ]);
     }
+    let mut cas = Table::new("Certificate authorities", &["Certifies", "Fingerprint"]);
+    let trust = &charter.trust;
+    let own = trust.members.iter().flat_map(|it| it.cas.iter().map(|ca| (it.name.to_string(), ca)));
+    let auditors = trust.auditors.iter().map(|it| (format!("the auditor {}", it.name), &it.ca));
+    for (holder, ca) in own.chain(auditors) {
+        let ca = ca.to_string();
+        cas.push([cell::text(holder), cell::Cell::new(&ca, html! { code.prose { (ca) } })]);
+    }
     let doubts = match chains.views.get(&visit.client.genesis().hf_chain()) {
         Some(view) => view.value.unapproved.iter().copied().map(words::unapproved).collect(),
         None => vec!["The HF chain does not answer. This is a user chain’s copy.".to_owned()],
@@ -47,7 +55,11 @@ pub async fn page(visit: Visit) -> Outcome {
         section {
             h2 { "Who must agree" }
             (classes)
-            p.quiet { "Each member changes its own keys alone." }
+            p.quiet { "Each member changes its own keys and CAs alone." }
+        }
+        section {
+            h2 { "Certificate authorities" }
+            (cas)
         }
     };
     show(&visit, "Members", Live::Slowly, Some(&members), &content)
@@ -59,7 +71,7 @@ const fn covers(class: ActionClass) -> &'static str {
         ActionClass::Validators => "Changes of validators, and new chains",
         ActionClass::Slots => "Moves of accounts between approved chains",
         ActionClass::Assets => "New currencies and other assets",
-        ActionClass::Members => "Who is a member, and this table",
+        ActionClass::Members => "Who is a member or an auditor, and this table",
         ActionClass::Recovery => "New keys for a member that has lost its own",
     }
 }

@@ -5,6 +5,7 @@
 mod ballots;
 mod changes;
 mod quorum;
+mod trust;
 
 use std::collections::BTreeMap;
 
@@ -148,6 +149,7 @@ fn line_of_act(action: &Action) -> Option<&'static str> {
             CharterChange::Admit(_) => "charter: resolved, admission",
             CharterChange::ReplaceKey(_) => "charter: resolved, governing key",
             CharterChange::Recover(_) => "charter: resolved, recovery",
+            CharterChange::Trust(_) => "charter: resolved, trust list",
         },
         _ => return None,
     })

@@ -14,6 +14,7 @@ const WANTED: &[&str] = &[
     "resolved, governing key",
     "resolved, amendment",
     "resolved, recovery",
+    "resolved, trust list",
     "resolved, new chain",
     "resolved, slots",
     "resolved, validators",

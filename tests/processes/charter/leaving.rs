@@ -42,6 +42,7 @@ fn a_successor_empties_the_accounts_of_a_member_whose_keys_and_machines_are_gone
         cluster.run_raw(&["proposals", "enact", &id]).status.success()
     });
     alpha.says("charter show", 0, &["charlie has left"]);
+    assert!(!alpha.json("charter trust").to_string().contains("charlie"));
     alpha.says("charter wind-down charlie", 1, &["may not read"]);
     let journal = format!("{}/paid.csv", bravo.directory);
     let pay_out = &format!("charter wind-down charlie --pay-out {journal}");

@@ -61,6 +61,7 @@ const RUSTDOC_FLAGS: &str = "-D warnings -A rustdoc::private_intra_doc_links";
 
 /// Installs the programs that tests call. A test that lacks one says so itself.
 fn install_tools() -> Result<()> {
+    setup::install_program("openssl", "openssl")?;
     chaos::install_tools()?;
     let tools =
         [("xmllint", "libxml2-utils"), ("promtool", "prometheus"), ("softhsm2-util", "softhsm2")];

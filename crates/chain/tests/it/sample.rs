@@ -16,6 +16,7 @@ use tributary_chain::signers::{KeyReset, KeySignature, Signers, SignersChange, S
 use tributary_chain::succession::{
     ChangeValidators, NewValidator, ValidatorChange, ValidatorOrder,
 };
+use tributary_chain::trust::{Assignment, Auditor, CaCertificate};
 use tributary_chain::{
     AccountStatus, Action, Batch, Counters, Message, Operation, Statement, StatementRow,
 };
@@ -140,10 +141,17 @@ fn subject() -> RecordSubject {
 fn adoption() -> CharterChange {
     let (institution, governing_key) = (InstitutionId::new(7), signing_key(5).public());
     let member = Member { institution, name: "bank".parse().unwrap(), governing_key };
+    let ca = CaCertificate { der: vec![0x30, 0] };
     CharterChange::Adopt(Adoption {
-        members: vec![MemberKeys { member, batch_keys: vec![signing_key(6).public()] }],
+        members: vec![MemberKeys {
+            member,
+            batch_keys: vec![signing_key(6).public()],
+            cas: vec![ca.clone()],
+        }],
         requirements: Requirements::usual(2, 3),
         validators: vec![(ChainId::new(2), Hash::ZERO)],
+        assignments: vec![Assignment { process: "a".parse().unwrap(), institution }],
+        auditors: vec![Auditor { name: "b".parse().unwrap(), key: Hash::ZERO, ca }],
     })
 }
 

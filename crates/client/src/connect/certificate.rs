@@ -9,6 +9,12 @@ use crate::connect::client::Client;
 
 /// # Renewed certificates
 impl Client {
+    /// The charter's list of CAs, as the routers have last proved it. `None` without a charter.
+    #[must_use]
+    pub fn trust_list(&self) -> Option<crate::TrustList> {
+        self.routers().endpoint().trust().list()
+    }
+
     /// When the first of the certificates in use ends: the client's own, or one above it.
     #[must_use]
     pub fn certificate_ends(&self) -> TimeMs {

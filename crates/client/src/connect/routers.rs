@@ -62,6 +62,7 @@ impl Routers {
         if config.router_count() == 0 {
             return Err(ConnectError::NoRouter);
         }
+        credentials.trust().follow(&config.genesis);
         let endpoint = Endpoint::client(credentials)
             .map_err(|error| ConnectError::Endpoint(error.to_string()))?
             .with_typed_errors();

@@ -56,6 +56,7 @@ pub fn take(
         Err(BackupError::Missing(_)) => BTreeMap::new(),
         before => before.and_then(|it| it.check_cluster(genesis).map(|()| it.tips))?,
     };
+    credentials.trust().follow(genesis);
     let runtime = tributary_service::runtime::builder().build().map_err(system)?;
     let (tips, shape) = runtime.block_on(async {
         let endpoint = Endpoint::client(credentials).map_err(system)?;
@@ -69,7 +70,7 @@ pub fn take(
         endpoint.close().await;
         Ok::<_, BackupError>((run.tips, shape))
     })?;
-    let revocations = credentials.revocations().to_file();
+    let revocations = credentials.trust().to_file();
     let manifest = Manifest { cluster: genesis.hash(), tips, shape, revocations };
     backup.put_manifest(&manifest)?;
     Ok(manifest)

@@ -58,6 +58,10 @@ impl LedgerReporter {
                 .filter_map(|it| Some(charter.member(*it)?.name.to_string()))
         });
         let report = LedgerReport {
+            trust_list: ledger
+                .charter()
+                .filter(|_| ledger.kind() == ChainKind::Hf)
+                .map(|it| it.trust.hash()),
             has_charter: ledger.charter().is_some(),
             open_proposals: open.len(),
             recoveries: recoveries.collect::<BTreeSet<_>>().into_iter().collect(),

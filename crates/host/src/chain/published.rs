@@ -11,10 +11,13 @@ use tributary_chain::merkle::{MerklePath, TreeCommitment};
 use tributary_chain::succession::Succession;
 use tributary_chain::{Certificate, ChannelLeaf, Header};
 use tributary_decisions::rights::Reader;
+use tributary_ledger::Ledger;
+use tributary_ledger::proof::{TrustProofParts, TrustVersion};
 use tributary_replica::{Health, ReplicaStatus};
 use tributary_service::status::LedgerReport;
 use tributary_types::{ChainId, TimeMs};
 
+use super::ProofCapture;
 use super::pulse::Pulse;
 
 /// The latest status of a chain, replaced after every round of work.
@@ -24,6 +27,7 @@ pub struct Published {
     pulse: Mutex<Option<Pulse>>,
     /// In an `Arc`, so that the chain never waits for a reader's copy.
     ledger: Mutex<Option<Arc<LedgerReport>>>,
+    trust: Mutex<Option<(TrustVersion, ProofCapture<TrustProofParts>)>>,
     waiting_inputs: AtomicUsize,
     departed: Mutex<Vec<Departure>>,
     epochs: Mutex<Option<Arc<Epochs>>>,
@@ -80,6 +84,27 @@ impl Published {
     pub fn ledger(&self) -> Option<LedgerReport> {
         let shared = self.ledger.lock().unwrap_or_else(PoisonError::into_inner).clone();
         shared.map(Arc::unwrap_or_clone)
+    }
+
+    /// Copies the HF chain's trust list when it has changed, or other validators sign it.
+    pub fn capture_trust(&self, ledger: &Ledger) {
+        let (Some(version), header) = (ledger.trust_version(), ledger.header()) else { return };
+        let mut known = self.trust.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = known.as_ref().map(|(version, it)| (*version, it.header.validator_set));
+        if before != Some((version, header.validator_set)) {
+            let capture = |parts| (version, ProofCapture { header: header.clone(), parts });
+            *known = ledger.prove_trust().map(capture);
+        }
+    }
+
+    /// `None` unless this chain can prove a newer list than `known`.
+    #[must_use]
+    pub fn trust_after(
+        &self,
+        known: Option<TrustVersion>,
+    ) -> Option<ProofCapture<TrustProofParts>> {
+        let own = self.trust.lock().unwrap_or_else(PoisonError::into_inner);
+        own.as_ref().filter(|(version, _)| Some(*version) > known).map(|(_, it)| it.clone())
     }
 
     /// Returns whether they are others than before.

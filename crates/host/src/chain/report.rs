@@ -22,6 +22,7 @@ impl ChainDriver {
         if let Some(charter) = ledger.charter() {
             self.outputs.published.set_departed(&charter.inactive.departed);
         }
+        self.outputs.published.capture_trust(ledger);
         if let Some(epochs) = ledger.known_epochs()
             && self.outputs.published.set_epochs(epochs)
             && !epochs.is_empty()

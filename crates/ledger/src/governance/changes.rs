@@ -148,11 +148,20 @@ impl Core {
                 charter.members.push(new);
                 (charter, std::slice::from_ref(keys))
             }
+            (CharterChange::Trust(change), Some(charter)) => {
+                let trust = charter.trust.after(change).or(Err(OutcomeCode::RegistryConflict))?;
+                (Charter { trust, ..charter }, &[][..])
+            }
         };
         // One member alone must not be able to end the resolutions of the others.
-        let is_own = matches!(change, CharterChange::ReplaceKey(_));
+        let is_own = matches!(change, CharterChange::ReplaceKey(_) | CharterChange::Trust(_));
         charter.version = self.governance.get().version() + u64::from(!is_own);
         charter.members.sort_by_key(|member| member.institution);
+        if let Some(before) = &self.governance.get().charter {
+            ensure(!changed.iter().any(|keys| before.trust.would_take_names(keys)))?;
+            changed.iter().for_each(|keys| charter.trust.set_member(keys));
+            charter.trust.serial += u64::from(charter.trust != before.trust);
+        }
         charter.validate().map_err(|_| OutcomeCode::Malformed)?;
         let institutions: Vec<_> = changed.iter().map(MemberKeys::entry).collect();
         let after = registry.with_entries(&institutions)?;
@@ -170,6 +179,7 @@ impl Core {
         ensure(self.registry.get().institution(id).is_some_and(|it| it.name == name))?;
         ensure(charter.departure(id) != Some(&departure))?;
         charter.remove(departure);
+        charter.trust.remove_member(id);
         charter.version += 1;
         ensure(charter.member(successor).is_some() && !charter.is_suspended(successor))?;
         charter.validate().map_err(|_| OutcomeCode::Malformed)?;
@@ -190,7 +200,7 @@ impl Core {
         let mut validators: Vec<_> = heard.filter_map(set_of).collect();
         validators.push((self.rules.chain, own.set.hash()));
         validators.sort_unstable();
-        let is_registered = |MemberKeys { member, batch_keys }: &MemberKeys| {
+        let is_registered = |MemberKeys { member, batch_keys, .. }: &MemberKeys| {
             registry.institution(member.institution).is_some_and(|entry| {
                 entry.name == member.name && batch_keys.iter().all(|key| entry.keys.contains(key))
             })
@@ -236,6 +246,7 @@ impl Core {
             self.change_registry(&RegistryChange::Institution(entry));
         }
         let governance = self.governance.change();
+        governance.trust_hash = Some(notice.charter.trust.hash());
         (governance.charter, governance.cancelled) = (Some(notice.charter), notice.cancelled);
     }
 }

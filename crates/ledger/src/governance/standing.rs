@@ -6,6 +6,7 @@ use tributary_chain::membership::Departure;
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::resolution::AdminAction;
 use tributary_chain::shape::ShapeChange;
+use tributary_chain::trust::TrustChange;
 use tributary_types::{ChainId, InstitutionId, TimeMs};
 
 use super::{Proposal, RecordedVote};
@@ -100,6 +101,18 @@ impl Needed {
                 Some(needed)
             }
             CharterChange::ReplaceKey(own) => Self::all_of(vec![*charter.member(own.institution)?]),
+            CharterChange::Trust(change) => match change {
+                TrustChange::AddCa((owner, _)) | TrustChange::RemoveCa((owner, _)) => {
+                    Self::all_of(vec![*charter.member(*owner)?])
+                }
+                TrustChange::AddAuditor(_) | TrustChange::RemoveAuditor(_) => {
+                    Some(Self::by_class(charter, ActionClass::Members))
+                }
+                // The owner of a node's name can speak for its validators.
+                TrustChange::Assign(_) | TrustChange::Unassign(_) => {
+                    Some(Self::by_class(charter, ActionClass::Validators))
+                }
+            },
             CharterChange::Recover(keys) => {
                 let veto = charter.member(keys.member.institution).map(|it| it.institution);
                 let mut needed = Self { veto, ..Self::by_class(charter, ActionClass::Recovery) };

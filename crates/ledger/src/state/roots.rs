@@ -36,7 +36,8 @@ const CHAINS_IN_TURN: u64 = 4;
 pub struct StateParts {
     /// User, issuer and control accounts.
     pub accounts: TreeCommitment,
-    /// Proxies and their waiting refunds (user chain).
+    /// Proxies and their waiting refunds (user chain). The HF chain has none. Under a charter, the
+    /// root of its empty tree commits to the trust list.
     pub proxies: TreeCommitment,
     /// Merchants (HF chain).
     pub merchants: TreeCommitment,
@@ -150,6 +151,7 @@ impl Ledger {
         if let Some(shape) = shape {
             parts.registry = self.core.shape.extend(parts.registry, shape, id_answers);
         }
+        parts.proxies = self.trust_commitment().unwrap_or(parts.proxies);
         self.parts = parts;
         self.core.index_new_accounts();
     }

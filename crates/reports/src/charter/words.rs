@@ -4,9 +4,9 @@
 use std::fmt::Display;
 
 use tributary_client::{
-    ActionClass, AdminAction, ChainId, ChangeValidators, Charter, CharterChange, InstitutionId,
-    MemberKeys, Placement, RegistryChange, Requirement, Requirements, SetRules, ShapeChange,
-    TermLimits, ValidatorOrder,
+    ActionClass, AdminAction, Assignment, Auditor, ChainId, ChangeValidators, Charter,
+    CharterChange, InstitutionId, MemberKeys, Placement, RegistryChange, Requirement, Requirements,
+    SetRules, ShapeChange, TermLimits, TrustChange, ValidatorOrder,
 };
 
 use crate::times::{iso, period_text};
@@ -163,13 +163,17 @@ fn of_charter(change: &CharterChange, charter: Option<&Charter>) -> String {
     match change {
         CharterChange::Adopt(adoption) => {
             let members: String = adoption.members.iter().map(of_keys).collect();
+            let adopted = adoption.charter();
+            let assigned = adoption.assignments.iter().map(|it| of_assignment(it, Some(&adopted)));
+            let peers = assigned.chain(adoption.auditors.iter().map(of_auditor));
+            let peers: String = peers.map(|line| format!("\n  {line}")).collect();
             let sets = adoption.validators.iter();
             let sets: String = sets
                 .map(|(chain, set)| format!("\n  Chain {chain} has the validator set {set}."))
                 .collect();
             format!(
-                "Adopt a charter. The operator's right lapses, and so does every key that is not \
-                 listed.{members}{}{sets}",
+                "Adopt a charter. The operator's right lapses, and so does every key, CA and auditor \
+                 that is not listed.{members}{peers}{}{sets}",
                 of_requirements(&adoption.requirements)
             )
         }
@@ -192,6 +196,7 @@ fn of_charter(change: &CharterChange, charter: Option<&Charter>) -> String {
         CharterChange::ReplaceKey(it) => {
             format!("Make {} the governing key of {}.", it.key, name(it.institution, charter))
         }
+        CharterChange::Trust(change) => of_trust(change, charter),
         CharterChange::Recover(keys) => format!(
             "Replace all keys of {}. The new ones can spend the money of its accounts.{}",
             keys.member.name,
@@ -200,13 +205,41 @@ fn of_charter(change: &CharterChange, charter: Option<&Charter>) -> String {
     }
 }
 
-fn of_keys(MemberKeys { member, batch_keys }: &MemberKeys) -> String {
+fn of_trust(change: &TrustChange, charter: Option<&Charter>) -> String {
+    match change {
+        TrustChange::AddCa((owner, ca)) => format!(
+            "Let the CA {ca} certify for {}. Its holder can spend the money of that member's accounts.",
+            name(*owner, charter)
+        ),
+        TrustChange::RemoveCa((owner, ca)) => {
+            format!("Remove the CA {ca} of {}.", name(*owner, charter))
+        }
+        TrustChange::AddAuditor(auditor) => of_auditor(auditor),
+        TrustChange::RemoveAuditor(auditor) => format!("End the right of the auditor {auditor}."),
+        TrustChange::Assign(assignment) => of_assignment(assignment, charter),
+        TrustChange::Unassign(process) => format!("End the assignment of {process} to a member."),
+    }
+}
+
+fn of_assignment(
+    Assignment { process, institution }: &Assignment,
+    charter: Option<&Charter>,
+) -> String {
+    format!("Give the node or relay {process} to {}.", name(*institution, charter))
+}
+
+fn of_auditor(Auditor { name, key, ca }: &Auditor) -> String {
+    format!("Let the auditor {name} read everything, with the key {key} and the CA {ca}.")
+}
+
+fn of_keys(MemberKeys { member, batch_keys, cas }: &MemberKeys) -> String {
     format!(
-        "\n  {} is institution {}, with the governing key {} and the batch keys {}.",
+        "\n  {} is institution {}, with the governing key {}, the batch keys {} and the CAs {}.",
         member.name,
         member.institution,
         member.governing_key,
-        list(batch_keys)
+        list(batch_keys),
+        list(cas)
     )
 }
 

@@ -3,6 +3,7 @@
 mod payments;
 #[cfg(test)]
 mod tests;
+mod trust;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -74,6 +75,7 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
         findings.extend(of_connections(view, process));
     }
     findings.extend(payments::of(view));
+    findings.extend(trust::of(view));
     findings.extend(of_forecasts(view));
     let versions: BTreeSet<_> = view.processes.iter().filter_map(version).collect();
     if versions.len() > 1 {

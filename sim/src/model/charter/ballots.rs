@@ -198,7 +198,8 @@ fn new_keys(action: &Action) -> Option<(InstitutionId, Vec<PublicKey>)> {
             | CharterChange::Amend(_)
             | CharterChange::Suspend(_)
             | CharterChange::Reinstate(_)
-            | CharterChange::Remove(_) => None,
+            | CharterChange::Remove(_)
+            | CharterChange::Trust(_) => None,
         },
         _ => None,
     }

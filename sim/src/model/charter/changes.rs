@@ -7,9 +7,11 @@ use tributary_chain::charter::{
 };
 use tributary_chain::operation::{InstitutionEntry, RegistryChange};
 use tributary_chain::set_rules::SetRules;
+use tributary_chain::trust::TrustList;
 use tributary_chain::{Header, ValidatorSet};
 use tributary_types::{ChainId, OutcomeCode};
 
+use super::trust;
 use crate::model::chain::{Chain, Refused};
 use crate::model::growth::Note;
 
@@ -102,11 +104,12 @@ impl Chain {
     /// What the change would announce now.
     pub(super) fn notice_of(&self, change: &CharterChange) -> Result<Notice, Refused> {
         let (charter, listed) = self.charter_after(change).ok_or(OutcomeCode::RegistryConflict)?;
-        if !can_be_met(&charter) {
+        if !can_be_met(&charter) || !trust::is_sound(&charter.trust) {
             return Err(OutcomeCode::Malformed.into());
         }
         let (mut registry, mut institutions) = (self.registry.clone(), Vec::new());
-        for MemberKeys { member: Member { institution: id, name, .. }, batch_keys: keys } in listed
+        for MemberKeys { member: Member { institution: id, name, .. }, batch_keys: keys, .. } in
+            listed
         {
             let entry = InstitutionEntry { id, name, keys, operator: false };
             registry.institutions.remove(&id);
@@ -130,15 +133,18 @@ impl Chain {
         let (mut charter, listed) = match change {
             CharterChange::Adopt(adoption) => {
                 (present.is_none() && self.is_described_by(adoption)).then_some(())?;
-                let requirements = adoption.requirements.clone();
+                let Adoption { members, requirements, assignments, auditors, .. } =
+                    adoption.clone();
+                let trust = TrustList { assignments, auditors, ..TrustList::default() };
                 (
                     Charter {
                         version,
                         members: Vec::new(),
                         requirements,
                         inactive: Default::default(),
+                        trust,
                     },
-                    adoption.members.clone(),
+                    members,
                 )
             }
             // No workload proposes these.
@@ -160,6 +166,11 @@ impl Chain {
                 member.governing_key = own.key;
                 (same, Vec::new())
             }
+            CharterChange::Trust(change) => {
+                let mut same = present?;
+                trust::change(&mut same.trust, change)?;
+                (same, Vec::new())
+            }
             CharterChange::Recover(new) => {
                 registered.get(&new.member.institution).filter(|it| it.name == new.member.name)?;
                 let mut others = Charter { version, ..present? };
@@ -169,6 +180,14 @@ impl Chain {
         };
         charter.members.extend(listed.iter().map(|it| it.member));
         charter.members.sort_by_key(|it| it.institution);
+        if self.governance.charter.as_ref().is_some_and(|it| trust::takes_names(&it.trust, &listed))
+        {
+            return None;
+        }
+        trust::bind(&mut charter.trust, &listed);
+        if self.governance.charter.as_ref().is_none_or(|it| it.trust != charter.trust) {
+            charter.trust.serial += 1;
+        }
         Some((charter, listed))
     }
 

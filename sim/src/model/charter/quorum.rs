@@ -4,6 +4,7 @@ use tributary_chain::Action;
 use tributary_chain::charter::{ActionClass, CharterChange, Member};
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::shape::ShapeChange;
+use tributary_chain::trust::TrustChange;
 use tributary_types::{InstitutionId, TimeMs};
 
 use super::{Governance, Proposal};
@@ -73,6 +74,13 @@ impl Governance {
                 Quorum { delay_ms: members.delay_ms.max(recovery.delay_ms), ..members }
             }
             CharterChange::Recover(_) => recovery,
+            CharterChange::Trust(change) => match change {
+                TrustChange::AddCa((own, _)) | TrustChange::RemoveCa((own, _)) => self.alone(*own),
+                TrustChange::AddAuditor(_) | TrustChange::RemoveAuditor(_) => members,
+                TrustChange::Assign(_) | TrustChange::Unassign(_) => {
+                    self.of_class(ActionClass::Validators)
+                }
+            },
         }
     }
 

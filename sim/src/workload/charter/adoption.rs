@@ -72,7 +72,9 @@ impl Workload {
             hf.registry().institutions().map(|it| self.new_keys(it.id, it.name)).collect();
         let active = context.rosters.iter().filter(|(chain, _)| context.is_active(**chain));
         let validators = active.map(|(chain, roster)| (*chain, roster.now.set.hash())).collect();
-        Adoption { requirements: self.requirements(members.len()), members, validators }
+        let (requirements, assignments, auditors) =
+            (self.requirements(members.len()), Vec::new(), Vec::new());
+        Adoption { members, requirements, validators, assignments, auditors }
     }
 }
 

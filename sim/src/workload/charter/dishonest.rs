@@ -56,10 +56,11 @@ impl Workload {
     pub(super) fn propose_wrongly(&mut self, members: &[Member], context: &Context) -> Option<()> {
         let liar = self.prng.pick(members).filter(|it| it.institution != SHOPS)?;
         let (institution, key) = (liar.institution, self.prng.pick(members)?.governing_key);
-        let action = match self.prng.below(8) {
+        let action = match self.prng.below(12) {
             0 | 1 => AdminAction::Register(RegistryChange::AddKey(planted_key())),
             2 => AdminAction::Register(RegistryChange::AddKey(InstitutionKey { institution, key })),
             3 => CharterChange::ReplaceKey(InstitutionKey { institution, key }).into(),
+            4..8 => self.some_trust_change(SHOPS)?,
             _ => CharterChange::Amend(self.impossible_requirements(members.len())).into(),
         };
         self.act_alone(liar, action, context)
@@ -86,7 +87,7 @@ impl Workload {
     }
 
     pub(super) fn spoil_adoption(&mut self, adoption: &mut Adoption) {
-        let Adoption { members, requirements, validators } = adoption;
+        let Adoption { members, requirements, validators, .. } = adoption;
         match (self.prng.below(4), members.as_mut_slice()) {
             (0, [first, .., last]) => last.member.governing_key = first.member.governing_key,
             (1, _) => _ = members.pop(),

@@ -5,7 +5,8 @@ use tributary_chain::charter::{
 };
 use tributary_chain::operation::{AssetEntry, InstitutionKey, RegistryChange};
 use tributary_chain::resolution::AdminAction;
-use tributary_types::{AccountName, AssetId, InstitutionId};
+use tributary_chain::trust::{Assignment, Auditor, CaCertificate, TrustChange};
+use tributary_types::{AccountName, AssetId, Hash, InstitutionId};
 
 use super::adoption::planted_key;
 use crate::cluster::{PLANTED_KEY, institution_key};
@@ -25,7 +26,7 @@ impl Workload {
     pub(super) fn new_draft(&mut self, context: &Context) -> Option<()> {
         let members = &context.checks.ledger(context.cluster.hf)?.charter()?.members;
         let Member { institution, name, .. } = *self.prng.pick(members)?;
-        let action = match self.prng.below(16) {
+        let action = match self.prng.below(20) {
             0 | 1 => self.some_asset()?,
             2 => {
                 let rules = context.cluster.chains.iter().map(|it| self.set_rules(*it, context));
@@ -53,6 +54,7 @@ impl Workload {
                 let key = self.new_governing_key();
                 CharterChange::ReplaceKey(InstitutionKey { institution, key }).into()
             }
+            13..16 => self.some_trust_change(institution)?,
             _ => return self.propose_wrongly(members, context),
         };
         // Sometimes two members draft the same.
@@ -61,6 +63,24 @@ impl Workload {
         }
         self.draft(vec![action], None, context);
         Some(())
+    }
+
+    pub(super) fn some_trust_change(&mut self, institution: InstitutionId) -> Option<AdminAction> {
+        let (ca, name) = (self.some_ca(), "some".parse().ok()?);
+        let change = match self.prng.below(11) {
+            0..3 => TrustChange::AddCa((institution, ca)),
+            3..6 => TrustChange::RemoveCa((institution, ca.fingerprint())),
+            6 | 7 => TrustChange::AddAuditor(Auditor { name, key: Hash::ZERO, ca }),
+            8 => TrustChange::RemoveAuditor(name),
+            9 => TrustChange::Assign(Assignment { process: name, institution }),
+            _ => TrustChange::Unassign(name),
+        };
+        Some(CharterChange::Trust(change).into())
+    }
+
+    /// There are few, so that members share them.
+    fn some_ca(&mut self) -> CaCertificate {
+        CaCertificate { der: self.prng.below(3).to_le_bytes().into() }
     }
 
     fn some_asset(&mut self) -> Option<AdminAction> {
@@ -72,7 +92,8 @@ impl Workload {
     /// A new governing key, and the batch key with which routers sign.
     pub(super) fn new_keys(&mut self, institution: InstitutionId, name: AccountName) -> MemberKeys {
         let member = Member { institution, name, governing_key: self.new_governing_key() };
-        MemberKeys { member, batch_keys: vec![institution_key(institution, 0).public()] }
+        let cas = vec![self.some_ca()];
+        MemberKeys { member, batch_keys: vec![institution_key(institution, 0).public()], cas }
     }
 
     /// Requirements that so many members can meet.

@@ -4,6 +4,7 @@ mod adoption;
 mod keys;
 mod leaving;
 mod resolutions;
+mod trust;
 
 use tributary_chain::charter::{
     ActionClass, Adoption, CharterChange, Member, MemberKeys, Requirement, Requirements,
@@ -11,6 +12,7 @@ use tributary_chain::charter::{
 use tributary_chain::operation::{InstitutionKey, RegistryChange};
 use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 use tributary_chain::succession::ChangeValidators;
+use tributary_chain::trust::CaCertificate;
 use tributary_types::{AssetId, PublicKey, SigningKey};
 
 use super::validators::change;
@@ -32,7 +34,11 @@ fn keys_of(institution: InstitutionId) -> MemberKeys {
     let name =
         ["bank", "other", "third", "fourth"][institution.get() as usize - 7].parse().unwrap();
     let member = Member { institution, name, governing_key: governing(institution).public() };
-    MemberKeys { member, batch_keys: vec![institution_key(institution).public()] }
+    MemberKeys { member, batch_keys: vec![institution_key(institution).public()], cas: vec![ca(0)] }
+}
+
+fn ca(number: u8) -> CaCertificate {
+    CaCertificate { der: vec![number; 400] }
 }
 
 fn requirements(changed: ActionClass, threshold: u16, delay_ms: u64) -> Requirements {
@@ -86,7 +92,14 @@ impl World {
         let validators =
             [ONE, TWO, HF].map(|it| (it, self.ledger(it).validator_set().hash())).into();
         let requirements = requirements(ActionClass::Slots, 1, 0);
-        Adoption { members: ALL.map(keys_of).into(), requirements, validators }
+        let (assignments, auditors) = Default::default();
+        Adoption {
+            members: ALL.map(keys_of).into(),
+            requirements,
+            validators,
+            assignments,
+            auditors,
+        }
     }
 
     fn adopt(&mut self) {

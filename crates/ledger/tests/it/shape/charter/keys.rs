@@ -4,7 +4,12 @@ use super::*;
 
 fn recovery(institution: InstitutionId) -> AdminAction {
     let member = Member { governing_key: key(1).public(), ..keys_of(institution).member };
-    CharterChange::Recover(MemberKeys { member, batch_keys: vec![key(2).public()] }).into()
+    CharterChange::Recover(MemberKeys {
+        member,
+        batch_keys: vec![key(2).public()],
+        cas: vec![ca(9)],
+    })
+    .into()
 }
 
 fn new_governing_key(institution: InstitutionId, key: PublicKey) -> AdminAction {

@@ -6,11 +6,12 @@ use quinn::Connection;
 use thiserror::Error;
 
 use super::exchange::{accept, ended, is_supported, open, read, write};
-use super::signed::{Revocation, RevocationList};
-use crate::identity::Expected;
+use super::revocation::{Revocation, RevocationList};
+use super::{Peer, Trust};
+use crate::identity::{Expected, Identity, Role};
 use crate::limits::REVOCATIONS_MAX;
 use crate::link::Endpoint;
-use crate::listener::identity_of;
+use crate::protocol::Protocol;
 
 /// Why a process has not confirmed a revocation.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -21,6 +22,13 @@ pub enum NotConfirmed {
     Full,
     #[error("{0}")]
     Connection(String),
+}
+
+/// The holder of a CA gives itself this identity for [`Endpoint::announce`]. Under a charter it may do
+/// nothing else.
+#[must_use]
+pub fn announcer() -> Identity {
+    Identity { role: Role::Auditor, name: "certificates-revoke".to_owned() }
 }
 
 impl Endpoint {
@@ -39,18 +47,22 @@ impl Endpoint {
         let connecting =
             self.start_handshake(address).map_err(|error| failed(error.to_string()))?;
         let connection = connecting.await.map_err(|error| failed(error.to_string()))?;
-        let (found, _) = identity_of(&connection).map_err(failed)?;
-        if !expected.admits(&found) {
+        let peer = Peer::of(&connection).map_err(failed)?;
+        let found = &peer.identity;
+        if !expected.admits(found) {
             return Err(failed(format!("{found} listens at its address")));
         }
         if !is_supported(&connection) {
             return Err(NotConfirmed::OldVersion);
         }
-        send_until_confirmed(&connection, revocation).await
+        send_until_confirmed(&self.trust, &connection, revocation).await?;
+        // The endpoint has taken no revocation, so a process can confirm its own.
+        peer.check_listener(&self.trust).and_then(|()| peer.check(&self.trust)).map_err(failed)
     }
 }
 
 async fn send_until_confirmed(
+    trust: &Trust,
     connection: &Connection,
     revocation: &Revocation,
 ) -> Result<(), NotConfirmed> {
@@ -60,11 +72,17 @@ async fn send_until_confirmed(
     let mut incoming = accept(connection).await.map_err(NotConfirmed::Connection)?;
     let mut others = 0;
     while others < REVOCATIONS_MAX {
-        let list = read(&mut incoming).await.map_err(NotConfirmed::Connection)?.ok_or_else(lost)?;
-        if list.0.iter().any(|entry| entry.key == revocation.key) {
+        let list = read(&mut incoming, |proof| trust.offer_bytes(proof))
+            .await
+            .map_err(NotConfirmed::Connection)?
+            .ok_or_else(lost)?;
+        let is_own = |entry: &&Revocation| entry.authority == revocation.authority;
+        // An older program keeps one entry for each key.
+        let by_ca = Protocol::of(connection).has_trust_list();
+        if list.0.iter().any(|entry| entry.key == revocation.key && (is_own(&entry) || !by_ca)) {
             return Ok(());
         }
-        others += list.0.len();
+        others += list.0.iter().filter(|entry| is_own(entry) || trust.version().is_none()).count();
     }
     Err(NotConfirmed::Full)
 }

@@ -16,7 +16,7 @@ use crate::limits::{REVOCATION_SIGNATURE_BYTES_MAX, REVOCATIONS_MAX};
 const SIGNED_PREFIX: &[u8] = b"tributary revoked key 1\0";
 
 /// The hash of a certificate's public key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyId([u8; blake3::OUT_LEN]);
 
 impl KeyId {
@@ -24,6 +24,10 @@ impl KeyId {
     pub(crate) fn of(certificate: &CertificateDer<'_>) -> Option<Self> {
         let parsed = webpki::EndEntityCert::try_from(certificate).ok()?;
         Some(Self(blake3::hash(&parsed.subject_public_key_info()).into()))
+    }
+
+    pub(crate) const fn to_hash(self) -> tributary_types::Hash {
+        tributary_types::Hash::from_bytes(self.0)
     }
 
     fn signed_text(self) -> Vec<u8> {
@@ -40,7 +44,7 @@ impl fmt::Display for KeyId {
 /// The public key of a CA.
 #[derive(Debug, Clone)]
 pub(crate) struct AuthorityKey {
-    pub(super) id: KeyId,
+    pub(crate) id: KeyId,
     key: SubjectPublicKeyInfoDer<'static>,
 }
 
@@ -113,7 +117,7 @@ impl Decode for Revocation {
     }
 }
 
-/// Revocations as they are sent and stored. Their signatures are not checked yet.
+/// Revocations as they are sent. Their signatures are not checked yet.
 #[derive(Debug)]
 pub(crate) struct RevocationList(pub(super) Vec<Revocation>);
 
