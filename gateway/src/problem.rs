@@ -134,6 +134,13 @@ pub fn unanswered(code: Code, reason: &dyn Display) -> Problem {
     code.because("repeat the request, with the same id or key")
 }
 
+/// The outcome stays `unknown`, because an earlier request may have had the same id or key.
+pub fn unsigned() -> Problem {
+    Code::Unavailable
+        .because("this request was not executed, because the router's key device does not sign")
+        .and("repeat it, with the same id or key")
+}
+
 impl From<AskError> for Problem {
     fn from(error: AskError) -> Self {
         match error {
@@ -156,6 +163,7 @@ impl From<OperationError> for Problem {
         use tributary_client::ItemError::{Malformed, Refused};
         match error {
             OperationError::Refused { code, reason } => Self::new(code, reason),
+            OperationError::NoOutcome(error) if error.is_unsigned() => unsigned(),
             OperationError::NoOutcome(error @ (Malformed { .. } | Refused(_))) => {
                 Code::ClusterRefused.because(error)
             }

@@ -109,6 +109,8 @@ fn commands_make_and_move_keys_and_overwrite_none() {
         let said = text(&cluster.run_raw(&line.split(' ').collect::<Vec<_>>()).stderr);
         assert!(said.contains(expected) && !said.contains(PIN), "{line}: {said}");
     }
+    device.set_mode("faulty.so", 0o775);
+    cluster.says(&format!("keys show {made}"), 1, &["others than root and this user can change"]);
 }
 
 #[test]
@@ -148,6 +150,8 @@ fn a_router_whose_device_fails_executes_nothing_reads_on_and_recovers() {
     await_health(&cluster);
     device.write("fault", "wrong");
     fails_for("its signature is not valid");
+    device.write("fault", "");
+    await_health(&cluster);
     device.write("fault", "hang");
     fails_for("it has not answered within 5 s");
     // The call that hangs never returns.

@@ -14,6 +14,9 @@ use cryptoki::error::{Error, RvError};
 
 use crate::lock;
 
+const WRITABLE_BY_OTHERS: u32 = 0o022;
+const STICKY: u32 = 0o1000;
+
 /// Each has its own lock, so one that hangs holds up no other.
 static LIBRARIES: Mutex<BTreeMap<PathBuf, Arc<Mutex<Loaded>>>> = Mutex::new(BTreeMap::new());
 
@@ -73,8 +76,11 @@ pub fn reason(error: Error) -> String {
 fn trusted_path(module: &Path) -> std::io::Result<PathBuf> {
     let (path, user) = (module.canonicalize()?, rustix::process::geteuid().as_raw());
     for part in path.ancestors() {
-        if ![0, user].contains(&part.metadata()?.uid()) {
-            let rule = format!("{} belongs neither to root nor to this user", part.display());
+        let found = part.metadata()?;
+        let is_sticky = found.is_dir() && found.mode() & STICKY != 0;
+        let is_shared = found.mode() & WRITABLE_BY_OTHERS != 0 && !is_sticky;
+        if is_shared || ![0, user].contains(&found.uid()) {
+            let rule = format!("others than root and this user can change {}", part.display());
             return Err(std::io::Error::other(rule));
         }
     }

@@ -74,8 +74,11 @@ pub fn move_to_device(file: &Path, uri: &KeyUri) -> Result<PublicKey, KeyError> 
         }
         token.sign(public, &PROBE)
     })?;
-    tributary_files::replace(&target, uri.file_text(public), before.mode() & 0o770).map_err(io)?;
-    std::os::unix::fs::chown(&target, Some(before.uid()), Some(before.gid())).map_err(io)?;
+    // The file has its owner at every moment.
+    let next = target.with_added_extension("next");
+    tributary_files::replace(&next, uri.file_text(public), before.mode() & 0o770).map_err(io)?;
+    std::os::unix::fs::lchown(&next, Some(before.uid()), Some(before.gid())).map_err(io)?;
+    tributary_files::rename(&next, &target).map_err(io)?;
     Ok(public)
 }
 

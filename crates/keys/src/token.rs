@@ -1,10 +1,11 @@
 //! A session with the token that a URI names. Every call here can block for ever.
 //!
-//! A token locks itself after a few wrong PINs. So a process does not repeat a refused PIN, and never
-//! uses a token's last attempt.
+//! A token locks itself after a few wrong PINs. So a process logs in to it once at a time, repeats a
+//! refused PIN only after its file has changed, and never uses a token's last attempt.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Condvar, Mutex, PoisonError};
+use std::time::{Duration, Instant, SystemTime};
 
 use cryptoki::error::{Error, RvError};
 use cryptoki::mechanism::Mechanism;
@@ -25,10 +26,21 @@ const POINT_PREFIX: [u8; 2] = [0x04, 0x20];
 const WRONG_PIN: &str = "the token has refused the PIN";
 const NO_KEY: &str = "the token has no such Ed25519 key pair";
 
-/// Locked during a login.
-type RefusedPins = Arc<Mutex<Vec<String>>>;
+/// A login that takes longer no longer holds up the next one.
+const LOGIN_WAIT: Duration = Duration::from_secs(8);
+
 /// By the description of the token.
-static REFUSED_PINS: Mutex<BTreeMap<[String; 4], RefusedPins>> = Mutex::new(BTreeMap::new());
+static LOGINS: Mutex<BTreeMap<[String; 4], Logins>> = Mutex::new(BTreeMap::new());
+static LOGIN_ENDED: Condvar = Condvar::new();
+
+/// A PIN, with the time at which its file was written.
+type Attempt = (String, Option<SystemTime>);
+
+#[derive(Default)]
+struct Logins {
+    refused: Vec<Attempt>,
+    under_way_since: Option<Instant>,
+}
 
 #[derive(Clone, Copy)]
 pub enum Access {
@@ -150,37 +162,56 @@ impl Token {
     }
 
     fn log_in(&self) -> Result<(), String> {
-        let pin = match &self.uri.pin {
-            Some(Pin::Value(pin)) => pin.clone(),
-            Some(Pin::File(path)) => std::fs::read_to_string(path)
-                .map(|text| text.lines().next().unwrap_or_default().to_owned())
+        let attempt = match &self.uri.pin {
+            Some(Pin::Value(pin)) => (pin.clone(), None),
+            Some(Pin::File(path)) => read_pin(path)
                 .map_err(|error| format!("its PIN file {}: {error}", path.display()))?,
             None if !self.info.login_required() => return Ok(()),
-            None => String::new(),
+            None => Attempt::default(),
         };
-        if pin.is_empty() {
+        if attempt.0.is_empty() {
             return Err("the token needs a PIN: give a file with it by &pin-source=FILE".to_owned());
-        }
-        let token = description(&self.info).map(str::to_owned);
-        let refused = Arc::clone(lock(&REFUSED_PINS).entry(token).or_default());
-        let mut refused = lock(&refused);
-        if refused.contains(&pin) {
-            return Err(WRONG_PIN.to_owned());
         }
         if self.info.user_pin_final_try() {
             return Err("one more wrong PIN locks the token: log in with its maker's tool".into());
         }
-        match self.session.login(UserType::User, Some(&pin.as_str().into())) {
+        let token = description(&self.info).map(str::to_owned);
+        let began = begin_login(&token, &attempt)?;
+        let result = self.session.login(UserType::User, Some(&attempt.0.as_str().into()));
+        let mut all = lock(&LOGINS);
+        let logins = all.entry(token).or_default();
+        logins.under_way_since.take_if(|since| *since == began);
+        LOGIN_ENDED.notify_all();
+        match result {
             Err(Error::Pkcs11(RvError::UserAlreadyLoggedIn, _)) => Ok(()),
             Err(Error::Pkcs11(
                 RvError::PinIncorrect | RvError::PinInvalid | RvError::PinLenRange,
                 _,
             )) => {
-                refused.push(pin);
+                logins.refused.push(attempt);
                 Err(WRONG_PIN.to_owned())
             }
             result => result.map_err(reason),
         }
+    }
+}
+
+fn read_pin(path: &std::path::Path) -> std::io::Result<Attempt> {
+    let text = std::fs::read_to_string(path)?;
+    Ok((text.lines().next().unwrap_or_default().to_owned(), Some(path.metadata()?.modified()?)))
+}
+
+/// Waits for the token's login that is under way. That may show the PIN to be wrong.
+fn begin_login(token: &[String; 4], attempt: &Attempt) -> Result<Instant, String> {
+    let mut all = lock(&LOGINS);
+    loop {
+        let logins = all.entry(token.clone()).or_default();
+        if logins.refused.contains(attempt) {
+            return Err(WRONG_PIN.to_owned());
+        }
+        let left = logins.under_way_since.and_then(|since| LOGIN_WAIT.checked_sub(since.elapsed()));
+        let Some(left) = left else { return Ok(*logins.under_way_since.insert(Instant::now())) };
+        all = LOGIN_ENDED.wait_timeout(all, left).unwrap_or_else(PoisonError::into_inner).0;
     }
 }
 

@@ -83,13 +83,13 @@ impl Replica {
     /// A read that must see everything acknowledged before it. Read [`Replica::ledger`] when
     /// [`Reply::ReadReady`] comes.
     pub fn handle_read(&mut self, request: RequestId) {
-        self.take_read(request, Reads::push);
+        self.take_read(request, false, Reads::push);
     }
 
     /// Like [`Replica::handle_read`], but for a state whose header has a state root, which a proof
     /// needs. Read the ledger before you call anything else on this replica.
     pub fn handle_read_to_prove(&mut self, request: RequestId) {
-        self.take_read(request, Reads::push_to_prove);
+        self.take_read(request, self.awaits_certificate(), Reads::push_to_prove);
     }
 
     /// Like [`Replica::handle_read`], but for a state whose block time is later than `after`, if
@@ -97,10 +97,19 @@ impl Replica {
     /// chain would go on to report an id as still possible although all clocks have passed its
     /// window. One block corrects that.
     pub fn handle_read_after(&mut self, request: RequestId, after: TimeMs) {
-        self.take_read(request, |reads, request| reads.push_later(after, request));
+        let is_stuck = self.awaits_certificate()
+            && self.ledger.header().time <= after
+            && self.present().is_some_and(|(present, _)| present > after);
+        self.take_read(request, is_stuck, |reads, request| reads.push_later(after, request));
     }
 
-    fn take_read(&mut self, request: RequestId, push: impl FnOnce(&mut Reads, RequestId)) {
+    /// A read `is_stuck` if it needs a block while none is made. It must not take the room of others.
+    fn take_read(
+        &mut self,
+        request: RequestId,
+        is_stuck: bool,
+        push: impl FnOnce(&mut Reads, RequestId),
+    ) {
         if self.is_stopped() {
             return;
         }
@@ -108,6 +117,9 @@ impl Replica {
             return self.refuse(request);
         }
         if self.reads.len() >= self.config.limits.pending_reads_max {
+            return self.reply(request, Reply::Overloaded { retry_after_ms: RETRY_AFTER_MS });
+        }
+        if is_stuck {
             return self.reply(request, Reply::Overloaded { retry_after_ms: RETRY_AFTER_MS });
         }
         push(&mut self.reads, request);
@@ -158,11 +170,13 @@ impl Replica {
         self.votes.uncertified() >= self.config.limits.uncertified_blocks_max
     }
 
-    /// A follower that waits for a snapshot may be needed for the next certificate.
+    /// A follower that waits for a snapshot may be needed for the next certificate, so a few
+    /// blocks are kept for that.
     fn awaits_certificate(&self) -> bool {
         let limit = self.config.limits.uncertified_blocks_max;
-        self.votes.uncertified() >= limit.saturating_add(limit / 4)
-            && !self.snapshot_queue.needs_block_after(self.ledger.header())
+        let is_needed = self.snapshot_queue.needs_block_after(self.ledger.header());
+        let for_snapshot = if is_needed { limit / 16 } else { 0 };
+        self.votes.uncertified() >= limit.saturating_add(limit / 4 + for_snapshot)
     }
 
     fn refuse(&mut self, request: RequestId) {

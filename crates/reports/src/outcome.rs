@@ -27,7 +27,11 @@ pub async fn apply(client: &Client, operation: Operation) -> Result<()> {
 /// Without a definite answer the error is an [`OutcomeUnknown`].
 pub fn definite<T>(result: Result<T, OperationError>) -> Result<T> {
     match result {
-        Err(OperationError::NoOutcome(error)) if error.is_unsigned() => bail!(error),
+        Err(OperationError::NoOutcome(ref error @ ItemError::Unanswered { ref last, .. }))
+            if error.is_unsigned() =>
+        {
+            bail!("this attempt was {last}. If an earlier one had no answer, repeat the command")
+        }
         Err(OperationError::NoOutcome(ItemError::Unanswered { last, .. })) => {
             bail!(OutcomeUnknown(format!("the outcome is unknown ({last}); repeat the command")))
         }

@@ -26,7 +26,7 @@ use crate::catalogue::Code;
 use crate::input::Text;
 use crate::parties::AccountType;
 use crate::payment::{Payment, Status, url_of};
-use crate::problem::{Problem, unanswered};
+use crate::problem::{Problem, unanswered, unsigned};
 
 /// Enough for a usual payment.
 const PAYMENT_JSON_BYTES: usize = 448;
@@ -72,6 +72,9 @@ impl Submission {
         deadline: Instant,
     ) -> Result<Payment, Problem> {
         if let Err(error @ ItemError::Unanswered { may_have_executed: false, last, .. }) = &result {
+            if error.is_unsigned() {
+                return Err(self.with_url(unsigned()));
+            }
             let code = if error.is_overloaded() { Code::Overloaded } else { Code::Unavailable };
             return Err(self.with_url(unanswered(code, last)));
         }

@@ -1,5 +1,6 @@
 // A PKCS#11 library that passes all calls on to SOFTHSM. The first letter of the file FAULT makes
-// C_Sign hang for ever, be slow, or give a wrong signature. The file LOGINS gets a byte for each login.
+// C_Sign and C_Login hang for ever, or C_Sign be slow or give a wrong signature. The file LOGINS
+// gets a byte for each login.
 
 #include <dlfcn.h>
 #include <stdio.h>
@@ -13,10 +14,15 @@ enum { LOGIN = 18, SIGN = 43, FUNCTIONS = 68 };
 struct list { byte version[2]; void *function[FUNCTIONS]; };
 static struct list *real, own;
 
-static word sign(word session, byte *data, word size, byte *signature, word *signature_size) {
+static int read_fault(void) {
     FILE *file = fopen(FAULT, "r");
-    int fault = file && signature ? fgetc(file) : EOF;
+    int fault = file ? fgetc(file) : EOF;
     if (file) fclose(file);
+    return fault;
+}
+
+static word sign(word session, byte *data, word size, byte *signature, word *signature_size) {
+    int fault = signature ? read_fault() : EOF;
     while (fault == 'h') pause();
     if (fault == 's') usleep(300000);
     word (*next)(word, byte *, word, byte *, word *) = real->function[SIGN];
@@ -26,6 +32,8 @@ static word sign(word session, byte *data, word size, byte *signature, word *sig
 }
 
 static word log_in(word session, word user, byte *pin, word size) {
+    int fault = read_fault();
+    while (fault == 'h') pause();
     FILE *file = fopen(LOGINS, "a");
     fputc('.', file);
     fclose(file);

@@ -1,6 +1,7 @@
 //! A SoftHSM token that can be unplugged, behind a library that can fail.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -17,7 +18,8 @@ pub struct Device {
 
 /// Otherwise the test counts as skipped.
 pub fn is_installed() -> bool {
-    let exists = Path::new(SOFTHSM).exists();
+    let exists =
+        Path::new(SOFTHSM).exists() && Command::new("softhsm2-util").arg("-v").output().is_ok();
     if !exists {
         needs::skip("there is no SoftHSM");
     }
@@ -46,6 +48,8 @@ impl Device {
             let output = command.output().expect("it runs");
             assert!(output.status.success(), "{}", text(&output.stderr));
         }
+        device.set_mode(".", 0o700);
+        device.set_mode("faulty.so", 0o755);
         let mut cluster = Cluster::in_directory(scratch);
         cluster.environment.push(("SOFTHSM2_CONF", settings));
         Some((device, cluster))
@@ -65,6 +69,10 @@ impl Device {
 
     pub fn write(&self, name: &str, content: &str) {
         fs::write(self.file(name), content).expect("written");
+    }
+
+    pub fn set_mode(&self, name: &str, mode: u32) {
+        fs::set_permissions(self.file(name), fs::Permissions::from_mode(mode)).expect("set");
     }
 
     pub fn logins(&self) -> usize {

@@ -13,7 +13,7 @@
 //! - If a chain refuses an id as `from_future` although its time has come by this machine's clock,
 //!   the chain's clock is behind. The client waits for it and submits the item again.
 //! - If a router's key device does not sign, the client goes on with the next router. After as many
-//!   such answers as there are routers, the call ends as at its deadline, and sends no later items.
+//!   such answers in a row as there are routers, the call ends and sends no later items.
 //! - At the deadline ([`Client::with_deadline`]) an item without an answer is
 //!   [`ItemError::Unanswered`]. That says whether the item may have been executed.
 //!
@@ -23,7 +23,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
 use tributary_chain::terms::{PaymentTerms, Terms};
-use tributary_decisions::sdk::undecided::{ItemResult, RoundFailure, Undecided};
+use tributary_decisions::sdk::undecided::{ItemError, ItemResult, RoundFailure, Undecided};
 use tributary_transport::Backoff;
 use tributary_types::{PaymentRecord, TimeMs};
 use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError, RouterReply, RouterRequest};
@@ -62,7 +62,11 @@ impl Client {
         }
         let (with_terms, plain): (Vec<_>, Vec<_>) = requests.iter().partition(has_terms);
         let mut plain = self.submit_one_form(&plain).await.into_iter();
-        let mut with_terms = self.submit_one_form(&with_terms).await.into_iter();
+        let with_terms = match plain.as_slice().iter().any(has_ended_unsigned) {
+            true => Undecided::new(vec![TimeMs::default(); with_terms.len()]).finish(),
+            false => self.submit_one_form(&with_terms).await,
+        };
+        let mut with_terms = with_terms.into_iter();
         let result = |request| if has_terms(request) { with_terms.next() } else { plain.next() };
         requests.iter().map(result).map(|it| it.expect("each request has a result")).collect()
     }
@@ -102,9 +106,11 @@ impl Client {
                 return finish(items);
             }
             let attempt = self.routers().ask(request(&round), deadline).await;
-            if matches!(&attempt, Attempt::Reply(it) if has_error(it, RouterError::is_unsigned)) {
-                unsigned += 1;
-            }
+            unsigned = match &attempt {
+                Attempt::Reply(it) if has_error(it, RouterError::is_unsigned) => unsigned + 1,
+                Attempt::NotSent(_) => unsigned,
+                _ => 0,
+            };
             match record_attempt(&mut items, &round, attempt) {
                 _ if !self.retries() || unsigned == self.routers().count() => return finish(items),
                 Some(wait_ms) => backoff.wait(wait_ms, deadline).await,
@@ -144,6 +150,10 @@ fn record_attempt(items: &mut Undecided, round: &[usize], attempt: Attempt) -> O
     };
     items.handle_failure(round, &failure);
     Some(0)
+}
+
+fn has_ended_unsigned(result: &ItemResult) -> bool {
+    matches!(result, Err(ItemError::Unanswered { last, .. }) if RouterError::is_unsigned_reason(last))
 }
 
 fn has_terms(request: &impl Submittable) -> bool {

@@ -239,7 +239,11 @@ async fn a_router_that_cannot_sign_is_left_and_later_items_do_not_overtake() {
     assert!(matches!(results.last(), Some(Err(ItemError::Unanswered { attempts: 0, .. }))));
     assert_eq!(router.asked().len(), 1);
 
-    let (working, _) = setup.router(commit_all);
+    let mut is_first = true;
+    let (working, _) = setup.router(move |request| match std::mem::take(&mut is_first) {
+        true => Some(RouterReply::Error(RouterError::OutcomeUnknown("no leader".to_owned()))),
+        false => commit_all(request),
+    });
     let results = setup.client(&[&broken, &working]).await.submit(&drafts).await;
     assert!(results.iter().all(Result::is_ok));
 }

@@ -65,6 +65,7 @@ fn without_a_quorum_of_keys_the_chain_stops_while_its_blocks_can_still_be_proved
         cluster.run(500);
     }
     assert_eq!(uncertified(&cluster, leader), 10);
+    assert_eq!(cluster.replica(leader).status().pending_reads, 0);
     cluster.node(0).is_key_usable = true;
     cluster.run_until("all is certified", is_certified);
     cluster.commit(9);
