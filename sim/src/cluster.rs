@@ -19,6 +19,8 @@ pub const EURO: AssetId = AssetId::new(2);
 /// The operator of the cluster. It sponsors most accounts.
 pub const BANK: InstitutionId = InstitutionId::new(7);
 pub const SHOPS: InstitutionId = InstitutionId::new(8);
+/// It is registered before a charter, and may be suspended or leave.
+pub const THIRD: InstitutionId = InstitutionId::new(9);
 /// The number of the batch key that the operator gives to [`SHOPS`] before a charter.
 pub const PLANTED_KEY: u16 = 1;
 

@@ -5,6 +5,7 @@
 
 mod accounts;
 mod charter;
+mod customers;
 mod mistakes;
 mod operations;
 mod operator;
@@ -59,6 +60,7 @@ pub struct Workload {
     shape_due_us: u64,
     validators_due_us: u64,
     members: charter::Members,
+    customers: customers::Customers,
     has_opened: bool,
     has_issued: bool,
 }
@@ -101,6 +103,7 @@ impl Workload {
             shape_due_us: 0,
             validators_due_us: 0,
             members: charter::Members::default(),
+            customers: customers::Customers::new(context),
             has_opened: false,
             has_issued: false,
         }

@@ -10,6 +10,7 @@ use super::Violation;
 use super::names::Names;
 use super::once_per_payer::OncePerPayer;
 use super::places::Places;
+use super::signed_once::SignedOnce;
 use super::status::Status;
 use crate::cluster::Cluster;
 use crate::model::ids::is_kept;
@@ -20,13 +21,14 @@ pub struct AccountChecks {
     once: OncePerPayer,
     names: Names,
     places: Places,
+    signed: SignedOnce,
     status: Status,
 }
 
 impl AccountChecks {
     pub fn new(cluster: &Cluster) -> Self {
-        let (once, names, status) = Default::default();
-        Self { once, names, places: Places::new(cluster), status }
+        let (once, names, signed, status) = Default::default();
+        Self { once, names, places: Places::new(cluster), signed, status }
     }
 
     /// A block was executed for the first time.
@@ -74,7 +76,8 @@ impl AccountChecks {
                 }
             }
         }
-        Ok(())
+        let signed = self.signed.executed(body, outcomes, &self.places, tally);
+        signed.map_err(Violation::at("signed once", header))
     }
 
     /// Checks the newest state of a chain. Returns the slots that it has handed over, each with the

@@ -12,6 +12,7 @@
 //! | validators | they change by an order or a resolution, one at a time; a quorum signs the next set |
 //! | once | an id moves money at most once; a replay returns the first outcome |
 //! | once per payer | an id is decided once for each payer, over all chains |
+//! | signed once | a joint signature pays at most once, over all ids, chains and institutions |
 //! | places | an account is live in exactly one place, with the totals that its outcomes give |
 //! | names | a name has one account, whatever placement rules come and end |
 //! | order | the payments of one payer in one request execute in that order |
@@ -59,6 +60,7 @@ pub(crate) mod outcomes;
 mod places;
 mod proofs;
 pub mod rights;
+mod signed_once;
 mod state;
 mod status;
 mod terms;

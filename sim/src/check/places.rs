@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use tributary_chain::signers::{SignersChange, SignersOrder};
 use tributary_chain::{AccountStatus, Action};
 use tributary_ledger::{AccountView, Ledger};
 use tributary_routing::{RouteTable, route_account};
@@ -21,6 +22,8 @@ use crate::tally::Tally;
 pub struct Places {
     /// Each with its chain; `None` while it is in a channel.
     accounts: BTreeMap<AccountId, (Row, Option<ChainId>)>,
+    /// The owner that the latest request for a reset would give each account.
+    requested: BTreeMap<AccountId, PublicKey>,
     /// The table in the newest state of each chain.
     tables: BTreeMap<ChainId, RouteTable>,
     hf: ChainId,
@@ -39,7 +42,7 @@ impl Places {
     pub fn new(cluster: &Cluster) -> Self {
         let chains = cluster.chains.iter().chain(&cluster.planned);
         let tables = chains.map(|chain| (*chain, cluster.genesis.routes.clone())).collect();
-        Self { accounts: BTreeMap::new(), tables, hf: cluster.hf }
+        Self { accounts: BTreeMap::new(), requested: BTreeMap::new(), tables, hf: cluster.hf }
     }
 
     /// An operation was committed.
@@ -50,7 +53,29 @@ impl Places {
             self.accounts.entry(open.account).or_insert((row, None));
         } else if let Action::SetAccountStatus(set) = action {
             self.change(set.account, |it| it.status = set.status);
+        } else if let Action::ChangeSigners(order) = action {
+            self.change_owner(order);
         }
+    }
+
+    fn change_owner(&mut self, SignersOrder { account, change, .. }: &SignersOrder) {
+        match change {
+            SignersChange::Set(new) => self.change(*account, |it| it.owner = Some(new.owner())),
+            SignersChange::RequestReset(it) => {
+                _ = self.requested.insert(*account, it.signers.owner())
+            }
+            SignersChange::CompleteReset(_) => {
+                let owner = self.requested.remove(account);
+                self.change(*account, |it| it.owner = owner);
+            }
+            SignersChange::WithdrawReset(_) | SignersChange::ObjectToReset(_) => {
+                self.requested.remove(account);
+            }
+        }
+    }
+
+    pub fn has_owner(&self, account: AccountId) -> bool {
+        self.accounts.get(&account).is_some_and(|(row, _)| row.owner.is_some())
     }
 
     /// Fails if a payment of a batch was refused for an unknown account that is open somewhere.

@@ -1,5 +1,6 @@
 //! Calls the checkers of rules, keys, refunds, holds and splits for one chain. They go by what
-//! blocks contain. The reference model tells them only of resolutions and of other chains' slots.
+//! blocks contain. The reference model tells them only of resolutions, successors and other
+//! chains' slots.
 
 mod holds;
 mod keys;
@@ -86,7 +87,9 @@ impl TermsChecks {
         self.holds.expire(header.time, body.is_time_only(), tally);
         payments.iter().try_for_each(|outcome| {
             self.refunds.executed(outcome, tally).map_err(Violation::at("refunds", header))?;
-            self.holds.executed(header.time, outcome, tally).map_err(Violation::at("holds", header))
+            self.holds
+                .executed(header.time, outcome, authority, tally)
+                .map_err(Violation::at("holds", header))
         })
     }
 

@@ -96,6 +96,9 @@ pub(super) struct Refused {
     pub(super) detail: u128,
 }
 
+/// A refusal with its line of the tally.
+pub(super) type Rejected = (OutcomeCode, &'static str);
+
 /// A payment with its signatures.
 #[derive(Clone, Copy)]
 pub(super) struct SignedPayment<'a> {
@@ -317,6 +320,12 @@ impl Chain {
         let Some(choices) = choices else { return Ok(()) };
         self.adopt_messages(choices)?;
         choices.sealed.iter().try_for_each(|rows| self.seal(rows))
+    }
+
+    /// Counts the line of an outcome, and returns the rest.
+    pub(super) fn tally(&mut self, outcome: Result<&'static str, Rejected>) -> Result<(), Refused> {
+        self.block.seen.push(outcome.unwrap_or_else(|(_, line)| line));
+        outcome.map(drop).map_err(|(code, _)| code.into())
     }
 
     /// A difference in this block.

@@ -4,6 +4,7 @@
 
 mod ballots;
 mod changes;
+mod membership;
 mod quorum;
 mod trust;
 
@@ -17,6 +18,7 @@ use tributary_chain::{Action, Operation};
 use tributary_types::{ChainId, Hash, InstitutionId, OutcomeCode, PaymentId, PublicKey, TimeMs};
 
 pub(super) use self::changes::Notice;
+pub(super) use self::membership::Business;
 use super::chain::{Chain, Refused};
 
 #[derive(Debug, Clone, Default)]
@@ -54,6 +56,8 @@ pub struct Authority {
     pub arrived_with: Option<u64>,
     /// The operations that a resolution allowed.
     pub resolved: Vec<PaymentId>,
+    /// The successors that have acted, each with the institution that has left.
+    pub successors: Vec<(InstitutionId, InstitutionId)>,
 }
 
 impl Authority {
@@ -121,6 +125,9 @@ impl Chain {
             Some(it) if !governance.can_pass(it) => "charter: action refused, objections",
             Some(it) if governance.allowed_from(it).is_some() => {
                 "charter: action refused, too early"
+            }
+            Some(it) if governance.threshold_met(it).is_some() => {
+                "charter: action refused, without the successor"
             }
             Some(_) => "charter: action refused, too few approvals",
         })

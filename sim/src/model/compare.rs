@@ -17,6 +17,7 @@ use super::chain::Chain;
 use super::choices::Choices;
 use super::difference::expect;
 use super::holder::{Account, Merchant, Proxy};
+use super::signers::Keys;
 use super::{Difference, Model, Rules};
 
 impl From<&Genesis> for Rules {
@@ -146,6 +147,15 @@ impl Chain {
                 (view.asset, view.status, view.owner, totals.0, totals.1, view.last)
             });
             expect(here, format_args!("account {id}"), &Some(account.facts()), &found)?;
+            // The signers of a slot that is arriving may still be on their way.
+            if self.elsewhere(*id).is_none() {
+                let found = ledger.signers(*id).map(|it| Keys {
+                    changes: it.version,
+                    signers: it.signers,
+                    reset: it.reset.map(|reset| (reset.request, reset.allowed_from)),
+                });
+                expect(here, format_args!("the signers of {id}"), &account.keys(), &found)?;
+            }
         }
         for (id, (_, placed)) in &self.pointers {
             expect(

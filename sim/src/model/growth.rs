@@ -147,6 +147,9 @@ impl Chain {
             Note::Accounts(rows) => return self.take_accounts(source, rows),
             Note::Holds(holds) => holds.iter().for_each(|hold| self.keep_hold(*hold)),
             Note::Refunded(sums) => self.take_sums(sums),
+            Note::Keys(_, keys) if keys.is_empty() && !self.version().has_signers => {
+                self.block.seen.push("signers: a chain with older rules is asked for room");
+            }
             Note::Keys(slots, keys) => self.take_keys(*slots, keys),
             Note::HandOver(parcel) => return self.take_slots(parcel),
             Note::Questions(questions) => self.answer_questions(source, questions),

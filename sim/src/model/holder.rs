@@ -12,6 +12,7 @@ use tributary_types::{
 
 use super::chain::Chain;
 use super::rules::{PROXY_TOTAL_MAX, TOTAL_MAX};
+use super::signers::Keys;
 
 /// A user or an issuer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,6 +22,8 @@ pub struct Account {
     pub(super) debits: u128,
     pub(super) credits: u128,
     pub(super) owner: Option<PublicKey>,
+    /// `None` before the first change, and once the account is closed.
+    pub(super) changed_keys: Option<Keys>,
     pub(super) last: Position,
 }
 
@@ -106,7 +109,7 @@ pub(super) struct Holder {
 impl Account {
     pub(super) const fn open(asset: AssetId, owner: Option<PublicKey>) -> Self {
         let (status, last) = (AccountStatus::Open, Position::NONE);
-        Self { asset, status, debits: 0, credits: 0, owner, last }
+        Self { asset, status, debits: 0, credits: 0, owner, changed_keys: None, last }
     }
 }
 

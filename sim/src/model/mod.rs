@@ -10,9 +10,9 @@
 //! sealed into pages.
 //!
 //! The model has no roots and proofs, no checkpoints, no limit on the number of accounts, chains,
-//! validators and placement rules, no fixed limits on keys, holds and refunded payments or on their
-//! expiry in one block, no group that needs several messages for its accounts or holds, and no lying
-//! quorums. Other checks cover a lying quorum.
+//! validators, departures and placement rules, no fixed limits on keys, holds and refunded payments or
+//! on their expiry in one block, no group that needs several messages for its accounts or holds, and no
+//! lying quorums. Other checks cover a lying quorum.
 //!
 //! Read [`chain`] first, then [`payments`].
 
@@ -34,6 +34,7 @@ mod refunds;
 mod registry;
 pub mod rules;
 mod settlement;
+mod signers;
 mod terms;
 mod transfers;
 mod validators;

@@ -10,6 +10,7 @@ use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode, Posit
 
 use super::chain::{Chain, Refused};
 use super::channel::Sent;
+use super::charter::Business;
 use super::holder::Merchant;
 
 impl Chain {
@@ -30,17 +31,21 @@ impl Chain {
                 Err(OutcomeCode::Malformed.into())
             }
             (Action::OpenAccount(open), false) => {
-                self.check_sponsor(AccountClass::User, by, open.account)?;
+                self.check_sponsor(AccountClass::User, by, open.account, Business::New)?;
                 self.open_account(open, None)
             }
             (Action::PlaceAccount(step), false) => {
-                self.check_sponsor(AccountClass::User, by, step.open.account)?;
+                self.check_sponsor(AccountClass::User, by, step.open.account, Business::New)?;
                 self.open_account(&step.open, Some(step))
             }
             (Action::SetAccountStatus(set), false) => self.set_account_status(by, set),
+            (Action::ChangeSigners(_), false) if !self.version().has_signers => {
+                Err(OutcomeCode::Malformed.into())
+            }
+            (Action::ChangeSigners(order), false) => self.change_signers(by, order),
             (Action::OpenMerchant(open), true) => self.open_merchant(by, open),
             (Action::SetMerchantStatus(set), true) => {
-                self.check_sponsor(AccountClass::Hf, by, set.account)?;
+                self.check_sponsor(AccountClass::Hf, by, set.account, Business::Existing)?;
                 let known = self.merchants.get(&set.account);
                 let mut merchant = known.ok_or(OutcomeCode::UnknownDebitAccount)?.clone();
                 check_status(merchant.status, set.status)?;
@@ -48,7 +53,7 @@ impl Chain {
                 self.announce_merchant(set.account, merchant)
             }
             (Action::SetFloat(set), true) => {
-                self.check_sponsor(AccountClass::Hf, by, set.account)?;
+                self.check_sponsor(AccountClass::Hf, by, set.account, Business::Existing)?;
                 check_float(&set.float)?;
                 let known = self.merchants.get(&set.account);
                 let mut merchant = known.ok_or(OutcomeCode::UnknownDebitAccount)?.clone();
@@ -81,7 +86,7 @@ impl Chain {
 
     /// An account can be closed only if it is empty and neither a transfer nor a refund may come to it.
     fn set_account_status(&mut self, by: InstitutionId, set: &SetStatus) -> Result<(), Refused> {
-        self.check_sponsor(AccountClass::User, by, set.account)?;
+        self.check_sponsor(AccountClass::User, by, set.account, Business::Existing)?;
         let mut in_transit = self.in_transit.values().flatten();
         let mut waiting = self.proxies.values().flat_map(|proxy| &proxy.waiting);
         let expects = in_transit.any(|payment| payment.debit == set.account)
@@ -95,11 +100,14 @@ impl Chain {
             return Err(OutcomeCode::AccountNotEmpty.into());
         }
         account.status = set.status;
+        if closes && account.changed_keys.take().is_some() {
+            self.block.seen.push("signers: account closed");
+        }
         Ok(())
     }
 
     fn open_merchant(&mut self, by: InstitutionId, open: &OpenMerchant) -> Result<(), Refused> {
-        self.check_sponsor(AccountClass::Hf, by, open.account)?;
+        self.check_sponsor(AccountClass::Hf, by, open.account, Business::New)?;
         self.check_asset(open.asset)?;
         check_float(&open.float)?;
         if !open.account.is_named(by, &open.name) {
@@ -166,19 +174,28 @@ impl Chain {
         Ok(())
     }
 
-    /// Checks that the account has this class, belongs to this chain, and is sponsored by the
-    /// institution.
+    /// Checks that the account has this class and belongs to this chain, and that the institution
+    /// acts for it.
     fn check_sponsor(
-        &self,
+        &mut self,
         class: AccountClass,
         by: InstitutionId,
+        account: AccountId,
+        business: Business,
+    ) -> Result<(), Refused> {
+        self.check_class_and_home(class, account)?;
+        self.check_sender(by, account, business)
+    }
+
+    pub(super) fn check_class_and_home(
+        &self,
+        class: AccountClass,
         account: AccountId,
     ) -> Result<(), Refused> {
         if account.class() != class {
             return Err(OutcomeCode::KindMismatch.into());
         }
-        self.check_home(account)?;
-        if account.institution() == by { Ok(()) } else { Err(OutcomeCode::Unauthorized.into()) }
+        self.check_home(account)
     }
 }
 
@@ -189,6 +206,7 @@ pub(super) const fn user_of(action: &Action) -> Option<AccountId> {
             Some(open.account)
         }
         Action::SetAccountStatus(set) => Some(set.account),
+        Action::ChangeSigners(order) => Some(order.account),
         _ => None,
     }
 }

@@ -1,13 +1,14 @@
 //! Payments: what each kind moves, where it runs, and what is checked.
 
 use tributary_chain::AccountStatus;
-use tributary_chain::terms::owner_message;
+use tributary_chain::terms::{Purpose, owner_message};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountClass, AccountId, AssetId, ChainId, OutcomeCode, PaymentKind, Position, Receipt,
 };
 
 use super::chain::{Chain, Refused, SignedPayment, moved};
+use super::charter::Business;
 use super::holder::{Account, Holder};
 use super::rules::owner;
 
@@ -40,18 +41,21 @@ impl Chain {
         Ok(self.move_money(payment, self.block.position()))
     }
 
-    /// Checks chain, asset and amount, and that the batch is of the institution of `sponsored`.
+    /// Checks chain, asset and amount, and that the batch's institution acts for `sponsored`.
     pub(super) fn check_order(
-        &self,
+        &mut self,
         signed: SignedPayment<'_>,
         sponsored: AccountId,
     ) -> Result<(), Refused> {
         let payment = &signed.payment;
         self.check_place(payment)?;
         self.check_asset(payment.asset)?;
-        if sponsored.institution() != signed.batch.institution {
-            return Err(OutcomeCode::Unauthorized.into());
-        }
+        let business = match signed.terms.map(|it| &it.purpose) {
+            Some(Purpose::Hold { .. }) => Business::New,
+            Some(Purpose::Void(_)) => Business::Release,
+            _ => Business::Existing,
+        };
+        self.check_sender(signed.batch.institution, sponsored, business)?;
         if payment.amount.get() > self.version().payment_max {
             return Err(OutcomeCode::AmountOverflow.into());
         }
@@ -59,7 +63,7 @@ impl Chain {
     }
 
     /// Payer and payee, if their assets and statuses allow the payment.
-    pub(super) fn parties(&self, payment: &Payment) -> Result<(Holder, Holder), Refused> {
+    pub(super) fn parties(&mut self, payment: &Payment) -> Result<(Holder, Holder), Refused> {
         let payer = self.holder(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
         let payee = self.holder(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
         self.check_parties(payment, Some(&payer), Some(&payee))?;
@@ -68,7 +72,7 @@ impl Chain {
 
     /// Every rule about who may pay whom. A side is `None` if it is on another chain.
     pub(super) fn check_parties(
-        &self,
+        &mut self,
         payment: &Payment,
         payer: Option<&Holder>,
         payee: Option<&Holder>,
@@ -77,7 +81,8 @@ impl Chain {
             return Err(OutcomeCode::AssetMismatch.into());
         }
         payer.map_or(Ok(()), check_pays)?;
-        payee.map_or(Ok(()), check_is_paid)
+        payee.map_or(Ok(()), check_is_paid)?;
+        self.check_sponsor_of_payee(payment)
     }
 
     /// Commits a payment that has passed all checks.
@@ -112,13 +117,14 @@ impl Chain {
         Err(Refused { code: OutcomeCode::Moved, detail })
     }
 
-    /// If the account has an owner, the owner must have signed.
+    /// If the account has an owner, the owner must have signed. A joint signature was checked before.
     pub(super) fn check_owner(
         &self,
         payer: &Holder,
         signed: SignedPayment<'_>,
     ) -> Result<(), Refused> {
-        let Some(owner) = payer.owner else { return Ok(()) };
+        let is_joint = signed.terms.is_some_and(|it| it.joint_signature.is_some());
+        let Some(owner) = payer.owner.filter(|_| !is_joint) else { return Ok(()) };
         let signature = signed.signature.ok_or(OutcomeCode::OwnerSignatureMissing)?;
         let hash = owner_message(&self.rules.cluster, signed.record, signed.terms);
         let good = owner.verifies(&hash, signature);

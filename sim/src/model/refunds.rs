@@ -103,7 +103,7 @@ impl Chain {
         }
     }
 
-    fn check_refund(&self, payment: &Payment) -> Result<(), Refused> {
+    fn check_refund(&mut self, payment: &Payment) -> Result<(), Refused> {
         let payee = self.holder(payment.credit).ok_or(OutcomeCode::UnknownCreditAccount)?;
         let payer = self.holder(payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
         self.check_parties(payment, Some(&payer), Some(&payee))?;

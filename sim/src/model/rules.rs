@@ -57,6 +57,8 @@ pub struct Version {
     pub(super) closing_awaits_refunds: bool,
     /// The chain takes ballots.
     pub(super) has_charters: bool,
+    /// The keys of an account can change, and several can sign a payment.
+    pub(super) has_signers: bool,
 }
 
 impl Version {
@@ -75,6 +77,7 @@ impl Version {
             has_documents: number >= 8,
             closing_awaits_refunds: number >= 8,
             has_charters: number >= 8,
+            has_signers: number >= 8,
         }
     }
 }

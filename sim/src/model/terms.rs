@@ -116,6 +116,7 @@ impl Chain {
         if !self.version().has_terms
             || has_alias && !self.version().has_aliases
             || terms.document.is_some() && !self.version().has_documents
+            || terms.joint_signature.is_some() && !self.version().has_signers
         {
             return Err(OutcomeCode::Malformed.into());
         }
@@ -142,6 +143,7 @@ impl Chain {
             (None, Some((key, keep_ms))) => self.check_new_key(key, *keep_ms)?,
             (None, None) => {}
         }
+        self.check_joint_signature(signed, terms, new.as_ref().map(|(key, _)| key.until))?;
         let receipt = self.run_purpose(signed, &terms.purpose).unwrap_or_else(Refused::receipt);
         self.ids.remember(id, content, receipt.code, self.block.position());
         if receipt.code.is_pending() {
@@ -179,7 +181,11 @@ impl Chain {
     }
 
     /// The merchant's institution refunds, captures and voids. The payer's holds and splits.
-    fn check_purpose(&self, signed: SignedPayment<'_>, purpose: &Purpose) -> Result<(), Refused> {
+    fn check_purpose(
+        &mut self,
+        signed: SignedPayment<'_>,
+        purpose: &Purpose,
+    ) -> Result<(), Refused> {
         let payment = &signed.payment;
         let is_refund = matches!(purpose, Purpose::Refund(_));
         let kind = if is_refund { PaymentKind::Refund } else { PaymentKind::Payment };

@@ -6,6 +6,7 @@
 mod adoption;
 mod dishonest;
 mod drafts;
+mod membership;
 
 use std::collections::BTreeMap;
 
@@ -15,11 +16,12 @@ use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 use tributary_ledger::governance::Standing;
 use tributary_types::{ChainId, InstitutionId, PublicKey};
 
+pub(super) use self::adoption::is_adoption_late;
 use super::Workload;
 use crate::clock::true_time;
-use crate::cluster::{BANK, SHOPS, governing_key};
+use crate::cluster::{BANK, SHOPS, THIRD, governing_key};
 use crate::context::Context;
-use crate::orders::{Item, OrderNumber};
+use crate::orders::{Item, Order, OrderNumber};
 use crate::prng::Chance;
 
 /// Shortest time between two rounds of the members.
@@ -54,13 +56,16 @@ struct Draft {
     action: AdminAction,
     /// No other member approves it.
     lone_voter: Option<InstitutionId>,
+    /// This member does not approve it.
+    absent: Option<InstitutionId>,
     attempts: u32,
     /// It was drafted after the faults. The others are given up then.
     is_healing: bool,
 }
 
 impl Workload {
-    /// Takes the administrative orders out of `orders`. Returns those that are to be submitted once.
+    /// Takes the administrative orders out of `orders`, and the payments whose refusal may not last.
+    /// Returns the orders that are to be submitted once.
     pub fn charter_orders(
         &mut self,
         orders: &mut Vec<OrderNumber>,
@@ -70,6 +75,11 @@ impl Workload {
         if !context.scenario.charter {
             return once;
         }
+        once.extend(orders.extract_if(.., |number| {
+            let payment = context.orders.get(*number).and_then(Order::payment);
+            payment.is_some_and(|it| self.customers.have_part_in(&it))
+        }));
+        once.extend(self.customer_orders(context));
         orders.retain(|number| {
             let item = context.orders.get(*number).map(|order| &order.item);
             let Some(Item::Do(operation)) = item else { return true };
@@ -98,14 +108,20 @@ impl Workload {
         once
     }
 
-    fn members_round(&mut self, context: &mut Context) {
+    /// Whether anything new is begun in this round.
+    pub(super) fn is_busy(&mut self, context: &Context) -> bool {
         let sleeps = context.scenario.sleep.is_some_and(|it| it.lasts_at(context.now_us / 1_000));
-        if !context.healing && !sleeps && self.prng.below(context.scenario.calm) == 0 {
+        !context.healing && !sleeps && self.prng.below(context.scenario.calm) == 0
+    }
+
+    fn members_round(&mut self, context: &mut Context) {
+        if self.is_busy(context) {
             if adoption::is_due(context) {
                 self.prepare_adoption(context);
             } else if self.members.drafts.len() < DRAFTS_MAX && self.prng.happens(NEW_DRAFT) {
                 self.new_draft(context);
             }
+            self.change_membership(context);
             self.misuse_ballot(context);
         }
         let mut drafts = std::mem::take(&mut self.members.drafts);
@@ -142,6 +158,7 @@ impl Workload {
                 resolution,
                 action,
                 lone_voter,
+                absent: None,
                 attempts: 0,
                 is_healing,
             });
@@ -160,7 +177,10 @@ impl Workload {
         let has_ended = draft.resolution.expires <= now
             || draft.attempts == ATTEMPTS_MAX
             || found.is_some_and(|(it, standing)| it.is_used || standing.requirement.is_none());
-        if is_allowed && !has_ended || !context.healing && self.prng.happens(IMPATIENT) {
+        let is_impatient = draft.absent.is_some() && approvals.len() > 1;
+        if is_allowed && !has_ended
+            || !context.healing && (is_impatient || self.prng.happens(IMPATIENT))
+        {
             let sender = self.some_sender();
             self.members.outbox.push((sender, draft.action.clone().into()));
         }
@@ -174,6 +194,7 @@ impl Workload {
             let objects = may_object && self.prng.happens(if has_veto { VETOES } else { OBJECTS });
             let approves = allowed_from.is_none()
                 && !has_veto
+                && draft.absent != Some(member)
                 && !approvals.contains(&member)
                 && draft.lone_voter.is_none_or(|it| it == member)
                 && self.prng.below(4) > 0;
@@ -185,6 +206,9 @@ impl Workload {
         }
         if !context.healing {
             self.take_reserved_key(draft, context);
+            if let Some(charter) = &view.charter {
+                self.vote_while_suspended(draft, charter, context);
+            }
         }
         Some(())
     }
@@ -216,7 +240,7 @@ impl Workload {
         key
     }
 
-    fn some_sender(&mut self) -> InstitutionId {
-        self.prng.pick(&[BANK, SHOPS, adoption::THIRD]).copied().unwrap_or(BANK)
+    pub(super) fn some_sender(&mut self) -> InstitutionId {
+        self.prng.pick(&[BANK, SHOPS, THIRD]).copied().unwrap_or(BANK)
     }
 }

@@ -9,6 +9,7 @@ use tributary_ledger::rules_version::RULES_MAX;
 use tributary_types::ChainId;
 
 use super::Workload;
+use super::charter::is_adoption_late;
 use crate::archive::UPGRADED;
 use crate::cluster::{BANK, SHOPS};
 use crate::context::Context;
@@ -32,6 +33,15 @@ pub(super) fn schedule(client: u16, prng: &mut Prng, context: &Context) -> BTree
     chains.map(|chain| (*chain, prng.below(latest_us))).collect()
 }
 
+/// Whether every chain must get the newest rules now. A move of accounts with signers may wait for that.
+const fn needs_newest(context: &Context) -> bool {
+    context.scenario.charter && context.healing
+}
+
+fn some_version(prng: &mut Prng, context: &Context) -> u64 {
+    if prng.happens(OLDER) && !needs_newest(context) { UPGRADED } else { RULES_MAX }
+}
+
 impl Workload {
     /// The changes of rules that are due. After the faults only missing upgrades are ordered.
     pub fn operator_orders(&mut self, context: &mut Context) -> Vec<OrderNumber> {
@@ -40,7 +50,8 @@ impl Workload {
         let chains: Vec<_> = due.map(|(chain, _)| *chain).collect();
         let mut numbers = Vec::new();
         for chain in chains {
-            let longest_us = match context.archive.is_upgraded(chain) {
+            let least = if needs_newest(context) { RULES_MAX } else { UPGRADED };
+            let longest_us = match context.archive.version(chain) >= least {
                 true if context.healing => continue,
                 true => context.scenario.faulty_ms * 1_000 / 3,
                 false => RETRY_US_MAX,
@@ -54,7 +65,7 @@ impl Workload {
     }
 
     fn schedule_added_chains(&mut self, context: &Context) {
-        if self.rules_due_us.is_empty() {
+        if self.rules_due_us.is_empty() || is_adoption_late(context) && !context.healing {
             return;
         }
         for chain in context.archive.chain_ids().filter(|chain| context.is_active(*chain)) {
@@ -73,7 +84,7 @@ impl Workload {
 
     pub(super) fn set_rules(&mut self, chain: ChainId, context: &Context) -> Action {
         if context.scenario.sealing {
-            return self.rules_for_sealing(chain);
+            return self.rules_for_sealing(chain, context);
         }
         let (prng, usual) = (&mut self.prng, TermLimits::default());
         let mut draw = |small, usual| if prng.happens(SMALL) { prng.below(small) } else { usual };
@@ -86,12 +97,12 @@ impl Workload {
             refund_period_ms: draw(6_000, usual.refund_period_ms),
         };
         let limits = (prng.below(5) > 0).then_some(limits);
-        let version = if prng.happens(OLDER) { UPGRADED } else { RULES_MAX };
+        let version = some_version(prng, context);
         Action::SetRules(SetRules { chain, version, limits })
     }
 
     /// With these limits a table seals from 17 to 33 entries on, two at a time. The lowest are reached.
-    fn rules_for_sealing(&mut self, chain: ChainId) -> Action {
+    fn rules_for_sealing(&mut self, chain: ChainId, context: &Context) -> Action {
         let (prng, usual) = (&mut self.prng, TermLimits::default());
         let mut count =
             || if prng.happens(SMALL) { prng.between(20, 60) } else { prng.between(60, 2_048) };
@@ -99,7 +110,7 @@ impl Workload {
         if prng.happens(SMALL) {
             limits.refund_period_ms = prng.between(5_000, 15_000);
         }
-        let version = if prng.happens(OLDER) { UPGRADED } else { RULES_MAX };
+        let version = some_version(prng, context);
         Action::SetRules(SetRules { chain, version, limits: Some(limits) })
     }
 }

@@ -91,7 +91,12 @@ impl Workload {
         Some(self.refund_of(context, &paid.payment, paid.proof()?))
     }
 
-    fn refund_of(&mut self, context: &Context, paid: &Payment, original: ProvedPayment) -> Order {
+    pub(super) fn refund_of(
+        &mut self,
+        context: &Context,
+        paid: &Payment,
+        original: ProvedPayment,
+    ) -> Order {
         let refund = Payment {
             id: self.id(context),
             kind: PaymentKind::Refund,
@@ -170,7 +175,12 @@ impl Workload {
         Some(self.order_for(context, &payment, Purpose::Split(legs)))
     }
 
-    fn order_for(&mut self, context: &Context, payment: &Payment, purpose: Purpose) -> Order {
+    pub(super) fn order_for(
+        &mut self,
+        context: &Context,
+        payment: &Payment,
+        purpose: Purpose,
+    ) -> Order {
         let key = self.prng.happens(KEYED).then(|| self.key());
         let document = self.document(context, payment);
         self.order_with(context, payment, Terms { document, ..Terms::new(key, purpose) })
@@ -184,7 +194,7 @@ impl Workload {
     }
 
     /// The order of the right institution, with the owner's signature if it needs one.
-    fn order_with(&self, context: &Context, payment: &Payment, terms: Terms) -> Order {
+    pub(super) fn order_with(&self, context: &Context, payment: &Payment, terms: Terms) -> Order {
         let record = PaymentRecord::from(payment);
         let (sponsored, owner) = match terms.purpose {
             Purpose::Capture(_) | Purpose::Void(_) => (payment.credit, None),

@@ -1,14 +1,16 @@
-//! Captures never exceed their hold. Only the merchant's institution captures or voids. Held money
-//! is not spent otherwise. A hold ends with the first block that reaches its time.
+//! Captures never exceed their hold. Only the merchant's institution captures or voids, and its
+//! successor voids. Held money is not spent otherwise. A hold ends with the first block that reaches
+//! its time.
 
 use std::collections::BTreeMap;
 
 use tributary_chain::terms::Purpose;
 use tributary_ledger::Ledger;
 use tributary_routing::route_account;
-use tributary_types::{AccountId, OutcomeCode, PaymentId, SlotRange, TimeMs};
+use tributary_types::{AccountId, InstitutionId, OutcomeCode, PaymentId, SlotRange, TimeMs};
 
 use super::Outcome;
+use crate::model::Authority;
 use crate::tally::Tally;
 
 #[derive(Debug, Default)]
@@ -36,6 +38,7 @@ impl Holds {
         &mut self,
         time: TimeMs,
         outcome: &Outcome<'_>,
+        authority: &Authority,
         tally: &mut Tally,
     ) -> Result<(), String> {
         let (payment, amount) = (&outcome.payment, outcome.payment.amount.get());
@@ -48,7 +51,7 @@ impl Holds {
                 "hold: made"
             }
             (Some(Purpose::Capture(id)), OutcomeCode::Committed) => {
-                let hold = self.take(*id, outcome)?;
+                let hold = self.take(*id, outcome, &[])?;
                 match hold.rest.checked_sub(amount) {
                     None => return Err(format!("{amount} captured of {hold:?}")),
                     Some(0) => "hold: captured to the end",
@@ -59,7 +62,7 @@ impl Holds {
                 }
             }
             (Some(Purpose::Void(id)), OutcomeCode::Voided) => {
-                self.take(*id, outcome)?;
+                self.take(*id, outcome, &authority.successors)?;
                 "hold: voided"
             }
             (Some(Purpose::Hold { .. }), OutcomeCode::LimitReached) => "hold: refused, no room",
@@ -113,10 +116,19 @@ impl Holds {
     }
 
     /// Removes the hold that a capture or void names.
-    fn take(&mut self, id: PaymentId, outcome: &Outcome<'_>) -> Result<OpenHold, String> {
-        let named = (outcome.payment.debit, outcome.payment.credit, outcome.institution);
+    fn take(
+        &mut self,
+        id: PaymentId,
+        outcome: &Outcome<'_>,
+        successors: &[(InstitutionId, InstitutionId)],
+    ) -> Result<OpenHold, String> {
+        let named = (outcome.payment.debit, outcome.payment.credit);
+        let sponsor = outcome.payment.credit.institution();
+        let has_right = outcome
+            .institution
+            .is_some_and(|by| by == sponsor || successors.contains(&(by, sponsor)));
         match self.0.remove(&(outcome.payment.debit, id)) {
-            Some(it) if named == (it.payer, it.merchant, Some(it.merchant.institution())) => Ok(it),
+            Some(it) if has_right && named == (it.payer, it.merchant) => Ok(it),
             other => Err(format!("{outcome:?} uses the hold {other:?}")),
         }
     }

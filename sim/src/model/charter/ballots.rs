@@ -7,13 +7,11 @@ use tributary_chain::charter::CharterChange;
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 use tributary_types::OutcomeCode::{LimitReached, Malformed, RegistryConflict, Unauthorized};
-use tributary_types::{
-    ChainId, Domain, Encode as _, InstitutionId, OutcomeCode, PublicKey, TimeMs,
-};
+use tributary_types::{ChainId, Domain, Encode as _, InstitutionId, PublicKey, TimeMs};
 
 use super::Proposal;
 use super::quorum::recovered_by;
-use crate::model::chain::{Chain, Refused};
+use crate::model::chain::{Chain, Refused, Rejected};
 
 const DAY_MS: u64 = 86_400_000;
 const PERIOD_MS_MAX: u64 = 180 * DAY_MS;
@@ -23,9 +21,6 @@ const ROOM_BYTES: [usize; 2] = [256 << 10, 384 << 10];
 /// The room that a proposal takes beside its resolution.
 const VOTES_BYTES: usize = 1_536;
 
-/// A refusal with its line of the tally.
-type Rejected = (OutcomeCode, &'static str);
-
 impl Chain {
     pub(in crate::model) fn vote(
         &mut self,
@@ -33,8 +28,7 @@ impl Chain {
         ballot: &Ballot,
     ) -> Result<(), Refused> {
         let outcome = self.take_ballot(by, ballot);
-        self.block.seen.push(outcome.unwrap_or_else(|(_, line)| line));
-        outcome.map(drop).map_err(|(code, _)| code.into())
+        self.tally(outcome)
     }
 
     fn take_ballot(
@@ -48,8 +42,16 @@ impl Chain {
         let (action, hash) = (Action::from(own.clone()), resolution.hash());
         let voters = self.governance.quorum(&action).voters;
         let voter = voters.iter().find(|it| it.governing_key == ballot.governing_key);
-        let member =
-            voter.ok_or((Unauthorized, "charter: ballot refused, no voter's key"))?.institution;
+        let Some(member) = voter.map(|it| it.institution) else {
+            let mut all = self.governance.charter.iter().flat_map(|it| &it.members);
+            let signer = all.find(|it| it.governing_key == ballot.governing_key);
+            return Err(
+                match signer.is_some_and(|it| self.governance.is_suspended(it.institution)) {
+                    true => (Unauthorized, "charter: ballot refused, suspended"),
+                    false => (Unauthorized, "charter: ballot refused, no voter's key"),
+                },
+            );
+        };
         let signed = Domain::Ballot.hash_value(&((self.rules.cluster, hash), ballot.approves));
         if !ballot.governing_key.verifies(&signed, &ballot.signature) {
             return Err((Unauthorized, "charter: ballot refused, altered"));

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use tributary_chain::charter::{
     ActionClass, Adoption, Charter, CharterChange, Member, MemberKeys, Requirements,
 };
+use tributary_chain::membership::Departure;
 use tributary_chain::operation::{InstitutionEntry, RegistryChange};
 use tributary_chain::set_rules::SetRules;
 use tributary_chain::trust::TrustList;
 use tributary_chain::{Header, ValidatorSet};
 use tributary_types::{ChainId, OutcomeCode};
 
-use super::trust;
+use super::{membership, trust};
 use crate::model::chain::{Chain, Refused};
 use crate::model::growth::Note;
 
@@ -104,7 +105,10 @@ impl Chain {
     /// What the change would announce now.
     pub(super) fn notice_of(&self, change: &CharterChange) -> Result<Notice, Refused> {
         let (charter, listed) = self.charter_after(change).ok_or(OutcomeCode::RegistryConflict)?;
-        if !can_be_met(&charter) || !trust::is_sound(&charter.trust) {
+        if !can_be_met(&charter)
+            || !trust::is_sound(&charter.trust)
+            || !membership::has_enough_voters(&charter)
+        {
             return Err(OutcomeCode::Malformed.into());
         }
         let (mut registry, mut institutions) = (self.registry.clone(), Vec::new());
@@ -122,6 +126,9 @@ impl Chain {
         {
             return Err(OutcomeCode::RegistryConflict.into());
         }
+        if let CharterChange::Remove(Departure { institution: id, name, .. }) = *change {
+            institutions.push(InstitutionEntry { id, name, keys: Vec::new(), operator: false });
+        }
         let (cancelled, rules) = (self.plan.cancelled(), self.current.version);
         Ok(Notice { charter, institutions, cancelled, rules })
     }
@@ -130,6 +137,7 @@ impl Chain {
     fn charter_after(&self, change: &CharterChange) -> Option<(Charter, Vec<MemberKeys>)> {
         let (present, registered) = (self.governance.charter.clone(), &self.registry.institutions);
         let version = self.governance.version() + 1;
+        let next = present.clone().map(|it| Charter { version, ..it });
         let (mut charter, listed) = match change {
             CharterChange::Adopt(adoption) => {
                 (present.is_none() && self.is_described_by(adoption)).then_some(())?;
@@ -147,17 +155,19 @@ impl Chain {
                     members,
                 )
             }
-            // No workload proposes these.
-            CharterChange::Suspend(_) | CharterChange::Reinstate(_) | CharterChange::Remove(_) => {
-                return None;
+            CharterChange::Suspend(it) => (membership::suspend(next?, *it)?, Vec::new()),
+            CharterChange::Reinstate(it) => (membership::reinstate(next?, *it)?, Vec::new()),
+            CharterChange::Remove(departure) => {
+                registered.get(&departure.institution).filter(|it| it.name == departure.name)?;
+                (membership::remove(next?, *departure)?, Vec::new())
             }
             CharterChange::Amend(new) => {
-                (Charter { version, requirements: new.clone(), ..present? }, Vec::new())
+                (Charter { requirements: new.clone(), ..next? }, Vec::new())
             }
             CharterChange::Admit(new) => {
                 let is_known = registered.contains_key(&new.member.institution)
                     || registered.values().any(|it| it.name == new.member.name);
-                (Charter { version, ..present.filter(|_| !is_known)? }, vec![new.clone()])
+                (next.filter(|_| !is_known)?, vec![new.clone()])
             }
             CharterChange::ReplaceKey(own) => {
                 let mut same = present?;
@@ -173,7 +183,8 @@ impl Chain {
             }
             CharterChange::Recover(new) => {
                 registered.get(&new.member.institution).filter(|it| it.name == new.member.name)?;
-                let mut others = Charter { version, ..present? };
+                let has_left = self.governance.successor_of(new.member.institution).is_some();
+                let mut others = next.filter(|_| !has_left)?;
                 others.members.retain(|it| it.institution != new.member.institution);
                 (others, vec![new.clone()])
             }

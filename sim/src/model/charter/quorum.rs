@@ -2,6 +2,7 @@
 
 use tributary_chain::Action;
 use tributary_chain::charter::{ActionClass, CharterChange, Member};
+use tributary_chain::membership::Departure;
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::shape::ShapeChange;
 use tributary_chain::trust::TrustChange;
@@ -86,7 +87,10 @@ impl Governance {
 
     fn of_class(&self, class: ActionClass) -> Quorum {
         let Some(charter) = &self.charter else { return Quorum::default() };
-        let (voters, required) = (charter.members.clone(), charter.requirements.of(class));
+        let (mut voters, required) = (charter.members.clone(), charter.requirements.of(class));
+        if class != ActionClass::Members && class != ActionClass::Recovery {
+            voters.retain(|it| !self.is_suspended(it.institution));
+        }
         Quorum { voters, threshold: required.threshold.into(), delay_ms: required.delay_ms }
     }
 
@@ -108,17 +112,41 @@ impl Governance {
     pub(super) fn can_pass(&self, Proposal { action, objections, .. }: &Proposal) -> bool {
         let Quorum { voters, threshold, .. } = self.quorum(action);
         let willing = voters.iter().filter(|it| !objections.contains_key(&it.institution));
-        let is_vetoed = recovered_by(action).is_some_and(|it| objections.contains_key(&it));
+        let needed = recovered_by(action).or(departure_of(action).map(|it| it.successor));
+        let is_vetoed = needed.is_some_and(|it| objections.contains_key(&it));
         willing.count() >= threshold && !is_vetoed
     }
 
-    /// The delay begins with the approval that reaches the threshold.
+    /// The delay begins with the approval that reaches the threshold. A removal also waits for the
+    /// successor's, and has only the delay of its class if the leaver approves.
     pub(in crate::model) fn allowed_from(&self, proposal: &Proposal) -> Option<TimeMs> {
-        let quorum = self.quorum(&proposal.action);
-        let last = *self.signers(proposal).get(quorum.threshold.checked_sub(1)?)?;
-        let (.., time) = proposal.approvals.iter().find(|(member, ..)| *member == last)?;
-        self.can_pass(proposal).then_some(time.plus_ms(quorum.delay_ms))
+        let mut time = self.threshold_met(proposal)?;
+        let mut delay_ms = self.quorum(&proposal.action).delay_ms;
+        if let Some(departure) = departure_of(&proposal.action) {
+            time = time.max(self.approved(proposal, departure.successor)?);
+            if self.approved(proposal, departure.institution).is_some() {
+                delay_ms = self.of_class(ActionClass::Members).delay_ms;
+            }
+        }
+        self.can_pass(proposal).then_some(time.plus_ms(delay_ms))
     }
+
+    pub(super) fn threshold_met(&self, proposal: &Proposal) -> Option<TimeMs> {
+        let place = self.quorum(&proposal.action).threshold.checked_sub(1)?;
+        self.approved(proposal, *self.signers(proposal).get(place)?)
+    }
+
+    /// When the member approved, if that counts.
+    fn approved(&self, proposal: &Proposal, member: InstitutionId) -> Option<TimeMs> {
+        let (.., time) = proposal.approvals.iter().find(|it| it.0 == member)?;
+        self.signers(proposal).contains(&member).then_some(*time)
+    }
+}
+
+fn departure_of(action: &Action) -> Option<Departure> {
+    let Action::ChangeCharter(change) = action else { return None };
+    let CharterChange::Remove(departure) = **change else { return None };
+    Some(departure)
 }
 
 /// The institution whose keys the action recovers.

@@ -91,7 +91,8 @@ fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
             rules: Decode::decode(reader)?,
         })),
         22 => Told::Predicted(Note::CharterTaken(Decode::decode(reader)?)),
-        6 | 9 | 19 | 20 => Told::Other,
+        // The signers, 23, travel with their accounts in the model.
+        6 | 9 | 19 | 20 | 23 => Told::Other,
         tag => return Err(DecodeError::Invalid { what: "shape message", value: tag.into() }),
     })
 }

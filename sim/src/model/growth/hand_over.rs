@@ -30,7 +30,7 @@ pub struct Parcel {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Row {
-    Account(Account),
+    Account(Box<Account>),
     /// The name has its account under this id.
     Pointer(AssetId, AccountId),
 }
@@ -82,7 +82,7 @@ impl Chain {
                 return Err(self.differs("an account with too much money", "stays", id));
             }
             self.left.insert(id, account.last);
-            rows.push((id, Row::Account(account)));
+            rows.push((id, Row::Account(Box::new(account))));
         }
         Ok(rows)
     }
@@ -123,10 +123,16 @@ impl Chain {
             match row {
                 Row::Pointer(asset, placed) => _ = self.pointers.insert(*id, (*asset, *placed)),
                 Row::Account(account) => {
+                    if account.changed_keys.is_some() {
+                        if !self.version().has_signers {
+                            return Err(self.differs("signers under older rules", "none", id));
+                        }
+                        self.block.seen.push("signers: moved");
+                    }
                     let owed =
                         self.be_owed(source, account.asset, account.credits - account.debits);
                     owed.ok_or_else(|| self.differs("the asset of an account", "known", id))?;
-                    self.accounts.insert(*id, Account { last, ..account.clone() });
+                    self.accounts.insert(*id, Account { last, ..Account::clone(account) });
                 }
             }
         }

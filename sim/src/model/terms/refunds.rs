@@ -59,7 +59,7 @@ impl Chain {
             return Err(Refused { code: OutcomeCode::RefundExceedsPayment, detail });
         }
         let sponsors = self.terms.stored_sums().map(|it| it.merchant.institution());
-        let own = sponsors.filter(|sponsor| *sponsor == signed.batch.institution).count();
+        let own = sponsors.filter(|sponsor| *sponsor == merchant.institution()).count();
         // A sealed sum needs a further record. For those the chain has the same room once more.
         let limit = self.current.limits.refunded_max;
         let limit = known.map_or(Some(limit), |(_, is_sealed)| is_sealed.then_some(2 * limit));

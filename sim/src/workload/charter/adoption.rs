@@ -10,20 +10,28 @@ use tributary_chain::shape::ShapeChange;
 use tributary_chain::succession::ValidatorOrder;
 use tributary_ledger::Ledger;
 use tributary_ledger::rules_version::RULES_WITH_CHARTERS;
-use tributary_types::InstitutionId;
 
 use crate::archive::UPGRADED;
-use crate::cluster::{BANK, PLANTED_KEY, SHOPS, institution_key};
+use crate::cluster::{BANK, PLANTED_KEY, SHOPS, THIRD, institution_key};
 use crate::context::Context;
-use crate::prng::Prng;
+use crate::prng::{Chance, Prng};
 use crate::workload::Workload;
 
-pub(super) const THIRD: InstitutionId = InstitutionId::new(9);
+/// Share of runs with growth in which the adoption is late.
+const LATE: Chance = Chance::percent(25);
+
+/// A charter upgrades all chains. Before a late one, added chains keep their first rules, and accounts
+/// with signers are ordered to move there.
+pub fn is_adoption_late(Context { scenario, .. }: &Context) -> bool {
+    scenario.charter && scenario.growth && Prng::new(scenario.seed).fork("late").happens(LATE)
+}
 
 /// Whether the time for the adoption has come, and the HF chain has no charter yet.
 pub(super) fn is_due(context: &Context) -> bool {
     let mut prng = Prng::new(context.scenario.seed).fork("adoption");
-    context.now_us >= prng.below(context.scenario.faulty_ms * 1_000 / 5)
+    let fifth_us = context.scenario.faulty_ms * 1_000 / 5;
+    let earliest_us = if is_adoption_late(context) { 4 * fifth_us } else { 0 };
+    context.now_us >= earliest_us + prng.below(fifth_us)
         && context.checks.ledger(context.cluster.hf).is_some_and(|it| it.charter().is_none())
 }
 
