@@ -1,0 +1,144 @@
+//! What a leader checks before it puts a batch into a block.
+
+use serde::{Deserialize, Serialize};
+use thiserror::Error;
+use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX};
+use tributary_chain::terms::{self, SPLIT_LEGS_MAX};
+use tributary_chain::{Action, Batch};
+use tributary_types::{ChainId, InstitutionId, OutcomeCode, PublicKey};
+
+use super::Ledger;
+
+/// Why a batch is refused before it enters a block.
+#[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
+pub enum AdmissionError {
+    #[error("batch is for chain {found}, this is chain {expected}")]
+    WrongChain { expected: ChainId, found: ChainId },
+    #[error("key {key} is not registered for institution {institution}")]
+    UnknownKey { institution: InstitutionId, key: PublicKey },
+    #[error("the batch is empty")]
+    Empty,
+    #[error("the batch holds {found} {what}, at most {limit} are allowed")]
+    TooMany { what: String, found: u64, limit: u64 },
+    #[error("owner signature {index} is out of order or belongs to no payment of the batch")]
+    OwnerSignature { index: u64 },
+    #[error("terms are out of order or belong to no payment of the batch")]
+    Terms,
+    #[error(
+        "chain {chain} has rules version {version}, which lacks keys, holds, splits and refunds \
+         of payments: an operator must run `tributary rules upgrade`"
+    )]
+    OldRules { chain: ChainId, version: u64 },
+    #[error(
+        "chain {chain} has rules version {version}, which lacks aliases of keys: an operator must \
+         run `tributary rules upgrade`"
+    )]
+    NoKeyAliases { chain: ChainId, version: u64 },
+    #[error("the rules are not changed ({0}): {reason}", reason = .0.reason())]
+    RulesChange(OutcomeCode),
+    #[error(
+        "chains, validators and slots are fixed until an operator runs `tributary rules upgrade`"
+    )]
+    FixedShape,
+    #[error("the rules know no charter until an operator runs `tributary rules upgrade`")]
+    NoCharters,
+    #[error("this chain is joining, and has not heard from the HF chain yet")]
+    NoRegistry,
+    #[error("the rules know no documents until an operator runs `tributary rules upgrade`")]
+    NoDocuments,
+    #[error("the keys of accounts are fixed until an operator runs `tributary rules upgrade`")]
+    NoSigners,
+}
+
+impl Ledger {
+    /// The cheap checks of a batch: right chain, within limits, key registered. The caller must
+    /// verify the signature.
+    ///
+    /// # Errors
+    /// [`AdmissionError`] for the first broken rule.
+    pub fn admit_batch(&self, batch: &Batch) -> Result<(), AdmissionError> {
+        let (expected, found) = (self.chain(), batch.chain);
+        if expected != found {
+            return Err(AdmissionError::WrongChain { expected, found });
+        }
+        if batch.outcome_count() == 0 {
+            return Err(AdmissionError::Empty);
+        }
+        check_count("operations", batch.operations.len(), BATCH_OPERATIONS_MAX)?;
+        check_count("payments", batch.payments_and_legs(), BATCH_PAYMENTS_MAX)?;
+        let mut lowest = 0;
+        for (index, entry) in (0..).zip(&batch.owner_signatures) {
+            if entry.payment < lowest || entry.payment as usize >= batch.payments.len() {
+                return Err(AdmissionError::OwnerSignature { index });
+            }
+            lowest = entry.payment + 1;
+        }
+        let (institution, key) = (batch.institution, batch.key);
+        if !self.registry().has_key(institution, &key) {
+            return Err(AdmissionError::UnknownKey { institution, key });
+        }
+        if self.core.awaits_registry() {
+            return Err(AdmissionError::NoRegistry);
+        }
+        self.admit_new_forms(batch)
+    }
+
+    /// An older program stops at a block that it cannot decode. So until the rules are upgraded,
+    /// only the operator's upgrade itself may bring a new form into a block.
+    fn admit_new_forms(&self, batch: &Batch) -> Result<(), AdmissionError> {
+        for operation in &batch.operations {
+            if let Action::SetRules(_) = operation.action {
+                // Only the block's time can tell whether a resolution allows it.
+                let checked = self.core.check_operation(batch.institution, &operation.action, true);
+                checked.map_err(|refusal| AdmissionError::RulesChange(refusal.code))?;
+            } else if !self.core.has_action(&operation.action) {
+                return Err(match operation.action {
+                    Action::Vote(_) | Action::ChangeCharter(_) => AdmissionError::NoCharters,
+                    Action::AddDocument(_) | Action::AnswerDocument(_) => {
+                        AdmissionError::NoDocuments
+                    }
+                    Action::ChangeSigners(_) => AdmissionError::NoSigners,
+                    _ => AdmissionError::FixedShape,
+                });
+            }
+        }
+        let (chain, version) = (self.chain(), self.core.rules.state.get().version);
+        if !batch.terms.is_empty() && !self.core.rules.version.has_terms {
+            return Err(AdmissionError::OldRules { chain, version });
+        }
+        if !self.core.rules.version.has_key_aliases
+            && batch.terms.iter().any(|entry| entry.terms.has_key_alias())
+        {
+            return Err(AdmissionError::NoKeyAliases { chain, version });
+        }
+        if !self.core.rules.version.has_signers
+            && batch.terms.iter().any(|it| it.terms.joint_signature.is_some())
+        {
+            return Err(AdmissionError::NoSigners);
+        }
+        let verifications = batch.operations.iter().map(|it| match &it.action {
+            Action::ChangeSigners(order) => order.verifications(),
+            _ => 0,
+        });
+        check_count("keys and signatures of signers", verifications.sum(), BATCH_OPERATIONS_MAX)?;
+        if !self.core.rules.version.has_documents
+            && batch.terms.iter().any(|it| it.terms.document.is_some())
+        {
+            return Err(AdmissionError::NoDocuments);
+        }
+        if !terms::is_in_order(&batch.terms, batch.payments.len()) {
+            return Err(AdmissionError::Terms);
+        }
+        check_count("bytes of terms", terms::bytes_max(&batch.terms), BATCH_TERMS_BYTES_MAX)?;
+        let legs = batch.terms.iter().map(|entry| entry.terms.further_legs() + 1).max();
+        check_count("legs in one split", legs.unwrap_or(0), SPLIT_LEGS_MAX)
+    }
+}
+
+fn check_count(what: &str, found: usize, limit: usize) -> Result<(), AdmissionError> {
+    if found <= limit {
+        return Ok(());
+    }
+    let (found, limit) = (found as u64, limit as u64);
+    Err(AdmissionError::TooMany { what: what.to_owned(), found, limit })
+}
