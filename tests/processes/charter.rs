@@ -91,6 +91,9 @@ fn the_example_of_the_page_works_and_each_class_needs_its_members() {
     run_example(&cluster, ("docs/CONSORTIUM.md", "## Try it"), "");
 
     let [alpha, bravo, charlie] = Member::all(&cluster);
+    let earlier = alpha.id_of("propose -- assets add SEK");
+    bravo.resolves("assets add NOK", &charlie);
+    bravo.says(&format!("approve {earlier}"), 0, &["as asset 5", "It is carried out"]);
     bravo.resolves("rules set --holds-max 77", &charlie);
     assert_eq!(alpha.json("rules show").to_string().matches(r#""holds_max":77"#).count(), 3);
     charlie.resolves("placement add --purpose payroll --slots 7", &alpha);

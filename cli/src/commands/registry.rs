@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::Subcommand;
 use serde_json::json;
 use tributary_client::{
-    AccountName, AdminAction, AskError, AssetCode, AssetEntry, AssetId, Client, InstitutionEntry,
+    AccountName, AdminAction, AskError, AssetCode, AssetEntry, Client, InstitutionEntry,
     InstitutionId, InstitutionKey, PublicKey, RegistryChange,
 };
 use tributary_ledger::Registry;
@@ -92,7 +92,10 @@ pub async fn assets(
                 (known.id, Some(known.scale))
             }
             Some(known) => bail!("{code} exists with {} decimals, which never change", known.scale),
-            None => (AssetId::new(next_number(assets.iter().map(|it| it.id.get()))?), decimals),
+            None => {
+                let id = tributary_reports::currencies::number(client, &assets, code).await?;
+                (id.context("the highest number is taken")?, decimals)
+            }
         };
         let asset =
             AssetEntry { id, code, scale: currencies::decimals(code, given, "--decimals N")? };

@@ -1,7 +1,12 @@
-//! The decimals of a new asset, which can never change: those of ISO 4217, unless others are given.
+//! The number and the decimals of a new asset, which can never change. The decimals are those of
+//! ISO 4217, unless others are given.
 
 use iso_currency::Currency;
-use tributary_client::AssetCode;
+use tributary_client::{
+    AdminAction, AskError, AssetCode, AssetEntry, AssetId, Client, RegistryChange,
+};
+
+use crate::outcome::if_known;
 
 pub const PERMANENT: &str = "An asset can never be changed or removed.";
 /// With more, the largest payment would be less than a million units.
@@ -10,6 +15,27 @@ pub const DECIMALS_MAX: u8 = 18;
 const PRIVATE_PREFIX: &str = "X-";
 const NUMERIC_CODE_MAX: u16 = 999;
 const SUGGESTIONS_MAX: usize = 3;
+
+/// The number that an open proposal has for this code. Otherwise the next one that no other proposal
+/// has, so that several can pass. `None` if the highest is taken.
+pub async fn number(
+    client: &Client,
+    known: &[AssetEntry],
+    code: AssetCode,
+) -> Result<Option<AssetId>, AskError> {
+    let view = if_known(client.admin().governance(client.genesis().hf_chain()).await)?;
+    let open =
+        view.iter().flat_map(|it| &it.value.proposals).filter(|it| it.1.requirement.is_some());
+    let proposed = open.flat_map(|it| &it.0.resolution.actions).filter_map(|action| match action {
+        AdminAction::Register(RegistryChange::Asset(it)) => Some(it),
+        _ => None,
+    });
+    let (same, others): (Vec<_>, Vec<_>) = proposed.partition(|it| it.code == code);
+    let highest = known.iter().map(|it| it.id.get()).max().unwrap_or(0);
+    let earlier = same.iter().map(|it| it.id).find(|id| known.iter().all(|it| it.id != *id));
+    let mut later = (highest..=u32::MAX).skip(1).map(AssetId::new);
+    Ok(earlier.or_else(|| later.find(|id| others.iter().all(|it| it.id != *id))))
+}
 
 /// The decimals with a doubt about them, or the reason why there are none.
 pub fn choose(code: AssetCode, given: Option<u8>) -> Result<(u8, Option<String>), String> {

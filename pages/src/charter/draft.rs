@@ -4,9 +4,9 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use tributary_client::{
-    ActionClass, AdminAction, AssetCode, AssetEntry, AssetId, ChainId, ChangeValidators,
-    CharterChange, NewValidator, PublicKey, RegistryChange, Requirement, Requirements, RulesError,
-    SetRules, TermLimits, ValidatorChange, ValidatorOrder,
+    ActionClass, AdminAction, AssetCode, AssetEntry, ChainId, ChangeValidators, CharterChange,
+    NewValidator, PublicKey, RegistryChange, Requirement, Requirements, RulesError, SetRules,
+    TermLimits, ValidatorChange, ValidatorOrder,
 };
 use tributary_reports::currencies::{self, DECIMALS_MAX};
 use tributary_reports::times::{parse_key_period, parse_period};
@@ -104,8 +104,8 @@ async fn asset(visit: &Visit) -> Outcome<Draft> {
     }
     let (scale, doubt) = currencies::choose(code, given)
         .map_err(|reason| Failure::wrong(format!("{reason} To add {code}, give its decimals.")))?;
-    let next = assets.iter().map(|it| it.id.get()).max().unwrap_or(0).checked_add(1);
-    let id = AssetId::new(next.ok_or_else(|| Failure::wrong("The highest number is taken."))?);
+    let next = currencies::number(&visit.client, &assets, code).await?;
+    let id = next.ok_or_else(|| Failure::wrong("The highest number is taken."))?;
     Ok(Draft {
         actions: vec![AdminAction::Register(RegistryChange::Asset(AssetEntry { id, code, scale }))],
         command: format!("assets add {code} --decimals {scale}"),
