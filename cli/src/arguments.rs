@@ -79,6 +79,7 @@ impl Arguments {
 }
 
 #[derive(Debug, Subcommand)]
+#[expect(clippy::large_enum_variant, reason = "a process has only one")]
 pub enum Command {
     #[command(flatten)]
     User(UserCommand),
@@ -106,7 +107,7 @@ pub enum UserCommand {
     /// --order.
     ///
     /// A retry shows what became of the first submission, however late it comes.
-    Pay(Box<PayArguments>),
+    Pay(PayArguments),
     /// Give back a payment or a part of it.
     ///
     /// The refunds of a payment never exceed it. Exit codes are as for `pay`.

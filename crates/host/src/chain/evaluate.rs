@@ -136,6 +136,7 @@ fn merchants(ledger: &Ledger, reader: Reader, from: u32, limit: u32) -> Vec<Merc
     }
 }
 
+// tidy: long-function, one arm for each query
 fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
     Ok(match query {
         Query::Account(id) => AnswerValue::Account(ledger.account(id)),
