@@ -34,6 +34,12 @@ Customer = TypedDict("Customer", {
     "status": 'str',
 })
 
+CustomerSigners = TypedDict("CustomerSigners", {
+    "reset": NotRequired['OpenReset | None'],
+    "signers": NotRequired['SignerKeys | None'],
+    "version": NotRequired['int | None'],
+})
+
 Delivery = TypedDict("Delivery", {
     "attempt": 'int',
     "before": 'str',
@@ -66,6 +72,8 @@ DocumentRecord = TypedDict("DocumentRecord", {
 DryRun = TypedDict("DryRun", {
     "id": 'str',
     "is_covered": NotRequired['bool | None'],
+    "joint_expires_ms": NotRequired['int | None'],
+    "joint_hash": NotRequired['str | None'],
     "payee": 'str',
     "payee_type": 'AccountType',
     "payer": 'str',
@@ -170,6 +178,7 @@ NewHold = TypedDict("NewHold", {
     "currency": 'str',
     "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
+    "joint_signature": NotRequired['PaymentSignatures | None'],
     "owner_signature": NotRequired['str | None'],
     "payee": 'str',
     "payee_type": NotRequired['AccountType | None'],
@@ -196,6 +205,7 @@ NewPayment = TypedDict("NewPayment", {
     "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
     "idempotency_key": NotRequired['str | None'],
+    "joint_signature": NotRequired['PaymentSignatures | None'],
     "kind": NotRequired['Kind'],
     "owner_signature": NotRequired['str | None'],
     "payee": NotRequired['str | None'],
@@ -223,10 +233,20 @@ NewReplay = TypedDict("NewReplay", {
     "from": NotRequired['str | None'],
 })
 
+NewSignersOrder = TypedDict("NewSignersOrder", {
+    "action": 'SignersAction',
+    "allowed_from_ms": NotRequired['int | None'],
+    "document": NotRequired['str | None'],
+    "signatures": NotRequired['list[SignerSignature]'],
+    "signers": NotRequired['SignerKeys | None'],
+    "version": 'int',
+})
+
 NewSplit = TypedDict("NewSplit", {
     "currency": 'str',
     "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
+    "joint_signature": NotRequired['PaymentSignatures | None'],
     "legs": 'list[NewLeg]',
     "owner_signature": NotRequired['str | None'],
     "payer": 'str',
@@ -245,6 +265,12 @@ NewWebhook = TypedDict("NewWebhook", {
     "from": NotRequired['str | None'],
     "merchant": NotRequired['str | None'],
     "url": 'str',
+})
+
+OpenReset = TypedDict("OpenReset", {
+    "allowed_from_ms": 'int',
+    "document": 'str',
+    "signers": 'SignerKeys',
 })
 
 Opened = TypedDict("Opened", {
@@ -296,6 +322,11 @@ PaymentDocument = TypedDict("PaymentDocument", {
 PaymentList = TypedDict("PaymentList", {
     "data": 'list[Payment]',
     "next": NotRequired['str | None'],
+})
+
+PaymentSignatures = TypedDict("PaymentSignatures", {
+    "expires_ms": 'int',
+    "signatures": 'list[SignerSignature]',
 })
 
 Problem = TypedDict("Problem", {
@@ -364,6 +395,23 @@ RestoreCut = TypedDict("RestoreCut", {
     "chain": 'int',
     "height": 'int',
     "time": 'str',
+})
+
+SignerKeys = TypedDict("SignerKeys", {
+    "keys": 'list[str]',
+    "reset_delay_ms": NotRequired['int | None'],
+    "threshold": 'int',
+})
+
+SignerSignature = TypedDict("SignerSignature", {
+    "key": 'str',
+    "signature": 'str',
+})
+
+SignersAction: TypeAlias = 'Literal["set", "request_reset", "complete_reset", "withdraw_reset", "object_to_reset"]'
+
+SignersDryRun = TypedDict("SignersDryRun", {
+    "signing_hash": 'str',
 })
 
 Split = TypedDict("Split", {
@@ -464,4 +512,4 @@ ListDeliveriesQuery = TypedDict("ListDeliveriesQuery", {
     "limit": NotRequired['int'],
 })
 
-Route: TypeAlias = 'Literal["GET /v1/assets", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/dry-runs", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "GET /v1/events", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "GET /v1/merchants/{merchant}/statement", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/proof", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "POST /v1/splits", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays"]'
+Route: TypeAlias = 'Literal["GET /v1/assets", "POST /v1/customers", "GET /v1/customers/{customer}", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "GET /v1/events", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "GET /v1/merchants/{merchant}/statement", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/proof", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "POST /v1/splits", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays"]'

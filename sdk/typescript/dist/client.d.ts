@@ -28,6 +28,9 @@ export declare class Client {
     dryRunHold(key: string, hold: m.NewHold): Promise<m.DryRun>;
     dryRunSplit(key: string, split: m.NewSplit): Promise<m.DryRun>;
     createCustomer(customer: m.NewCustomer): Promise<m.Opened>;
+    getSigners(customer: string): Promise<m.CustomerSigners>;
+    changeSigners(customer: string, order: m.NewSignersOrder): Promise<m.CustomerSigners>;
+    dryRunSigners(customer: string, order: m.NewSignersOrder): Promise<m.SignersDryRun>;
     createMerchant(merchant: m.NewMerchant): Promise<m.Opened>;
     getCustomer(customer: string): Promise<m.Customer>;
     getMerchant(merchant: string): Promise<m.Merchant>;

@@ -89,6 +89,16 @@ export class Client {
     async createCustomer(customer) {
         return this.#send({ ...target("POST /v1/customers"), body: customer });
     }
+    async getSigners(customer) {
+        return this.#send(target("GET /v1/customers/{customer}/signers", customer));
+    }
+    async changeSigners(customer, order) {
+        return this.#send({ ...target("POST /v1/customers/{customer}/signers", customer), body: structuredClone(order) });
+    }
+    async dryRunSigners(customer, order) {
+        const request = target("POST /v1/dry-runs/customers/{customer}/signers", customer);
+        return this.#send({ ...request, body: structuredClone(order) });
+    }
     async createMerchant(merchant) {
         return this.#send({ ...target("POST /v1/merchants"), body: merchant });
     }

@@ -23,6 +23,11 @@ export interface Customer {
     id: string;
     status: string;
 }
+export interface CustomerSigners {
+    reset?: OpenReset | null;
+    signers?: SignerKeys | null;
+    version?: number | null;
+}
 export interface Delivery {
     attempt: number;
     before: string;
@@ -50,6 +55,8 @@ export interface DocumentRecord {
 export interface DryRun {
     id: string;
     is_covered?: boolean | null;
+    joint_expires_ms?: number | null;
+    joint_hash?: string | null;
     payee: string;
     payee_type: AccountType;
     payer: string;
@@ -141,6 +148,7 @@ export interface NewHold {
     currency: string;
     document?: string | null;
     id?: string | null;
+    joint_signature?: PaymentSignatures | null;
     owner_signature?: string | null;
     payee: string;
     payee_type?: AccountType | null;
@@ -164,6 +172,7 @@ export interface NewPayment {
     document?: string | null;
     id?: string | null;
     idempotency_key?: string | null;
+    joint_signature?: PaymentSignatures | null;
     kind?: Kind;
     owner_signature?: string | null;
     payee?: string | null;
@@ -187,10 +196,19 @@ export interface NewReplay {
     after?: string | null;
     from?: string | null;
 }
+export interface NewSignersOrder {
+    action: SignersAction;
+    allowed_from_ms?: number | null;
+    document?: string | null;
+    signatures?: Array<SignerSignature>;
+    signers?: SignerKeys | null;
+    version: number;
+}
 export interface NewSplit {
     currency: string;
     document?: string | null;
     id?: string | null;
+    joint_signature?: PaymentSignatures | null;
     legs: Array<NewLeg>;
     owner_signature?: string | null;
     payer: string;
@@ -207,6 +225,11 @@ export interface NewWebhook {
     from?: string | null;
     merchant?: string | null;
     url: string;
+}
+export interface OpenReset {
+    allowed_from_ms: number;
+    document: string;
+    signers: SignerKeys;
 }
 export interface Opened {
     currency: string;
@@ -252,6 +275,10 @@ export interface PaymentDocument {
 export interface PaymentList {
     data: Array<Payment>;
     next?: string | null;
+}
+export interface PaymentSignatures {
+    expires_ms: number;
+    signatures: Array<SignerSignature>;
 }
 export interface Problem {
     code: string;
@@ -310,6 +337,19 @@ export interface RestoreCut {
     chain: number;
     height: number;
     time: string;
+}
+export interface SignerKeys {
+    keys: Array<string>;
+    reset_delay_ms?: number | null;
+    threshold: number;
+}
+export interface SignerSignature {
+    key: string;
+    signature: string;
+}
+export type SignersAction = "set" | "request_reset" | "complete_reset" | "withdraw_reset" | "object_to_reset";
+export interface SignersDryRun {
+    signing_hash: string;
 }
 export interface Split {
     id: string;
@@ -392,4 +432,4 @@ export interface ListRecordsQuery {
 export interface ListDeliveriesQuery {
     limit?: number;
 }
-export type Route = "GET /v1/assets" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/dry-runs" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "GET /v1/events" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "GET /v1/merchants/{merchant}/statement" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/proof" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "POST /v1/splits" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays";
+export type Route = "GET /v1/assets" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "GET /v1/events" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "GET /v1/merchants/{merchant}/statement" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/proof" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "POST /v1/splits" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays";
