@@ -148,8 +148,10 @@ class Members(unittest.TestCase):
             self.assertEqual(bravo.json("proposals"), before)
 
             draft(page, "Add an asset", code="NOK")
-            says(page, "as asset 5")
+            says(page, "as asset 6")
             charlie.run("approve", proposal)
+            # Another asset takes that number.
+            charlie.run("approve", bravo.json("propose", "--", "assets", "add", "PLN")["id"])
             reply = post(page, page.url, hidden(page) | {"key": alpha.voting_key})
             self.refused(reply, 409, "were shown")
             self.assertNotIn("NOK", bravo.run("proposals"))
