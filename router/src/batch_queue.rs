@@ -25,7 +25,7 @@ use tributary_chain::terms::{self, PaymentTerms};
 use tributary_decisions::router::request_part::{RequestPart, payment_index};
 use tributary_ledger::rules_version::RULES_WITH_KEY_ALIASES;
 use tributary_service::keys;
-use tributary_types::{Hash, InstitutionId};
+use tributary_types::{Hash, InstitutionId, SigningKey};
 use tributary_wire::BatchOutcomes;
 use tributary_wire::router::RouterError;
 
@@ -55,7 +55,15 @@ pub struct Signer {
     pub cluster: Hash,
     pub institution: InstitutionId,
     /// A key that is registered for the institution.
-    pub key: keys::Signer,
+    pub key: SigningKey,
+    /// Signs in the place of `key`.
+    pub device: Option<Arc<keys::DeviceKey>>,
+}
+
+impl Signer {
+    pub(crate) fn key_in_use(&self) -> keys::Signer {
+        keys::Signer::from_fields(&self.key, self.device.as_ref())
+    }
 }
 
 /// A batch queue, to put parts into. [`BatchSender`] takes them out.
@@ -311,9 +319,10 @@ impl BatchBuilder {
         let RequestPart { operations, payments, owner_signatures, terms } = joined;
         let (operation_count, empty) =
             (operations.len(), Batch::empty(chain.id(), signer.institution));
-        let key = signer.key.public();
+        let in_use = signer.key_in_use();
+        let key = in_use.public();
         let batch = Batch { key, operations, payments, owner_signatures, terms, ..empty };
-        let result = match signer.key.sign(&batch.signing_hash(&signer.cluster)).await {
+        let result = match in_use.sign(&batch.signing_hash(&signer.cluster)).await {
             Ok(signature) => chain.submit(Batch { signature, ..batch }).await,
             Err(error) => Err(RouterError::unsigned(&error)),
         };
@@ -356,7 +365,7 @@ mod tests {
     use tributary_types::payment::Payment;
     use tributary_types::{
         AccountClass, AccountId, AccountName, Amount, AssetId, ChainId, PaymentId, PaymentKind,
-        PaymentRecord, Reference, SigningKey, Slot, TimeMs,
+        PaymentRecord, Reference, Slot, TimeMs,
     };
 
     const ITEMS_MAX: u32 = 100_000;
@@ -365,8 +374,8 @@ mod tests {
     fn batch_queue() -> (BatchQueue, BatchSender) {
         let chain = Arc::new(ChainClient::new(ChainId::new(1), Default::default()));
         let institution = InstitutionId::new(1);
-        let key = SigningKey::from_seed([7; 32]).into();
-        let signer = Arc::new(Signer { cluster: Hash::ZERO, institution, key });
+        let key = SigningKey::from_seed([7; 32]);
+        let signer = Arc::new(Signer { cluster: Hash::ZERO, institution, key, device: None });
         BatchQueue::new(chain, 0, signer, ITEMS_MAX)
     }
 

@@ -105,7 +105,8 @@ impl Router {
         let cluster = genesis.hash();
         let signer = match institution {
             Some((institution, key)) if role == Role::Router(institution) => {
-                Some(Arc::new(Signer { cluster, institution, key: key.into() }))
+                let (key, device) = key.into().into_fields();
+                Some(Arc::new(Signer { cluster, institution, key, device }))
             }
             Some((expected, _)) => return Err(StartError::OtherRole { expected, found }),
             None if role == Role::Auditor => None,
@@ -131,7 +132,8 @@ impl Router {
         let listener = Listener::bind(listen, &credentials, shortcuts, Arc::clone(&handler))?;
         let address = listener.local_addr().map_err(StartError::Address)?;
         // Nothing can fail from here on, so a failed start leaves no task behind.
-        let key = signer.as_ref().map(|it| Arc::new(KeyWatch::new(it.institution, &it.key)));
+        let key =
+            signer.as_ref().map(|it| Arc::new(KeyWatch::new(it.institution, &it.key_in_use())));
         let links = NodeLinks::new(endpoint.clone());
         let mut starter = ChainStarter {
             links,

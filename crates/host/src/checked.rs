@@ -51,7 +51,7 @@ impl Checked {
 
     /// The validator keys that are in devices.
     pub(crate) fn devices(&self) -> Vec<Arc<DeviceKey>> {
-        self.hosted.iter().filter_map(|hosted| hosted.key.device().cloned()).collect()
+        self.hosted.iter().filter_map(|hosted| hosted.device.clone()).collect()
     }
 
     /// Whether a replica still recovers from a lost disk.

@@ -2,12 +2,13 @@
 //! other: genesis, topology, the node's own configuration.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use thiserror::Error;
 use tributary_ledger::{ChainKind, Genesis, ShapeProof};
-use tributary_service::keys::{KeyError, Signer};
+use tributary_service::keys::{DeviceKey, KeyError, Signer};
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology, TopologyError};
-use tributary_types::{ChainId, Hash};
+use tributary_types::{ChainId, Hash, SigningKey};
 
 use crate::config::NodeConfig;
 
@@ -59,8 +60,9 @@ pub struct Cluster {
 #[derive(Debug, Clone)]
 pub struct HostedReplica {
     pub place: ReplicaPlace,
-    /// Signs its headers.
-    pub key: Signer,
+    /// Signs its headers, unless it has a device.
+    pub key: SigningKey,
+    pub device: Option<Arc<DeviceKey>>,
 }
 
 impl Cluster {
@@ -98,8 +100,8 @@ impl Cluster {
             self.genesis.validator_set(chain).ok_or(ClusterError::NoBirth(chain))?;
         }
         let hosted = config.replicas.iter().map(|replica| {
-            let key = Signer::open(&replica.key)?;
-            Ok(HostedReplica { place: place(replica.chain, replica.validator), key })
+            let (key, device) = Signer::open(&replica.key)?.into_fields();
+            Ok(HostedReplica { place: place(replica.chain, replica.validator), key, device })
         });
         Ok((node.clone(), hosted.collect::<Result<_, KeyError>>()?))
     }

@@ -261,7 +261,7 @@ impl Generations {
 
 impl Signer {
     pub fn of(checked: &Checked) -> Self {
-        let keys = checked.hosted.iter().map(|hosted| hosted.key.clone()).collect();
+        let keys = checked.hosted.iter().map(|hosted| hosted.signer()).collect();
         Self { cluster: checked.cluster.hash, keys }
     }
 

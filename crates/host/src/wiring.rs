@@ -252,7 +252,7 @@ impl SharedParts<'_> {
             completed,
             network,
             snapshots: Snapshots::default(),
-            key: ChainKey::new(hosted.key.clone()),
+            key: ChainKey::new(hosted.signer()),
             reader: Arc::clone(&reader),
             missing: Arc::clone(&missing),
             sealed: SealedJobs::default(),

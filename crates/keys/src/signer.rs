@@ -34,6 +34,22 @@ impl Signer {
         Ok(Self::Device(Arc::new(DeviceKey::new(uri.clone(), public))))
     }
 
+    /// For the structs that have had a field for a key in memory since the first release. With a
+    /// device, that field gets a random key which nothing accepts.
+    #[must_use]
+    pub fn into_fields(self) -> (SigningKey, Option<Arc<DeviceKey>>) {
+        match self {
+            Self::Memory(key) => (Arc::unwrap_or_clone(key), None),
+            Self::Device(key) => (SigningKey::from_seed(rand::random()), Some(key)),
+        }
+    }
+
+    /// The reverse of [`Signer::into_fields`].
+    #[must_use]
+    pub fn from_fields(key: &SigningKey, device: Option<&Arc<DeviceKey>>) -> Self {
+        device.cloned().map_or_else(|| key.clone().into(), Self::Device)
+    }
+
     #[must_use]
     pub fn public(&self) -> PublicKey {
         match self {

@@ -3,7 +3,7 @@
 use tokio::runtime::Handle;
 use tributary_replica::ReplicaConfig;
 use tributary_service::keys::Signer;
-use tributary_types::{Hash, SigningKey};
+use tributary_types::Hash;
 
 use super::driver::ChainDriver;
 use super::input::Completion;
@@ -26,15 +26,15 @@ impl ChainKey {
 }
 
 impl HostedReplica {
+    pub(crate) fn signer(&self) -> Signer {
+        Signer::from_fields(&self.key, self.device.as_ref())
+    }
+
     /// The replica signs by itself if the key is in memory.
     pub(crate) fn replica_config(&self) -> ReplicaConfig {
-        let with = |key| ReplicaConfig::new(self.place.chain, self.place.validator, key);
-        match &self.key {
-            Signer::Memory(key) => with(SigningKey::clone(key)),
-            Signer::Device(key) => ReplicaConfig {
-                external_key: Some(key.public()),
-                ..with(SigningKey::from_seed(rand::random()))
-            },
+        ReplicaConfig {
+            external_key: self.device.as_ref().map(|key| key.public()),
+            ..ReplicaConfig::new(self.place.chain, self.place.validator, self.key.clone())
         }
     }
 }
