@@ -93,7 +93,7 @@ pub async fn look(layout: &Layout) -> Result<ClusterView> {
 async fn look_as_front_end(layout: &Layout) -> Result<(ClusterView, Vec<Finding>)> {
     let (topology, mut findings) = (topology(layout, Topology::load)?, Vec::new());
     let client = Box::pin(front_end::connect(layout, &mut findings));
-    let view = tributary_reports::status::look(&topology, client).await;
+    let view = tributary_reports::status::look_with_client(&topology, client).await;
     Ok((view, findings))
 }
 

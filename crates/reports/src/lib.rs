@@ -2,6 +2,7 @@
 
 mod cell;
 pub mod charter;
+mod compat;
 pub mod currencies;
 pub mod display_names;
 mod labels;
@@ -16,6 +17,7 @@ pub mod validators;
 mod words;
 
 pub use cell::Cell;
+pub use compat::{payment_type, totals_lines};
 pub use labels::{ISSUER, Labels, read_customer_names};
 pub use line::Line;
 pub use present::PresentPayment;

@@ -11,6 +11,8 @@ pub struct Line {
     pub counterparty: String,
     pub amount: Money,
     pub words: PaymentWords,
+    #[doc(hidden)]
+    pub shown_type: String,
     currency: String,
 }
 
@@ -33,8 +35,10 @@ impl Line {
 
     pub async fn of(labels: &mut Labels, movement: Movement) -> Result<Self, AskError> {
         let asset = movement.entry.payment.asset;
+        let words = PaymentWords::of(&movement.entry.payment, &movement.entry.receipt);
         Ok(Self {
-            words: PaymentWords::of(&movement.entry.payment, &movement.entry.receipt),
+            shown_type: words.type_field.to_owned(),
+            words,
             counterparty: labels.of(movement.counterparty).await?,
             amount: labels.client().money(movement.change, asset),
             currency: currency(labels.client(), asset),

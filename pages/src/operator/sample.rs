@@ -62,7 +62,8 @@ impl Sampler {
         let unread = self.read_topology().await.err();
         let (client, topology, meter) = (&self.client, &self.topology, &mut self.meter);
         let processes = async {
-            let view = status::look(topology, Box::pin(async { Some(client.clone()) })).await;
+            let view =
+                status::look_with_client(topology, Box::pin(async { Some(client.clone()) })).await;
             (meter.measure(&view).await, view)
         };
         let chains = client.chain_ids();
