@@ -1,6 +1,7 @@
 """Members propose and vote in a browser. The tests share one cluster, in the order of their names.
 
 The gateways of alpha and bravo have a governing key, and that of charlie has none.
+Where SoftHSM is installed, bravo's key is in a device.
 """
 
 import contextlib
