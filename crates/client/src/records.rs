@@ -45,7 +45,7 @@ impl Client {
         needs.dedup();
         let explain = |code| match code {
             OutcomeCode::Malformed => Some(format!(
-                "a document can need at most {DOCUMENT_NEEDS_MAX} institutions, which must be registered"
+                "a document can need at most {DOCUMENT_NEEDS_MAX} institutions, which must be registered and must not have left"
             )),
             OutcomeCode::RegistryConflict => {
                 Some("the record has this document with other parties, or as withdrawn".to_owned())

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use axum::Json;
 use serde::Serialize;
-use tributary_client::party::{Party, check_accounts};
+use tributary_client::party::{Party, check_accounts, check_payee_is_active};
 use tributary_client::{
-    AccountClass, AccountId, AskError, Client, Hash, OutcomeCode, Payment, PaymentId, Purpose,
-    Request, new_payment_id,
+    AccountClass, AccountId, AskError, Charter, Client, Hash, OutcomeCode, Payment, PaymentId,
+    Purpose, Request, new_payment_id,
 };
 use utoipa::ToSchema;
 
@@ -171,17 +171,34 @@ async fn refusal_of_accounts(
     if legs.iter().any(|leg| leg.debit == leg.credit) {
         return Ok(Some(OutcomeCode::SameAccount));
     }
+    let charter = read_charter(client, &legs[0]).await?;
+    if charter.as_ref().is_some_and(|it| it.is_suspended(client.institution())) {
+        return Ok(Some(OutcomeCode::Unauthorized));
+    }
     let payer = read_party(client, legs[0].debit, OutcomeCode::UnknownDebitAccount).await?;
     if let Err(code) = payer.and_then(|payer| check_accounts(&legs[0], payer, None)) {
         return Ok(Some(code));
     }
     for leg in legs {
         let payee = read_party(client, leg.credit, OutcomeCode::UnknownCreditAccount).await?;
-        if let Err(code) = payee.and_then(|payee| check_accounts(leg, None, payee)) {
+        let checked = payee.and_then(|payee| check_accounts(leg, None, payee));
+        if let Err(code) = checked.and_then(|()| check_payee_is_active(leg, charter.as_ref())) {
             return Ok(Some(code));
         }
     }
     Ok(None)
+}
+
+/// Of the chain that would execute the payment.
+async fn read_charter(client: &Client, payment: &Payment) -> Result<Option<Charter>, AskError> {
+    let user =
+        [payment.debit, payment.credit].into_iter().find(|it| it.class() == AccountClass::User);
+    let chain = user.map_or(client.genesis().hf_chain(), |user| client.chain_of(user));
+    match client.admin().charter(chain).await {
+        // Released routers and nodes know no charter.
+        Err(AskError::Refused(_)) => Ok(None),
+        read => read,
+    }
 }
 
 /// Gives `unknown` if the account does not exist, and no party if the caller may not read it.

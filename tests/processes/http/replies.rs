@@ -243,3 +243,37 @@ fn a_key_without_the_scope_read_learns_no_balance(api: &Api) {
     assert_eq!(batch.json["results"][0]["problem"]["detail"], "the payer has too little money");
     api.post("/v1/dry-runs", "d", &too_much).is(200, &json!({"is_covered": null, "refusal": null}));
 }
+
+#[test]
+fn a_dry_run_tells_of_a_suspension() {
+    let cluster = Cluster::up(&[
+        "--chains",
+        "1",
+        "--relays",
+        "1",
+        "--institutions",
+        "a,b,c",
+        "--charter",
+        "2",
+    ]);
+    let by = |name: &str, line: &str| {
+        let directory = format!("{}/institutions/{name}", cluster.dir());
+        cluster.run(&[vec!["--cluster", &directory], line.split(' ').collect()].concat())
+    };
+    let resolve = |line: &str, second: &str| {
+        let proposal: Value =
+            serde_json::from_str(&by("c", &format!("--output json propose -- {line}"))).unwrap();
+        by(second, &format!("approve {}", proposal["id"].as_str().unwrap()));
+    };
+    cluster.open_market();
+    by("b", "merchants open cafe --currency GBP");
+    let (api, request) = (Api::start(&cluster, &[]), with(payment(1), &json!({"payee": "b/cafe"})));
+    for (line, second, refusal) in [
+        ("charter suspend b", "a", json!("credit_account_frozen")),
+        ("charter reinstate b", "a", json!(null)),
+        ("charter suspend a", "b", json!("unauthorized")),
+    ] {
+        resolve(line, second);
+        api.post("/v1/dry-runs", "k", &request).is(200, &json!({"refusal": refusal}));
+    }
+}

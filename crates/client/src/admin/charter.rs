@@ -3,6 +3,7 @@
 //! Once a resolution has passed, send its action by the usual call, such as [`Admin::apply`].
 
 use tributary_chain::Action;
+use tributary_chain::charter::Charter;
 use tributary_chain::resolution::Ballot;
 use tributary_ledger::governance::{Act, GovernanceView, Inventory};
 use tributary_types::{ChainId, Hash, InstitutionId};
@@ -26,6 +27,15 @@ impl Admin<'_> {
             after = last;
             all.value.proposals.extend(self.governance_page(chain, after).await?.value.proposals);
         }
+    }
+
+    /// The charter as this chain knows it, without the proposals.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    pub async fn charter(self, chain: ChainId) -> Result<Option<Charter>, AskError> {
+        let after_all = Some(Hash::from_bytes([u8::MAX; 32]));
+        Ok(self.governance_page(chain, after_all).await?.value.charter)
     }
 
     /// All actions that this chain has executed by resolution, oldest first.

@@ -5,8 +5,9 @@
 //! its chains. A rule about who may pay whom therefore belongs here and nowhere else.
 
 use tributary_chain::AccountStatus;
+use tributary_chain::charter::Charter;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, AssetId, OutcomeCode};
+use tributary_types::{AccountClass, AccountId, AssetId, OutcomeCode, PaymentKind};
 
 use crate::collections::sums::Booked;
 use crate::collections::table::Table;
@@ -54,6 +55,25 @@ pub fn check_accounts(
     }
 }
 
+/// Only money that goes back reaches an inactive institution: refunds, and what is redeemed.
+///
+/// # Errors
+/// The payee counts as frozen if its institution is suspended, and as closed if that has left.
+#[inline(always)]
+pub fn check_payee_is_active(
+    payment: &Payment,
+    charter: Option<&Charter>,
+) -> Result<(), OutcomeCode> {
+    let Some(charter) = charter else { return Ok(()) };
+    let payee = payment.credit.institution();
+    match payment.kind {
+        PaymentKind::Refund | PaymentKind::Redeem => Ok(()),
+        _ if charter.is_suspended(payee) => Err(OutcomeCode::CreditAccountFrozen),
+        _ if charter.departure(payee).is_some() => Err(OutcomeCode::CreditAccountClosed),
+        _ => Ok(()),
+    }
+}
+
 impl Core {
     /// Checks that the debit account may pay the credit account. A side is `None` if it is on
     /// another chain. A rule that depends on this chain's state or version stands here.
@@ -65,7 +85,7 @@ impl Core {
         credit: Option<Party>,
     ) -> Result<(), Refusal> {
         check_accounts(payment, debit, credit)?;
-        self.check_payee_is_active(payment)
+        Ok(check_payee_is_active(payment, self.governance.get().charter.as_ref())?)
     }
 
     /// Finds both parties in their tables and checks them. Returns their row numbers.

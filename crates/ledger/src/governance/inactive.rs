@@ -5,8 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::AccountStatus;
-use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode, PaymentKind};
+use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode};
 
 use crate::ledger::Ledger;
 use crate::refusal::Refusal;
@@ -65,19 +64,6 @@ impl Core {
         let departure = charter.and_then(|it| it.departure(account.institution()));
         departure.is_some_and(|it| it.successor == sender)
             && account.class() != AccountClass::Issuer
-    }
-
-    /// Only money that goes back reaches an inactive institution: refunds, and what is redeemed.
-    #[inline(always)]
-    pub(crate) fn check_payee_is_active(&self, payment: &Payment) -> Result<(), Refusal> {
-        let Some(charter) = &self.governance.get().charter else { return Ok(()) };
-        let payee = payment.credit.institution();
-        match payment.kind {
-            PaymentKind::Refund | PaymentKind::Redeem => Ok(()),
-            _ if charter.is_suspended(payee) => Err(OutcomeCode::CreditAccountFrozen.into()),
-            _ if charter.departure(payee).is_some() => Err(OutcomeCode::CreditAccountClosed.into()),
-            _ => Ok(()),
-        }
     }
 }
 

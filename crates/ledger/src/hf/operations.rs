@@ -37,9 +37,7 @@ impl HfChain {
             Action::ChangeShape(change) => self.change_shape(core, change, time),
             Action::ChangeCharter(change) => core.change_charter(change),
             Action::Vote(ballot) => core.vote(institution, ballot, time),
-            Action::AddDocument(add) => {
-                self.records.add(core.registry.get(), institution, add, time)
-            }
+            Action::AddDocument(add) => self.records.add(core, institution, add, time),
             Action::AnswerDocument(answer) => self.records.answer(institution, answer, time),
             Action::OpenAccount(_)
             | Action::PlaceAccount(_)

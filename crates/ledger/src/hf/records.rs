@@ -16,8 +16,8 @@ use tributary_types::{Domain, Hash, InstitutionId, OutcomeCode, TimeMs};
 use crate::ledger::{ChainState, Ledger};
 use crate::limits::{PARTIES_OF_ALL_RECORDS_MAX, PARTIES_OF_OWNER_MAX, PARTIES_OF_RECORD_MAX};
 use crate::refusal::Refusal;
+use crate::state::Core;
 use crate::state::parts::{InvalidPage, Pages, Part};
-use crate::state::registry::Registry;
 use crate::state::roots::Root;
 
 /// So many of the longest records fit a page.
@@ -72,7 +72,7 @@ impl Records {
     /// Adding the same document with the same parties again changes nothing.
     pub(super) fn add(
         &mut self,
-        registry: &Registry,
+        core: &Core,
         by: InstitutionId,
         add: &AddDocument,
         time: TimeMs,
@@ -81,7 +81,8 @@ impl Records {
         if by != subject.owner {
             return Err(OutcomeCode::Unauthorized.into());
         }
-        let is_other = |party: &_| *party != by && registry.institution(*party).is_some();
+        let is_other =
+            |party: &_| *party != by && core.registry.get().institution(*party).is_some();
         if !needs.is_sorted_by(|a, b| a < b) || !needs.iter().all(is_other) {
             return Err(OutcomeCode::Malformed.into());
         }
@@ -92,6 +93,12 @@ impl Records {
             let is_same = record.additions().any(|it| it.document == document && it.needs == needs);
             let stands = is_same && state.confirmed_by.contains(&by);
             return if stands { Ok(()) } else { Err(OutcomeCode::RegistryConflict.into()) };
+        }
+        // An institution that has left could never answer.
+        if let Some(charter) = &core.governance.get().charter
+            && needs.iter().any(|party| charter.departure(*party).is_some())
+        {
+            return Err(OutcomeCode::Malformed.into());
         }
         let parties = 1 + needs.len();
         let in_record = known.map_or(0, |(_, record)| record.parties().count());

@@ -3,6 +3,7 @@
 use tributary_chain::AccountStatus;
 use tributary_chain::membership::Departure;
 use tributary_chain::operation::SetStatus;
+use tributary_chain::record::{AddDocument, DocumentFingerprint, RecordSubject};
 
 use super::*;
 
@@ -145,4 +146,19 @@ fn only_the_successor_empties_and_closes_the_accounts_and_it_begins_nothing_new(
     );
     assert_eq!(world.ledger(ONE).inventory(BANK, 0, 9), Default::default());
     world.books();
+}
+
+#[test]
+fn no_new_document_waits_for_an_institution_that_has_left() {
+    let mut world = World::chartered();
+    let add = |byte| {
+        Action::AddDocument(AddDocument {
+            subject: RecordSubject { owner: BANK, name: "deal".parse().unwrap() },
+            document: DocumentFingerprint::from_bytes([byte; 32]),
+            needs: vec![THIRD],
+        })
+    };
+    assert_eq!(world.act(HF, add(1)), Committed);
+    assert_eq!(world.resolve(&removal(THIRD, OTHER), &[OTHER, THIRD]), Committed);
+    assert_eq!([1, 2].map(|it| world.act(HF, add(it))), [Committed, Malformed]);
 }
