@@ -188,7 +188,7 @@ async fn examine_node(checked: &Checked, peers: &mut Vec<Finding>) -> Result<Soc
         // A validator with a higher number came later. Only the chain knows its key.
         let expected = first.and_then(|set| set.keys().get(usize::from(validator)).copied());
         ensure!(
-            expected.is_none_or(|key| key == hosted.key.public()),
+            expected.is_none_or(|key| key == hosted.signer().public()),
             "the seed for chain {chain} is not that of its validator {validator}: restore the file"
         );
     }

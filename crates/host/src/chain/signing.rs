@@ -26,7 +26,8 @@ impl ChainKey {
 }
 
 impl HostedReplica {
-    pub(crate) fn signer(&self) -> Signer {
+    #[must_use]
+    pub fn signer(&self) -> Signer {
         Signer::from_fields(&self.key, self.device.as_ref())
     }
 
