@@ -267,7 +267,9 @@ fn a_dry_run_tells_of_a_suspension() {
     };
     cluster.open_market();
     by("b", "merchants open cafe --currency GBP");
-    let (api, request) = (Api::start(&cluster, &[]), with(payment(1), &json!({"payee": "b/cafe"})));
+    let cafe: Value = serde_json::from_str(&by("b", "--output json merchants list")).unwrap();
+    let (api, request) =
+        (Api::start(&cluster, &[]), with(payment(1), &json!({"payee": cafe[0]["account"]})));
     for (line, second, refusal) in [
         ("charter suspend b", "a", json!("credit_account_frozen")),
         ("charter reinstate b", "a", json!(null)),
