@@ -149,7 +149,7 @@ async fn execute(
         UserCommand::Records(it) => records::run(root, it, format).await?,
         UserCommand::Rules(it) => rules::run(&client().await?, &root(), it, format).await?,
         UserCommand::Assets(it) => registry::assets(&client().await?, &root(), it, format).await?,
-        UserCommand::Charter(it) => charter::run(&client().await?, &root(), it, format).await?,
+        UserCommand::Charter(it) => charter::run(client(), &root(), it, format).await?,
         UserCommand::Propose(it) => propose(root(), &it, format).await?,
         UserCommand::Proposals { command } => voting::run(&root(), command, format).await?,
         UserCommand::Approve(it) => voting::approve(&root(), &it, format).await?,

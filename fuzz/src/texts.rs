@@ -38,6 +38,7 @@ pub(crate) fn check(bytes: &[u8]) {
     }
     same_value::<PublicKey>(text);
     same_value::<DocumentFingerprint>(text);
+    same_value::<tributary_transport::trust::Anchor>(text);
     same_value::<Salt>(text);
 }
 

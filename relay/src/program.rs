@@ -43,6 +43,7 @@ async fn serve(loaded: &LoadedConfig) -> Result<(), Box<dyn std::error::Error>> 
     let observer = observer.with_details(move |status| {
         status.issuers = endpoint.issuers();
         status.trust_list = endpoint.trust().list().map(|it| it.hash());
+        status.anchor = endpoint.trust().anchor().map(|it| it.to_string());
         status.trust_serial = endpoint.trust().version().map(|it| it.serial);
         status.certificate_ends_ms = Some(endpoint.certificate_ends_ms());
     });

@@ -27,6 +27,7 @@ impl StatusSources {
     pub fn complete(&self, status: &mut ProcessStatus) {
         status.issuers = self.endpoint.issuers();
         status.trust_list = self.endpoint.trust().list().map(|it| it.hash());
+        status.anchor = self.endpoint.trust().anchor().map(|it| it.to_string());
         status.trust_serial = self.endpoint.trust().version().map(|it| it.serial);
         status.certificate_ends_ms = Some(self.endpoint.certificate_ends_ms());
         status.signer = self.key.as_ref().map(|key| key.status());

@@ -1,6 +1,7 @@
 //! Three institutions adopt a charter, and none of them acts alone afterwards.
 
 mod cas;
+mod forged;
 mod leaving;
 mod signers;
 

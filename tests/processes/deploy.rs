@@ -62,11 +62,12 @@ fn the_pages_lead_to_a_first_payment_and_to_a_further_chain() {
     add_chain(&mut old, &mut new);
     let split = old[0].says("tributary chain split 1 --into 5", 0, "5 active 2730");
     assert!(split.contains("Chain 5 now has the rules"), "{split}");
-    let golf = add_validator(&mut old, site.machine("golf"));
+    let mut golf = add_validator(&mut old, site.machine("golf"));
     old[1].says("tributary books", 0, "");
     old[1].says("tributary deploy join first.json", 1, "the bundle lacks delta-shard");
-    adopt_a_charter(&mut old);
+    adopt_a_charter(&mut old, new.iter_mut().chain([&mut golf]));
     change_over::under_load(&mut old, &site);
+    change_over::admit_and_cut_off(&mut old, &mut new, site.machine("bravo-2"));
     old.iter().chain(&new).chain([&golf]).for_each(Machine::assert_secrets_stayed);
 
     let [alpha, _, charlie] = &mut old;
@@ -116,15 +117,24 @@ fn renew(machines: &mut [Machine<'_>; 3]) {
     machines[1].says("tributary deploy check --wait 60", 0, "");
 }
 
-fn adopt_a_charter([alpha, others @ ..]: &mut [Machine<'_>; 3]) {
+fn adopt_a_charter<'a: 'b, 'b>(
+    [alpha, others @ ..]: &mut [Machine<'a>; 3],
+    further: impl Iterator<Item = &'b mut Machine<'a>>,
+) {
     let lines = commands("docs/CONSORTIUM.md", "## Adopt a charter");
-    let [init, adopt, approve, show] = &lines[..] else { panic!("four commands: {lines:?}") };
+    let [init, adopt, approve, anchor, show] = &lines[..] else {
+        panic!("five commands: {lines:?}")
+    };
     for machine in others.iter_mut().chain([&mut *alpha]) {
         machine.says(&init.0, 0, "");
     }
     let files = FOUNDERS.map(|name| format!("{name}.member.json")).join(" ");
     let said = alpha.says(&adopt.0.replace("*.member.json", &files), 0, "open alpha");
     let id = said.split(' ').find(|word| word.len() == 32).expect("an id");
+    let signed = said.split([' ', '`']).find(|word| word.len() == 66 && word.ends_with("-0"));
+    for machine in further {
+        machine.says(&anchor.0.replace("ANCHOR", signed.expect("an anchor")), 0, "");
+    }
     for machine in others {
         machine.says(&approve.0.replace("ID", id), 0, "");
     }

@@ -11,8 +11,10 @@ use serde_json::json;
 use tributary_client::{AccountClass, InstitutionId};
 use tributary_service::Topology;
 use tributary_transport::authority::CertificateAuthority;
+use tributary_transport::trust::Anchor;
 use tributary_transport::{Identity, Role};
 
+use crate::charter::anchor;
 use crate::cluster::certificates::{VALIDITY_DAYS, cas_of_nodes, keep_copy};
 use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
 use crate::cluster::layout::Layout;
@@ -135,6 +137,7 @@ pub async fn run(
 fn configuration(layout: &Layout, identity: &Identity) -> Result<Vec<(&'static str, String)>> {
     let topology = Topology::read(&layout.topology())?;
     let mut files = vec![("genesis.json", read(&layout.genesis())?)];
+    files.extend(anchor::read(layout.root())?.map(|it| (Anchor::FILE, format!("{it}\n"))));
     if !matches!(identity.role, Role::Merchant(_)) {
         files.push(("topology.toml", read(&layout.topology())?));
     }

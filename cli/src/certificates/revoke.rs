@@ -91,7 +91,8 @@ fn endpoint(layout: &Layout, authority: &CertificateAuthority) -> Result<Endpoin
     let (issued, cas) = (authority.issue(&announcer(), 1)?, cas_of_nodes(layout, authority)?);
     let credentials = Credentials::from_pem(&cas, &issued.certificate_pem, &issued.key_pem)?;
     // Without a charter, a topology is all that the command needs.
-    if layout.genesis().exists() {
+    if let Some(anchor) = crate::charter::anchor::read(layout.root())? {
+        credentials.trust().set_anchor(anchor);
         credentials.trust().follow(&load_genesis(&layout.genesis())?);
     }
     Ok(Endpoint::client(&credentials)?)

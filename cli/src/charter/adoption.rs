@@ -16,8 +16,8 @@ use tributary_reports::progress::active_chains;
 use tributary_service::keys::{create_if_missing, public_key};
 
 use super::consent::GoverningKey;
-use super::in_use;
 use super::trust::{GivenAssignment, parse_assignment, read_auditor, read_cas};
+use super::{anchor, in_use};
 use crate::cluster::layout::{FRONT_END_KEY, Layout, ROUTER_KEY};
 use crate::commands::apply;
 use crate::connect::connect;
@@ -161,6 +161,8 @@ pub async fn adopt_locally(directories: &[PathBuf], requirements: Requirements) 
     }
     let action =
         action(&operator, &directories[0], members, requirements, &Peers::default()).await?;
+    let signed = anchor::of_adoption(&operator, action.adoption().context("no adoption")?).await?;
+    directories.iter().try_for_each(|root| anchor::write(root, signed))?;
     let resolution = draft(&view, vec![action.clone()], LOCAL_ADOPTION_LASTS);
     for (client, key) in &signers {
         vote(client, &resolution, &action, true, key).await?;

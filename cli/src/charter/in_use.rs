@@ -89,14 +89,16 @@ pub async fn wait_until_applied(root: &Path, serial: u64) -> Result<()> {
             return Ok(());
         } else if !can_follow || Instant::now() > deadline {
             let names = words::list(behind.iter().map(|(identity, _)| &identity.name));
-            tell(&format!("warning: the new list is not confirmed by {names}: see `status`."));
+            tell(&format!(
+                "warning: the new list is not confirmed by {names}: `status` tells if an anchor is missing."
+            ));
             return Ok(());
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     }
 }
 
-/// Before the adoption, a list can only be forged, or lost by a restore.
+/// Before the adoption, a list comes only from a wrong anchor, or one that a restore has left.
 pub async fn check_none_has_a_list(root: &Path) -> Result<()> {
     for (Identity { name, .. }, status) in ask(root).await? {
         let is_clean = status.is_none_or(|it| it.trust_list.is_none());
@@ -116,11 +118,16 @@ async fn ask(root: &Path) -> Result<Vec<(Identity, Option<ProcessStatus>)>> {
     Ok(process_identities(&topology).into_iter().map(with_status).collect())
 }
 
-fn front_end(root: &Path) -> Result<(TlsPaths, Credentials)> {
+pub fn tls_paths(root: &Path) -> Result<TlsPaths> {
     let mut settings: toml::Table = read(&Layout::new(root).client())?.parse()?;
     let mut tls: TlsPaths =
         settings.remove("tls").context("client.toml lacks [tls]")?.try_into()?;
     tls.resolve_paths(root);
+    Ok(tls)
+}
+
+fn front_end(root: &Path) -> Result<(TlsPaths, Credentials)> {
+    let tls = tls_paths(root)?;
     let credentials = Credentials::load(&tls.ca, &tls.certificate, &tls.key)?;
     Ok((tls, credentials))
 }

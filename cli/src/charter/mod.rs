@@ -1,6 +1,7 @@
 //! `charter`: adopts and changes the charter, under which no member of a consortium acts alone.
 
 pub mod adoption;
+pub mod anchor;
 pub mod consent;
 pub mod in_use;
 mod proposals;
@@ -18,6 +19,7 @@ use tributary_client::{
     InstitutionKey, Member, MemberKeys, PublicKey, Requirements,
 };
 use tributary_reports::charter::words;
+use tributary_transport::trust::Anchor;
 use tributary_types::millis;
 
 use self::consent::GoverningKey;
@@ -64,6 +66,11 @@ pub enum CharterCommand {
         peers: adoption::Peers,
         #[command(flatten)]
         terms: ProposalTerms,
+    },
+    /// Show or set the anchor, which says whose lists of CAs this machine's processes believe.
+    Anchor {
+        /// The anchor to set, as `approve` or this command has shown it.
+        anchor: Option<Anchor>,
     },
     /// List the accounts that an institution has left behind, or pay them out as its successor.
     WindDown {
@@ -143,12 +150,17 @@ pub struct GivenRequirement {
 }
 
 pub async fn run(
-    client: &Client,
+    client: impl Future<Output = Result<Client>>,
     root: &Path,
     command: CharterCommand,
     format: Format,
 ) -> Result<()> {
+    if let CharterCommand::Anchor { anchor: Some(given) } = command {
+        return anchor::set(root, given);
+    }
+    let client = &client.await?;
     match command {
+        CharterCommand::Anchor { .. } => anchor::show(client, root, format).await,
         CharterCommand::Show => show::charter(client, format).await,
         CharterCommand::WindDown { name, pay_out } => {
             wind_down::run(client, name, pay_out.as_deref(), format).await

@@ -14,7 +14,7 @@ use tributary_service::keys;
 
 use super::consent::{GoverningKey, NeedsResolution};
 use super::proposals::{print_all, print_one, read_all};
-use super::{adoption, trust};
+use super::{adoption, anchor, trust};
 use crate::confirm::confirm_signing;
 use crate::connect::connect;
 use crate::exit::tell;
@@ -166,12 +166,21 @@ async fn cast(
     let open = ballots::open_actions(chains, resolution, approves);
     let mut effects: Vec<_> =
         resolution.actions.iter().map(|it| words::effect(it, chains.charter())).collect();
+    let mut signed_anchor = None;
     for action in open.iter().filter(|_| approves) {
         if let Some(adoption) = action.adoption() {
             effects.extend(adoption::check(client, root, adoption).await?);
+            signed_anchor = Some(anchor::of_adoption(client, adoption).await?);
         }
     }
     let key = signer.confirm(root, &effects, if approves { "approve" } else { "object to" })?;
+    if let Some(signed) = signed_anchor {
+        anchor::write(root, signed)?;
+        tell(&format!(
+            "This machine has the anchor. Your other machines and your auditors need `tributary \
+             charter anchor {signed}`."
+        ));
+    }
     ballots::cast(client, chains, resolution, approves, &key).await
 }
 

@@ -60,6 +60,7 @@ pub async fn run(layout: &Layout, arguments: &AdmitArguments, format: Format) ->
     }
     if let Some(list) = client.trust_list() {
         check_owner(&list, &issuer, &requests, &bundle)?;
+        bundle.anchor = crate::charter::anchor::read(layout.root())?.map(|it| it.to_string());
     }
     let out = &arguments.files.out;
     write_json(out, &bundle)?;

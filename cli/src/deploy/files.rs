@@ -6,6 +6,7 @@
 //! HOLDER.pem HOLDER.key.pem     certificate and key of each process, and of the command line
 //! ROLE.toml client.toml         their configuration
 //! ca.pem genesis.json topology.toml birth.json    from the bundle
+//! charter.anchor                under a charter: whose trust lists count
 //! ca/                           on the CA's machine: its key, and copies of the certificates
 //! ```
 
@@ -79,6 +80,9 @@ pub struct Bundle {
     pub birth: Option<ShapeProof>,
     pub topology: Topology<Address>,
     pub ca: String,
+    /// Under a charter. Only a machine that joins for the first time takes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub anchor: Option<String>,
     /// By the name of the machine.
     pub certificates: BTreeMap<String, BTreeMap<Holder, String>>,
 }
@@ -192,7 +196,15 @@ impl Request {
 impl Bundle {
     pub fn new(genesis: Genesis, topology: Topology<Address>, ca: String) -> Self {
         let certificates = BTreeMap::new();
-        Self { written: wall_clock(), genesis, birth: None, topology, ca, certificates }
+        Self {
+            written: wall_clock(),
+            genesis,
+            birth: None,
+            anchor: None,
+            topology,
+            ca,
+            certificates,
+        }
     }
 
     /// Adds the nodes that host these replicas, with their certificates. A node of the same name

@@ -16,6 +16,7 @@ use tributary_reports::display_names;
 use tributary_service::Topology;
 use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_transport::Credentials;
+use tributary_transport::trust::Anchor;
 
 use super::check::load_node;
 use super::files::{
@@ -58,6 +59,12 @@ pub async fn run(layout: &Layout, arguments: &JoinArguments) -> Result<()> {
     let newcomer = Newcomer::find(layout, &bundle, &arguments.data)?;
     if let Some(newcomer) = &newcomer {
         newcomer.check(&known)?;
+        if let Some(anchor) = bundle.anchor.as_ref().filter(|_| !layout.genesis().exists()) {
+            let anchor: Anchor =
+                anchor.parse().map_err(anyhow::Error::msg).context("the bundle")?;
+            anchor.write(&layout.root().join(Anchor::FILE)).context("cannot write the anchor")?;
+            tell(&format!("The charter's anchor is {anchor}."));
+        }
         write_json(&layout.genesis(), &bundle.genesis)?;
     }
     if let Some(birth) = &bundle.birth {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use tributary_client::TrustList;
-use tributary_transport::trust::{ca_key, cas_for, read_cas};
+use tributary_transport::trust::{Anchor, ca_key, cas_for, read_cas};
 use tributary_transport::{Credentials, Endpoint, NodeLinks, PeerLink};
 
 use super::files::{Bundle, CA};
@@ -26,7 +26,7 @@ pub async fn check(root: &Path, bundle: &Bundle, issued: &[Credentials]) -> Resu
         ensure!(
             cas.iter().all(|ca| is_among(ca, &bound)),
             "{} cannot use the bundle: its CA is not in {CA}, and no node confirms that a charter has \
-             it for this machine (see `charter add-ca`)",
+             it for this machine (see `charter add-ca` and `charter anchor`)",
             identity.name
         );
     }
@@ -36,6 +36,7 @@ pub async fn check(root: &Path, bundle: &Bundle, issued: &[Credentials]) -> Resu
 /// The newest list that a node proves. It is empty if none admits these credentials.
 async fn ask_nodes(root: &Path, bundle: &Bundle, credentials: &Credentials) -> Result<TrustList> {
     credentials.trust().follow(&bundle.genesis);
+    credentials.trust().load_anchor(&root.join(Anchor::FILE))?;
     let (endpoint, nodes) = (Endpoint::client(credentials)?, topology(root)?.nodes);
     let (mut links, deadline) = (NodeLinks::new(endpoint.clone()), Instant::now() + ANSWER_WAIT);
     let links: Vec<_> = nodes.iter().map(|node| links.to(&node.name, node.address)).collect();

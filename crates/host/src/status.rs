@@ -36,6 +36,7 @@ impl StatusSources {
         let peers = self.peers.borrow();
         status.issuers = self.endpoint.issuers();
         status.trust_list = self.endpoint.trust().list().map(|it| it.hash());
+        status.anchor = self.endpoint.trust().anchor().map(|it| it.to_string());
         status.trust_serial = self.endpoint.trust().version().map(|it| it.serial);
         let list = self.endpoint.trust().list().unwrap_or_default();
         status.shared_cas = tributary_transport::trust::shared_cas(&list);

@@ -7,7 +7,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
+use tributary_ledger::{ChainKind, Ledger};
 use tributary_service::Topology;
+use tributary_transport::trust::Anchor;
 use tributary_transport::{Endpoint, NodeLinks, RefusalLog, Trust};
 use tributary_types::ChainId;
 
@@ -17,6 +19,12 @@ use crate::chain::{ChainHandle, ProofCapture};
 
 const PROOF_INTERVAL: Duration = Duration::from_millis(100);
 const LINKS_INTERVAL: Duration = Duration::from_secs(1);
+
+/// `None` on a user chain, and without a charter.
+pub fn anchor_of(ledger: &Ledger) -> Option<Anchor> {
+    let has_list = ledger.kind() == ChainKind::Hf && ledger.charter().is_some();
+    has_list.then(|| Anchor::new(ledger.validators().set.hash(), ledger.epochs()))
+}
 
 /// Never returns. `chains` are those that this node hosts.
 pub async fn follow(
@@ -51,7 +59,8 @@ pub async fn follow(
 
 /// If no quorum has signed the block yet, asks for that.
 async fn prove(chain: &ChainHandle, trust: &Trust) -> Result<(), String> {
-    let Some(ProofCapture { header, parts }) = chain.published.trust_after(trust.version()) else {
+    let newer = trust.anchor().and_then(|_| chain.published.trust_after(trust.version()));
+    let Some(ProofCapture { header, parts }) = newer else {
         return Ok(());
     };
     let reader = Arc::clone(&chain.reader);

@@ -106,7 +106,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let readiness = NodeReadiness::new(handles.values(), Arc::clone(&stop));
     let signatures =
         Arc::new(SignaturePool::new(limits.signature_threads, limits.remembered_signatures_max)?);
-    let peers = Peers { topology: follower.topology(), generations: Arc::clone(&generations) };
+    let peers = peers(&follower, &generations, &endpoint);
     let (cluster, pool) = (Arc::clone(&checked.cluster), Arc::clone(&signatures));
     let server = Server::new(cluster, peers, handles, limits, pool, refusals, Arc::clone(&stop));
     let (listener, shared_limits) = listen(&checked, server)?;
@@ -159,6 +159,11 @@ fn start_chains(
         host.chains.push(supervisor.thread(&name, move || handle.shared_chain.run(driver))?);
     }
     Ok(())
+}
+
+fn peers(follower: &TopologyFollower, generations: &Arc<Generations>, own: &Endpoint) -> Peers {
+    let (topology, trust) = (follower.topology(), own.trust().clone());
+    Peers { topology, generations: Arc::clone(generations), trust }
 }
 
 fn listen(checked: &Checked, server: Server) -> Result<(Listener, SharedLimits), StartError> {

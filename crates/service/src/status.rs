@@ -41,6 +41,9 @@ pub struct ProcessStatus {
     /// The hash of that list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trust_list: Option<tributary_types::Hash>,
+    /// Says whose lists it believes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub anchor: Option<String>,
     /// Of a node: for each CA that several members have in that list, their names.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub shared_cas: Vec<Vec<String>>,
@@ -139,6 +142,9 @@ pub struct LedgerReport {
     /// On the HF chain: the hash of its trust list.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trust_list: Option<tributary_types::Hash>,
+    /// On the HF chain, under a charter: the anchor of its present validators and epoch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub anchor: Option<String>,
     /// Proposals that can still pass, or have passed and are not carried out.
     pub open_proposals: usize,
     /// The members whose keys such a proposal would replace, or that it would remove.

@@ -21,7 +21,7 @@ use crate::identity::{Identity, IdentityError};
 use crate::pem::{Fingerprint, PemFiles, PemPaths};
 use crate::protocol::Protocol;
 use crate::reset::ResetSecret;
-use crate::trust::{KeyId, Trust, verify_chain};
+use crate::trust::{Anchor, KeyId, Trust, verify_chain};
 use crate::validity::{CertificateFields, NotValidNow, UtcDate, Validity};
 use crate::verifier::{ClientVerifier, ServerVerifier};
 
@@ -103,13 +103,16 @@ impl std::fmt::Debug for Credentials {
 }
 
 impl Credentials {
-    /// Reads three PEM files. [`crate::Renewal`] reads them again when they change.
+    /// Reads three PEM files, and a charter's [`Anchor`] if that is beside `ca`. [`crate::Renewal`] reads
+    /// them again when they change.
     ///
     /// # Errors
     /// [`CredentialsError`]: one sentence that names the file or the reason.
     pub fn load(ca: &Path, certificate: &Path, key: &Path) -> Result<Self, CredentialsError> {
         let paths = PemPaths([ca, certificate, key].map(Path::to_owned));
-        Self::build(&PemFiles::read(&Arc::new(paths))?)
+        let credentials = Self::build(&PemFiles::read(&Arc::new(paths))?)?;
+        credentials.trust.load_anchor(&Anchor::path(ca))?;
+        Ok(credentials)
     }
 
     /// Uses PEM texts. [`crate::Renewal`] does not replace them.

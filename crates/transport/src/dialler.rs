@@ -9,7 +9,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use quinn::{Connection, ConnectionError, RecvStream};
+use quinn::{Connection, ConnectionError};
 use rand::RngExt as _;
 use tokio::io::{AsyncRead, AsyncWriteExt as _};
 use tokio::sync::{Semaphore, watch};
@@ -172,7 +172,7 @@ impl Dialler {
         &self,
         connection: Connection,
         peer: Peer,
-        incoming: Option<RecvStream>,
+        incoming: Option<exchange::Incoming>,
     ) {
         let Endpoint { trust, refusals, .. } = self.endpoint.clone();
         tokio::spawn(async move {

@@ -1,6 +1,6 @@
 //! Uses certificates that are replaced on disk, without a restart.
 //!
-//! The files of the certificate, the key and the CA are read again every [`CREDENTIALS_INTERVAL`],
+//! The files of the certificate, the key, the CA and the anchor are read again every [`CREDENTIALS_INTERVAL`],
 //! and at once on SIGHUP. Valid new files are used for new connections; existing connections
 //! continue. If the files are invalid or of another identity, an error is logged, and the old
 //! certificate stays in use.
@@ -18,6 +18,7 @@ use crate::limits::CREDENTIALS_INTERVAL;
 use crate::link::Endpoint;
 use crate::listener::{Listener, ListenerHandle};
 use crate::pem::{Fingerprint, PemFiles};
+use crate::trust::Anchor;
 use crate::validity::UtcDate;
 
 /// Keeps the credentials of a process up to date with their files.
@@ -60,8 +61,11 @@ impl Renewal {
     async fn check_files(&mut self, on_signal: bool) {
         let current = self.endpoint.credentials();
         let Some(files) = current.files().cloned() else { return };
+        let (trust, [ca, ..]) = (self.endpoint.trust().clone(), &files.0);
+        let anchor = Anchor::path(ca);
+        let read = move || trust.load_anchor(&anchor).and_then(|()| PemFiles::read(&files));
         // Fails only if the runtime is stopping.
-        let Ok(read) = spawn_blocking(move || PemFiles::read(&files)).await else { return };
+        let Ok(read) = spawn_blocking(read).await else { return };
         let pem = match read {
             Ok(pem) => pem,
             Err(error) => return self.refuse(&error),

@@ -193,7 +193,7 @@ impl<H: Handler> ServerConnection<H> {
             STREAM_OF_MESSAGES => self.messages(receive).await,
             STREAM_OF_ONE_LARGE_MESSAGE => self.large_message(receive).await,
             STREAM_OF_REVOCATIONS => {
-                exchange::receive(&self.service.trust, receive, self.peer.role == Role::Node)
+                exchange::receive(&self.service.trust, receive.into(), self.peer.role == Role::Node)
                     .await
                     .map_err(Close::malformed)
             }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tributary_client::load_genesis;
 use tributary_service::Topology;
+use tributary_transport::trust::{Anchor, Revocation};
 use tributary_transport::{
     Credentials, Endpoint, Expected, Handler, Identity, Listener, PeerLink, RoleKind, UnixSockets,
 };
@@ -17,7 +18,7 @@ use crate::backup::Vault;
 use crate::holder::Holder;
 
 const P256: &str = "ec -pkeyopt ec_paramgen_curve:P-256";
-const FOREIGN: &str = "no CA of its institution has issued it";
+pub const FOREIGN: &str = "no CA of its institution has issued it";
 
 struct Ca<'a> {
     cluster: &'a Cluster,
@@ -54,7 +55,7 @@ impl<'a> Ca<'a> {
         self.certify_last_key(identity)
     }
 
-    /// The holder knows only this CA, and the genesis. A front-end also needs its router's CA.
+    /// The holder knows only this CA, the genesis and the anchor. A front-end also needs its router's CA.
     fn certify_last_key(&self, identity: &str) -> Credentials {
         let names = format!("subjectAltName = DNS:tributary.internal, URI:tributary:{identity}");
         fs::write(self.file("names"), names).expect("written");
@@ -69,6 +70,10 @@ impl<'a> Ca<'a> {
         let credentials = Credentials::from_pem(&cas, &own, &key).expect("valid");
         let genesis = load_genesis(&self.cluster.path().join("genesis.json")).expect("a genesis");
         credentials.trust().follow(&genesis);
+        credentials
+            .trust()
+            .load_anchor(&self.folder.join("../ca").join(Anchor::FILE))
+            .expect("read");
         credentials
     }
 
@@ -93,7 +98,11 @@ fn dial(
     refusal.map_or(Ok(link), Err)
 }
 
-fn reach(cluster: &Cluster, credentials: &Credentials, process: &str) -> Result<PeerLink, String> {
+pub fn reach(
+    cluster: &Cluster,
+    credentials: &Credentials,
+    process: &str,
+) -> Result<PeerLink, String> {
     let topology = Topology::load(&cluster.path().join("topology.toml")).expect("a topology");
     match topology.node(process) {
         Some(node) => dial(credentials, node.address, RoleKind::Node),
@@ -104,18 +113,33 @@ fn reach(cluster: &Cluster, credentials: &Credentials, process: &str) -> Result<
 }
 
 #[track_caller]
-fn assert_refused(reached: Result<PeerLink, String>, reason: &str) {
+pub fn assert_refused(reached: Result<PeerLink, String>, reason: &str) {
     let said = reached.map(drop).expect_err("refused");
     assert!(said.contains(reason), "{said}");
 }
 
-fn wait_for_list(cluster: &Cluster) {
-    let serial = cluster.json(&["charter", "trust"])["serial"].clone();
-    wait_until("all apply the list", LIMIT, || {
+pub(super) fn adopt(all @ [alpha, others @ ..]: &[Member<'_>; 3], options: &str) {
+    let files = NAMES.map(|name| format!("{}/{name}.json", alpha.cluster.dir()));
+    for (member, file) in all.iter().zip(&files) {
+        member.says(&format!("charter init --out {file}"), 0, &[]);
+    }
+    let id = alpha.id_of(&format!("charter adopt {} --threshold 2 {options}", files.join(" ")));
+    for member in others {
+        member.says(&format!("approve {id}"), 0, &["tributary charter anchor "]);
+    }
+    wait_for_list(alpha.cluster);
+}
+
+pub fn wait_for_list(cluster: &Cluster) {
+    wait_until_all_tell(cluster, "trust_serial", &cluster.json(&["charter", "trust"])["serial"]);
+}
+
+fn wait_until_all_tell(cluster: &Cluster, field: &str, value: &Value) {
+    wait_until(&format!("all have the {field} {value}"), LIMIT, || {
         let printed = cluster.run_raw(&["--output", "json", "status"]).stdout;
         let status: Value = serde_json::from_slice(&printed).expect("JSON");
         let mut all = status["processes"].as_array().expect("a list").iter();
-        all.all(|it| it["status"]["trust_serial"] == serial)
+        all.all(|it| it["status"][field] == *value)
     });
 }
 
@@ -125,8 +149,9 @@ fn wait_until_closed(link: &PeerLink, reason: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_cas_each_try_the_roles_of_the_others() {
-    let cluster = Cluster::up(&[&SMALL[..], &["--charter", "2", "--no-shortcuts"]].concat());
+    let cluster = Cluster::up(&[&SMALL[..], &["--no-shortcuts"]].concat());
     let members = Member::all(&cluster);
+    adopt(&members, "--require recovery=2:1s");
     let cas = [("alpha", P256), ("bravo", "rsa:2048"), ("charlie", "ed25519")]
         .map(|(name, algorithm)| Ca::new(&cluster, name, algorithm));
     for (member, ca) in members.iter().zip(&cas) {
@@ -178,13 +203,35 @@ impl Handler for Impostor {
     }
 }
 
+/// Adds a revocation to what the holder of a node's credentials tells its peers.
+pub async fn hand_over(node: &Credentials, revocation: &Revocation) {
+    let listener =
+        Listener::bind(([127, 0, 0, 1], 0).into(), node, UnixSockets::Off, Arc::new(Impostor));
+    let (listener, endpoint) = (listener.expect("a port"), Endpoint::client(node).expect("a port"));
+    let (address, expected) =
+        (listener.local_addr().expect("a port"), Expected::any(RoleKind::Node));
+    endpoint.announce(address, &expected, revocation).await.expect("confirmed");
+}
+
 fn no_ca_lets_a_listener_pose_as_another_members(cluster: &Cluster, [alpha, ..]: &[Ca<'_>; 3]) {
     let (forged, own) = (alpha.issue("node/bravo-hf-2"), alpha.issue("router/1/second"));
     let listener =
         Listener::bind(([127, 0, 0, 1], 0).into(), &forged, UnixSockets::On, Arc::new(Impostor));
     let listener = listener.expect("a port");
     reach(cluster, &own, "bravo-hf-2").expect("the true node");
+    assert_shares_by_member(&own);
     assert_refused(dial(&own, listener.local_addr().expect("a port"), RoleKind::Node), FOREIGN);
+}
+
+fn assert_shares_by_member(with_list: &Credentials) {
+    let share = |identity: &str| {
+        let identity = format!("tributary:{identity}").parse().expect("an identity");
+        with_list.trust().share_of(&Arc::new(identity))
+    };
+    assert_eq!(share("router/1/a"), share("router/1/b"));
+    assert_ne!(share("router/1/a"), share("router/2/a"));
+    assert_eq!(share("relay/bravo-1"), share("relay/bravo-2"));
+    assert_ne!(share("relay/bravo-1"), share("relay/alpha-1"));
 }
 
 fn a_ca_revokes_only_its_own(cluster: &Cluster, members: &[Member<'_>; 3], cas: &[Ca<'_>; 3]) {
@@ -221,7 +268,17 @@ fn resolutions_name_auditors_and_new_members(
     at_node(&delta.issue("router/4/delta-router")).expect("no file has its CA");
     alpha.resolves("charter assign stray=delta", bravo);
     wait_for_list(cluster);
-    at_node(&delta.issue("relay/stray")).expect("it is assigned");
+    let link = at_node(&delta.issue("relay/stray")).expect("it is assigned");
+
+    let second = Ca::new(cluster, "delta-2", P256);
+    let recover = format!("{} --ca {}", admit.replace("admit", "recover"), second.file("ca.pem"));
+    let id = alpha.id_of(&format!("propose -- {recover}"));
+    bravo.says(&format!("approve {id}"), 0, &[]);
+    wait_until("the delay is over", LIMIT, || {
+        cluster.run_raw(&["proposals", "enact", &id]).status.success()
+    });
+    wait_until_closed(&link, FOREIGN);
+    at_node(&second.issue("relay/stray")).expect("the recovery has listed its CA");
 }
 
 fn a_removed_ca_stays_removed_without_the_ledger(
@@ -249,7 +306,7 @@ fn a_removed_ca_stays_removed_without_the_ledger(
     thief.says("assets", 1, &[FOREIGN]);
 }
 
-struct Running(std::process::Child);
+pub struct Running(pub std::process::Child);
 
 impl Drop for Running {
     fn drop(&mut self) {
@@ -280,4 +337,12 @@ fn nodes_that_know_only_their_own_ca_are_restored_from_a_backup() {
     wait_until("the router's list is that of the restored charter", LIMIT, || {
         crate::holder::page(&cluster, "bravo-router", "metrics").contains("trust_list_serial 2")
     });
+    let told = bravo.json("charter anchor");
+    assert_ne!(told["ledger"], told["machine"], "the restore has begun an epoch");
+    let present = told["ledger"].as_str().expect("a text");
+    for member in Member::all(&cluster) {
+        member.says(&format!("charter anchor {present}"), 0, &[]);
+    }
+    wait_until_all_tell(&cluster, "anchor", &told["ledger"]);
+    wait_for_list(&cluster);
 }

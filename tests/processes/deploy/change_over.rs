@@ -75,6 +75,46 @@ pub fn under_load([alpha, bravo, charlie]: &mut [Machine<'_>; 3], site: &Site) {
     bravo.says("tributary books", 0, "");
 }
 
+/// Bravo adds a machine that knows only bravo's CA. Then it replaces that CA without waiting for it.
+pub fn admit_and_cut_off<'a>(
+    old: &mut [Machine<'a>; 3],
+    further: &mut [Machine<'a>],
+    mut new: Machine<'a>,
+) {
+    let word =
+        |said: &str, length| said.split(' ').find(|it| it.len() == length).expect(said).to_owned();
+    let said = new.says("tributary deploy init bravo-2 --address 10.20.8.10 --for-chain 5", 0, "");
+    let add = format!("validator add --chain 5 --key {}", word(&said, 64));
+    let said = old[1].says(&format!("tributary propose -- {add} --no-wait"), 0, "");
+    old[2].says(&format!("tributary approve {}", word(&said, 32)), 0, "It is ordered");
+    old[1].says("tributary deploy admit bravo-2.json --validator 3", 0, "bravo-2-shard");
+    new.says("tributary deploy join bundle.json --start", 0, "The charter's anchor is");
+    for machine in old.iter_mut().chain(further) {
+        machine.says("tributary deploy join bundle.json", 0, "");
+    }
+    let [_, bravo, _] = old;
+    bravo.says(&format!("tributary {add}"), 0, "3 voting");
+    new.says("tributary deploy check --wait 60", 0, "delta-shard ok");
+
+    let listed = bravo.says("tributary charter trust", 0, "");
+    let stolen = word(listed.split_once("member bravo").expect("a member").1, 64);
+    for line in [
+        "certificates new-ca bravo --ca ../third",
+        "charter add-ca ../third/ca.pem",
+        "deploy renew",
+        "deploy certify bravo.json --ca ../third",
+        "deploy join bundle.json",
+        &format!("charter remove-ca {stolen} --force"),
+    ] {
+        bravo.says(&format!("tributary {line}"), 0, "");
+    }
+    new.says("tributary deploy check", 3, "delta-shard waiting");
+    new.says("tributary deploy renew", 0, "");
+    bravo.says("tributary deploy certify bravo-2.json --ca ../third", 0, "");
+    new.says("tributary deploy join bundle.json", 0, "");
+    new.says("tributary deploy check --wait 60", 0, "delta-shard ok");
+}
+
 fn connect(runtime: &Runtime, folder: &Path) -> Client {
     let config = ClientConfig::load(&folder.join("client.toml")).expect("client.toml");
     runtime.block_on(Client::connect(config)).expect("connected")

@@ -11,6 +11,7 @@ use tributary_ledger::books::ChannelBooks;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
 use tributary_ledger::{ChannelStatus, Genesis, IndexKey, Ledger, check_books};
 use tributary_replica::store::StoredBlock;
+use tributary_transport::trust::Anchor;
 use tributary_types::codec::decode_exact;
 use tributary_types::{ChainId, Encode as _, SigningKey};
 use tributary_wire::node::ArchivedBlock;
@@ -30,17 +31,18 @@ pub fn verify(backup: &Backup, genesis: &Genesis) -> Result<Manifest, BackupErro
     Ok(manifest)
 }
 
-/// Gives each of `nodes` the chains that it hosts.
+/// Gives each of `nodes` the chains that it hosts. Returns the anchor of the backup's charter.
 pub(super) fn replay(
     backup: &Backup,
     manifest: &Manifest,
     genesis: &Genesis,
     nodes: &mut [NewData],
-) -> Result<(), BackupError> {
+) -> Result<Option<Anchor>, BackupError> {
     manifest.check_cluster(genesis)?;
     let genesis = with_added(genesis, manifest.shape.as_ref())?;
     let signatures = SignaturePool::new(0, 0).map_err(system)?;
     let (mut books, mut channels, mut added) = (Vec::new(), BTreeMap::new(), Vec::new());
+    let mut anchor = None;
     for chain in all_chains(&genesis) {
         let key = IndexKey::of_validator(&SigningKey::from_seed(rand::random()));
         let mut ledger = Ledger::genesis_keyed(&genesis, chain, key).map_err(invalid(chain))?;
@@ -48,6 +50,7 @@ pub(super) fn replay(
         if let Some(tip) = manifest.tips.get(&chain) {
             replay_chain(backup, tip, &mut ledger, &signatures, &hosts)?;
         }
+        anchor = anchor.or(crate::trust::anchor_of(&ledger));
         end_chain(&mut ledger, &manifest.restore(), &mut hosts)?;
         added.extend(ledger.shape().into_iter().flat_map(|shape| shape.added));
         channels.extend(ledger.channel_status().into_iter().map(|it| ((chain, it.peer), it)));
@@ -60,7 +63,7 @@ pub(super) fn replay(
         report.channels.retain(|it| is_active(&added, it.peer) || has_money(it));
     }
     check_books(&books)?;
-    Ok(())
+    Ok(anchor)
 }
 
 /// A chain that is not active has never had money.

@@ -13,6 +13,7 @@ use tributary_ledger::{Genesis, Ledger};
 use tributary_replica::store::{Checkpoint, CheckpointStore as _, StorageFault, StoredBlock};
 use tributary_service::data_dir::{self, DataDirError, Origin};
 use tributary_storage::SealedPages;
+use tributary_transport::trust::Anchor;
 use tributary_types::ChainId;
 
 use super::replay::replay;
@@ -51,9 +52,20 @@ pub fn restore(
         }
     }
     let mut drafts = nodes.iter().map(NewData::begin).collect::<Result<Vec<_>, _>>()?;
-    replay(backup, &manifest, genesis, &mut drafts)?;
+    let anchor = replay(backup, &manifest, genesis, &mut drafts)?;
+    nodes.iter().try_for_each(|node| restore_anchor(node, anchor))?;
     drafts.into_iter().try_for_each(|draft| draft.finish(&manifest))?;
     Ok(manifest)
+}
+
+/// The machine's own anchor may be of validators, an epoch or a charter that the backup lacks.
+fn restore_anchor(node: &NodeConfig, anchor: Option<Anchor>) -> Result<(), BackupError> {
+    let path = Anchor::path(&node.tls.ca);
+    match anchor {
+        Some(anchor) => anchor.write(&path).map_err(at(&path)),
+        None if path.exists() => fs::remove_file(&path).map_err(at(&path)),
+        None => Ok(()),
+    }
 }
 
 impl NewData {

@@ -28,7 +28,7 @@ use tributary_ledger::sealed::SealedInfo;
 use tributary_replica::PeerMessage;
 use tributary_service::limits::Limit;
 use tributary_service::{Topology, wall_clock};
-use tributary_transport::{FairLimit, FairPermit, Handler, Identity, Role};
+use tributary_transport::{FairLimit, FairPermit, Handler, Identity, Role, Trust};
 use tributary_types::ChainId;
 use tributary_types::codec::decode_shared;
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, SealedRecords};
@@ -68,6 +68,7 @@ pub struct Server {
     waiters: Arc<FairLimit>,
     refusals: Arc<Refusals>,
     generations: Arc<Generations>,
+    trust: Trust,
     stop: Arc<Stop>,
 }
 
@@ -75,6 +76,7 @@ pub struct Server {
 pub struct Peers {
     pub topology: watch::Receiver<Arc<Topology>>,
     pub generations: Arc<Generations>,
+    pub trust: Trust,
 }
 
 impl Server {
@@ -82,7 +84,7 @@ impl Server {
     #[must_use]
     pub fn new(
         cluster: Arc<Cluster>,
-        Peers { topology, generations }: Peers,
+        Peers { topology, generations, trust }: Peers,
         chains: BTreeMap<ChainId, ChainHandle>,
         limits: &Limits,
         signatures: Arc<SignaturePool>,
@@ -108,6 +110,7 @@ impl Server {
             waiters: FairLimit::new(limits.waiters_max),
             refusals,
             generations,
+            trust,
             stop,
         }
     }
@@ -131,8 +134,8 @@ impl Server {
         }
         match request {
             NodeRequest::Submit(batch) => {
-                let chain = self.chain(batch.0.chain)?;
-                let submitted = self.admission.submit(caller, chain, batch.0).await?;
+                let (chain, share) = (self.chain(batch.0.chain)?, self.trust.share_of(caller));
+                let submitted = self.admission.submit(&share, chain, batch.0).await?;
                 Ok(NodeReply::Submitted(submitted))
             }
             NodeRequest::Deliver { chain, deliveries } => {
@@ -253,7 +256,7 @@ impl Server {
     }
 
     fn waiter(&self, peer: &Arc<Identity>, chain: ChainId) -> Result<FairPermit, NodeError> {
-        self.waiters.acquire(peer, 1).ok_or_else(|| {
+        self.waiters.acquire(&self.trust.share_of(peer), 1).ok_or_else(|| {
             measure::overloaded(chain);
             NodeError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS }
         })
@@ -313,7 +316,8 @@ impl Handler for Server {
     ) -> Result<Vec<u8>, String> {
         // Small requests pass even if the node is full, so that routers can find the leader.
         let is_counted = payload.len() > UNCOUNTED_BYTES_MAX;
-        let permit = is_counted.then(|| self.bytes.acquire(&peer, payload.len()));
+        let permit =
+            is_counted.then(|| self.bytes.acquire(&self.trust.share_of(&peer), payload.len()));
         if let Some(None) = permit {
             measure::overloaded_unread();
             let error = NodeError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS };

@@ -8,6 +8,8 @@
 use bytes::{Bytes, BytesMut};
 use quinn::{Connection, RecvStream, SendStream};
 use tokio::io::AsyncReadExt as _;
+use tokio::sync::watch;
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use tributary_types::codec::{Encode as _, decode_exact};
 
@@ -22,6 +24,19 @@ use crate::stream::{CloseCode, STREAM_OF_REVOCATIONS};
 /// The numbers of frames.
 const REVOCATIONS: u64 = 0;
 const TRUST_LIST: u64 = 1;
+
+/// The stream of a peer's news.
+pub(crate) struct Incoming {
+    stream: RecvStream,
+    /// A peer tells each list once, and a later anchor may make it count.
+    last_proof: watch::Sender<Option<Bytes>>,
+}
+
+impl From<RecvStream> for Incoming {
+    fn from(stream: RecvStream) -> Self {
+        Self { stream, last_proof: watch::Sender::default() }
+    }
+}
 
 /// Tells the peer all news, until the connection is closed.
 ///
@@ -63,8 +78,9 @@ pub(crate) fn check(trust: &Trust, connection: &Connection, peer: &Peer) -> Resu
 
 /// Takes revocations and confirms them, for a short time. Nothing else is served.
 pub(crate) async fn serve_announcer(trust: &Trust, connection: &Connection) -> Result<(), String> {
-    let receiving =
-        timeout(HANDSHAKE_WAIT, async { receive(trust, accept(connection).await?, false).await });
+    let receiving = timeout(HANDSHAKE_WAIT, async {
+        receive(trust, accept(connection).await?.into(), false).await
+    });
     tokio::select! {
         received = receiving => received.unwrap_or(Ok(())),
         _ = tell(trust, connection) => Ok(()),
@@ -76,22 +92,22 @@ pub(crate) async fn serve_announcer(trust: &Trust, connection: &Connection) -> R
 pub(crate) async fn receive_first(
     trust: &Trust,
     connection: &Connection,
-) -> Result<Option<RecvStream>, String> {
+) -> Result<Option<Incoming>, String> {
     if !is_supported(connection) {
         return Ok(None);
     }
-    let mut stream = accept(connection).await?;
-    // A process with another genesis goes on with `tls.ca`, so that it can find and name that mistake.
-    let take = |proof: &[u8]| {
-        trust.offer_bytes(proof).unwrap_or_else(|reason| tracing::debug!("{reason}"));
+    let mut incoming = Incoming::from(accept(connection).await?);
+    let take = |proof: &Bytes| {
+        incoming.last_proof.send_replace(Some(proof.clone()));
+        offer_if_valid(trust, proof);
         Ok(())
     };
     loop {
-        let list = read(&mut stream, take).await?.ok_or_else(|| ended(connection))?;
+        let list = read(&mut incoming.stream, take).await?.ok_or_else(|| ended(connection))?;
         let is_last = list.0.len() < REVOCATIONS_MAX || !Protocol::of(connection).has_trust_list();
-        trust.add(list)?;
+        add(trust, list).await?;
         if is_last {
-            return Ok(Some(stream));
+            return Ok(Some(incoming));
         }
     }
 }
@@ -103,27 +119,62 @@ pub(crate) async fn receive_first(
 /// The reason, if a frame is malformed or a signature is wrong.
 pub(crate) async fn receive(
     trust: &Trust,
-    mut stream: RecvStream,
+    Incoming { mut stream, last_proof }: Incoming,
     takes_lists: bool,
 ) -> Result<(), String> {
-    let take = |proof: &[u8]| if takes_lists { trust.offer_bytes(proof) } else { Ok(()) };
-    while let Some(list) = read(&mut stream, take).await? {
-        trust.add(list)?;
+    let take = |proof: &Bytes| {
+        if !takes_lists {
+            return Ok(());
+        }
+        last_proof.send_replace(Some(proof.clone()));
+        trust.offer_bytes(proof)
+    };
+    let reading = async {
+        while let Some(list) = read(&mut stream, take).await? {
+            add(trust, list).await?;
+        }
+        Ok(())
+    };
+    let offering_again = async {
+        let mut anchor = None;
+        loop {
+            trust.wait_for(|state| state.anchor != anchor).await;
+            anchor = trust.anchor();
+            last_proof.borrow().iter().for_each(|proof| offer_if_valid(trust, proof));
+        }
+    };
+    tokio::select! {
+        ended = reading => ended,
+        never = offering_again => never,
     }
-    Ok(())
+}
+
+/// A process with another genesis goes on with `tls.ca`, so that it can find and name that mistake.
+fn offer_if_valid(trust: &Trust, proof: &[u8]) {
+    trust.offer_bytes(proof).unwrap_or_else(|reason| tracing::debug!("{reason}"));
+}
+
+/// A list can have thousands of signatures, so no thread of the runtime verifies them.
+async fn add(trust: &Trust, list: RevocationList) -> Result<(), String> {
+    if list.0.is_empty() {
+        return Ok(());
+    }
+    let trust = trust.clone();
+    spawn_blocking(move || trust.add(list)).await.map_err(|error| error.to_string())?
 }
 
 /// Returns when the stream breaks.
 async fn tell(trust: &Trust, connection: &Connection) -> Option<()> {
     let mut stream = open(connection).await?;
-    let (mut told, mut version) = (0, None);
+    let (mut told, mut list_id) = (0, None);
     loop {
         let (proved, news, confirmed) = trust.read(|state| {
             let news: Vec<_> = state.confirmed_after(told).cloned().collect();
             (state.proved.clone(), news, state.confirmed())
         });
+        let before = std::mem::replace(&mut list_id, proved.as_ref().map(|it| it.id));
         if let Some(proved) = proved
-            && version.replace(proved.version) != Some(proved.version)
+            && list_id != before
             && Protocol::of(connection).has_trust_list()
         {
             write_frame(&mut stream, TRUST_LIST, proved.proof.clone()).await?;
@@ -133,7 +184,7 @@ async fn tell(trust: &Trust, connection: &Connection) -> Option<()> {
             write(&mut stream, &RevocationList(part.to_vec())).await?;
         }
         told = confirmed;
-        trust.wait_for(|state| state.confirmed() > told || state.version() != version).await;
+        trust.wait_for(|state| state.confirmed() > told || state.list_id() != list_id).await;
     }
 }
 
@@ -172,7 +223,7 @@ pub(super) async fn accept(connection: &Connection) -> Result<RecvStream, String
 /// The next revocations, after it has taken the lists before them. `None` if the stream is gone.
 pub(super) async fn read(
     stream: &mut RecvStream,
-    take_list: impl Fn(&[u8]) -> Result<(), String>,
+    take_list: impl Fn(&Bytes) -> Result<(), String>,
 ) -> Result<Option<RevocationList>, String> {
     loop {
         match Frame::read(stream).await {

@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use quinn::Connection;
 use rustls_pki_types::{CertificateDer, UnixTime};
 use tributary_chain::trust::TrustList;
-use tributary_ledger::proof::TrustVersion;
 
 use super::announce::announcer;
 use super::list::{cas_for, der, verify_chain};
@@ -26,7 +25,7 @@ pub(crate) struct Peer {
     /// A connection outlives the end of its certificate.
     connected: UnixTime,
     /// By the last list, so that each list costs one verification.
-    judged: Mutex<Option<(TrustVersion, Issuers)>>,
+    judged: Mutex<Option<(blake3::Hash, Issuers)>>,
 }
 
 impl Peer {
@@ -65,7 +64,10 @@ impl Peer {
         if trust.version().is_some() || self.is_of_configured_ca(trust) {
             return Ok(());
         }
-        Err(format!("neither ca.pem nor a charter of this genesis has the CA of {}", self.identity))
+        Err(format!(
+            "neither ca.pem nor a list for this genesis and anchor has the CA of {}",
+            self.identity
+        ))
     }
 
     pub(crate) fn is_of_configured_ca(&self, trust: &Trust) -> bool {
@@ -95,8 +97,8 @@ impl Peer {
 
     fn issuers(&self, proved: &ProvedList) -> Issuers {
         let mut judged = self.judged.lock().unwrap_or_else(PoisonError::into_inner);
-        judged.take_if(|(version, _)| *version != proved.version);
-        judged.get_or_insert_with(|| (proved.version, self.judge(&proved.list))).1.clone()
+        judged.take_if(|(id, _)| *id != proved.id);
+        judged.get_or_insert_with(|| (proved.id, self.judge(&proved.list))).1.clone()
     }
 
     fn judge(&self, list: &TrustList) -> Issuers {

@@ -12,8 +12,10 @@ use tributary_ledger::proof::{TrustProof, TrustVersion};
 use tributary_types::codec::decode_exact;
 use tributary_types::{Encode as _, Hash};
 
+use super::anchor::Anchor;
 use super::list::der;
 use super::revocation::{AuthorityKey, KeyId, Revocation, RevocationList};
+use crate::identity::{Identity, Role};
 use crate::limits::REVOCATIONS_MAX;
 
 /// Clones share the state. So do all endpoints and listeners of the same credentials.
@@ -25,6 +27,8 @@ pub(super) struct State {
     /// The CAs of `tls.ca`.
     configured: Arc<[CertificateDer<'static>]>,
     genesis: Option<Arc<Genesis>>,
+    pub(super) anchor: Option<Anchor>,
+    /// It descends from the anchor.
     pub(super) proved: Option<Arc<ProvedList>>,
     /// Counts the new revocations and lists.
     pub(super) changes: u64,
@@ -41,12 +45,32 @@ pub(super) struct ProvedList {
     pub(super) list: TrustList,
     pub(super) version: TrustVersion,
     pub(super) proof: Bytes,
-    /// See [`TrustProof::verify`].
+    /// The hash of the proof. After a new anchor, another list can have the same version.
+    pub(super) id: blake3::Hash,
+    /// From that of the genesis up to the one that has signed.
     validator_sets: Vec<Hash>,
     authorities: Vec<AuthorityKey>,
 }
 
+impl ProvedList {
+    fn descends_from(&self, anchor: Anchor) -> bool {
+        self.validator_sets.contains(&anchor.validators) && self.version.epoch_ms >= anchor.epoch_ms
+    }
+}
+
 impl State {
+    pub(super) fn list_id(&self) -> Option<blake3::Hash> {
+        self.proved.as_ref().map(|proved| proved.id)
+    }
+
+    fn set_anchor(&mut self, anchor: Anchor) -> bool {
+        if self.proved.take_if(|it| !it.descends_from(anchor)).is_some() {
+            tracing::warn!(%anchor, "the trust list is dropped: it does not descend from the new anchor");
+            self.changes += 1;
+        }
+        self.anchor.replace(anchor) != Some(anchor)
+    }
+
     /// The last change that peers are told. A node tells only what is on its disk, so telling a
     /// revocation confirms it.
     pub(super) fn confirmed(&self) -> u64 {
@@ -90,11 +114,16 @@ impl State {
         if self.version() >= Some(new.version) {
             return false;
         }
-        if self
-            .proved
-            .as_ref()
-            .is_some_and(|it| !new.validator_sets.starts_with(&it.validator_sets))
-        {
+        if !self.anchor.is_some_and(|anchor| new.descends_from(anchor)) {
+            tracing::debug!(
+                serial,
+                "a trust list that does not descend from the anchor is ignored"
+            );
+            return false;
+        }
+        // Only the last set is compared: former validators can invent other sets before it.
+        let signers = self.proved.as_ref().and_then(|it| it.validator_sets.last());
+        if signers.is_some_and(|set| !new.validator_sets.contains(set)) {
             tracing::warn!(serial, "a trust list of former validators is ignored");
             return false;
         }
@@ -109,9 +138,31 @@ impl State {
 }
 
 impl Trust {
-    /// From now on, takes the trust lists that this cluster proves. Call it before connecting.
+    /// From now on, takes this cluster's trust lists, if it has an anchor. Call it before connecting.
     pub fn follow(&self, genesis: &Genesis) {
         self.0.send_modify(|state| state.genesis = Some(Arc::new(genesis.clone())));
+    }
+
+    /// Drops a list that does not descend from the anchor. Credentials from files call this themselves.
+    pub fn set_anchor(&self, anchor: Anchor) {
+        self.0.send_if_modified(|state| state.set_anchor(anchor));
+    }
+
+    #[must_use]
+    pub fn anchor(&self) -> Option<Anchor> {
+        self.read(|state| state.anchor)
+    }
+
+    /// Whose share of a [`crate::FairLimit`] a node's caller uses. Under a charter, a member's processes
+    /// of one role have one share, because the member can make any number of identities.
+    #[must_use]
+    pub fn share_of(&self, peer: &Arc<Identity>) -> Arc<Identity> {
+        let name = self.proved().and_then(|proved| match peer.role {
+            Role::Node | Role::Relay => Some(proved.list.owner_of(&peer.name)?.name.to_string()),
+            Role::Router(_) => Some(String::new()),
+            Role::Institution(_) | Role::Merchant(_) | Role::Auditor => None,
+        });
+        name.map_or_else(|| Arc::clone(peer), |name| Arc::new(Identity { role: peer.role, name }))
     }
 
     /// `None` while no charter is known.
@@ -126,7 +177,8 @@ impl Trust {
         self.read(State::version)
     }
 
-    /// Uses the list if it is newer than the known one, and closes the connections that it refuses.
+    /// Uses the list if it descends from the anchor and is newer than the known one. That closes the
+    /// connections that it refuses.
     ///
     /// # Errors
     /// The reason, if the proof is invalid.
@@ -138,12 +190,15 @@ impl Trust {
             return Ok(());
         };
         let verified = proof.verify(&genesis);
-        let validator_sets =
+        let later =
             verified.map_err(|error| format!("the trust list is not of this cluster: {error}"))?;
+        let first = genesis.validator_set(genesis.hf_chain()).map(|set| set.hash());
+        let bytes = proof.to_bytes();
         let new = ProvedList {
-            version: with(validator_sets.len()),
-            proof: proof.to_bytes().into(),
-            validator_sets,
+            version: with(later.len()),
+            id: blake3::hash(&bytes),
+            proof: bytes.into(),
+            validator_sets: first.into_iter().chain(later).collect(),
             authorities: proof.list.cas().filter_map(|ca| AuthorityKey::of(&der(ca))).collect(),
             list: proof.list,
         };
@@ -223,8 +278,8 @@ impl Trust {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Credentials;
     use crate::authority::CertificateAuthority;
-    use crate::{Credentials, Identity, Role};
 
     /// An empty set that trusts the CA, and a revocation by it.
     fn sample(authority: &CertificateAuthority) -> (Trust, Revocation) {
@@ -260,24 +315,49 @@ mod tests {
         set.add(RevocationList(vec![last.clone()])).unwrap();
         assert!(!set.is_revoked(last.key, None));
         let list = ProvedList { authorities: set.read(State::authorities), ..proved(0, 1, &[]) };
+        set.set_anchor(anchor(0, 0));
         set.0.send_if_modified(|state| state.replace_list(list));
         set.add(RevocationList(vec![last.clone()])).unwrap();
         assert!(set.is_revoked(last.key, None));
     }
 
+    fn anchor(epoch_ms: u64, set: u8) -> Anchor {
+        Anchor { validators: Hash::from_bytes([set; 32]), epoch_ms }
+    }
+
+    /// Set 0 is that of the genesis.
     fn proved(epoch_ms: u64, serial: u64, sets: &[u8]) -> ProvedList {
         ProvedList {
             list: TrustList::default(),
             version: TrustVersion { epoch_ms, serial, successions: sets.len() },
             proof: Bytes::new(),
-            validator_sets: sets.iter().map(|set| Hash::from_bytes([*set; 32])).collect(),
+            id: blake3::hash(&[]),
+            validator_sets: [0]
+                .iter()
+                .chain(sets)
+                .map(|set| Hash::from_bytes([*set; 32]))
+                .collect(),
             authorities: Vec::new(),
         }
     }
 
     #[test]
-    fn neither_an_old_list_nor_former_validators_replace_a_list() {
+    fn only_lists_that_descend_from_the_anchor_count() {
         let mut state = State::default();
+        assert!(!state.replace_list(proved(0, 1, &[])), "there is no anchor");
+        state.set_anchor(anchor(0, 2));
+        assert!(!state.replace_list(proved(9, 9, &[1, 7, 8])));
+        assert!(state.replace_list(proved(0, 1, &[7, 2])), "a true list behind an invented set");
+        assert!(state.replace_list(proved(0, 2, &[1, 2, 3])));
+        // A restore has lost set 3.
+        state.set_anchor(anchor(5, 2));
+        assert!(state.proved.is_none() && !state.replace_list(proved(0, 2, &[1, 2, 3])));
+        assert!(state.replace_list(proved(5, 1, &[1, 2])));
+    }
+
+    #[test]
+    fn neither_an_old_list_nor_former_validators_replace_a_list() {
+        let mut state = State { anchor: Some(anchor(0, 0)), ..State::default() };
         assert!(state.replace_list(proved(9, 9, &[])) && state.replace_list(proved(0, 2, &[1])));
         for refused in [proved(0, 1, &[1]), proved(9, 9, &[]), proved(0, 3, &[2, 3])] {
             assert!(!state.replace_list(refused));

@@ -33,5 +33,31 @@ pub fn of(view: &ClusterView) -> Vec<Finding> {
         );
         Finding::warning(format!("trust list {name}"), text)
     });
-    shared.chain(behind).collect()
+    let present = ledgers.iter().find_map(|it| it.anchor.as_ref());
+    shared.chain(present.into_iter().flat_map(|it| anchors(view, it))).chain(behind).collect()
+}
+
+fn anchors(view: &ClusterView, present: &str) -> impl Iterator<Item = Finding> {
+    let names = |has_one: bool| {
+        let differs = |anchor: Option<&str>| anchor.is_some() == has_one && anchor != Some(present);
+        let all = view.processes.iter();
+        let found =
+            all.filter(|it| it.status.as_ref().is_some_and(|it| differs(it.anchor.as_deref())));
+        let names: Vec<_> = found.map(|it| it.name.as_str()).collect();
+        (!names.is_empty()).then(|| names.join(", "))
+    };
+    let missing = names(false).map(|names| {
+        let text = format!(
+            "The charter does not protect {names}: without an anchor, every CA of ca.pem certifies anyone."
+        );
+        Finding::warning("no anchor".to_owned(), text)
+    });
+    let other = names(true).map(|names| {
+        let text = format!(
+            "The anchor of {names} is not that of the HF chain's present validators and epoch, so a \
+             forged or lost list of CAs could count."
+        );
+        Finding::warning("other anchor".to_owned(), text)
+    });
+    missing.into_iter().chain(other).map(|it| it.with_command("tributary charter anchor"))
 }
