@@ -15,6 +15,7 @@ pub mod body;
 pub mod certificate;
 pub mod channel;
 pub mod charter;
+pub mod clearing;
 pub mod epoch;
 pub mod header;
 pub mod membership;

@@ -12,6 +12,7 @@ use tributary_types::{
 };
 
 use crate::charter::CharterChange;
+use crate::clearing::{AgentOrder, ClearingChange};
 use crate::placement::PlaceAccount;
 use crate::record::{AddDocument, AnswerDocument};
 use crate::resolution::Ballot;
@@ -96,6 +97,10 @@ pub enum Action {
     AnswerDocument(AnswerDocument),
     /// User chain: changes or resets the keys of a user account.
     ChangeSigners(Box<SignersOrder>),
+    /// HF chain: sets what limits an asset, or enters the positions from before the count.
+    ChangeClearing(Box<ClearingChange>),
+    /// HF chain: a settlement agent confirms a wire or closes a window.
+    Clear(Box<AgentOrder>),
 }
 canonical_enum!(Action, "action", {
     1 => OpenAccount(OpenAccount),
@@ -113,6 +118,8 @@ canonical_enum!(Action, "action", {
     13 => AddDocument(AddDocument),
     14 => AnswerDocument(AnswerDocument),
     15 => ChangeSigners(Box<SignersOrder>),
+    16 => ChangeClearing(Box<ClearingChange>),
+    17 => Clear(Box<AgentOrder>),
 });
 
 /// The properties of an action that routers, ledger and SDK go by: see [`Action::info`].
@@ -141,6 +148,8 @@ pub enum Target {
     Record,
     /// A user account, on the chain that has its slot. Its owner's signature gives the right.
     OwnAccount(AccountId),
+    /// The clearing of an asset, on the HF chain, by its settlement agent.
+    Scheme,
 }
 
 /// What an action means for the payments that follow it.
@@ -189,7 +198,8 @@ impl Action {
                 chain,
                 order: ValidatorOrder::Change(_) | ValidatorOrder::Abort(_),
             }) => (7, Chain(*chain), Other),
-            Self::ChangeCharter(_) => (8, Cluster, AllowsPayments),
+            Self::ChangeCharter(_) | Self::ChangeClearing(_) => (8, Cluster, AllowsPayments),
+            Self::Clear(_) => (8, Target::Scheme, Other),
             Self::Vote(ballot) => (8, Proposals(ballot.chain), Other),
             Self::AddDocument(_) | Self::AnswerDocument(_) => (8, Record, Other),
             Self::ChangeSigners(order) => match order.change {
@@ -207,6 +217,16 @@ impl Action {
     #[must_use]
     pub const fn opening(&self) -> Option<&OpenAccount> {
         if let Effect::OpensUser(open) = self.info().effect { Some(open) } else { None }
+    }
+
+    /// The asset that it registers.
+    #[must_use]
+    pub fn new_asset(&self) -> Option<&AssetEntry> {
+        match self {
+            Self::Register(RegistryChange::Asset(asset)) => Some(asset),
+            Self::ChangeClearing(change) => change.new_asset(),
+            _ => None,
+        }
     }
 
     /// The user account that it opens or changes.
@@ -228,7 +248,8 @@ impl Action {
             | Target::OwnAccount(_)
             | Target::Merchant(_)
             | Target::Cluster
-            | Target::Record => None,
+            | Target::Record
+            | Target::Scheme => None,
         }
     }
 

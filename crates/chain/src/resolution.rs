@@ -9,6 +9,7 @@ use tributary_types::{
 };
 
 use crate::charter::{Adoption, CharterChange, Member};
+use crate::clearing::ClearingChange;
 use crate::epoch::ShortId;
 use crate::membership::Departure;
 use crate::operation::{Action, InstitutionKey, RegistryChange};
@@ -28,6 +29,7 @@ pub enum AdminAction {
     ChangeShape(ShapeChange),
     ChangeValidators(ChangeValidators),
     ChangeCharter(Box<CharterChange>),
+    ChangeClearing(Box<ClearingChange>),
 }
 canonical_enum!(AdminAction, "administrative action", {
     6 => Register(RegistryChange),
@@ -35,6 +37,7 @@ canonical_enum!(AdminAction, "administrative action", {
     8 => ChangeShape(ShapeChange),
     10 => ChangeValidators(ChangeValidators),
     11 => ChangeCharter(Box<CharterChange>),
+    16 => ChangeClearing(Box<ClearingChange>),
 });
 
 /// What members decide on.
@@ -90,6 +93,7 @@ impl AdminAction {
             Action::ChangeShape(change) => Self::ChangeShape(change.clone()),
             Action::ChangeValidators(order) => Self::ChangeValidators(*order),
             Action::ChangeCharter(change) => Self::ChangeCharter(change.clone()),
+            Action::ChangeClearing(change) => Self::ChangeClearing(change.clone()),
             Action::OpenAccount(_)
             | Action::PlaceAccount(_)
             | Action::SetAccountStatus(_)
@@ -99,6 +103,7 @@ impl AdminAction {
             | Action::SetFloat(_)
             | Action::AddDocument(_)
             | Action::AnswerDocument(_)
+            | Action::Clear(_)
             | Action::Vote(_) => return None,
         })
     }
@@ -109,7 +114,10 @@ impl AdminAction {
         match self {
             Self::SetRules(SetRules { chain, .. })
             | Self::ChangeValidators(ChangeValidators { chain, .. }) => *chain,
-            Self::Register(_) | Self::ChangeShape(_) | Self::ChangeCharter(_) => hf_chain,
+            Self::Register(_)
+            | Self::ChangeShape(_)
+            | Self::ChangeCharter(_)
+            | Self::ChangeClearing(_) => hf_chain,
         }
     }
 
@@ -160,6 +168,7 @@ impl From<AdminAction> for Action {
             AdminAction::SetRules(set) => Self::SetRules(set),
             AdminAction::ChangeShape(change) => Self::ChangeShape(change),
             AdminAction::ChangeValidators(order) => Self::ChangeValidators(order),
+            AdminAction::ChangeClearing(change) => Self::ChangeClearing(change),
             AdminAction::ChangeCharter(change) => Self::ChangeCharter(change),
         }
     }
@@ -168,6 +177,12 @@ impl From<AdminAction> for Action {
 impl From<CharterChange> for AdminAction {
     fn from(change: CharterChange) -> Self {
         Self::ChangeCharter(Box::new(change))
+    }
+}
+
+impl From<ClearingChange> for AdminAction {
+    fn from(change: ClearingChange) -> Self {
+        Self::ChangeClearing(Box::new(change))
     }
 }
 

@@ -148,6 +148,7 @@ mod read;
 mod records;
 
 mod admin;
+mod clearing;
 mod connect;
 mod documents;
 mod errors;
@@ -163,6 +164,7 @@ pub use admin::clock::ClockOffset;
 pub use admin::opening::NewUser;
 pub use admin::operations::{operation, status_change};
 pub use admin::rules::{RulesChanged, RulesError, UnreadyReplica};
+pub use clearing::{Clearing, ClosedWindow, Positions, WindowError};
 pub use connect::access::Access;
 pub use connect::client::{AsOf, Client};
 pub use connect::named_router::{NamedRouter, NamedRouterError};
@@ -204,6 +206,11 @@ pub use tributary_chain::charter::{
     ActionClass, Adoption, Charter, CharterChange, CharterError, Member, MemberKeys, Requirement,
     Requirements,
 };
+/// Clearing between institutions.
+pub use tributary_chain::clearing::{
+    AgentOrder, AgentStep, Backing, ClearingChange, Opening, OpeningPosition, Schedule, Wire,
+    WireKey, WirePurpose,
+};
 /// Restores from a backup.
 pub use tributary_chain::epoch::{Cut, Epoch, Epochs, LostBlock, Restore, ShortId};
 pub use tributary_chain::membership::Departure;
@@ -234,6 +241,11 @@ pub use tributary_chain::trust::{
 pub use tributary_chain::{Batch, ValidatorSet};
 pub use tributary_keys::{DeviceError, KeyError, KeyUri, Signer};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
+pub use tributary_ledger::clearing::{
+    ChainPosition, ChainPositions, ChainProgress, ClearingEntry, ClearingEvent, HeadroomLevel,
+    HeadroomSample, JournalPage, MemberHeadroom, Scheme, Turnover, Window, WindowLine,
+    WindowReport, WindowTransfer,
+};
 pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
 pub use tributary_ledger::governance::{
     Act, GovernanceView, Inventory, Needed, Proposal, RecordedVote, Standing,
@@ -241,8 +253,8 @@ pub use tributary_ledger::governance::{
 #[doc(hidden)]
 pub use tributary_ledger::party;
 pub use tributary_ledger::proof::{
-    BlockProof, DocumentProof, EpochsProof, OutcomeProof, PaymentDocumentProof, ProofError,
-    RecordProof, RoutesError, RoutesProof, ShapeProof, StateProof,
+    BlockProof, ClearingProof, DocumentProof, EpochsProof, OutcomeProof, PaymentDocumentProof,
+    ProofError, RecordProof, RoutesError, RoutesProof, ShapeProof, StateProof,
 };
 pub use tributary_ledger::rules_version::RULES_MAX;
 pub use tributary_ledger::shape::{

@@ -6,6 +6,7 @@
 use std::fmt;
 
 use tributary_chain::record::Record;
+use tributary_ledger::clearing::Viewer;
 use tributary_ledger::proof::OutcomeSubject;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountClass, AccountId, Amount, Detail, InstitutionId, Receipt};
@@ -145,6 +146,8 @@ impl Reader {
                 true
             }
             AnswerValue::Payment(None)
+            | AnswerValue::Clearing(_)
+            | AnswerValue::ClearingProof(_)
             | AnswerValue::Records(_)
             | AnswerValue::RecordProof(_)
             | AnswerValue::OutcomeProof(None)
@@ -209,6 +212,16 @@ impl Reader {
 
     fn would_learn_balance(self, payment: &Payment, receipt: &Receipt) -> bool {
         matches!(receipt.detail(), Detail::Available(_)) && !self.covers(payment.debit)
+    }
+}
+
+impl From<Reader> for Viewer {
+    fn from(reader: Reader) -> Self {
+        match reader {
+            Reader::Unrestricted => Self::Auditor,
+            Reader::Institution(own) => Self::Institution(own),
+            Reader::Merchant(_) | Reader::Public => Self::Public,
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use thiserror::Error;
-use tributary_types::Amount;
+use tributary_types::{Amount, Decode, DecodeError, Encode, Reader};
 
 /// A signed number of minor units, with a magnitude of up to 192 bits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
@@ -33,6 +33,18 @@ impl Balance {
     #[must_use]
     pub fn of(credits: Amount, debits: Amount) -> Self {
         Self::from(credits).minus(Self::from(debits))
+    }
+
+    #[must_use]
+    pub const fn from_signed(minor_units: i128) -> Self {
+        Self { negative: minor_units < 0, high: 0, low: minor_units.unsigned_abs() }
+    }
+
+    /// `None` if it needs more than 127 bits.
+    #[must_use]
+    pub fn to_signed(self) -> Option<i128> {
+        let size = i128::try_from(self.low).ok().filter(|_| self.high == 0)?;
+        Some(if self.negative { -size } else { size })
     }
 
     #[must_use]
@@ -99,6 +111,40 @@ impl Balance {
 impl From<Amount> for Balance {
     fn from(amount: Amount) -> Self {
         Self { negative: false, high: 0, low: amount.get() }
+    }
+}
+
+impl Ord for Balance {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let by_size = self.cmp_magnitude(other);
+        other.negative.cmp(&self.negative).then(if self.negative {
+            by_size.reverse()
+        } else {
+            by_size
+        })
+    }
+}
+
+impl PartialOrd for Balance {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Encode for Balance {
+    fn encode(&self, out: &mut Vec<u8>) {
+        (self.negative, (self.high, self.low)).encode(out);
+    }
+}
+
+impl Decode for Balance {
+    const BYTES_MIN: usize = 25;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let (negative, (high, low)) = Decode::decode(reader)?;
+        let balance =
+            Some(Self { negative, high, low }).filter(|it| !(it.negative && it.is_zero()));
+        balance.ok_or(DecodeError::Invalid { what: "negative zero", value: 0 })
     }
 }
 

@@ -47,6 +47,8 @@ pub struct Capacity {
     pub records: Option<TableFill>,
     /// Accounts whose keys have changed since their opening.
     pub signers: Option<TableFill>,
+    /// The entries in the journal of clearing.
+    pub clearing_journal: Option<Fill>,
     pub accounts: Fill,
     pub merchants: Option<Fill>,
     /// Of the merchant with the longest queue. `None` too if the genesis lets no refund wait.
@@ -101,6 +103,7 @@ impl Ledger {
             moved_ids: (user.is_some() && rules.version.has_shape).then(|| {
                 self.table_fill(&core.shape.answers, ANSWERS_OF_INSTITUTION_MAX, oldest_id)
             }),
+            clearing_journal: self.clearing_house().and_then(|it| it.journal_fill()),
             records: self.records_fill(),
             signers: (user.is_some() && rules.version.has_signers)
                 .then(|| self.table_fill(&core.signers, SIGNED_ACCOUNTS_OF_INSTITUTION_MAX, now)),

@@ -11,6 +11,7 @@ pub(crate) mod table;
 
 pub(crate) mod index;
 pub(crate) mod index_key;
+pub(crate) mod keyed;
 pub(crate) mod leaves;
 pub(crate) mod number_set;
 pub mod row;

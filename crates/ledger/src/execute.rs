@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! time → copy for a move → expiries → deliveries → batches → end of block → sealing
-//!      → new validators, rules → roots → header
+//!      → new validators, rules → clearing → roots → header
 //! ```
 //!
 //! Execution cannot fail. The receipt of an item and the result of a delivery report their errors.
@@ -107,7 +107,9 @@ impl Ledger {
             validator_set = self.validator_set().hash();
         }
         self.core.announce_validators();
+        let has_counted = self.core.rules.version.has_clearing;
         self.core.change_rules(&block);
+        self.end_clearing(&block, has_counted);
         let has_new_rules = !block.rules_changes.is_empty();
         let has_new_set = validator_set != self.header.validator_set;
         let height = block.height;
@@ -176,6 +178,9 @@ impl Ledger {
                 (message, ChainState::User(user)) => {
                     user.receive_shape(core, block, source, message)
                 }
+                (ShapeMessage::Positions(report), ChainState::Hf(hf)) => {
+                    hf.clearing.receive_report(core, source, report, block.time)
+                }
                 (report, ChainState::Hf(_)) => core.receive_report(source, &report, block.time),
             },
             (_, ChainState::User(user)) => user.receive(core, block, source, message),
@@ -203,6 +208,7 @@ impl Ledger {
         verifier: &dyn SignatureVerifier,
     ) {
         block.waiting.clear();
+        self.core.tallies.postponed.clear();
         let unsigned = (!signature_results.is_signed).then_some(OutcomeCode::UnknownKey);
         let refused = self.refusal_of(batch).or(unsigned);
         let mut contents = self.fingerprints(batch.operations.len());
@@ -321,6 +327,7 @@ impl Ledger {
         context: &PaymentContext<'_>,
     ) -> Result<Receipt, Refusal> {
         let core = &mut self.core;
+        core.check_turn(context)?;
         match (Movement::of(context.payment)?, &mut self.chain_state) {
             (Movement::User(movement), ChainState::User(user)) => {
                 user.pay(core, block, movement, context)

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::{ChainId, Hash, canonical};
 
+use crate::clearing::ClearingHouse;
 use crate::collections::hashed::Hashed;
 use crate::collections::table::Table;
 use crate::hf::records::Records;
@@ -27,6 +28,7 @@ pub(crate) struct HfChain {
     pub(crate) merchants: Table<Merchant>,
     pub(crate) last_statements: Hashed<LastStatements>,
     pub(crate) records: Records,
+    pub(crate) clearing: ClearingHouse,
 }
 
 /// The last statement of every user chain.
@@ -50,6 +52,7 @@ impl HfChain {
             merchants: Table::new(core.index_key),
             last_statements: Hashed::new(LastStatements(chains.collect())),
             records: Records::default(),
+            clearing: ClearingHouse::default(),
         }
     }
 }

@@ -169,15 +169,20 @@ impl Ledger {
     }
 
     /// The block time from which an empty body has an effect: a settlement, the end of a hold, a
-    /// step of a move, or a header with a state root. `None` if none of them is waiting for time.
+    /// step of a move or of clearing, or a header with a state root. `None` if none of them is waiting for time.
     #[must_use]
     pub fn next_due(&self) -> Option<TimeMs> {
-        let settlement = match &self.chain_state {
-            ChainState::User(user) => user.settlement_due(&self.core),
-            ChainState::Hf(_) => None,
+        let (settlement, clearing) = match &self.chain_state {
+            ChainState::User(user) => {
+                (user.settlement_due(&self.core), self.core.next_report().map(|(due, _)| due))
+            }
+            ChainState::Hf(hf) => (None, hf.clearing.next_due()),
         };
         let hold = self.core.terms.holds.table.first().map(|hold| hold.until);
-        [settlement, hold, self.core.shape_due(), self.state_root_due()].into_iter().flatten().min()
+        [settlement, clearing, hold, self.core.shape_due(), self.state_root_due()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Checks a delivery as execution does, and tells whether it brings anything new.

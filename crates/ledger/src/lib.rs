@@ -14,6 +14,7 @@
 //! | [`sealed`] | how keys and refunded sums leave memory |
 //! | [`resharding`] | how chains join and slots move |
 //! | [`governance`] | the charter, and the resolutions that replace the operator |
+//! | [`clearing`] | what institutions owe each other, their cover, and the supply of an asset |
 //! | [`state`] | the parts of the state, with their roots, pages, restore and validation |
 //! | [`collections`] | the tables and queues of which those parts are built |
 
@@ -24,6 +25,7 @@ mod execute;
 mod hf;
 mod user;
 
+pub mod clearing;
 pub mod epochs;
 pub mod governance;
 mod resharding;

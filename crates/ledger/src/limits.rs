@@ -94,6 +94,19 @@ pub const PARTIES_OF_OWNER_MAX: u64 = 1 << 23;
 /// The same for all records. They are in the memory of each replica of the HF chain.
 pub const PARTIES_OF_ALL_RECORDS_MAX: usize = 1 << 25;
 
+/// Most institutions of a cluster in which an asset has an agent or one issuer.
+pub const CLEARING_MEMBERS_MAX: usize = 1_024;
+/// Once an institution has paid others so much of one asset on one chain, it can pay them no more.
+pub const PAID_TO_OTHERS_MAX: i128 = 1 << 100;
+/// Largest total in a chain's report. The sums over all chains then fit 127 bits.
+pub const CLEARING_TOTAL_MAX: i128 = 1 << 112;
+/// Most entries of one asset in the journal of clearing: hourly windows of 32 members for 11 years.
+pub const JOURNAL_ENTRIES_OF_ASSET_MAX: u64 = 1 << 23;
+/// The same for all assets. They are in the memory of each replica of the HF chain.
+pub const JOURNAL_ENTRIES_MAX: u64 = 1 << 25;
+/// Further room that only wires and releases can take.
+pub const JOURNAL_RESERVE: u64 = 1 << 20;
+
 /// Most unfinished orders to move slots.
 pub const MOVES_MAX: usize = 64;
 /// A group of slots has about this many accounts, holds, refunded payments and keys.

@@ -8,6 +8,7 @@
 //! A proof has exactly one JSON form. Any other form is refused.
 
 mod block;
+mod clearing;
 mod documents;
 mod epochs;
 mod routes;
@@ -15,6 +16,7 @@ mod shape;
 mod trust;
 
 pub use block::BlockProof;
+pub use clearing::{ClearingProof, ClearingProofParts, ClearingRoots};
 pub use documents::{DocumentProof, PaymentDocumentProof, RecordProof, RecordProofParts};
 pub use epochs::EpochsProof;
 pub use routes::{RoutesError, RoutesProof, RoutesProofParts};

@@ -21,6 +21,8 @@ pub const RULES_WITH_KEY_ALIASES: u64 = 8;
 pub const RULES_WITH_SEALED_PAGES: u64 = 8;
 /// The first version that takes ballots, and so can adopt a charter.
 pub const RULES_WITH_CHARTERS: u64 = 8;
+/// The first version that counts what institutions owe each other.
+pub const RULES_WITH_CLEARING: u64 = 8;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 
@@ -63,6 +65,8 @@ pub(crate) struct RulesVersion {
     pub(crate) keeps_refunded_users_open: bool,
     /// Accounts can have several signers, and their keys can change.
     pub(crate) has_signers: bool,
+    /// Payments between institutions are counted, and an asset can have an agent or one issuer.
+    pub(crate) has_clearing: bool,
     /// Keys and refunded sums leave their tables in sealed pages, and are copied ahead of a move.
     /// References have room of their own, and the limits are higher.
     pub(crate) has_sealed_pages: bool,
@@ -90,6 +94,7 @@ impl RulesVersion {
             has_documents: version >= 8,
             keeps_refunded_users_open: version >= 8,
             has_signers: version >= 8,
+            has_clearing: version >= RULES_WITH_CLEARING,
             has_sealed_pages: version >= RULES_WITH_SEALED_PAGES,
             allows_patches: version >= 8,
         }

@@ -22,6 +22,7 @@ use tributary_chain::operation::RegistryChange;
 use tributary_chain::{Delivery, Inbox, InboxError, Message};
 use tributary_types::{AccountId, AssetId, ChainId, InstitutionId};
 
+use crate::clearing::Tallies;
 use crate::collections::expiring::ExpiringTable;
 use crate::collections::hashed::Hashed;
 use crate::collections::index_key::IndexKey;
@@ -52,6 +53,7 @@ pub(crate) struct Core {
     pub(crate) epochs: Hashed<EpochState>,
     pub(crate) governance: Hashed<Governance>,
     pub(crate) acts: ActLog,
+    pub(crate) tallies: Tallies,
 }
 
 impl Core {
@@ -89,6 +91,7 @@ impl Core {
             epochs: Hashed::new(EpochState::default()),
             governance: Hashed::new(Governance::default()),
             acts: ActLog::default(),
+            tallies: Tallies::default(),
             shape: ShapeState::new(
                 genesis.added_chain(chain).is_some(),
                 rules.first_validators.clone(),

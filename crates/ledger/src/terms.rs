@@ -110,6 +110,13 @@ impl Ledger {
     ) -> Result<Receipt, Refusal> {
         self.check_purpose(context, purpose)?;
         let core = &mut self.core;
+        match purpose {
+            Purpose::Plain => {}
+            // The money of an open hold is set aside, so its end waits for no other payment.
+            Purpose::Capture(hold) | Purpose::Void(hold)
+                if core.open_hold(block, context, *hold).is_ok() => {}
+            _ => core.check_turn(context)?,
+        }
         match (purpose, &mut self.chain_state) {
             (Purpose::Plain, _) => self.pay(block, context),
             (_, ChainState::Hf(_)) => Err(OutcomeCode::WrongChain.into()),

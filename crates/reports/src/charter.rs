@@ -1,6 +1,7 @@
 //! Proposals under a charter, as the command line and the pages both read, word and sign them.
 
 pub mod ballots;
+mod clearing_words;
 pub mod log;
 pub mod proposals;
 pub mod room;

@@ -79,6 +79,8 @@ limits! {
     RECORDS "records": "parties in the records", "new documents in records", BUNDLE;
     ALL_RECORDS "all_records": "parties in the records of all institutions",
         "new documents in records", BUNDLE;
+    CLEARING_JOURNAL "clearing_journal": "entries in the journal of clearing", "new windows",
+        "Close windows less often, with `tributary clearing schedule`";
     ACCOUNTS "accounts": "accounts", "new accounts", SPREAD;
     MERCHANTS "merchants": "merchants", "new merchants", "No setting raises this limit";
     WAITING_REFUNDS "waiting_refunds": "refunds that wait for one merchant's money",

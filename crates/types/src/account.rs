@@ -252,6 +252,13 @@ impl AccountId {
         InstitutionId::new(u32::from_be_bytes([0, bytes[3], bytes[4], bytes[5]]))
     }
 
+    /// Whether one institution sponsors both accounts. Every payment asks this, so it compares the bits.
+    #[inline]
+    #[must_use]
+    pub const fn has_sponsor_of(self, other: Self) -> bool {
+        (self.0 ^ other.0) >> 80 & 0xff_ffff == 0
+    }
+
     /// Whether this id is derived from `institution` and `name`, in any slot.
     #[must_use]
     pub fn is_named(self, institution: InstitutionId, name: &AccountName) -> bool {

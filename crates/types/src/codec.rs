@@ -124,7 +124,7 @@ macro_rules! integer {
         }
     )*};
 }
-integer!(u8, u16, u32, u64, u128);
+integer!(u8, u16, u32, u64, u128, i128);
 
 impl Encode for bool {
     #[inline]

@@ -239,6 +239,11 @@ outcome_codes! {
     /// The earlier refunds do not have the stated sum. The detail is their sum.
     RefundedTotalDiffers = 124, "refunded_total_differs", Refused, rules 6,
         "the payment's earlier refunds have another sum";
+
+    /// The paying institution has too little headroom on this chain, or the asset's supply is used up.
+    /// The chain asks the others for more, so the same id may succeed a moment later.
+    NoHeadroom = 130, "no_headroom", NotAccepted(NoRoom), rules 8,
+        "it exceeds the paying institution's headroom, or the asset's supply";
 }
 
 impl OutcomeCode {

@@ -32,6 +32,9 @@ pub enum Detail {
     Refunded(Amount),
     /// For `period_too_long`: the limit.
     LongestMs(u64),
+    /// For `no_headroom`: the payment was not tried, because it must not overtake an earlier one of its batch
+    /// that has this code.
+    BehindAnother,
 }
 
 impl Receipt {
@@ -67,6 +70,7 @@ impl Receipt {
                 _,
             ) => Detail::Remaining(self.detail),
             (OutcomeCode::RefundedTotalDiffers, _) => Detail::Refunded(self.detail),
+            (OutcomeCode::NoHeadroom, Ok(1)) => Detail::BehindAnother,
             (OutcomeCode::PeriodTooLong, Ok(limit)) => Detail::LongestMs(limit),
             _ => self.link().map_or(Detail::None, Detail::Link),
         }

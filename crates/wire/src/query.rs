@@ -6,9 +6,11 @@ use std::slice;
 use serde::{Deserialize, Serialize};
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
 use tributary_chain::record::{Record, RecordSubject};
+use tributary_ledger::clearing::{ClearingAnswer, ClearingQuery};
 use tributary_ledger::governance::{Act, GovernanceView, Inventory};
 use tributary_ledger::proof::{
-    BlockProof, DocumentProof, OutcomeProof, RecordProof, RoutesProof, ShapeProof, StateProof,
+    BlockProof, ClearingProof, DocumentProof, OutcomeProof, RecordProof, RoutesProof, ShapeProof,
+    StateProof,
 };
 use tributary_ledger::shape::{ShapeView, StuckSlots};
 use tributary_ledger::signers::AccountSigners;
@@ -173,6 +175,13 @@ pub enum Query {
         institution: InstitutionId,
         from: u32,
     },
+    /// Positions, cover and windows, as far as the caller may read them.
+    Clearing(ClearingQuery),
+    /// The scheme of an asset and one of its windows with their proof, on the HF chain.
+    ProveClearing {
+        asset: AssetId,
+        window: Option<u64>,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -250,12 +259,15 @@ impl Query {
             Self::Hold(payer, _) | Self::Refunded(payer, _) => (Concerned, HomeOf(*payer)),
             Self::Payment(_)
             | Self::Outcome(_)
+            | Self::Clearing(ClearingQuery::Positions(_))
             | Self::ProveDocument(_)
             | Self::Events { account: None, .. } => (Concerned, Chains::All),
             Self::ProvePayment(_)
             | Self::ProveOutcome(_)
             | Self::Merchants { .. }
             | Self::Records { .. }
+            | Self::Clearing(_)
+            | Self::ProveClearing { .. }
             | Self::ProveRecord(_)
             | Self::Blocks { .. }
             | Self::StuckSlots(_)
@@ -357,6 +369,8 @@ pub enum AnswerValue {
     DocumentProof(Option<Box<DocumentProof>>),
     Signers(Option<AccountSigners>),
     Inventory(Inventory),
+    Clearing(Box<ClearingAnswer>),
+    ClearingProof(Option<Box<ClearingProof>>),
 }
 
 /// One page of events.

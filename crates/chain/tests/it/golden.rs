@@ -97,6 +97,8 @@ fn action_name(action: &Action) -> &'static str {
         Action::ChangeCharter(_) => "action change charter",
         Action::Vote(_) => "action vote",
         Action::AddDocument(_) => "action add document",
+        Action::ChangeClearing(_) => "action change clearing",
+        Action::Clear(_) => "action clear",
         Action::AnswerDocument(_) => "action answer document",
         Action::ChangeSigners(_) => "action change signers",
         Action::ChangeShape(_) => "action change shape",

@@ -4,9 +4,7 @@
 //! [`operation`]. [`Admin::apply`] executes it, and its `Ok` means *done*. [`Admin::operate`]
 //! executes many, and returns a refusal as `Ok`.
 
-use tributary_chain::operation::{
-    FloatPolicy, OpenAccount, OpenMerchant, RegistryChange, SetStatus,
-};
+use tributary_chain::operation::{FloatPolicy, OpenAccount, OpenMerchant, SetStatus};
 use tributary_chain::{AccountStatus, Action, Operation};
 use tributary_decisions::sdk::undecided::Undecided;
 use tributary_types::{AccountClass, AccountId, AccountName, AssetId, OutcomeCode, PublicKey};
@@ -68,7 +66,7 @@ impl Admin<'_> {
         let (in_doubt, results) =
             self.client.submit_rounds(times, Some(REQUEST_OPERATIONS_MAX), request, finish).await;
         for (operation, result) in operations.iter().zip(&results) {
-            if let Action::Register(RegistryChange::Asset(asset)) = &operation.action
+            if let Some(asset) = operation.action.new_asset()
                 && result.as_ref().is_ok_and(|outcome| outcome.receipt.code.is_committed())
             {
                 self.client.known_assets().add(asset);

@@ -6,7 +6,6 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use tributary_chain::operation::Target;
 use tributary_chain::terms::{self, CallerKey, PaymentTerms, Terms};
 use tributary_transport::{PeerLink, RequestError};
 use tributary_wire::router::RouterRequest;
@@ -39,7 +38,7 @@ impl RouterAge {
             let is_undecodable =
                 matches!(&reply, Err(RequestError::Refused(why)) if why.starts_with(UNDECODABLE));
             if is_undecodable && needs_version_8(&request) {
-                let reason = "the router knows no documents or signers: upgrade the programs first";
+                let reason = "the router knows no documents, signers, charter or clearing: upgrade the programs first";
                 return Err(RequestError::Refused(reason.to_owned()));
             }
             if !is_undecodable || plain.is_some() {
@@ -72,9 +71,7 @@ pub(crate) fn probe() -> Bytes {
 fn needs_version_8(request: &[u8]) -> bool {
     match decode(request) {
         Ok(RouterRequest::PayWithTerms { terms, .. }) => terms::need_version_8(&terms.0),
-        Ok(RouterRequest::Operate(all)) => {
-            all.0.iter().any(|it| it.action.info().target == Target::Record)
-        }
+        Ok(RouterRequest::Operate(all)) => all.0.iter().any(|it| it.action.info().first_rules >= 8),
         _ => false,
     }
 }

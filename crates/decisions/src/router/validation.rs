@@ -105,7 +105,11 @@ pub fn account_of_operation(action: &Action) -> Option<(AccountId, AccountClass)
     match action.info().target {
         Target::User(account) | Target::OwnAccount(account) => Some((account, AccountClass::User)),
         Target::Merchant(account) => Some((account, AccountClass::Hf)),
-        Target::Cluster | Target::Chain(_) | Target::Proposals(_) | Target::Record => None,
+        Target::Cluster
+        | Target::Chain(_)
+        | Target::Proposals(_)
+        | Target::Record
+        | Target::Scheme => None,
     }
 }
 

@@ -28,11 +28,7 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
     }
     check_home(ledger, read)?;
     let found = match read {
-        StateRead::ShapeProof => Found::ShapeProof(
-            ledger
-                .prove_shape()
-                .map(|parts| Box::new(ProofCapture { header: header.clone(), parts })),
-        ),
+        StateRead::ShapeProof => Found::ShapeProof(capture(ledger, ledger.prove_shape())),
         StateRead::State(Query::Key(_) | Query::Keys(_) | Query::Refunded(..))
             if ledger.has_missing_sealed() =>
         {
@@ -60,18 +56,29 @@ pub fn evaluate(ledger: &Ledger, read: &StateRead) -> Result<(AsOf, Found), Node
                 Reader::Merchant(_) | Reader::Public => Vec::new(),
             })))
         }
-        StateRead::RecordProof { reader, subject } => Found::RecordProof(
-            ledger
-                .prove_record(subject)
-                .filter(|parts| reader.covers_record(&parts.record))
-                .map(|parts| Box::new(ProofCapture { header: header.clone(), parts })),
-        ),
+        StateRead::RecordProof { reader, subject } => Found::RecordProof(capture(
+            ledger,
+            ledger.prove_record(subject).filter(|parts| reader.covers_record(&parts.record)),
+        )),
+        StateRead::Clearing { reader, query } => {
+            let answer = ledger.read_clearing((*reader).into(), query);
+            let answer = answer.ok_or_else(|| NodeError::Refused("ask the HF chain".to_owned()))?;
+            Found::State(Box::new(AnswerValue::Clearing(Box::new(answer))))
+        }
+        StateRead::ClearingProof { reader, asset, window } => Found::ClearingProof(capture(
+            ledger,
+            ledger.prove_clearing((*reader).into(), *asset, *window),
+        )),
         StateRead::Payment(id) => Found::Payment(ledger.payment(id).map(|known| known.position)),
         StateRead::LastEntry(account) => Found::LastEntry(ledger.last_position(account)),
         StateRead::Proof(account) => Found::Proof(ProofCapture::of(ledger, account).map(Box::new)),
         StateRead::RoutesProof => Found::RoutesProof(ProofCapture::of_routes(ledger).map(Box::new)),
     };
     Ok((as_of, found))
+}
+
+fn capture<T>(ledger: &Ledger, parts: Option<T>) -> Option<Box<ProofCapture<T>>> {
+    parts.map(|parts| Box::new(ProofCapture { header: ledger.header().clone(), parts }))
 }
 
 /// The first of these sealed pages, up to one that is not in memory.
@@ -102,6 +109,8 @@ fn check_home(ledger: &Ledger, read: &StateRead) -> Result<(), NodeError> {
         StateRead::LastEntry(account) => return has_this_id(*account),
         StateRead::Payment(_) => Chains::All,
         StateRead::Merchants { .. }
+        | StateRead::Clearing { .. }
+        | StateRead::ClearingProof { .. }
         | StateRead::Records { .. }
         | StateRead::RecordProof { .. }
         | StateRead::RoutesProof
@@ -198,6 +207,8 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProvePayment(_)
         | Query::ProveShape
         | Query::Records { .. }
+        | Query::Clearing(_)
+        | Query::ProveClearing { .. }
         | Query::ProveRecord(_)
         | Query::ProveDocument(_)
         | Query::Blocks { .. }

@@ -14,14 +14,16 @@ use tributary_chain::epoch::EpochStart;
 use tributary_chain::record::RecordSubject;
 use tributary_chain::{Batch, Delivery};
 use tributary_decisions::rights::Reader;
+use tributary_ledger::clearing::ClearingQuery;
 use tributary_ledger::proof::{
-    RecordProofParts, RoutesProofParts, ShapeProofParts, StateProofParts,
+    ClearingProofParts, RecordProofParts, RoutesProofParts, ShapeProofParts, StateProofParts,
 };
 use tributary_ledger::sealed::{self, SealedInfo, SealedPage, Search};
 use tributary_ledger::{KeptKey, RefundedPayment};
 use tributary_replica::PeerMessage;
 use tributary_types::{
-    AccountId, BlockHeight, ChainId, Hash, PaymentId, Position, PublicKey, Signature, TimeMs,
+    AccountId, AssetId, BlockHeight, ChainId, Hash, PaymentId, Position, PublicKey, Signature,
+    TimeMs,
 };
 use tributary_wire::node::{NodeError, Submitted};
 use tributary_wire::query::{AnswerValue, Query};
@@ -155,6 +157,10 @@ pub enum StateRead {
     Records { reader: Reader, before: Option<u32>, limit: u32 },
     /// The proof of a record, if `reader` may read it.
     RecordProof { reader: Reader, subject: RecordSubject },
+    /// What `reader` may see of clearing.
+    Clearing { reader: Reader, query: ClearingQuery },
+    /// The same with its proof.
+    ClearingProof { reader: Reader, asset: AssetId, window: Option<u64> },
 }
 
 /// The state that a read was answered from.
@@ -188,4 +194,5 @@ pub enum Found {
     RoutesProof(Option<Box<ProofCapture<RoutesProofParts>>>),
     ShapeProof(Option<Box<ProofCapture<ShapeProofParts>>>),
     RecordProof(Option<Box<ProofCapture<RecordProofParts>>>),
+    ClearingProof(Option<Box<ProofCapture<ClearingProofParts>>>),
 }

@@ -90,6 +90,7 @@ fn limits(capacity: Capacity) -> Vec<LimitUse> {
         moved_ids,
         records,
         signers,
+        clearing_journal,
         accounts,
         merchants,
         waiting_refunds,
@@ -113,6 +114,7 @@ fn limits(capacity: Capacity) -> Vec<LimitUse> {
         all.push(at(of_all, table.all));
     }
     all.push(at(Limit::ACCOUNTS, accounts));
+    all.extend(clearing_journal.map(|fill| at(Limit::CLEARING_JOURNAL, fill)));
     all.extend(merchants.map(|fill| at(Limit::MERCHANTS, fill)));
     all.extend(waiting_refunds.map(|fill| at(Limit::WAITING_REFUNDS, fill)));
     for (peers, limit) in [(transfers, Limit::TRANSFERS), (messages, Limit::MESSAGES)] {

@@ -11,8 +11,8 @@ use tributary_chain::record::RecordSubject;
 use tributary_chain::{Certificate, Header};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::proof::{
-    BlockProof, DocumentProof, OutcomeProof, RecordProofParts, RoutesProofParts, ShapeProofParts,
-    StateProofParts,
+    BlockProof, ClearingProofParts, DocumentProof, OutcomeProof, RecordProofParts,
+    RoutesProofParts, ShapeProofParts, StateProofParts,
 };
 use tributary_types::{AccountId, BlockHeight, PaymentId, Position};
 use tributary_wire::node::NodeError;
@@ -82,6 +82,18 @@ pub async fn record(
     };
     let proof = complete(queries, chain, capture, RecordProofParts::certified).await?;
     Ok((as_of, AnswerValue::RecordProof(proof)))
+}
+
+pub async fn clearing(
+    queries: &Queries,
+    chain: &ChainHandle,
+    read: StateRead,
+) -> Result<(AsOf, AnswerValue), NodeError> {
+    let (as_of, Found::ClearingProof(capture)) = chain.read_state(read).await? else {
+        return Err(wrong_reply_kind());
+    };
+    let proof = complete(queries, chain, capture, ClearingProofParts::certified).await?;
+    Ok((as_of, AnswerValue::ClearingProof(proof)))
 }
 
 /// Waits for the certificate of a captured proof, and joins the two.

@@ -121,6 +121,11 @@ impl Queries {
                 state(chain, StateRead::Records { reader, before, limit }).await?
             }
             Query::ProveRecord(subject) => prove::record(self, chain, reader, subject).await?,
+            Query::Clearing(query) => state(chain, StateRead::Clearing { reader, query }).await?,
+            Query::ProveClearing { asset, window } => {
+                prove::clearing(self, chain, StateRead::ClearingProof { reader, asset, window })
+                    .await?
+            }
             Query::ProveDocument(id) => prove::document(self, chain, id).await?,
             Query::ProveShape => prove::shape(self, chain).await?,
             Query::ProveRoutes => prove::routes(self, chain).await?,

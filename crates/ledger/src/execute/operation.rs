@@ -27,7 +27,9 @@ impl Core {
     ) -> Result<(), Refusal> {
         let (rules, target) = (&self.rules, action.info().target);
         let is_right_kind = match target {
-            Target::Merchant(_) | Target::Cluster | Target::Record => rules.kind == ChainKind::Hf,
+            Target::Merchant(_) | Target::Cluster | Target::Record | Target::Scheme => {
+                rules.kind == ChainKind::Hf
+            }
             Target::User(_) | Target::OwnAccount(_) => rules.kind == ChainKind::User,
 
             Target::Chain(_) | Target::Proposals(_) => true,
@@ -53,10 +55,10 @@ impl Core {
             Target::Chain(chain) | Target::Proposals(chain) if chain != rules.chain => {
                 Err(OutcomeCode::WrongChain.into())
             }
-            Target::Record if self.is_suspended(institution) => {
+            Target::Record | Target::Scheme if self.is_suspended(institution) => {
                 Err(OutcomeCode::Unauthorized.into())
             }
-            Target::Proposals(_) | Target::Record => Ok(()),
+            Target::Proposals(_) | Target::Record | Target::Scheme => Ok(()),
             Target::Chain(_) | Target::Cluster => {
                 let needs_resolution = self.governance.get().charter.is_some()
                     || matches!(action, Action::ChangeCharter(_));

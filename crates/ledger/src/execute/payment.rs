@@ -100,11 +100,13 @@ impl Core {
         &mut self,
         debit: u32,
         credit: u32,
-        amount: Amount,
+        payment: &Payment,
         position: Position,
     ) -> Result<Receipt, Refusal> {
+        let amount = payment.amount;
         let debits = self.debits_after(debit, amount)?;
         let credits = self.accounts.row(credit).credits_after(amount)?;
+        self.clear_with_supply(payment)?;
         let previous_debit = self.accounts.row_mut(debit).debit(debits, position);
         let previous_credit = self.accounts.row_mut(credit).credit(credits, position);
         Ok(moved(OutcomeCode::Committed, previous_debit, previous_credit))

@@ -120,6 +120,7 @@ impl Core {
                         .institutions()
                         .all(|it| it.id != new.institution && it.name != new.name),
                 )?;
+                self.check_room_for_institution()?;
                 charter.members.push(keys.member);
                 (charter, std::slice::from_ref(keys))
             }

@@ -33,6 +33,10 @@ impl Core {
         self.governance.get().charter.as_ref().is_some_and(|it| it.is_suspended(institution))
     }
 
+    pub(crate) fn has_left(&self, institution: InstitutionId) -> bool {
+        self.governance.get().charter.as_ref().is_some_and(|it| it.departure(institution).is_some())
+    }
+
     /// Checks that `sender` sponsors the account and is not suspended.
     #[inline(always)]
     pub(crate) fn check_sponsor(

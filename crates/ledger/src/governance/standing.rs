@@ -55,7 +55,9 @@ impl Needed {
             }
             // An institution joins with a governing key.
             AdminAction::Register(RegistryChange::Institution(_)) => return None,
-            AdminAction::Register(RegistryChange::Asset(_)) => ActionClass::Assets,
+            AdminAction::Register(RegistryChange::Asset(_)) | AdminAction::ChangeClearing(_) => {
+                ActionClass::Assets
+            }
             AdminAction::SetRules(_) => ActionClass::Rules,
             AdminAction::ChangeValidators(_) => ActionClass::Validators,
             AdminAction::ChangeShape(change) => match change {

@@ -36,6 +36,8 @@ impl HfChain {
             Action::ChangeValidators(order) => core.change_validators(order),
             Action::ChangeShape(change) => self.change_shape(core, change, time),
             Action::ChangeCharter(change) => core.change_charter(change),
+            Action::ChangeClearing(change) => self.clearing.change(core, change, time),
+            Action::Clear(order) => self.clearing.take_order(core, institution, order, time),
             Action::Vote(ballot) => core.vote(institution, ballot, time),
             Action::AddDocument(add) => self.records.add(core, institution, add, time),
             Action::AnswerDocument(answer) => self.records.answer(institution, answer, time),
@@ -118,6 +120,9 @@ fn register(core: &mut Core, change: &RegistryChange) -> Result<(), Refusal> {
         return Err(OutcomeCode::RegistryConflict.into());
     }
     if core.registry.get().check(change)? {
+        if let RegistryChange::Institution(_) = change {
+            core.check_room_for_institution()?;
+        }
         core.announce(&Message::Registry(change.clone()))?;
         core.change_registry(change);
     }

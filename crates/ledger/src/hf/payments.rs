@@ -34,7 +34,7 @@ impl HfChain {
 
     fn pay_merchant(
         &mut self,
-        core: &Core,
+        core: &mut Core,
         context: &PaymentContext<'_>,
     ) -> Result<(Position, Position), Refusal> {
         let payment = context.payment;
@@ -43,6 +43,7 @@ impl HfChain {
         let (payer, payee) = (self.merchants.row(debit), self.merchants.row(credit));
         let debits = payer.debits_after(payment.amount)?;
         let credits = account::credits_after(payee.credits, payment.amount)?;
+        core.clear_with_supply(payment)?;
         let previous_debit = self.merchants.row_mut(debit).debit(debits, context.position);
         let previous_credit = self.merchants.row_mut(credit).credit(credits, context.position);
         Ok((previous_debit, previous_credit))
@@ -59,6 +60,7 @@ impl HfChain {
         let (issuer, payee) = (core.accounts.row(debit), self.merchants.row(credit));
         let debits = issuer.debits_after(payment.amount)?;
         let credits = account::credits_after(payee.credits, payment.amount)?;
+        core.clear_with_supply(payment)?;
         let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
         let previous_credit = self.merchants.row_mut(credit).credit(credits, context.position);
         Ok((previous_debit, previous_credit))
@@ -75,6 +77,7 @@ impl HfChain {
         let (payer, issuer) = (self.merchants.row(debit), core.accounts.row(credit));
         let debits = payer.debits_after(payment.amount)?;
         let credits = issuer.credits_after(payment.amount)?;
+        core.clear_with_supply(payment)?;
         let previous_debit = self.merchants.row_mut(debit).debit(debits, context.position);
         let previous_credit = core.accounts.row_mut(credit).credit(credits, context.position);
         Ok((previous_debit, previous_credit))

@@ -95,9 +95,7 @@ impl Records {
             return if stands { Ok(()) } else { Err(OutcomeCode::RegistryConflict.into()) };
         }
         // An institution that has left could never answer.
-        if let Some(charter) = &core.governance.get().charter
-            && needs.iter().any(|party| charter.departure(*party).is_some())
-        {
+        if needs.iter().any(|party| core.has_left(*party)) {
             return Err(OutcomeCode::Malformed.into());
         }
         let parties = 1 + needs.len();

@@ -48,6 +48,8 @@ pub enum AdmissionError {
     NoDocuments,
     #[error("the keys of accounts are fixed until an operator runs `tributary rules upgrade`")]
     NoSigners,
+    #[error("the rules know no clearing until an operator runs `tributary rules upgrade`")]
+    NoClearing,
 }
 
 impl Ledger {
@@ -98,6 +100,7 @@ impl Ledger {
                         AdmissionError::NoDocuments
                     }
                     Action::ChangeSigners(_) => AdmissionError::NoSigners,
+                    Action::ChangeClearing(_) | Action::Clear(_) => AdmissionError::NoClearing,
                     _ => AdmissionError::FixedShape,
                 });
             }

@@ -18,7 +18,7 @@ use crate::state::Core;
 /// Merchants fill an outbox only this far, which leaves room for announcements.
 const COPY_MESSAGES_MAX: usize = OUTBOX_REQUESTS_MAX / 4;
 const _: () = assert!(
-    3 + CHAINS_MAX + ASSETS_MAX + INSTITUTIONS_MAX + PLACEMENT_RULES_MAX < OUTBOX_REQUESTS_MAX
+    3 + CHAINS_MAX + 2 * ASSETS_MAX + INSTITUTIONS_MAX + PLACEMENT_RULES_MAX < OUTBOX_REQUESTS_MAX
 );
 
 impl Core {
@@ -55,11 +55,11 @@ impl Core {
     }
 
     /// The user chains that may own slots.
-    pub(super) fn active_chains(&self) -> Vec<ChainId> {
+    pub(crate) fn active_chains(&self) -> Vec<ChainId> {
         self.rules.user_chains.iter().copied().filter(|chain| self.is_active(*chain)).collect()
     }
 
-    pub(super) fn is_active(&self, chain: ChainId) -> bool {
+    pub(crate) fn is_active(&self, chain: ChainId) -> bool {
         !self.is_given_up(chain)
             && self.shape.status(chain).is_none_or(|status| status == ChainStatus::Active)
     }
@@ -74,6 +74,7 @@ impl Core {
     fn copy_registry(&mut self, chain: ChainId) {
         self.send_epochs(chain);
         self.send_charter(chain);
+        self.send_schemes(chain);
         let registry = self.registry.get();
         let chains = self.shape.added.get().iter().cloned().map(ShapeMessage::Chain);
         let placement = self.shape.placement.get().iter().cloned().map(ShapeMessage::Placement);

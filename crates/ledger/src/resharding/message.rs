@@ -10,6 +10,7 @@ use tributary_types::codec::{Encode as _, decode_exact};
 use tributary_types::{ChainId, PaymentId, Slot, TimeMs, canonical, canonical_enum};
 
 use super::former_owners::{FormerOwner, IdQuestion};
+use crate::clearing::{PositionReport, SchemeNotice, ShareOrders};
 use crate::governance::CharterNotice;
 use crate::refusal::RuleBroken;
 use crate::shape::{AddedChain, Group, IdUse, Obstacle};
@@ -28,6 +29,9 @@ pub(crate) enum ShapeMessage {
     Epochs(Vec<Epoch>),
     /// From the adoption on.
     Charter(CharterNotice),
+    /// This and the next one: once an asset has an agent or one issuer.
+    Scheme(SchemeNotice),
+    Shares(ShareOrders),
     /// This and `Give` have the table before the step.
     Expect((Group, RouteTable)),
     Give((Group, RouteTable)),
@@ -41,6 +45,9 @@ pub(crate) enum ShapeMessage {
 
     /// To the HF chain, with the version of the first charter: no validator changes without the members.
     CharterTaken(u64),
+
+    /// To the HF chain, after a `Scheme`.
+    Positions(PositionReport),
 
     // From giver to receiver, in this order. Accounts ascend.
     Accounts(Vec<Account>),
@@ -87,6 +94,9 @@ canonical_enum!(ShapeMessage, "shape message", {
     21 => Charter(CharterNotice),
     22 => CharterTaken(u64),
     23 => Signers(Vec<AccountSigners>),
+    24 => Scheme(SchemeNotice),
+    25 => Shares(ShareOrders),
+    26 => Positions(PositionReport),
     64 => Epochs(Vec<Epoch>),
 });
 

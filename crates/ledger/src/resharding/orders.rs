@@ -69,6 +69,24 @@ impl Core {
         !plan.joining.is_empty() || !plan.moves.is_empty() || plan.step.is_some()
     }
 
+    /// Whether a group of slots may be between two chains.
+    pub(crate) const fn has_step(&self) -> bool {
+        self.shape.plan.get().step.is_some()
+    }
+
+    /// The active chains that have slots or are to get some.
+    pub(crate) fn serving_chains(&self) -> Vec<ChainId> {
+        let (mut chains, plan) = (self.active_chains(), self.shape.plan.get());
+        let ordered = plan
+            .moves
+            .iter()
+            .flat_map(|it| &it.ranges)
+            .chain(plan.step.iter().map(|it| &it.group.slots));
+        let ranges = self.rules.routes.user_ranges().iter().chain(ordered);
+        chains.retain(|chain| ranges.clone().any(|it| it.chain == *chain));
+        chains
+    }
+
     fn cancel_chain(&mut self, chain: ChainId) -> Result<(), Refusal> {
         if self.shape.status(chain).is_none_or(|status| status == ChainStatus::Active) {
             return Err(OutcomeCode::RegistryConflict.into());

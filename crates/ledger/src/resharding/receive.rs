@@ -57,6 +57,9 @@ impl UserChain {
             | ShapeMessage::Epochs(_)
             | ShapeMessage::Charter(_)
             | ShapeMessage::CharterTaken(_)
+            | ShapeMessage::Scheme(_)
+            | ShapeMessage::Shares(_)
+            | ShapeMessage::Positions(_)
             | ShapeMessage::Expect(_)
             | ShapeMessage::Give(_)
             | ShapeMessage::Ready(_)
@@ -82,6 +85,8 @@ impl UserChain {
                 core.rules.set_state(RulesState { limits, ..*core.rules.state.get() });
             }
             ShapeMessage::Charter(notice) => core.learn_charter(notice, block)?,
+            ShapeMessage::Scheme(notice) => core.learn_scheme(notice, block)?,
+            ShapeMessage::Shares(orders) => core.change_shares(orders)?,
             ShapeMessage::Placement(entry) => core.learn_placement(entry)?,
             ShapeMessage::Routes(routes) => self.learn_routes(core, block, &routes),
             ShapeMessage::Expect((group, routes)) if group.slots.chain == own => {

@@ -18,6 +18,7 @@ pub(crate) use self::singles::Optional;
 
 use self::singles::{RulesPart, ShapePart, Single, Small};
 use self::tables::{Entries, Rows};
+use crate::clearing::{ClearingHouse, Tallies};
 use crate::collections::unsaved::Prepared;
 use crate::hf::HfChain;
 use crate::ledger::{ChainState, Ledger};
@@ -118,6 +119,7 @@ impl Core {
             epochs,
             governance,
             acts,
+            tallies: Tallies { rows: tallies, reporting, hints: _, postponed: _ },
         } = self;
         let TermsState { keys, holds, refunded, pending, sealed, giving, issuer_keys_until } =
             terms;
@@ -149,6 +151,11 @@ impl Core {
         }
         if version.has_signers {
             visit(section::SIGNERS, &mut Entries::of(signers), OnMove::rows::<AccountSigners>());
+        }
+        if version.has_clearing {
+            // A hold that moves takes its reservation along.
+            visit(section::TALLIES, tallies, Stays);
+            visit(section::REPORTING, &mut Single(reporting), Stays);
         }
         visit(section::EPOCHS, epochs, Stays);
         visit(section::GOVERNANCE, governance, Stays);
@@ -185,11 +192,26 @@ impl ChainState {
                 visit(section::TRANSFERS, transfers);
             }
             Self::Hf(hf) => {
-                let HfChain { last_statements, merchants, records } = &mut **hf;
+                let HfChain { last_statements, merchants, records, clearing } = &mut **hf;
                 visit(section::SMALL, &mut Small { registry, settlement: last_statements });
                 let rows = &mut Rows(merchants, |root, tree| root.parts.merchants = tree);
                 visit(section::MERCHANTS, rows);
                 visit(section::RECORDS, records);
+                let ClearingHouse {
+                    schemes,
+                    accounts,
+                    journal,
+                    chains,
+                    due: _,
+                    closing: _,
+                    statements: _,
+                } = clearing;
+                if core.rules.version.has_clearing {
+                    visit(section::SCHEMES, schemes);
+                    visit(section::CLEARING_ACCOUNTS, accounts);
+                    visit(section::CLEARING_JOURNAL, journal);
+                    visit(section::CLEARING_CHAINS, &mut Single(chains));
+                }
             }
         }
     }
@@ -243,4 +265,14 @@ pub(crate) mod section {
     pub(crate) const ACTS: u8 = 34;
     /// By the number of the record (HF chain).
     pub(crate) const RECORDS: u8 = 35;
+    /// By row number, from version 8 of the rules on.
+    pub(crate) const TALLIES: u8 = 36;
+    /// One page, from version 8 of the rules on.
+    pub(crate) const REPORTING: u8 = 37;
+    /// This section and the next two: by row number (HF chain).
+    pub(crate) const SCHEMES: u8 = 38;
+    pub(crate) const CLEARING_ACCOUNTS: u8 = 39;
+    pub(crate) const CLEARING_JOURNAL: u8 = 40;
+    /// One page (HF chain).
+    pub(crate) const CLEARING_CHAINS: u8 = 41;
 }

@@ -160,8 +160,9 @@ fn restore(
         return Err((key, "a hold is not covered by its payer's balance".to_owned()));
     }
     core.terms.sealed.logs.iter_mut().for_each(|log| log.restored_at(header.height));
-    if let ChainState::User(user) = &mut chain_state {
-        user.derive_lists();
+    match &mut chain_state {
+        ChainState::User(user) => user.derive_lists(),
+        ChainState::Hf(hf) => hf.clearing.derive_due(),
     }
     Ok(chain_state)
 }

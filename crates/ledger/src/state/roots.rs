@@ -52,7 +52,7 @@ pub struct StateParts {
     /// Unanswered transfers to other chains (user chain), or the records once there is one (HF chain).
     pub transfers: Hash,
     /// The progress of settlement: the chain's own (user chain), or that of each user chain (HF
-    /// chain).
+    /// chain). Once the HF chain has a scheme of clearing, also its schemes and journal.
     pub settlement: Hash,
 }
 canonical!(StateParts {
@@ -152,6 +152,9 @@ impl Ledger {
             parts.registry = self.core.shape.extend(parts.registry, shape, id_answers);
         }
         parts.proxies = self.trust_commitment().unwrap_or(parts.proxies);
+        if let ChainState::Hf(hf) = &mut self.chain_state {
+            hf.clearing.extend_root(&mut parts);
+        }
         self.parts = parts;
         self.core.index_new_accounts();
     }

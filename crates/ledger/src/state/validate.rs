@@ -66,6 +66,11 @@ impl Ledger {
         check("holds are covered and counted", self.core.are_holds_consistent(), || {
             "a payer's holds exceed its balance, or have another sum".to_owned()
         })?;
+        check(
+            "open payments are reserved, and positions sum to zero",
+            self.are_tallies_consistent(),
+            || format!("{:?}", core.tallies.rows.rows()),
+        )?;
         for books in self.books().assets {
             validate_double_entry(&books)?;
         }

@@ -141,6 +141,7 @@ impl UserChain {
         {
             return Err(OutcomeCode::LimitReached.into());
         }
+        core.reserve_headroom(payment)?;
         let hold = Hold {
             id: payment.id,
             payer: payment.debit,
@@ -172,6 +173,7 @@ impl UserChain {
         let debits = core.accounts.row(payer).debits_after(amount)?;
         let counters = self.proxies.row(proxy).after_payment(amount)?;
         core.release(hold, amount);
+        core.count(context.payment);
         let receipt = self.book(core, block, (payer, debits), (proxy, counters), context.position);
         Ok(Receipt { detail: Link::CaptureOf(id).to_detail(), ..receipt })
     }
@@ -229,6 +231,7 @@ impl Core {
         let Some(payer) = payer else { return false };
         self.terms.holds.table.insert(hold);
         self.terms.holds.payers.add(payer, &hold);
+        self.move_reservation(&hold, true);
         true
     }
 
@@ -265,7 +268,7 @@ impl Core {
     }
 
     /// The hold that a capture or void names. It must be between the same accounts.
-    fn open_hold(
+    pub(super) fn open_hold(
         &self,
         block: &Block,
         context: &PaymentContext<'_>,
@@ -282,6 +285,7 @@ impl Core {
     /// Ends the reservation of `amount`, which must not exceed the rest of the hold.
     fn release(&mut self, hold: Hold, amount: Amount) {
         let payer = self.accounts.find(hold.payer).expect("accounts are never removed");
+        self.free_headroom_of(&hold, amount);
         let is_detached = self.is_detached(&hold);
         let Holds { table, payers } = &mut self.terms.holds;
         if !is_detached {

@@ -34,6 +34,7 @@ impl UserChain {
         context.check_owner(core.accounts.row(payer), core)?;
         let total = Amount::new(legs.iter().map(|leg| leg.amount.get()).sum());
         let debit = (payer, core.debits_after(payer, total)?);
+        core.clear_legs(&legs)?;
 
         let detail = Link::LegOf(context.payment.id).to_detail();
         let first = self.book(core, block, debit, credits[0], context.position);

@@ -111,6 +111,7 @@ impl Core {
     /// Records the final outcome of a payment that was pending on this chain.
     pub(crate) fn decide(&mut self, block: &mut Block, payment: &Payment, mut receipt: Receipt) {
         let position = block.late_position();
+        self.end_reservation(payment, receipt.code);
         self.window.update(payment.id, receipt.code, position);
         if let Some(pending) = self.terms.pending.remove(payment.id.get()) {
             // The key may have expired, and belong to another payment by now.

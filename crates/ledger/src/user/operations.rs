@@ -32,6 +32,8 @@ impl UserChain {
             Action::ChangeValidators(order) => core.change_validators(order),
             Action::Vote(ballot) => core.vote(institution, ballot, time),
             Action::OpenMerchant(_)
+            | Action::ChangeClearing(_)
+            | Action::Clear(_)
             | Action::ChangeCharter(_)
             | Action::SetMerchantStatus(_)
             | Action::SetFloat(_)

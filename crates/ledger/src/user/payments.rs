@@ -61,6 +61,7 @@ impl UserChain {
         context.check_owner(core.accounts.row(payer), core)?;
         let debits = core.debits_after(payer, payment.amount)?;
         let counters = self.proxies.row(proxy).after_payment(payment.amount)?;
+        core.clear(payment)?;
         Ok(self.book(core, block, (payer, debits), (proxy, counters), context.position))
     }
 
@@ -97,6 +98,7 @@ impl UserChain {
         if proxy.waiting.is_none() {
             match proxy.after_refund(payment.amount) {
                 Ok(counters) => {
+                    core.clear(payment)?;
                     let proxy = self.unsettled_mut(debit, block);
                     proxy.counters = counters;
                     let previous_debit = std::mem::replace(&mut proxy.last, context.position);
@@ -121,5 +123,5 @@ fn pay_between_accounts(core: &mut Core, context: &PaymentContext<'_>) -> Result
     let (debit, credit) =
         core.find_parties(payment, context.row_hints, &core.accounts, &core.accounts)?;
     context.check_owner(core.accounts.row(debit), core)?;
-    core.move_between_accounts(debit, credit, payment.amount, context.position)
+    core.move_between_accounts(debit, credit, payment, context.position)
 }

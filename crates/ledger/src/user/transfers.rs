@@ -214,6 +214,7 @@ impl UserChain {
         if !self.can_ask(core, peer) {
             return Err(OutcomeCode::LimitReached.into());
         }
+        core.reserve_headroom(payment)?;
         let previous_debit = core.accounts.row_mut(debit).debit(debits, context.position);
         core.accounts.row_mut(control).set_totals(owed);
         core.channels.send(peer, Message::Transfer(Transfer { payment: *context.record }));

@@ -60,10 +60,10 @@ impl UserChain {
     /// Appends a refund to its proxy's queue.
     ///
     /// # Errors
-    /// `too_many_waiting`.
+    /// `too_many_waiting`, `no_headroom`.
     pub(crate) fn enqueue_refund(
         &mut self,
-        core: &Core,
+        core: &mut Core,
         proxy: u32,
         refund: WaitingRefund,
     ) -> Result<(), Refusal> {
@@ -71,6 +71,7 @@ impl UserChain {
         if waiting >= self.queue_limit(&core.rules) {
             return Err(OutcomeCode::TooManyWaiting.into());
         }
+        core.reserve_headroom(&refund.payment)?;
         self.waiting_refunds += 1;
         *self.waiting_payees.entry(refund.payment.credit).or_default() += 1;
         let queue = self.waiting.entry(proxy).or_default();

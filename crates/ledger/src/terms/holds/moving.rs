@@ -1,7 +1,7 @@
 //! Holds move with their payers.
 //!
 //! If they do not fit the hand-over, they follow the accounts in later blocks. Until then they stay in
-//! the giver's table, *detached*: they reserve nothing there, and can only expire.
+//! the giver's table, *detached*: they reserve only headroom there, and can only expire.
 
 use tributary_types::{SlotRange, TimeMs};
 
@@ -56,7 +56,9 @@ impl Core {
     pub(crate) fn take_detached_holds(&mut self, slots: SlotRange, count_max: usize) -> Vec<Hold> {
         let table = &mut self.terms.holds.table;
         let keys: Vec<_> = table.range(of_payers(slots)).take(count_max).map(Hold::key).collect();
-        keys.into_iter().filter_map(|key| table.remove(key)).collect()
+        let holds: Vec<_> = keys.into_iter().filter_map(|key| table.remove(key)).collect();
+        holds.iter().for_each(|hold| self.move_reservation(hold, false));
+        holds
     }
 
     /// Whether these slots have more than `count` holds.

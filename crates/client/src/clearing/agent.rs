@@ -1,0 +1,160 @@
+//! The orders of a settlement agent. Each can be repeated: doing the same again changes nothing.
+
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+
+use super::Clearing;
+use crate::{
+    Action, AgentOrder, AgentStep, AskError, AssetId, ChainId, OperationError, OutcomeCode,
+    Schedule, ShortId, WindowReport, Wire, WirePurpose, operation,
+};
+
+/// A window waits so long for the chains' reports, beyond the settlement interval.
+const REPORTS_WAIT: Duration = Duration::from_secs(5);
+
+/// The result of [`Clearing::close`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClosedWindow {
+    /// With the lines of all members.
+    pub report: WindowReport,
+    /// The chains that have not reported in time. Their last payments may go into the next window.
+    pub late: Vec<ChainId>,
+}
+
+/// A window was not closed or released, or it is unknown whether it was. Repeat the call.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum WindowError {
+    /// An order has failed.
+    #[error(transparent)]
+    Order(#[from] OperationError),
+    /// A read before or after the order has failed.
+    #[error(transparent)]
+    Read(#[from] AskError),
+    /// There is no closed window with this number.
+    #[error("window {0} is not closed")]
+    NotClosed(u64),
+}
+
+impl Clearing<'_> {
+    /// Books a wire once. Confirm cover that leaves before you wire it, and all other wires afterwards.
+    ///
+    /// # Errors
+    /// [`OperationError`]. The code is `key_reused` if the key belongs to another wire, and `no_headroom`
+    /// if the member needs this cover for its debts.
+    pub async fn confirm(self, asset: AssetId, wire: Wire) -> Result<(), OperationError> {
+        self.order(asset, AgentStep::Confirm(wire)).await
+    }
+
+    /// Closes the window with this number, which is one above [`Scheme::windows`](crate::Scheme::windows).
+    /// Then it [releases](Clearing::release) what it can.
+    ///
+    /// # Errors
+    /// [`WindowError`]. The code is `status_conflict` until the wires that a restore has lost are entered.
+    pub async fn close(self, asset: AssetId, window: u64) -> Result<ClosedWindow, WindowError> {
+        let interval =
+            Duration::from_millis(self.client.genesis().parameters.settlement_interval_ms);
+        let late = self
+            .wait_for_reports(asset, (REPORTS_WAIT + interval).min(self.client.deadline()))
+            .await?;
+        self.order(asset, AgentStep::Close(window)).await?;
+        Ok(ClosedWindow { report: self.release(asset, window).await?, late })
+    }
+
+    /// Takes each creditor's amount from its headroom, so that you may wire it. The transfer of a member
+    /// that has spent this money still [awaits its release](crate::WindowTransfer::awaits_release) afterwards.
+    ///
+    /// # Errors
+    /// [`WindowError`].
+    pub async fn release(self, asset: AssetId, window: u64) -> Result<WindowReport, WindowError> {
+        let missing = || WindowError::NotClosed(window);
+        let before = self.window(asset, window).await?.ok_or_else(missing)?;
+        let creditors: Vec<_> =
+            before.transfers.iter().filter(|it| it.awaits_release()).map(|it| it.member).collect();
+        try_join_all(creditors.into_iter().map(|member| async move {
+            match self.order(asset, AgentStep::Release((window, member))).await {
+                Err(OperationError::Refused { code: OutcomeCode::NoHeadroom, .. }) => Ok(()),
+                result => result,
+            }
+        }))
+        .await?;
+        self.window(asset, window).await?.ok_or_else(missing)
+    }
+
+    /// Lets the clock close windows, or ends that.
+    ///
+    /// # Errors
+    /// [`OperationError`].
+    pub async fn schedule(
+        self,
+        asset: AssetId,
+        schedule: Option<Schedule>,
+    ) -> Result<(), OperationError> {
+        self.order(asset, AgentStep::Schedule(schedule)).await
+    }
+
+    /// Declares that all wires since the backup are entered again. [`Clearing::awaited_wires`] tells the epoch.
+    ///
+    /// # Errors
+    /// [`OperationError`].
+    pub async fn resume(self, asset: AssetId, epoch: ShortId) -> Result<(), OperationError> {
+        self.order(asset, AgentStep::Resume(epoch)).await
+    }
+
+    async fn order(self, asset: AssetId, step: AgentStep) -> Result<(), OperationError> {
+        let action = Action::Clear(Box::new(AgentOrder { asset, step: step.clone() }));
+        match self.client.admin().commit_operation(operation(action)).await {
+            Err(OperationError::Refused { code, reason }) => Err(OperationError::Refused {
+                code,
+                reason: explain(&step, code).map_or(reason, str::to_owned),
+            }),
+            result => result.map(drop),
+        }
+    }
+}
+
+/// These orders have no outcome codes of their own, so this says what a code means here.
+const fn explain(step: &AgentStep, code: OutcomeCode) -> Option<&'static str> {
+    use AgentStep::{Close, Confirm, Release, Resume};
+    use OutcomeCode::{
+        InsufficientFunds, KeyReused, LimitReached, Malformed, NoHeadroom, RegistryConflict,
+        StatusConflict, Unauthorized,
+    };
+    Some(match (code, step) {
+        (Unauthorized, _) => {
+            "only the asset's settlement agent can do that, and not while it is suspended"
+        }
+        (StatusConflict, Confirm(Wire { is_lost: true, .. })) => {
+            "lost wires are taken only after a restore, until the agent resumes"
+        }
+        (StatusConflict, _) => {
+            "the cluster was restored: enter the wires since the backup again, and then resume"
+        }
+        (KeyReused, _) => "the key belongs to another wire",
+        (InsufficientFunds, _) => "the member has less cover than that",
+        (NoHeadroom, _) => {
+            "the member needs this cover for its debts and open holds, or a chain with a share of it is down"
+        }
+        (LimitReached, _) => "the journal of clearing is full",
+        (RegistryConflict, Confirm(_) | Release(_)) => {
+            "the window has no open transfer of this member, or its payout is not released"
+        }
+        (RegistryConflict, Close(_)) => "that is not the open window",
+        (RegistryConflict, Resume(_)) => "that is not the present epoch",
+        (
+            Malformed,
+            Confirm(Wire {
+                is_lost: false,
+                purpose: WirePurpose::PaidIn(_) | WirePurpose::PaidOut(_),
+                ..
+            }),
+        ) => "only a wire that a restore has lost can be without its window",
+        (Malformed, Confirm(_)) => "the member is not registered",
+        (Malformed, AgentStep::Schedule(_)) => {
+            "a window lasts from 1 second to 366 days, and its offset is shorter"
+        }
+        _ => return None,
+    })
+}

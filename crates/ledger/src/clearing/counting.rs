@@ -1,0 +1,283 @@
+//! Counts payments between institutions, and refuses those that exceed a share.
+//!
+//! A function here that can refuse is the last check of its payment, and also its first write. A payment
+//! that ends later reserves its amount now, so its end is never refused.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tributary_routing::routing_account;
+use tributary_types::payment::Payment;
+use tributary_types::{
+    AccountClass, AccountId, Amount, AssetId, BlockHeight, InstitutionId, OutcomeCode, PaymentKind,
+};
+
+use super::tally::Tally;
+use super::{Holder, ensure, signed};
+use crate::execute::payment::PaymentContext;
+use crate::ledger::{ChainState, Ledger};
+use crate::limits::{PAID_TO_OTHERS_MAX, PAYMENT_AMOUNT_MAX};
+use crate::refusal::Refusal;
+use crate::state::Core;
+use crate::terms::Hold;
+
+/// What one institution pays another.
+#[derive(Debug, Clone, Copy)]
+struct Flow {
+    asset: AssetId,
+    payer: InstitutionId,
+    payee: InstitutionId,
+    amount: i128,
+}
+
+impl Flow {
+    /// `None` within an institution. Only a faulty chain can hand over a hold above the largest payment.
+    #[inline(always)]
+    fn new(debit: AccountId, credit: AccountId, asset: AssetId, amount: Amount) -> Option<Self> {
+        (!debit.has_sponsor_of(credit)).then(|| Self {
+            asset,
+            payer: debit.institution(),
+            payee: credit.institution(),
+            amount: signed(amount.min(Amount::new(PAYMENT_AMOUNT_MAX))),
+        })
+    }
+
+    #[inline(always)]
+    fn of(payment: &Payment) -> Option<Self> {
+        Self::new(payment.debit, payment.credit, payment.asset, payment.amount)
+    }
+
+    fn held(hold: &Hold, amount: Amount) -> Option<Self> {
+        Self::new(hold.payer, hold.merchant, hold.asset, amount)
+    }
+}
+
+impl Tally {
+    #[inline(always)]
+    const fn can_pay(&self, amount: i128) -> bool {
+        (amount <= self.share || !self.is_enforced) && self.taken() < PAID_TO_OTHERS_MAX
+    }
+}
+
+impl Core {
+    /// For a payment that commits now, and neither issues nor redeems.
+    #[inline(always)]
+    pub(crate) fn clear(&mut self, payment: &Payment) -> Result<(), Refusal> {
+        let Some(flow) = Flow::of(payment) else { return Ok(()) };
+        if !self.rules.version.has_clearing {
+            return self.check_uncounted(flow);
+        }
+        let payer = self.tallies.change(flow.asset, Some(flow.payer));
+        if !payer.can_pay(flow.amount) {
+            return Err(self.refuse(payment, Some(flow.payer), flow.amount));
+        }
+        payer.pay(flow.amount);
+        self.tallies.change(flow.asset, Some(flow.payee)).receive(flow.amount);
+        Ok(())
+    }
+
+    /// As [`Core::clear`], for any kind of payment.
+    pub(crate) fn clear_with_supply(&mut self, payment: &Payment) -> Result<(), Refusal> {
+        let (asset, amount) = (payment.asset, signed(payment.amount));
+        match (payment.kind, self.tallies.scheme(asset).and_then(|it| it.backing.issuer())) {
+            (PaymentKind::Issue, Some(issuer)) => {
+                ensure(payment.debit.institution() == issuer, OutcomeCode::Unauthorized)?;
+                self.check_share(payment, None, amount)?;
+                self.clear(payment)?;
+                self.tallies.change(asset, None).pay(amount);
+            }
+            (PaymentKind::Redeem, Some(issuer)) => {
+                ensure(payment.credit.institution() == issuer, OutcomeCode::Unauthorized)?;
+                self.clear(payment)?;
+                self.tallies.change(asset, None).receive(amount);
+            }
+            _ => self.clear(payment)?,
+        }
+        Ok(())
+    }
+
+    /// For the legs of a split: all or none.
+    pub(crate) fn clear_legs(&mut self, legs: &[Payment]) -> Result<(), Refusal> {
+        let flows = legs.iter().filter_map(Flow::of);
+        let Some(all) = flows.reduce(|sum, leg| Flow { amount: sum.amount + leg.amount, ..sum })
+        else {
+            return Ok(());
+        };
+        if !self.rules.version.has_clearing {
+            return self.check_uncounted(all);
+        }
+        self.check_share(&legs[0], Some(all.payer), all.amount)?;
+        legs.iter().for_each(|leg| self.count(leg));
+        Ok(())
+    }
+
+    /// For a hold, a refund that must wait, and a transfer to another chain.
+    pub(crate) fn reserve_headroom(&mut self, payment: &Payment) -> Result<(), Refusal> {
+        let Some(flow) = Flow::of(payment) else { return Ok(()) };
+        if !self.rules.version.has_clearing {
+            return self.check_uncounted(flow);
+        }
+        // A report may name only registered institutions, whatever the payee's chain replies.
+        let is_known = self.registry.get().institution(flow.payee).is_some();
+        ensure(
+            is_known || self.tallies.scheme(flow.asset).is_none(),
+            OutcomeCode::UnknownCreditAccount,
+        )?;
+        self.check_share(payment, Some(flow.payer), flow.amount)?;
+        self.change_reserved(Some(flow), 1);
+        Ok(())
+    }
+
+    /// A waiting refund or a transfer has its final outcome.
+    pub(crate) fn end_reservation(&mut self, payment: &Payment, code: OutcomeCode) {
+        self.change_reserved(Flow::of(payment), -1);
+        if code.is_committed() {
+            self.count(payment);
+        }
+    }
+
+    /// This part of a hold is captured, voided or over.
+    pub(crate) fn free_headroom_of(&mut self, hold: &Hold, amount: Amount) {
+        self.change_reserved(Flow::held(hold, amount), -1);
+    }
+
+    /// A hold arrives from another chain, or leaves. Under a scheme it takes its headroom along. Both
+    /// chains agree on that, because no scheme begins during a step of a move.
+    pub(crate) fn move_reservation(&mut self, hold: &Hold, arrives: bool) {
+        let (flow, sign) = (Flow::held(hold, hold.remaining), if arrives { 1 } else { -1 });
+        self.change_reserved(flow, sign);
+        if let Some(flow) = flow.filter(|it| self.tallies.scheme(it.asset).is_some()) {
+            self.tallies.change(flow.asset, Some(flow.payer)).share += sign * flow.amount;
+        }
+    }
+
+    /// For a payment whose headroom is certain.
+    pub(crate) fn count(&mut self, payment: &Payment) {
+        if let Some(flow) = Flow::of(payment).filter(|_| self.rules.version.has_clearing) {
+            self.tallies.change(flow.asset, Some(flow.payer)).pay(flow.amount);
+            self.tallies.change(flow.asset, Some(flow.payee)).receive(flow.amount);
+        }
+    }
+
+    /// Clients repeat a payment that lacked headroom. Later ones of its accounts must not overtake it.
+    #[inline(always)]
+    pub(crate) fn check_turn(&mut self, context: &PaymentContext<'_>) -> Result<(), Refusal> {
+        if self.tallies.postponed.is_empty() { Ok(()) } else { self.postpone_if_behind(context) }
+    }
+
+    #[cold]
+    fn postpone_if_behind(&mut self, context: &PaymentContext<'_>) -> Result<(), Refusal> {
+        let payment = context.payment;
+        if ![payment.debit, payment.credit].iter().any(|it| self.tallies.postponed.contains(it)) {
+            return Ok(());
+        }
+        if let Some(flow) = Flow::of(payment).filter(|it| it.payer == context.institution)
+            && self
+                .tallies
+                .rows
+                .get(&(flow.asset, Some(flow.payer)))
+                .is_some_and(|it| it.wanted.is_some())
+        {
+            self.tallies.change(flow.asset, Some(flow.payer)).want(flow.amount);
+        }
+        self.postpone(payment);
+        Err(Refusal { code: OutcomeCode::NoHeadroom, detail: Amount::new(1) })
+    }
+
+    /// The payee's payments wait too, if they can be in this batch and may need this money.
+    fn postpone(&mut self, &Payment { debit, credit, .. }: &Payment) {
+        let is_proxy = debit.class() == AccountClass::User && credit.class() == AccountClass::Hf;
+        let payee = Some(credit).filter(|_| credit.has_sponsor_of(debit) && !is_proxy);
+        let accounts = payee.into_iter().chain([routing_account(debit, credit)]);
+        self.tallies.postponed.extend(accounts.filter(|it| it.class() != AccountClass::Issuer));
+    }
+
+    fn check_share(
+        &mut self,
+        payment: &Payment,
+        holder: Holder,
+        amount: i128,
+    ) -> Result<(), Refusal> {
+        if self.tallies.change(payment.asset, holder).can_pay(amount) {
+            Ok(())
+        } else {
+            Err(self.refuse(payment, holder, amount))
+        }
+    }
+
+    #[cold]
+    fn refuse(&mut self, payment: &Payment, holder: Holder, amount: i128) -> Refusal {
+        let payer = self.tallies.change(payment.asset, holder);
+        if payer.taken() >= PAID_TO_OTHERS_MAX {
+            return OutcomeCode::AmountOverflow.into();
+        }
+        payer.want(amount);
+        self.postpone(payment);
+        OutcomeCode::NoHeadroom.into()
+    }
+
+    /// A scheme raises the rules only at the end of the block that brings it.
+    fn check_uncounted(&self, flow: Flow) -> Result<(), Refusal> {
+        ensure(
+            self.tallies.scheme(flow.asset).is_none_or(|it| !it.is_enforced),
+            OutcomeCode::NoHeadroom,
+        )
+    }
+
+    fn change_reserved(&mut self, flow: Option<Flow>, sign: i128) {
+        if let Some(flow) = flow.filter(|_| self.rules.version.has_clearing) {
+            self.tallies.change(flow.asset, Some(flow.payer)).reserve(sign * flow.amount);
+        }
+    }
+}
+
+impl Ledger {
+    /// Reserves for all that is open after this block, and notes which assets have had payments.
+    pub(super) fn begin_counting(&mut self, height: BlockHeight) {
+        for ((asset, holder), amount) in self.open_amounts() {
+            self.core.tallies.change(asset, holder).reserve(amount);
+        }
+        let mut used = BTreeSet::new();
+        if self.registry().institutions().len() > 1 {
+            used.extend(
+                self.core.accounts.rows().iter().filter(|it| !it.last.is_none()).map(|it| it.asset),
+            );
+            if let ChainState::Hf(hf) = &self.chain_state {
+                used.extend(
+                    hf.merchants.rows().iter().filter(|it| !it.last.is_none()).map(|it| it.asset),
+                );
+            }
+        }
+        used.retain(|asset| self.core.tallies.scheme(*asset).is_none_or(|it| !it.is_enforced));
+        let reporting = self.core.tallies.reporting.change();
+        (reporting.counts_after, reporting.uncounted) = (height, used.into_iter().collect());
+    }
+
+    /// Whether exactly the open payments are reserved, and the positions of each asset sum to zero.
+    pub(crate) fn are_tallies_consistent(&self) -> bool {
+        let (rows, mut sums) = (self.core.tallies.rows.rows(), BTreeMap::<_, i128>::new());
+        if !self.core.rules.version.has_clearing {
+            return rows.is_empty();
+        }
+        for row in rows.iter().filter(|it| it.holder.is_some()) {
+            *sums.entry(row.asset).or_default() += row.turnover.net();
+        }
+        let reserved = rows
+            .iter()
+            .filter(|it| it.reserved != 0)
+            .map(|it| ((it.asset, it.holder), it.reserved));
+        sums.values().all(|sum| *sum == 0) && self.open_amounts() == reserved.collect()
+    }
+
+    fn open_amounts(&self) -> BTreeMap<(AssetId, Holder), i128> {
+        let mut sums = BTreeMap::new();
+        let ChainState::User(user) = &self.chain_state else { return sums };
+        let refunds = user.waiting.values().flat_map(|queue| queue.iter()).map(|it| &it.payment);
+        let transfers = self.core.channels.peers().flat_map(|peer| user.transfers.to(peer));
+        let holds =
+            self.core.terms.holds.table.iter().filter_map(|it| Flow::held(it, it.remaining));
+        for flow in refunds.chain(transfers).filter_map(Flow::of).chain(holds) {
+            *sums.entry((flow.asset, Some(flow.payer))).or_default() += flow.amount;
+        }
+        sums
+    }
+}
