@@ -8,7 +8,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
-use tributary_client::{ChainId, Client, ItemError, ItemResult, Request};
+use tokio::time::Instant;
+use tributary_client::{
+    ChainId, Client, ItemError, ItemResult, OnNoHeadroom, OutcomeCode, Request,
+};
 
 use crate::limits::{JOIN_TIME_EACH, JOIN_TIME_MAX};
 
@@ -36,11 +39,7 @@ impl Joiner {
             tokio::spawn(async move {
                 tokio::time::sleep(join_time(under_way)).await;
                 let group = groups.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
-                let (items, senders) = group.unwrap_or_default();
-                for (sender, result) in senders.into_iter().zip(client.submit(&items).await) {
-                    // The caller may have left.
-                    _ = sender.send(result);
-                }
+                submit_group(&client, group.unwrap_or_default()).await;
             });
             Group::default()
         });
@@ -52,6 +51,26 @@ impl Joiner {
                 Err(ItemError::Unanswered { attempts: 1, last, may_have_executed: true })
             })
         }
+    }
+}
+
+/// Payments that lack headroom are repeated apart, so that the others do not wait for them.
+async fn submit_group(client: &Client, (items, senders): Group) {
+    let began = Instant::now();
+    let results = client.on_no_headroom(OnNoHeadroom::Return).submit(&items).await;
+    let (mut again, mut waiting) = Group::default();
+    for ((item, sender), result) in items.into_iter().zip(senders).zip(results) {
+        if result.as_ref().is_ok_and(|it| it.receipt.code == OutcomeCode::NoHeadroom) {
+            again.push(item);
+            waiting.push(sender);
+        } else {
+            // The caller may have left.
+            _ = sender.send(result);
+        }
+    }
+    let client = client.with_deadline(client.deadline().saturating_sub(began.elapsed()));
+    for (sender, result) in waiting.into_iter().zip(client.submit(&again).await) {
+        _ = sender.send(result);
     }
 }
 

@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tributary_client::{Batch, Client, ItemResult, OutcomeCode, PaymentDraft, SigningKey};
+use tributary_client::{
+    Batch, Client, ItemResult, OnNoHeadroom, OutcomeCode, PaymentDraft, SigningKey,
+};
 
 use crate::mixed::{Item, MixedLoad, Part};
 use crate::stats::{AnsweredRequest, LoadStats};
@@ -68,16 +70,20 @@ impl Answered {
 
 impl Sender {
     /// Payers are grouped by chain at the start. Those that have moved since need the router.
+    /// Payments that lack headroom go there too, so that the rest of their batch is not repeated.
     async fn submit(&self, drafts: &[PaymentDraft], batches: &[Batch]) -> Vec<ItemResult> {
         let client = &self.client;
         let mut results = match batches {
-            [batch] => client.submit_batch(batch).await,
+            [batch] => client.on_no_headroom(OnNoHeadroom::Return).submit_batch(batch).await,
             _ => return client.submit(drafts).await,
         };
-        let is_moved =
-            |it: &ItemResult| it.as_ref().is_ok_and(|it| it.receipt.code == OutcomeCode::Moved);
-        let moved = results.iter_mut().zip(drafts).filter(|(result, _)| is_moved(result));
-        let (places, again): (Vec<_>, Vec<PaymentDraft>) = moved.unzip();
+        let is_open = |it: &ItemResult| {
+            it.as_ref().is_ok_and(|it| {
+                matches!(it.receipt.code, OutcomeCode::Moved | OutcomeCode::NoHeadroom)
+            })
+        };
+        let open = results.iter_mut().zip(drafts).filter(|(result, _)| is_open(result));
+        let (places, again): (Vec<_>, Vec<PaymentDraft>) = open.unzip();
         if !again.is_empty() {
             for (place, result) in places.into_iter().zip(client.submit(&again).await) {
                 *place = result;

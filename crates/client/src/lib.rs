@@ -198,6 +198,7 @@ pub use read::payment_list::{InvalidCursor, PaymentCursor, PaymentPage};
 pub use read::proofs::{verify_balance, verify_outcome};
 pub use read::totals::{MerchantFunds, MerchantTotals, MovementSums, Unsettled};
 pub use records::RecordPage;
+pub use tributary_decisions::sdk::headroom::{HEADROOM_WAIT, OnNoHeadroom};
 pub use tributary_decisions::sdk::undecided::{ItemError, ItemResult};
 pub use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, Verdict};
 

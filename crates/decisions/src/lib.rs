@@ -29,6 +29,7 @@ pub mod relay {
 /// The SDK exports most of it.
 #[warn(missing_docs)]
 pub mod sdk {
+    pub mod headroom;
     pub mod undecided;
 
     pub mod verdict;

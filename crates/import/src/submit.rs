@@ -10,8 +10,8 @@ use anyhow::{Context, Result, anyhow, bail};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::task::JoinHandle;
 use tributary_client::{
-    ChainId, Client, ItemError, ItemResult, LookupError, OutcomeCode, PaymentId, Refundable,
-    Request, Verdict, is_remembered, new_payment_id, new_payment_ids,
+    ChainId, Client, ItemError, ItemResult, LookupError, OnNoHeadroom, OutcomeCode, PaymentId,
+    Refundable, Request, Verdict, is_remembered, new_payment_id, new_payment_ids,
 };
 
 use crate::import::READS_MAX;
@@ -73,8 +73,11 @@ impl<'a> Submitter<'a> {
             flight = Some(self.send(chunk).await?);
         }
         let first: Vec<_> = self.pending.iter().map(|pending| pending.first).collect();
-        let finals =
-            self.client.wait_until_final(&first).await.context("repeat the import later")?;
+        let finals = self.client.wait_until_final(&first).await.with_context(|| {
+            self.obstacle
+                .as_ref()
+                .map_or_else(|| "repeat the import later".to_owned(), ToString::to_string)
+        })?;
         for (pending, located) in self.pending.iter().zip(finals) {
             self.journal.finish(pending.own, located.receipt.code)?;
             (self.decided)(pending.index, located.receipt.code);
@@ -126,7 +129,7 @@ impl<'a> Submitter<'a> {
             });
             items.push(item);
         }
-        let client = self.client.clone();
+        let client = self.client.on_no_headroom(OnNoHeadroom::RepeatThenStop);
         let results = tokio::spawn(async move { client.submit(&requests).await });
         Ok(Flight { items, results })
     }
@@ -192,6 +195,17 @@ impl<'a> Submitter<'a> {
                     Verdict::NeverExecuted if code == OutcomeCode::Expired => return Ok(false),
                     _ => bail!("payment {id} may still execute; repeat the import later"),
                 }
+            }
+            // It stays unpaid, as do the later items of its accounts.
+            OutcomeCode::NoHeadroom => {
+                self.stop(|| {
+                    anyhow!(
+                        "the import stops at {reference:?}: {} ({code}). Repeat the import when \
+                         there is room again: it pays the rest in order",
+                        code.reason()
+                    )
+                });
+                return Ok(true);
             }
             OutcomeCode::TooManyKeys => self.stop(|| {
                 anyhow!("a chain has no room for more references: see `rules set --keys-max`")

@@ -63,8 +63,10 @@ impl Admin<'_> {
             encode(&RouterRequest::Operate(Canonical(chosen.collect()))).into()
         };
         let finish = |items: Undecided| (items.refused_in_doubt().to_vec(), items.finish());
-        let (in_doubt, results) =
-            self.client.submit_rounds(times, Some(REQUEST_OPERATIONS_MAX), request, finish).await;
+        let (in_doubt, results) = self
+            .client
+            .submit_rounds(times, Some(REQUEST_OPERATIONS_MAX), request, |_| None, finish)
+            .await;
         for (operation, result) in operations.iter().zip(&results) {
             if let Some(asset) = operation.action.new_asset()
                 && result.as_ref().is_ok_and(|outcome| outcome.receipt.code.is_committed())

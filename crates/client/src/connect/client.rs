@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tributary_decisions::sdk::headroom::OnNoHeadroom;
 use tributary_ledger::genesis::Genesis;
 use tributary_routing::{PlacementRule, RouteTable};
 use tributary_types::{AccountId, BlockHeight, ChainId, Hash, InstitutionId, TimeMs};
@@ -45,6 +46,7 @@ pub struct Client {
     shared: Arc<Shared>,
     deadline: Duration,
     retries: bool,
+    pub(crate) on_no_headroom: OnNoHeadroom,
     /// Set within [`Client::following`].
     pinned: Option<Arc<Pinned>>,
 }
@@ -123,7 +125,13 @@ impl Client {
             routes,
             placement: config.placement,
         };
-        let client = Self { shared: Arc::new(shared), deadline, retries: true, pinned: None };
+        let client = Self {
+            shared: Arc::new(shared),
+            deadline,
+            retries: true,
+            on_no_headroom: OnNoHeadroom::default(),
+            pinned: None,
+        };
         // A client must be able to connect while no chain answers, and to older routers. It then
         // knows the assets of the genesis. `find_asset` asks again and reports the error.
         _ = tokio::time::timeout(ASSETS_WAIT.min(deadline), client.assets()).await;
@@ -144,6 +152,12 @@ impl Client {
     #[must_use]
     pub fn without_retries(&self) -> Self {
         Self { retries: false, ..self.clone() }
+    }
+
+    /// The same client with another way to treat the refusal `no_headroom`.
+    #[must_use]
+    pub fn on_no_headroom(&self, choice: OnNoHeadroom) -> Self {
+        Self { on_no_headroom: choice, ..self.clone() }
     }
 
     pub(crate) const fn retries(&self) -> bool {

@@ -83,12 +83,14 @@ impl Client {
     ///
     /// The router forwards the batch as it is. This costs the router less than collecting and
     /// signing single payments. But it cannot send payments after a slot that moves. They are
-    /// refused as `moved`: submit them again with [`Client::submit`], under the same ids.
+    /// refused as `moved`: submit them again with [`Client::submit`], under the same ids. Do the same with
+    /// payments that end as `no_headroom` [behind another](crate::Detail::BehindAnother).
     #[must_use = "each result can be a refusal"]
     pub async fn submit_batch(&self, batch: &Batch) -> Vec<ItemResult> {
         let request = encode_batch(batch);
-        let results =
-            self.submit_rounds(times_in(batch), None, |_| request.clone(), Undecided::finish).await;
+        let results = self
+            .submit_rounds(times_in(batch), None, |_| request.clone(), |_| None, Undecided::finish)
+            .await;
         let is_moved = |it: &Outcome| it.receipt.code == OutcomeCode::Moved;
         if self.retries() && results.iter().flatten().any(is_moved) {
             // For the next batches. If this fails, they are refused as `moved` and it is tried again.

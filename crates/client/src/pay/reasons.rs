@@ -2,7 +2,9 @@
 
 use tokio::time::{Instant, timeout_at};
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, Amount, Detail, OutcomeCode, PaymentId, Receipt};
+use tributary_types::{
+    AccountClass, AccountId, Amount, Detail, OutcomeCode, PaymentId, PaymentKind, Receipt,
+};
 
 use crate::admin::clock::ClockOffset;
 use crate::connect::client::Client;
@@ -42,6 +44,13 @@ impl Client {
             }
             Detail::Refunded(sum) => format!("{} of the payment is refunded so far", money(sum)),
             Detail::BlockTime(_) | Detail::LongestMs(_) => reason(payment.id, receipt),
+            Detail::BehindAnother => {
+                "it was not tried, because an earlier payment of the same account lacks headroom"
+                    .to_owned()
+            }
+            _ if receipt.code == OutcomeCode::NoHeadroom => {
+                without_headroom(payment, money(payment.amount))
+            }
             _ => about_payer(payment.debit, receipt.code),
         }
     }
@@ -80,6 +89,18 @@ pub(crate) fn reason(id: PaymentId, receipt: &Receipt) -> String {
         }
         _ => receipt.code.reason().to_owned(),
     }
+}
+
+fn without_headroom(payment: &Payment, amount: impl std::fmt::Display) -> String {
+    if payment.kind == PaymentKind::Issue {
+        return format!(
+            "another {amount} would exceed the asset's largest supply, or the issuer's headroom"
+        );
+    }
+    format!(
+        "the paying institution has no headroom for {amount} to another institution: it needs more \
+         cover at the settlement agent, or payments from the others"
+    )
 }
 
 /// To a shop, "the payer" is its customer. So a merchant that pays is called the merchant.

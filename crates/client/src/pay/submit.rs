@@ -12,6 +12,7 @@
 //!   its own payers.
 //! - If a chain refuses an id as `from_future` although its time has come by this machine's clock,
 //!   the chain's clock is behind. The client waits for it and submits the item again.
+//! - An item that lacks headroom is submitted again for a while, as [`OnNoHeadroom`] says.
 //! - If a router's key device does not sign, the client goes on with the next router. After as many
 //!   such answers in a row as there are routers, the call ends and sends no later items.
 //! - At the deadline ([`Client::with_deadline`]) an item without an answer is
@@ -23,14 +24,15 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
 use tributary_chain::terms::{PaymentTerms, Terms};
+use tributary_decisions::sdk::headroom::{HeadroomWait, Next, OnNoHeadroom};
 use tributary_decisions::sdk::undecided::{ItemError, ItemResult, RoundFailure, Undecided};
 use tributary_transport::Backoff;
-use tributary_types::{PaymentRecord, TimeMs};
+use tributary_types::{OutcomeCode, PaymentRecord, TimeMs};
 use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError, RouterReply, RouterRequest};
 use tributary_wire::{BatchOutcomes, Canonical, encode};
 
 use crate::connect::routers::{Attempt, has_error};
-use crate::{Client, Submittable, wall_clock};
+use crate::{Client, Payment, Submittable, wall_clock};
 
 /// # Pay: many requests
 impl Client {
@@ -51,6 +53,10 @@ impl Client {
     /// A request without an answer is submitted again under its own id, through another router if
     /// need be. At the deadline it is [`ItemError::Unanswered`](crate::ItemError::Unanswered).
     ///
+    /// A request that lacks headroom is repeated while the chain fetches more: for
+    /// [`HEADROOM_WAIT`](crate::HEADROOM_WAIT), and as long as others of the call get through. Then its
+    /// code is `no_headroom`, and its id and key are still free. See [`Client::on_no_headroom`].
+    ///
     /// The requests of one payer execute in the order given, if all of them
     /// [have terms](crate::Request::has_terms) or none has. Otherwise those without terms go first,
     /// and each of the two groups has the client's deadline.
@@ -62,13 +68,24 @@ impl Client {
         }
         let (with_terms, plain): (Vec<_>, Vec<_>) = requests.iter().partition(has_terms);
         let mut plain = self.submit_one_form(&plain).await.into_iter();
-        let with_terms = match plain.as_slice().iter().any(has_ended_unsigned) {
+        let with_terms = match plain.as_slice().iter().any(|it| self.ends_call(it)) {
             true => Undecided::new(vec![TimeMs::default(); with_terms.len()]).finish(),
             false => self.submit_one_form(&with_terms).await,
         };
         let mut with_terms = with_terms.into_iter();
         let result = |request| if has_terms(request) { with_terms.next() } else { plain.next() };
         requests.iter().map(result).map(|it| it.expect("each request has a result")).collect()
+    }
+
+    fn ends_call(&self, result: &ItemResult) -> bool {
+        let stops = self.on_no_headroom == OnNoHeadroom::RepeatThenStop;
+        match result {
+            Ok(outcome) => stops && outcome.receipt.code == OutcomeCode::NoHeadroom,
+            Err(ItemError::Unanswered { last, .. }) => {
+                stops || RouterError::is_unsigned_reason(last)
+            }
+            Err(_) => false,
+        }
     }
 
     /// All requests have terms, or none has.
@@ -83,25 +100,36 @@ impl Client {
             times,
             Some(fitting.unwrap_or(REQUEST_PAYMENTS_MAX)),
             encoded,
+            |index| Some(*requests[index].parts().0),
             Undecided::finish,
         )
     }
 
     /// Submits rounds until every item is decided or the deadline has passed. `times` has the time
     /// in each item's id. A round has at most `round_items_max` items; `None` means that it always
-    /// has all. `request` encodes the request for the items with these indexes. `finish` makes the result.
+    /// has all. `request` encodes the request for the items with these indexes. `payment` tells an item's
+    /// payment, and `finish` makes the result.
     pub(crate) async fn submit_rounds<T>(
         &self,
         times: Vec<TimeMs>,
         round_items_max: Option<usize>,
         request: impl Fn(&[usize]) -> Bytes,
+        payment: impl Fn(usize) -> Option<Payment>,
         finish: impl FnOnce(Undecided) -> T,
     ) -> T {
-        let deadline = Instant::now() + self.deadline();
-        let mut items = Undecided::new(times);
+        let began = Instant::now();
+        let deadline = began + self.deadline();
+        let mut items = Undecided::new(times).waiting_for_headroom();
+        let choice = match (self.on_no_headroom, round_items_max) {
+            // No item can be taken out of a signed batch.
+            (OnNoHeadroom::RepeatThenSkip, None) => OnNoHeadroom::RepeatThenStop,
+            (choice, _) => choice,
+        };
+        let (mut headroom, mut limit) =
+            (HeadroomWait::new(choice, self.deadline()), round_items_max);
         let (mut backoff, mut unsigned) = (Backoff::new(), 0);
         loop {
-            let round = items.poll_round(round_items_max);
+            let round = items.poll_round(limit);
             if round.is_empty() || Instant::now() >= deadline {
                 return finish(items);
             }
@@ -115,6 +143,13 @@ impl Client {
                 _ if !self.retries() || unsigned == self.routers().count() => return finish(items),
                 Some(wait_ms) => backoff.wait(wait_ms, deadline).await,
                 None => backoff.reset(),
+            }
+            limit = round_items_max;
+            match headroom.poll(&mut items, began.elapsed(), &payment) {
+                None => {}
+                Some(Next::Pause(pause)) => tokio::time::sleep(pause).await,
+                Some(Next::Send(count)) => limit = limit.map(|it| it.min(count)),
+                Some(Next::Finish) => return finish(items),
             }
         }
     }
@@ -150,10 +185,6 @@ fn record_attempt(items: &mut Undecided, round: &[usize], attempt: Attempt) -> O
     };
     items.handle_failure(round, &failure);
     Some(0)
-}
-
-fn has_ended_unsigned(result: &ItemResult) -> bool {
-    matches!(result, Err(ItemError::Unanswered { last, .. }) if RouterError::is_unsigned_reason(last))
 }
 
 fn has_terms(request: &impl Submittable) -> bool {

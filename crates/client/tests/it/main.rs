@@ -4,6 +4,7 @@
 
 mod connect;
 mod forms;
+mod headroom;
 mod keys;
 mod paid;
 mod reads;

@@ -95,6 +95,9 @@ pub struct Undecided {
     first_open: usize,
     /// See [`Undecided::refused_in_doubt`].
     refused_in_doubt: Vec<(usize, OutcomeCode)>,
+    /// The refusals for headroom of the last round. `None` if such a refusal decides its item.
+    postponed: Option<Vec<(usize, Outcome)>>,
+    remembered: usize,
 }
 
 #[derive(Debug, Clone)]
@@ -129,7 +132,20 @@ impl Undecided {
     #[must_use]
     pub fn new(times: Vec<TimeMs>) -> Self {
         let open = Item::Open { attempts: 0, last: None, may_have_executed: false, fallback: None };
-        Self { items: vec![open; times.len()], times, first_open: 0, refused_in_doubt: Vec::new() }
+        Self {
+            items: vec![open; times.len()],
+            times,
+            first_open: 0,
+            refused_in_doubt: Vec::new(),
+            postponed: None,
+            remembered: 0,
+        }
+    }
+
+    /// Leaves items that lack headroom undecided, for [`HeadroomWait`](super::headroom::HeadroomWait).
+    #[must_use]
+    pub fn waiting_for_headroom(self) -> Self {
+        Self { postponed: Some(Vec::new()), ..self }
     }
 
     /// The items of the next round: the first `limit` undecided ones. Without a limit, these are
@@ -166,16 +182,16 @@ impl Undecided {
             match answer {
                 _ if matches!(self.items[*index], Item::Decided(_)) => {}
                 Ok(outcome) if self.is_chain_clock_behind(*index, &outcome, now) => {
-                    self.wait_for_chain_clock(*index, outcome);
+                    self.repeat_after(*index, outcome, "the chain's time is behind");
                     wait_ms = wait_ms.max(Some(CLOCK_RETRY_MS));
                 }
-                Ok(outcome) => {
-                    let decided = self.result_of(*index, outcome);
-                    if decided.is_err() {
-                        self.refused_in_doubt.push((*index, outcome.receipt.code));
+                Ok(outcome) => match (outcome.receipt.code, &mut self.postponed) {
+                    (code @ OutcomeCode::NoHeadroom, Some(postponed)) => {
+                        postponed.push((*index, outcome));
+                        self.repeat_after(*index, outcome, code.as_str());
                     }
-                    self.items[*index] = Item::Decided(decided);
-                }
+                    _ => self.decide(*index, outcome),
+                },
                 Err(error) => wait_ms = wait_ms.max(self.record_error(*index, error)),
             }
         }
@@ -213,14 +229,33 @@ impl Undecided {
         finished.collect()
     }
 
+    pub(super) fn take_postponed(&mut self) -> Vec<(usize, Outcome)> {
+        self.postponed.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+
+    /// How many items have an outcome that their chain remembers.
+    pub(super) const fn remembered(&self) -> usize {
+        self.remembered
+    }
+
+    #[inline]
+    pub(super) fn decide(&mut self, index: usize, outcome: Outcome) {
+        let decided = self.result_of(index, outcome);
+        if decided.is_err() {
+            self.refused_in_doubt.push((index, outcome.receipt.code));
+        }
+        self.remembered += usize::from(is_remembered(outcome.receipt.code));
+        self.items[index] = Item::Decided(decided);
+    }
+
     /// Whether an item was refused only because the chain's clock is behind.
     fn is_chain_clock_behind(&self, index: usize, outcome: &Outcome, now: TimeMs) -> bool {
         outcome.receipt.code == OutcomeCode::FromFuture && self.times[index] <= now
     }
 
-    /// Leaves an item undecided until the chain's clock has caught up.
-    fn wait_for_chain_clock(&mut self, index: usize, refused: Outcome) {
-        self.leave_open(index, "the chain's time is behind".to_owned(), false);
+    /// Leaves an item undecided after a refusal whose cause can pass.
+    fn repeat_after(&mut self, index: usize, refused: Outcome, reason: &str) {
+        self.leave_open(index, reason.to_owned(), false);
         if let Item::Open { fallback, .. } = &mut self.items[index] {
             *fallback = Some(Box::new(refused));
         }
