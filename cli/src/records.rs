@@ -6,7 +6,8 @@ use anyhow::{Context as _, Error, Result, ensure};
 use clap::{Args, Subcommand};
 use tributary_client::{Client, DocumentFingerprint, RecordSubject, Salt};
 use tributary_files::PRIVATE_MODE;
-use tributary_gateway::record::{DocumentRecord, InstitutionNames};
+use tributary_gateway::record::DocumentRecord;
+use tributary_reports::InstitutionNames;
 
 use crate::commands::definite;
 use crate::commands::verify::{Proof, write};
@@ -122,7 +123,7 @@ impl Subject {
             format!("there is no record {owner}/{name} that you may read: see `records list`")
         })?;
         proof.verify(self.client.genesis()).context("the proof of the record does not hold")?;
-        let shown = self.names.show(&proof.record);
+        let shown = DocumentRecord::of(&proof.record, &self.names);
         if let Some(path) = proof_file {
             write(path, &Proof::Record(Box::new(proof)))?;
         }
@@ -155,7 +156,7 @@ async fn list(client: &Client, limit: u32, format: Format) -> Result<()> {
     let (mut before, mut left) = (None, limit);
     while left > 0 {
         let page = client.records(before, left.min(PAGE_RECORDS)).await?;
-        records.extend(page.records.iter().map(|record| names.show(record)));
+        records.extend(page.records.iter().map(|record| DocumentRecord::of(record, &names)));
         let count = u32::try_from(page.records.len())?;
         (before, left) = (page.next, page.next.map_or(0, |_| left.saturating_sub(count)));
     }

@@ -1,14 +1,10 @@
 //! A record with the names of its institutions, as the API, the command line and the pages show it.
 
 use serde::Serialize;
-use tributary_client::{
-    AskError, Client, DocumentFingerprint, InstitutionEntry, InstitutionId, Record, RecordSubject,
-};
+use tributary_client::{DocumentFingerprint, InstitutionId, Record};
+use tributary_reports::InstitutionNames;
 use tributary_reports::times::iso;
 use utoipa::ToSchema;
-
-/// Each institution is called by its name, or by its number if the name could be misread.
-pub struct InstitutionNames(pub Vec<InstitutionEntry>);
 
 #[derive(Serialize, ToSchema)]
 pub struct DocumentRecord {
@@ -46,53 +42,10 @@ pub struct RecordEntry {
     pub needs: Vec<String>,
 }
 
-impl InstitutionNames {
-    /// # Errors
-    /// [`AskError`] if the registry cannot be read.
-    pub async fn read(client: &Client) -> Result<Self, AskError> {
-        client.institutions().await.map(Self)
-    }
-
-    /// By number or by name.
-    ///
-    /// # Errors
-    /// A sentence, unless exactly one institution is called so.
-    pub fn find(&self, text: &str) -> Result<InstitutionId, String> {
-        let number = text.parse::<InstitutionId>().ok();
-        let mut found =
-            self.0.iter().filter(|it| number.map_or(it.name.as_str() == text, |id| it.id == id));
-        match (found.next(), found.next()) {
-            (Some(entry), None) => Ok(entry.id),
-            (Some(_), Some(_)) => {
-                Err(format!("several institutions are named {text}: give its number"))
-            }
-            (None, _) => Err(format!("there is no institution {text:?}")),
-        }
-    }
-
-    /// Reads `OWNER/NAME`, or a `NAME` of the institution `own`.
-    ///
-    /// # Errors
-    /// A sentence about the wrong part.
-    pub fn subject(&self, text: &str, own: InstitutionId) -> Result<RecordSubject, String> {
-        let wrong = |rule| format!("a subject is NAME or INSTITUTION/NAME, and {rule}");
-        let (owner, name) = match text.split_once('/') {
-            Some((owner, name)) => (self.find(owner).map_err(wrong)?, name),
-            None => (own, text),
-        };
-        Ok(RecordSubject { owner, name: name.parse().map_err(|it| wrong(format!("the {it}")))? })
-    }
-
+impl DocumentRecord {
     #[must_use]
-    pub fn name(&self, id: InstitutionId) -> String {
-        let name = self.0.iter().find(|it| it.id == id).map(|it| it.name.to_string());
-        let is_clear = |name: &String| !name.contains(['/', ',']) && self.find(name) == Ok(id);
-        name.filter(is_clear).unwrap_or_else(|| id.to_string())
-    }
-
-    #[must_use]
-    pub fn show(&self, record: &Record) -> DocumentRecord {
-        let names = |all: &[InstitutionId]| all.iter().map(|id| self.name(*id)).collect();
+    pub fn of(record: &Record, institutions: &InstitutionNames) -> Self {
+        let names = |all: &[InstitutionId]| all.iter().map(|id| institutions.name(*id)).collect();
         let documents = record.documents().map(|it| RecordedDocument {
             fingerprint: it.fingerprint,
             status: it.status().as_str(),
@@ -102,13 +55,13 @@ impl InstitutionNames {
         });
         let entries = record.entries.iter().map(|it| RecordEntry {
             time: iso(it.time),
-            by: self.name(it.by),
+            by: institutions.name(it.by),
             kind: it.kind.as_str(),
             document: it.document,
             needs: names(&it.needs),
         });
-        DocumentRecord {
-            subject: format!("{}/{}", self.name(record.subject.owner), record.subject.name),
+        Self {
+            subject: format!("{}/{}", institutions.name(record.subject.owner), record.subject.name),
             documents: documents.collect(),
             entries: entries.collect(),
         }

@@ -11,7 +11,8 @@ use tributary_client::{
     ProofError, Record, RecordProof, StateProof, is_remembered, load_genesis, verify_balance,
     verify_outcome,
 };
-use tributary_gateway::record::InstitutionNames;
+use tributary_gateway::record::DocumentRecord;
+use tributary_reports::InstitutionNames;
 
 use crate::documents::DocumentOptions;
 
@@ -141,7 +142,7 @@ fn outcome(proof: &OutcomeProof) -> Result<String> {
 }
 
 fn entries(record: &Record, names: &InstitutionNames) -> String {
-    let shown = names.show(record);
+    let shown = DocumentRecord::of(record, names);
     let mut text = format!("These are all entries of {} up to that block:", shown.subject);
     for it in shown.entries {
         text += &format!("\n{} {} {} by {}", it.time, it.document, it.kind, it.by);
@@ -166,7 +167,8 @@ fn check_document(
     };
     match proof {
         Proof::Record(proof) => {
-            let mut all = proof.record.documents().zip(names.show(&proof.record).documents);
+            let mut all =
+                proof.record.documents().zip(DocumentRecord::of(&proof.record, names).documents);
             let (found, shown) = all.find(|it| it.0.fingerprint == document).with_context(other)?;
             let (is_confirmed, words) =
                 (found.status() == DocumentStatus::Confirmed, shown.in_words());

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use tributary_client::{DocumentFingerprint, RecordProof, RecordSubject};
+use tributary_reports::InstitutionNames;
 use utoipa::{IntoParams, ToSchema};
 
 use crate::api_keys::Scope;
@@ -12,7 +13,7 @@ use crate::catalogue::Code;
 use crate::input::{JsonBody, Nothing, Query, Segment};
 use crate::limits::{PAGE_ENTRIES_DEFAULT, PAGE_ENTRIES_MAX};
 use crate::problem::{Problem, unanswered};
-use crate::record::{DocumentRecord, InstitutionNames};
+use crate::record::DocumentRecord;
 
 type Written = Result<(StatusCode, Json<DocumentRecord>), Problem>;
 
@@ -150,7 +151,7 @@ pub async fn list_records(
     let page = caller.client().records(cursor, limit).await?;
     let names = InstitutionNames::read(&caller.client()).await?;
     Ok(Json(RecordList {
-        data: page.records.iter().map(|record| names.show(record)).collect(),
+        data: page.records.iter().map(|record| DocumentRecord::of(record, &names)).collect(),
         next: page.next.map(|cursor| format!("/v1/records?limit={limit}&cursor={cursor}")),
     }))
 }
@@ -206,7 +207,7 @@ impl Subject {
     }
 
     async fn read(&self, caller: &Caller) -> Result<Json<DocumentRecord>, Problem> {
-        Ok(Json(self.names.show(&self.prove(caller).await?.record)))
+        Ok(Json(DocumentRecord::of(&self.prove(caller).await?.record, &self.names)))
     }
 
     /// The entry is written. No failure of the read may suggest otherwise.

@@ -3,7 +3,8 @@
 use maud::html;
 use tributary_client::{DocumentStatus, Record};
 use tributary_gateway::api_keys::Scope;
-use tributary_gateway::record::InstitutionNames;
+use tributary_gateway::record::DocumentRecord;
+use tributary_reports::InstitutionNames;
 
 use super::show;
 use crate::cell::{self, Cell, Tone};
@@ -22,7 +23,7 @@ pub async fn all(visit: Visit) -> Outcome {
     let columns = ["Subject", "Newest document", "~>Documents", "~>Last entry"];
     let mut table = Table::new("Records", &columns);
     for record in &page.records {
-        let shown = names.show(record);
+        let shown = DocumentRecord::of(record, &names);
         table.push([
             cell::name(&shown.subject).linked(&url(&shown.subject)),
             cell::or_none(record.documents().next_back(), |it| status(it.status())),
@@ -45,7 +46,7 @@ pub async fn one(visit: Visit) -> Outcome {
     let names = InstitutionNames::read(&visit.client).await?;
     let record = find(&visit, &names, &visit.segment::<String>("subject")?).await?;
     let record = record.ok_or_else(|| Failure::not_found("This key may read no such record."))?;
-    let shown = names.show(&record);
+    let shown = DocumentRecord::of(&record, &names);
     let mut documents = Table::new("Documents", &["SHA-256", "Status", "~Parties", "~>Added"]);
     for (it, named) in record.documents().zip(&shown.documents) {
         let parties = cell::prose(&named.in_words());
@@ -101,7 +102,7 @@ pub async fn search(visit: &Visit, text: &str) -> Outcome<Vec<Cell>> {
     });
     let named = find(visit, &names, text).await?;
     found.extend(named.filter(|named| found.iter().all(|it| it.subject != named.subject)));
-    let subjects = found.iter().map(|record| names.show(record).subject);
+    let subjects = found.iter().map(|record| DocumentRecord::of(record, &names).subject);
     Ok(subjects.map(|subject| cell::name(&subject).linked(&url(&subject))).collect())
 }
 

@@ -5,67 +5,37 @@
 
 use std::io::{self, Write};
 
-use quick_xml::events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event};
 use tributary_client::{AccountId, Balance, PaymentId, TimeMs, new_payment_id, wall_clock};
 
 use super::{Line, Summary, WriteError, Writer};
 use crate::times::iso;
+use crate::xml::{DIGITS_MAX, Xml, check_currency};
 
 const NAMESPACE: &str = "urn:iso:std:iso:20022:tech:xsd:camt.053.001.08";
-/// The schema's limits for an amount.
-const DECIMALS_MAX: u8 = 5;
-const DIGITS_MAX: usize = 18;
 /// Of an epoch's id in a bank reference, which has at most 35 characters.
 const EPOCH_DIGITS: usize = 8;
 
-pub struct Camt<W: Write>(quick_xml::Writer<W>);
+pub struct Camt<W: Write>(Xml<W>);
 
 impl<W: Write> Camt<W> {
     /// Fails if the schema cannot express the statement. Nothing is written then.
     pub fn new(out: W, summary: &Summary) -> Result<Self, WriteError> {
-        let code = summary.asset.code;
-        let is_currency = code.as_str().len() == 3
-            && code.as_str().bytes().all(|byte| byte.is_ascii_uppercase())
-            && summary.asset.scale <= DECIMALS_MAX;
-        if !is_currency {
-            return Err(WriteError::Unfit(format!(
-                "camt.053 needs a currency of three letters with at most {DECIMALS_MAX} decimals, \
-                 which {code} is not"
-            )));
-        }
+        check_currency("camt.053", &summary.asset)?;
         summary.check_digits("camt.053", DIGITS_MAX)?;
-        Ok(Self(quick_xml::Writer::new_with_indent(out, ' ', 1)))
-    }
-
-    /// Opens the nested elements of a path such as `Acct/Id`.
-    fn open(&mut self, path: &str) -> io::Result<()> {
-        path.split('/').try_for_each(|name| self.0.write_event(Event::Start(BytesStart::new(name))))
-    }
-
-    fn close(&mut self, path: &str) -> io::Result<()> {
-        path.rsplit('/').try_for_each(|name| self.0.write_event(Event::End(BytesEnd::new(name))))
-    }
-
-    fn text(&mut self, path: &str, text: &str) -> io::Result<()> {
-        self.open(path)?;
-        self.0.write_event(Event::Text(BytesText::new(text)))?;
-        self.close(path)
+        Ok(Self(Xml::new(out)))
     }
 
     fn amount(&mut self, summary: &Summary, minor: Balance) -> io::Result<()> {
-        let number = summary.money(minor).decimal();
-        let element = self.0.create_element("Amt");
-        let element = element.with_attribute(("Ccy", summary.asset.code.as_str()));
-        element.write_text_content(BytesText::new(number.trim_start_matches('-')))?;
-        self.text("CdtDbtInd", if minor.is_negative() { "DBIT" } else { "CRDT" })
+        self.0.amount("Amt", minor, &summary.asset)?;
+        self.0.text("CdtDbtInd", if minor.is_negative() { "DBIT" } else { "CRDT" })
     }
 
     fn balance(&mut self, of: &Summary, code: &str, minor: Balance, at: TimeMs) -> io::Result<()> {
-        self.open("Bal")?;
-        self.text("Tp/CdOrPrtry/Cd", code)?;
+        self.0.open("Bal")?;
+        self.0.text("Tp/CdOrPrtry/Cd", code)?;
         self.amount(of, minor)?;
-        self.text("Dt/DtTm", &iso(at))?;
-        self.close("Bal")
+        self.0.text("Dt/DtTm", &iso(at))?;
+        self.0.close("Bal")
     }
 }
 
@@ -75,28 +45,26 @@ impl<W: Write> Writer for Camt<W> {
         // Here a period includes its end. So the closing balance has the date of the last day.
         let from = summary.period.start;
         let to = summary.period.end.minus_ms(1).max(from);
-        self.0.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
-        let document = BytesStart::new("Document").with_attributes([("xmlns", NAMESPACE)]);
-        self.0.write_event(Event::Start(document))?;
-        self.open("BkToCstmrStmt/GrpHdr")?;
-        self.text("MsgId", &id)?;
-        self.text("CreDtTm", &now)?;
-        self.close("GrpHdr")?;
-        self.open("Stmt")?;
-        self.text("Id", &id)?;
-        self.text("CreDtTm", &now)?;
-        self.open("FrToDt")?;
-        self.text("FrDtTm", &iso(from))?;
-        self.text("ToDtTm", &iso(to))?;
-        self.close("FrToDt")?;
-        self.open("Acct")?;
-        self.text("Id/Othr/Id", &account_id(summary.account))?;
-        self.text("Ccy", summary.asset.code.as_str())?;
-        self.text("Nm", &summary.name)?;
-        self.close("Acct")?;
+        self.0.begin(NAMESPACE)?;
+        self.0.open("BkToCstmrStmt/GrpHdr")?;
+        self.0.text("MsgId", &id)?;
+        self.0.text("CreDtTm", &now)?;
+        self.0.close("GrpHdr")?;
+        self.0.open("Stmt")?;
+        self.0.text("Id", &id)?;
+        self.0.text("CreDtTm", &now)?;
+        self.0.open("FrToDt")?;
+        self.0.text("FrDtTm", &iso(from))?;
+        self.0.text("ToDtTm", &iso(to))?;
+        self.0.close("FrToDt")?;
+        self.0.open("Acct")?;
+        self.0.text("Id/Othr/Id", &account_id(summary.account))?;
+        self.0.text("Ccy", summary.asset.code.as_str())?;
+        self.0.text("Nm", &summary.name)?;
+        self.0.close("Acct")?;
         self.balance(summary, "OPBD", summary.opening, from)?;
         self.balance(summary, "CLBD", summary.closing, to)?;
-        self.text("TxsSummry/TtlNtries/NbOfNtries", &summary.count.to_string())
+        self.0.text("TxsSummry/TtlNtries/NbOfNtries", &summary.count.to_string())
     }
 
     fn movement(&mut self, summary: &Summary, line: &Line, _: Balance) -> io::Result<()> {
@@ -108,30 +76,29 @@ impl<W: Write> Writer for Camt<W> {
         let epoch = summary.epochs.as_ref().and_then(|it| it.at(chain, position.height()));
         let suffix = epoch.map(|it| format!("/{:.EPOCH_DIGITS$}", it.id().to_string()));
         let place = format!("{chain}/{position}{}", suffix.unwrap_or_default());
-        self.open("Ntry")?;
+        self.0.open("Ntry")?;
         self.amount(summary, movement.change)?;
-        self.text("Sts/Cd", "BOOK")?;
-        self.text("BookgDt/DtTm", &time)?;
-        self.text("ValDt/DtTm", &time)?;
-        self.text("AcctSvcrRef", &place)?;
-        self.text("BkTxCd/Prtry/Cd", line.words.type_field)?;
-        self.open("NtryDtls/TxDtls/Refs")?;
-        self.text("EndToEndId", if reference.is_empty() { "NOTPROVIDED" } else { &reference })?;
-        self.text("TxId", &payment_id(payment.id))?;
-        self.close("Refs")?;
+        self.0.text("Sts/Cd", "BOOK")?;
+        self.0.text("BookgDt/DtTm", &time)?;
+        self.0.text("ValDt/DtTm", &time)?;
+        self.0.text("AcctSvcrRef", &place)?;
+        self.0.text("BkTxCd/Prtry/Cd", line.words.type_field)?;
+        self.0.open("NtryDtls/TxDtls/Refs")?;
+        self.0.text("EndToEndId", if reference.is_empty() { "NOTPROVIDED" } else { &reference })?;
+        self.0.text("TxId", &payment_id(payment.id))?;
+        self.0.close("Refs")?;
         let party = if movement.change.is_negative() { "Cdtr" } else { "Dbtr" };
-        self.open("RltdPties")?;
-        self.text(&format!("{party}/Pty/Nm"), &line.counterparty)?;
-        self.text(&format!("{party}Acct/Id/Othr/Id"), &account_id(movement.counterparty))?;
-        self.close("Ntry/NtryDtls/TxDtls/RltdPties")
+        self.0.open("RltdPties")?;
+        self.0.text(&format!("{party}/Pty/Nm"), &line.counterparty)?;
+        self.0.text(&format!("{party}Acct/Id/Othr/Id"), &account_id(movement.counterparty))?;
+        self.0.close("Ntry/NtryDtls/TxDtls/RltdPties")
     }
 
     fn end(&mut self, summary: &Summary) -> io::Result<()> {
         let as_of = format!("as of block {} of chain {}", summary.height, summary.chain);
-        self.text("AddtlStmtInf", &as_of)?;
-        self.close("Document/BkToCstmrStmt/Stmt")?;
-        writeln!(self.0.get_mut())?;
-        self.0.get_mut().flush()
+        self.0.text("AddtlStmtInf", &as_of)?;
+        self.0.close("BkToCstmrStmt/Stmt")?;
+        self.0.end()
     }
 }
 
