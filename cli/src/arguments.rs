@@ -12,6 +12,8 @@ use crate::backup::BackupCommand;
 use crate::certificates::CertificatesArguments;
 use crate::charter::CharterCommand;
 use crate::charter::voting::{BallotArguments, ProposalsCommand, ProposeArguments};
+use crate::clearing::ClearingArguments;
+use crate::clearing::reserves::ReservesArguments;
 use crate::cluster::arguments::ClusterCommand;
 use crate::commands::merchants::MerchantsCommand;
 use crate::commands::pay::PayArguments;
@@ -135,10 +137,16 @@ pub enum UserCommand {
     Names(NamesCommand),
     /// Check the books of all chains together. The exit code is 1 if money is missing.
     Books,
+    /// Show what institutions owe each other, limit it by their cover, and settle it in windows.
+    Clearing(ClearingArguments),
+    /// Prove the supply of an asset with one issuer, and set it beside a custodian's statement.
+    ///
+    /// With a statement, the exit code is 0 only if a custodian has confirmed it and it covers the supply.
+    Reserves(ReservesArguments),
     /// Record the fingerprints of documents, and confirm those of other institutions.
     #[command(subcommand)]
     Records(RecordsCommand),
-    /// Check the proof of a payment, a balance or a record.
+    /// Check the proof of a payment, a balance, a record, a window or a supply.
     #[command(subcommand)]
     Proofs(ProofsCommand),
     /// List the institutions, add one, or change their keys.

@@ -3,13 +3,14 @@
 use clap::Command;
 
 /// Every listed command is in one group.
-pub const GROUPS: [(&str, &[&str]); 9] = [
+pub const GROUPS: [(&str, &[&str]); 10] = [
     ("Payments", &["pay", "refund", "holds", "sign", "payments", "import"]),
     ("Accounts", &["accounts", "merchants", "names"]),
     ("Audit", &["books", "records", "proofs"]),
     ("Institutions and access", &["institutions", "keys", "assets", "certificates", "api"]),
     ("Run a cluster", &["status", "top", "cluster", "deploy", "run", "node", "backup"]),
     ("Change a cluster", &["chain", "validator", "placement", "operations", "rules"]),
+    ("Settle between institutions", &["clearing", "reserves"]),
     ("Decide as a consortium", &["charter", "propose", "proposals", "approve"]),
     ("Try and measure", &["demo", "sample", "loadtest"]),
     ("Shell", &["completions"]),

@@ -9,6 +9,7 @@ mod arguments;
 mod backup;
 mod certificates;
 mod charter;
+mod clearing;
 mod cluster;
 mod commands;
 mod confirm;
@@ -57,6 +58,7 @@ use output::{Format, print_line};
 /// What the fuzz targets use. It may change at any time.
 #[doc(hidden)]
 pub mod fuzzing {
+    pub use crate::clearing::reserves::CustodianStatement;
     pub use crate::commands::verify::Proof;
 }
 
@@ -71,6 +73,11 @@ pub fn main() -> ExitCode {
         matches!(command, Command::User(UserCommand::Merchants(MerchantsCommand::Statement(_))));
     if output.is_for_statements() && !is_statement {
         misused(output::ONLY_STATEMENTS);
+    }
+    if output == Format::Pacs009
+        && !matches!(&command, Command::User(UserCommand::Clearing(it)) if it.shows_one_window())
+    {
+        misused(output::ONLY_WINDOWS);
     }
     match command {
         Command::Run(role) => run::run(&role),
@@ -146,6 +153,8 @@ async fn execute(
         UserCommand::Payments(PaymentsCommand::Show(it)) => {
             return payment::run(&root(), &it, format).await;
         }
+        UserCommand::Clearing(it) => clearing::run(&root(), it, format).await?,
+        UserCommand::Reserves(it) => clearing::reserves::run(&root(), &it, format).await?,
         UserCommand::Records(it) => records::run(root, it, format).await?,
         UserCommand::Rules(it) => rules::run(&client().await?, &root(), it, format).await?,
         UserCommand::Assets(it) => registry::assets(&client().await?, &root(), it, format).await?,
@@ -183,16 +192,18 @@ async fn execute(
 }
 
 async fn propose(root: PathBuf, arguments: &ProposeArguments, format: Format) -> Result<()> {
-    use UserCommand::{Assets, Charter, Institutions, Rules, Shape};
+    use UserCommand::{Assets, Charter, Clearing, Institutions, Rules, Shape};
     if arguments.words.iter().any(|word| word.to_string_lossy().starts_with("--cluster")) {
         misused("give --cluster before `propose`");
     }
     let words = std::iter::once("tributary".into()).chain(arguments.words.clone()).collect();
     let inner = Arguments::read(words).unwrap_or_else(|error| error.exit());
-    let Command::User(command @ (Assets(_) | Charter(_) | Institutions(_) | Rules(_) | Shape(_))) =
-        inner.command
-    else {
-        misused("only changes of the cluster, its assets, its keys and its charter are proposed");
+    let command = match inner.command {
+        Command::User(it @ (Assets(_) | Charter(_) | Institutions(_) | Rules(_) | Shape(_))) => it,
+        Command::User(Clearing(it)) if it.needs_members() => Clearing(it),
+        _ => misused(
+            "only changes of the cluster, its assets, its keys and its charter are proposed",
+        ),
     };
     let format = if inner.output == Format::Table { format } else { inner.output };
     let command = Box::pin(execute(Some(root.clone()), format, command));

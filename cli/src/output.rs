@@ -58,6 +58,9 @@ pub enum Format {
     Camt053,
     /// Apache Parquet, for `merchants statement` only.
     Parquet,
+    /// ISO 20022 XML, for the transfers of a window of `clearing` only.
+    #[value(name = "pacs.009", alias = "pacs009")]
+    Pacs009,
 }
 
 impl Format {
@@ -67,6 +70,8 @@ impl Format {
 }
 
 pub const ONLY_STATEMENTS: &str = "only `merchants statement` is written as camt.053 or Parquet";
+pub const ONLY_WINDOWS: &str =
+    "only `clearing close`, `release` and `windows NUMBER` are written as pacs.009";
 
 /// A result as rows of named columns.
 pub struct Rows {
@@ -142,6 +147,7 @@ pub fn print(format: Format, rows: &Rows, json: &impl Serialize) -> anyhow::Resu
         }
         Format::Table => write(&format!("{}\n", table(rows).trim_fmt())),
         Format::Camt053 | Format::Parquet => bail!(ONLY_STATEMENTS),
+        Format::Pacs009 => bail!(ONLY_WINDOWS),
     }
 }
 

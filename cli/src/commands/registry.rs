@@ -13,6 +13,7 @@ use tributary_ledger::Registry;
 use tributary_service::keys;
 
 use crate::charter::consent::apply;
+use crate::clearing::decide::BackingOptions;
 use crate::connect::connect;
 use crate::currencies::{self, DECIMALS_MAX};
 use crate::keys::print_key;
@@ -32,6 +33,8 @@ pub enum AssetsCommand {
         #[arg(long, alias = "scale")]
         #[arg(value_parser = clap::value_parser!(u8).range(..=i64::from(DECIMALS_MAX)))]
         decimals: Option<u8>,
+        #[command(flatten)]
+        backing: BackingOptions,
     },
 }
 
@@ -86,7 +89,7 @@ pub async fn assets(
     format: Format,
 ) -> Result<()> {
     let mut assets = client.assets().await.map_err(unreadable)?;
-    if let AssetsCommand::Add { code, decimals } = command {
+    if let AssetsCommand::Add { code, decimals, backing } = command {
         let (id, given) = match assets.iter().find(|known| known.code == code) {
             Some(known) if decimals.is_none_or(|it| it == known.scale) => {
                 (known.id, Some(known.scale))
@@ -99,7 +102,7 @@ pub async fn assets(
         };
         let asset =
             AssetEntry { id, code, scale: currencies::decimals(code, given, "--decimals N")? };
-        apply(client, root, AdminAction::Register(RegistryChange::Asset(asset.clone()))).await?;
+        backing.add_asset(client, root, asset.clone()).await?;
         assets = vec![asset];
     }
     let (mut rows, mut documents) = (Rows::new(&["currency", "decimals", "number"]), Vec::new());

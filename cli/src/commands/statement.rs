@@ -37,6 +37,7 @@ pub async fn run(
             bail!(WrongUsage("Parquet is not text: add `> FILE`".to_owned()))
         }
         Format::Parquet => statement::Format::Parquet,
+        Format::Pacs009 => bail!(crate::output::ONLY_WINDOWS),
     };
     let (merchant, period) =
         (find_merchant(client, root, name).await?.id, (period.from, period.to));

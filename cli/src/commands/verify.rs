@@ -7,9 +7,9 @@ use clap::Subcommand;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tributary_client::{
-    BlockProof, DocumentFingerprint, DocumentStatus, Genesis, OutcomeProof, PaymentDocumentProof,
-    ProofError, Record, RecordProof, StateProof, is_remembered, load_genesis, verify_balance,
-    verify_outcome,
+    BlockProof, ClearingProof, DocumentFingerprint, DocumentStatus, Genesis, OutcomeProof,
+    PaymentDocumentProof, ProofError, Record, RecordProof, StateProof, is_remembered, load_genesis,
+    verify_balance, verify_outcome,
 };
 use tributary_gateway::record::DocumentRecord;
 use tributary_reports::InstitutionNames;
@@ -23,7 +23,7 @@ pub enum ProofsCommand {
     /// With a document, the exit code is 0 only if all its parties have confirmed it in the record, or
     /// if the payment carries it and was carried out.
     Verify {
-        /// A file written by `payments show`, `merchants show` or `records show` with --proof.
+        /// A file that a command has written with --proof.
         proof: PathBuf,
         /// The genesis file, by default that of --cluster.
         #[arg(long)]
@@ -56,6 +56,8 @@ pub enum Proof {
     Record(Box<RecordProof>),
     /// Of the outcome of a payment, and of the fingerprint that it carries.
     Payment(Box<PaymentDocumentProof>),
+    /// Of an asset's supply, or of a window.
+    Clearing(Box<ClearingProof>),
 }
 
 impl Proof {
@@ -68,6 +70,7 @@ impl Proof {
             Self::Block(proof) => proof.verify(genesis),
             Self::Record(proof) => proof.verify(genesis),
             Self::Payment(proof) => proof.verify(genesis),
+            Self::Clearing(proof) => proof.verify(genesis),
         }
     }
 }
@@ -77,13 +80,8 @@ pub fn write(path: &Path, proof: &Proof) -> Result<()> {
     std::fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Checks the proof in `path` against `genesis`. Returns what it proves, in words.
-pub fn run(
-    path: &Path,
-    genesis: &Path,
-    epochs: Option<&Path>,
-    document: Option<DocumentFingerprint>,
-) -> Result<String> {
+/// Does not verify it.
+pub fn read(path: &Path) -> Result<Proof> {
     let text =
         std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
     let no_proof = || format!("{} holds no proof", path.display());
@@ -92,6 +90,17 @@ pub fn run(
     if serde_json::from_str::<Value>(&text)? != serde_json::to_value(&proof)? {
         bail!("{} has fields that are not part of a proof", path.display());
     }
+    Ok(proof)
+}
+
+/// Checks the proof in `path` against `genesis`. Returns what it proves, in words.
+pub fn run(
+    path: &Path,
+    genesis: &Path,
+    epochs: Option<&Path>,
+    document: Option<DocumentFingerprint>,
+) -> Result<String> {
+    let proof = read(path)?;
     let genesis = load_genesis(genesis)?;
     let does_not_hold = || format!("{} does not hold", path.display());
     proof.verify(&genesis).with_context(does_not_hold)?;
@@ -99,6 +108,7 @@ pub fn run(
         Proof::Outcome(proof) => (&proof.header, None),
         Proof::Balance(proof) => (&proof.header, None),
         Proof::Block(proof) => (&proof.header, None),
+        Proof::Clearing(proof) => (&proof.block.header, None),
         Proof::Record(proof) => (&proof.block.header, None),
         Proof::Payment(proof) => (&proof.outcome.header, Some(&proof.document.block.header)),
     };
@@ -130,6 +140,7 @@ fn fact(proof: &Proof, names: &InstitutionNames) -> Result<String> {
             let fingerprint = proof.document.fingerprint;
             format!("{}\nIt carries the fingerprint {fingerprint}.", outcome(&proof.outcome)?)
         }
+        Proof::Clearing(proof) => crate::clearing::windows::proved_facts(proof, names),
         Proof::Record(proof) => entries(&proof.record, names),
     })
 }
@@ -184,7 +195,7 @@ fn check_document(
             let unpaid = if code.is_committed() { "" } else { " A hold or void pays nothing." };
             Ok(format!("The document matches.{unpaid}"))
         }
-        Proof::Outcome(_) | Proof::Balance(_) | Proof::Block(_) => bail!(
+        Proof::Outcome(_) | Proof::Balance(_) | Proof::Block(_) | Proof::Clearing(_) => bail!(
             "this proof has no fingerprint: take one of `records show --proof` or `payments show --document-proof`"
         ),
     }

@@ -28,6 +28,7 @@ pub async fn number(
         view.iter().flat_map(|it| &it.value.proposals).filter(|it| it.1.requirement.is_some());
     let proposed = open.flat_map(|it| &it.0.resolution.actions).filter_map(|action| match action {
         AdminAction::Register(RegistryChange::Asset(it)) => Some(it),
+        AdminAction::ChangeClearing(change) => change.new_asset(),
         _ => None,
     });
     let (same, others): (Vec<_>, Vec<_>) = proposed.partition(|it| it.code == code);

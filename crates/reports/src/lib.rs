@@ -2,6 +2,7 @@
 
 mod cell;
 pub mod charter;
+pub mod clearing;
 mod compat;
 pub mod currencies;
 pub mod display_names;

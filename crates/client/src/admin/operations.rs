@@ -110,11 +110,13 @@ impl Admin<'_> {
         self,
         operation: Operation,
     ) -> Result<Outcome, OperationError> {
-        let id = operation.id;
-        let outcome = self.operate_and_place(&mut [operation]).await.remove(0)?;
+        let (id, mut operations) = (operation.id, [operation]);
+        let outcome = self.operate_and_place(&mut operations).await.remove(0)?;
         let code = outcome.receipt.code;
         if !code.is_committed() {
-            return Err(OperationError::Refused { code, reason: reason(id, &outcome.receipt) });
+            let own = crate::clearing::reasons::explain(&operations[0].action, code);
+            let reason = own.map_or_else(|| reason(id, &outcome.receipt), str::to_owned);
+            return Err(OperationError::Refused { code, reason });
         }
         Ok(outcome)
     }

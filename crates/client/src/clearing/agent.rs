@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 use super::Clearing;
 use crate::{
     Action, AgentOrder, AgentStep, AskError, AssetId, ChainId, OperationError, OutcomeCode,
-    Schedule, ShortId, WindowReport, Wire, WirePurpose, operation,
+    Schedule, ShortId, WindowReport, Wire, operation,
 };
 
 /// A window waits so long for the chains' reports, beyond the settlement interval.
@@ -104,57 +104,7 @@ impl Clearing<'_> {
     }
 
     async fn order(self, asset: AssetId, step: AgentStep) -> Result<(), OperationError> {
-        let action = Action::Clear(Box::new(AgentOrder { asset, step: step.clone() }));
-        match self.client.admin().commit_operation(operation(action)).await {
-            Err(OperationError::Refused { code, reason }) => Err(OperationError::Refused {
-                code,
-                reason: explain(&step, code).map_or(reason, str::to_owned),
-            }),
-            result => result.map(drop),
-        }
+        let action = Action::Clear(Box::new(AgentOrder { asset, step }));
+        self.client.admin().commit_operation(operation(action)).await.map(drop)
     }
-}
-
-/// These orders have no outcome codes of their own, so this says what a code means here.
-const fn explain(step: &AgentStep, code: OutcomeCode) -> Option<&'static str> {
-    use AgentStep::{Close, Confirm, Release, Resume};
-    use OutcomeCode::{
-        InsufficientFunds, KeyReused, LimitReached, Malformed, NoHeadroom, RegistryConflict,
-        StatusConflict, Unauthorized,
-    };
-    Some(match (code, step) {
-        (Unauthorized, _) => {
-            "only the asset's settlement agent can do that, and not while it is suspended"
-        }
-        (StatusConflict, Confirm(Wire { is_lost: true, .. })) => {
-            "lost wires are taken only after a restore, until the agent resumes"
-        }
-        (StatusConflict, _) => {
-            "the cluster was restored: enter the wires since the backup again, and then resume"
-        }
-        (KeyReused, _) => "the key belongs to another wire",
-        (InsufficientFunds, _) => "the member has less cover than that",
-        (NoHeadroom, _) => {
-            "the member needs this cover for its debts and open holds, or a chain with a share of it is down"
-        }
-        (LimitReached, _) => "the journal of clearing is full",
-        (RegistryConflict, Confirm(_) | Release(_)) => {
-            "the window has no open transfer of this member, or its payout is not released"
-        }
-        (RegistryConflict, Close(_)) => "that is not the open window",
-        (RegistryConflict, Resume(_)) => "that is not the present epoch",
-        (
-            Malformed,
-            Confirm(Wire {
-                is_lost: false,
-                purpose: WirePurpose::PaidIn(_) | WirePurpose::PaidOut(_),
-                ..
-            }),
-        ) => "only a wire that a restore has lost can be without its window",
-        (Malformed, Confirm(_)) => "the member is not registered",
-        (Malformed, AgentStep::Schedule(_)) => {
-            "a window lasts from 1 second to 366 days, and its offset is shorter"
-        }
-        _ => return None,
-    })
 }

@@ -2,6 +2,7 @@
 
 mod agent;
 mod read;
+pub(crate) mod reasons;
 
 pub use self::agent::{ClosedWindow, WindowError};
 pub use self::read::Positions;

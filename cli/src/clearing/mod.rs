@@ -1,0 +1,191 @@
+//! `clearing`: positions, cover and windows between institutions.
+
+pub mod decide;
+pub mod positions;
+pub mod reserves;
+pub mod windows;
+mod wires;
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context as _, Error, Result, bail};
+use clap::{Args, Subcommand};
+use tributary_client::{Amount, AmountText, AssetCode, AssetEntry, Client, InstitutionId, Scheme};
+use tributary_reports::InstitutionNames;
+use tributary_reports::charter::words::list;
+use tributary_reports::times::parse_period;
+
+use self::decide::Decision;
+use self::wires::WireCommand;
+use crate::connect::connect;
+use crate::exit::{WrongUsage, tell};
+use crate::names::parse_currency;
+use crate::output::Format;
+
+/// A read waits so long for a chain that is behind with its reports.
+const REPORTS_WAIT: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Args)]
+pub struct ClearingArguments {
+    /// The asset. It may be left out if only one has a settlement agent.
+    #[arg(long, global = true, value_parser = parse_currency, value_name = "CODE")]
+    currency: Option<AssetCode>,
+    #[command(subcommand)]
+    command: ClearingCommand,
+}
+
+#[derive(Debug, Subcommand)]
+enum ClearingCommand {
+    /// Show cover, position and headroom. A member sees its own; the agent and auditors see all.
+    Positions,
+    /// List the closed windows, newest first, or show one.
+    Windows {
+        /// The window to show. Its proof is checked.
+        number: Option<u64>,
+        /// Also write that proof to this file.
+        #[arg(long, value_name = "FILE", requires = "number")]
+        proof: Option<PathBuf>,
+        /// The most windows to list.
+        #[arg(long, default_value_t = 10, conflicts_with = "number")]
+        limit: u32,
+    },
+    /// List wires, windows and warnings, newest first.
+    Log {
+        /// The most entries to list.
+        #[arg(long, default_value_t = 100)]
+        limit: u32,
+    },
+    /// As the agent: close the open window, release its payouts, and show its transfers.
+    Close {
+        /// The window's number. With it, a repeated command closes no second window.
+        number: Option<u64>,
+    },
+    /// As the agent: take a window's payouts from the creditors' headroom, so that you may wire them.
+    Release {
+        /// The window.
+        number: u64,
+    },
+    /// As the agent: let the clock close windows.
+    Schedule {
+        /// Such as 1h or 1d. Days begin at midnight in UTC.
+        #[arg(long, value_parser = parse_period, value_name = "PERIOD", required_unless_present = "off")]
+        every: Option<Duration>,
+        /// How long after the start of each period, such as 16h.
+        #[arg(long, value_parser = parse_period, value_name = "PERIOD")]
+        offset: Option<Duration>,
+        /// Close windows only by command.
+        #[arg(long, conflicts_with_all = ["every", "offset"])]
+        off: bool,
+    },
+    #[command(flatten)]
+    Wire(WireCommand),
+    /// As the agent: declare that all wires which a restore has lost are entered again.
+    Resume,
+    #[command(flatten)]
+    Decide(Decision),
+}
+
+impl ClearingArguments {
+    pub const fn shows_one_window(&self) -> bool {
+        use ClearingCommand::{Close, Release, Windows};
+        matches!(self.command, Close { .. } | Release { .. } | Windows { number: Some(_), .. })
+    }
+
+    /// Whether it needs an operator or a resolution.
+    pub const fn needs_members(&self) -> bool {
+        matches!(self.command, ClearingCommand::Decide(_))
+    }
+}
+
+pub async fn run(root: &Path, arguments: ClearingArguments, format: Format) -> Result<()> {
+    let it = &ClearingContext::open(root, arguments.currency, format).await?;
+    match arguments.command {
+        ClearingCommand::Positions => positions::show(it).await,
+        ClearingCommand::Windows { number: Some(number), proof, .. } => {
+            windows::show(it, number, proof.as_deref()).await
+        }
+        ClearingCommand::Windows { number: None, limit, .. } => windows::list(it, limit).await,
+        ClearingCommand::Log { limit } => wires::log(it, limit).await,
+        ClearingCommand::Close { number } => windows::close(it, number).await,
+        ClearingCommand::Release { number } => windows::release(it, number).await,
+        ClearingCommand::Schedule { every, offset, .. } => {
+            windows::schedule(it, every, offset).await
+        }
+        ClearingCommand::Wire(command) => wires::confirm(it, command).await,
+        ClearingCommand::Resume => wires::resume(it).await,
+        ClearingCommand::Decide(decision) => decide::run(it, root, decision).await,
+    }
+}
+
+/// What all these commands work with.
+struct ClearingContext {
+    client: Client,
+    names: InstitutionNames,
+    /// That of --currency.
+    asset: Option<AssetEntry>,
+    format: Format,
+}
+
+impl ClearingContext {
+    async fn open(root: &Path, currency: Option<AssetCode>, format: Format) -> Result<Self> {
+        let client = connect(root).await?;
+        let asset = match currency {
+            Some(code) => Some(
+                client
+                    .find_asset(code)
+                    .await?
+                    .cloned()
+                    .with_context(|| format!("there is no asset {code}: see `assets list`"))?,
+            ),
+            None => None,
+        };
+        Ok(Self { names: InstitutionNames::read(&client).await?, client, asset, format })
+    }
+
+    /// Those with an agent, or only that of --currency.
+    async fn schemes(&self) -> Result<Vec<Scheme>> {
+        let mut all = self.client.clearing().schemes().await?;
+        all.retain(|it| {
+            it.backing.agent().is_some()
+                && self.asset.as_ref().is_none_or(|asset| *asset == it.asset)
+        });
+        Ok(all)
+    }
+
+    async fn scheme(&self) -> Result<Scheme> {
+        match (&self.schemes().await?[..], &self.asset) {
+            ([one], _) => Ok(one.clone()),
+            ([], Some(asset)) => {
+                bail!("{} has no settlement agent: see `clearing agent`", asset.code)
+            }
+            ([], None) => bail!(
+                "no asset has a settlement agent: see `assets add --agent` and `clearing agent`"
+            ),
+            (all, _) => bail!(WrongUsage(format!(
+                "give --currency, with one of {}",
+                list(all.iter().map(|it| it.asset.code))
+            ))),
+        }
+    }
+
+    fn member(&self, name: &str) -> Result<InstitutionId> {
+        self.names.find(name).map_err(Error::msg)
+    }
+
+    /// Returns whether all chains have reported.
+    async fn wait_for_reports(&self, asset: &AssetEntry) -> Result<bool> {
+        let late = self.client.clearing().wait_for_reports(asset.id, REPORTS_WAIT).await?;
+        for chain in &late {
+            tell(&format!(
+                "warning: chain {chain} has not reported, so its last payments in {} are missing.",
+                asset.code
+            ));
+        }
+        Ok(late.is_empty())
+    }
+}
+
+fn amount_in(text: &AmountText, asset: &AssetEntry) -> Result<Amount, WrongUsage> {
+    text.in_asset(asset).map_err(|error| WrongUsage(error.to_string()))
+}
