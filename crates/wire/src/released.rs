@@ -1,4 +1,4 @@
-//! The text form of a [`RefusalCause`], for programs of releases 0.1 and 0.2.
+//! Replies in the form that programs of releases 0.1 and 0.2 know.
 //!
 //! Those programs cannot decode `RefusedFor`. They send and expect `Refused`, with a text that has
 //! a fixed start. Today's programs translate at their edges, and parse such texts nowhere else:
@@ -9,27 +9,40 @@
 //!
 //! Both forms mean the same for a payment: this attempt was not executed.
 //!
-//! Those programs are also refused the proof of an operation that they could not decode.
+//! Those programs are also refused the proof of an operation that they could not decode. And they get
+//! `limit_reached` for `no_headroom`. No chain remembers that refusal, so no read and no proof has it:
+//! only the replies to submissions do.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tributary_ledger::proof::OutcomeSubject;
+use tributary_types::{Amount, BlockHeight, ChainId, Decode as _, OutcomeCode, Receipt};
 
 use crate::node::{NodeError, NodeReply};
 use crate::query::{Answer, AnswerValue};
 use crate::refusal::RefusalCause;
-use crate::router::{RouterError, RouterReply};
+use crate::router::{Outcome, RouterError, RouterReply};
 use crate::{decode, encode};
 
 /// The first bytes of `Answer` and `Error`, in `NodeReply` and `RouterReply`. No other reply is decoded.
 const REWORDED_TAGS: [u8; 2] = [3, 5];
+/// The first bytes of the replies with receipts.
+const NODE_SUBMITTED_TAG: u8 = 0;
+const ROUTER_OUTCOMES_TAG: u8 = 1;
+const ROUTER_SUBMITTED_TAG: u8 = 2;
 /// The newest rules that a released program knows.
 const RELEASED_RULES: u64 = 7;
 const NEWER_PROOF: &str = "the proof of this operation needs programs that know rules version 8";
 
+/// The tag and the fields of `Submitted` before its receipts.
+type SubmittedHead = (u8, ChainId, BlockHeight, u32);
+
 /// An encoded [`NodeReply`] in the form that released programs know.
 #[must_use]
-pub fn node_reply(reply: Vec<u8>) -> Vec<u8> {
+pub fn node_reply(mut reply: Vec<u8>) -> Vec<u8> {
+    if reply.first() == Some(&NODE_SUBMITTED_TAG) {
+        replace_codes::<SubmittedHead>(&mut reply, Receipt::BYTES);
+    }
     reword(reply, |decoded| match decoded {
         NodeReply::Answer(answer) if has_newer_proof(&answer) => {
             Some(NodeReply::Error(NodeError::Refused(NEWER_PROOF.to_owned())))
@@ -43,7 +56,12 @@ pub fn node_reply(reply: Vec<u8>) -> Vec<u8> {
 
 /// An encoded [`RouterReply`] in the form that released programs know.
 #[must_use]
-pub fn router_reply(reply: Vec<u8>) -> Vec<u8> {
+pub fn router_reply(mut reply: Vec<u8>) -> Vec<u8> {
+    match reply.first() {
+        Some(&ROUTER_OUTCOMES_TAG) => replace_codes::<u8>(&mut reply, Outcome::BYTES_MIN),
+        Some(&ROUTER_SUBMITTED_TAG) => replace_codes::<SubmittedHead>(&mut reply, Receipt::BYTES),
+        _ => {}
+    }
     reword(reply, |decoded| match decoded {
         RouterReply::Answer(answer) if has_newer_proof(&answer) => {
             Some(RouterReply::Error(RouterError::Refused(NEWER_PROOF.to_owned())))
@@ -77,6 +95,21 @@ pub fn router_error(error: RouterError) -> RouterError {
     match &error {
         RouterError::Refused(text) => cause(text).map_or(error, RouterError::RefusedFor),
         _ => error,
+    }
+}
+
+/// After `Head`, the reply has a canonical list whose items end with a receipt. Every payment of a
+/// released program passes here, so the list is neither decoded nor copied.
+fn replace_codes<Head: DeserializeOwned>(reply: &mut [u8], item_bytes: usize) {
+    let Ok(((_, list), rest)) = postcard::take_from_bytes::<(Head, &[u8])>(reply) else { return };
+    let (end, length) = (reply.len() - rest.len(), list.len());
+    let older = Receipt::refused(OutcomeCode::LimitReached, Amount::ZERO).to_array();
+    // From the end, because the list begins with its count.
+    for item in reply[end - length..end].rchunks_exact_mut(item_bytes) {
+        let receipt = &mut item[item_bytes - Receipt::BYTES..];
+        if receipt.starts_with(&(OutcomeCode::NoHeadroom as u16).to_le_bytes()) {
+            receipt.copy_from_slice(&older);
+        }
     }
 }
 

@@ -18,10 +18,13 @@ use serde::de::{DeserializeOwned, Deserializer, Visitor};
 use serde::forward_to_deserialize_any;
 use tributary_chain::operation::{AccountStatus, Action, RegistryChange};
 use tributary_ledger::proof::{OutcomeSubject, ProvedLeaf};
-use tributary_types::{AccountClass, Encode as _, OutcomeCode, PaymentKind};
-use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
+use tributary_types::{
+    AccountClass, Amount, BlockHeight, ChainId, Encode as _, OutcomeCode, PaymentKind, Receipt,
+};
+use tributary_wire::node::{NodeError, NodeReply, NodeRequest, Submitted};
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
+use tributary_wire::{BatchOutcomes, encode, released};
 
 /// Variants that came after the release: the enum, the variant, and how a sender knows that the
 /// receiver knows it.
@@ -79,6 +82,13 @@ const LATER: &[(&str, &str, &str)] = &[
     ("Query", "Inventory", NEW_REQUEST),
     ("AnswerValue", "Inventory", NEW_REPLY),
     ("Action", "change_signers", "only under rules 8; released programs are refused its proof"),
+    ("Action", "change_clearing", "only under rules 8; released programs are refused its proof"),
+    ("Action", "clear", "only under rules 8; released programs are refused its proof"),
+    ("Query", "Clearing", NEW_REQUEST),
+    ("AnswerValue", "Clearing", NEW_REPLY),
+    ("Query", "ProveClearing", NEW_REQUEST),
+    ("AnswerValue", "ClearingProof", NEW_REPLY),
+    ("OutcomeCode", "no_headroom", "no read has it; a released submitter gets `limit_reached`"),
     ("NodeRequest", "SealedPages", "needs rules version 8"),
     ("NodeReply", "SealedPages", NEW_REPLY),
     ("Query", "MerchantProfile", "a new request: if it is refused, the merchant is read"),
@@ -313,6 +323,40 @@ fn a_new_outcome_goes_only_to_programs_that_know_it() {
         if !is_known {
             check_later("OutcomeCode", name);
         }
+    }
+}
+
+#[test]
+fn replies_to_submissions_lose_the_codes_after_the_second_release_and_nothing_else() {
+    // The number of `no_headroom` is also in every other field.
+    let today = |code: &OutcomeCode| Receipt::refused(*code, Amount::new(130));
+    let older = |code: &OutcomeCode| match code.first_rules() {
+        ..=7 => today(code),
+        _ => {
+            assert!(!tributary_ledger::is_remembered(*code), "reads can have {code} too");
+            Receipt::refused(OutcomeCode::LimitReached, Amount::ZERO)
+        }
+    };
+    let replies = |receipts| {
+        let (chain, height) = (ChainId::new(130), BlockHeight::new(130));
+        let batch = Submitted { chain, height, first_index: 130, receipts };
+        let outcomes = BatchOutcomes::new(batch.clone()).unwrap();
+        let error = Err(RouterError::Overloaded { retry_after_ms: 130 });
+        [
+            encode(&NodeReply::Submitted(batch.clone())),
+            encode(&RouterReply::Submitted(batch)),
+            encode(&RouterReply::Outcomes(outcomes.all().map(Ok).chain([error]).collect())),
+        ]
+    };
+    for count in [0, 1, 130, 8_192] {
+        let codes = || OutcomeCode::ALL.iter().rev().cycle().take(count);
+        let [node, batch, outcomes] = replies(codes().map(today).collect());
+        let sent = [
+            released::node_reply(node),
+            released::router_reply(batch),
+            released::router_reply(outcomes),
+        ];
+        assert!(sent == replies(codes().map(older).collect()), "{count} receipts");
     }
 }
 
