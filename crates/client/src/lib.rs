@@ -164,7 +164,9 @@ pub use admin::clock::ClockOffset;
 pub use admin::opening::NewUser;
 pub use admin::operations::{operation, status_change};
 pub use admin::rules::{RulesChanged, RulesError, UnreadyReplica};
-pub use clearing::{Clearing, ClosedWindow, Positions, WindowError};
+pub use clearing::{
+    Clearing, ClosedWindow, OpeningError, Positions, Uncounted, UncountedSum, WindowError,
+};
 pub use connect::access::Access;
 pub use connect::client::{AsOf, Client};
 pub use connect::named_router::{NamedRouter, NamedRouterError};

@@ -1,10 +1,12 @@
 //! What institutions owe each other, and what a settlement agent does about it.
 
 mod agent;
+mod opening;
 mod read;
 pub(crate) mod reasons;
 
 pub use self::agent::{ClosedWindow, WindowError};
+pub use self::opening::{OpeningError, Uncounted, UncountedSum};
 pub use self::read::Positions;
 
 use crate::Client;

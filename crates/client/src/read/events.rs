@@ -116,7 +116,7 @@ impl Client {
         Ok(self.chain_ids().contains(&chain))
     }
 
-    async fn events_of(
+    pub(crate) async fn events_of(
         &self,
         chain: ChainId,
         account: Option<AccountId>,
