@@ -40,6 +40,10 @@ pub(crate) fn check(bytes: &[u8]) {
     same_value::<DocumentFingerprint>(text);
     same_value::<tributary_transport::trust::Anchor>(text);
     same_value::<Salt>(text);
+    same_text::<tributary_client::WireKey>(text);
+    if tributary_cli::fuzzing::CustodianStatement::parse(text, &WORLD.genesis.assets[0]).is_ok() {
+        assert!(text.contains(['{', '[']));
+    }
 }
 
 fn same_value<T>(text: &str) -> Option<T>
@@ -77,6 +81,7 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         WORLD.blocks[0].1.batches[0].operations[0].id.to_string(),
         OutcomeCode::Committed.to_string(),
         "65535".to_owned(),
+        r#"{"asset":"GBP","held":"5.00","as_of":"2026-03-01T09:30:00Z"}"#.to_owned(),
     ];
     texts.map(String::into_bytes).into()
 }

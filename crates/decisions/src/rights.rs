@@ -5,7 +5,9 @@
 
 use std::fmt;
 
+use tributary_chain::clearing::ClearingChange;
 use tributary_chain::record::Record;
+use tributary_chain::resolution::AdminAction;
 use tributary_ledger::clearing::Viewer;
 use tributary_ledger::proof::OutcomeSubject;
 use tributary_types::payment::Payment;
@@ -139,6 +141,16 @@ impl Reader {
                 });
                 true
             }
+            AnswerValue::Governance(view) => {
+                self.hide_openings(
+                    view.proposals.iter_mut().flat_map(|it| &mut it.0.resolution.actions),
+                );
+                true
+            }
+            AnswerValue::Acts(acts) => {
+                self.hide_openings(acts.iter_mut().map(|it| &mut it.action));
+                true
+            }
             AnswerValue::Hold(Some(hold)) => either(hold.payer, hold.merchant),
             AnswerValue::Refunded(Some(payment)) => either(payment.payer, payment.merchant),
             AnswerValue::DocumentProof(proof) => {
@@ -169,8 +181,6 @@ impl Reader {
             | AnswerValue::Shape(_)
             | AnswerValue::Validators(_)
             | AnswerValue::Epochs(_)
-            | AnswerValue::Governance(_)
-            | AnswerValue::Acts(_)
             | AnswerValue::ShapeProof(_)
             | AnswerValue::Blocks(_)
             | AnswerValue::BlockProof(_)
@@ -202,6 +212,17 @@ impl Reader {
 
     fn covers_institution(self, institution: Option<InstitutionId>) -> bool {
         self == Self::Unrestricted || Some(self) == institution.map(Self::Institution)
+    }
+
+    /// Members vote on all opening positions, so only they and auditors see them.
+    fn hide_openings<'a>(self, actions: impl Iterator<Item = &'a mut AdminAction>) {
+        for action in actions.filter(|_| matches!(self, Self::Merchant(_) | Self::Public)) {
+            if let AdminAction::ChangeClearing(change) = action
+                && let ClearingChange::EnterOpening(opening) = &mut **change
+            {
+                opening.assets.clear();
+            }
+        }
     }
 
     fn hide_balance(self, HistoryEntry { payment, receipt, .. }: &mut HistoryEntry) {

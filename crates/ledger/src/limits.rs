@@ -102,9 +102,9 @@ pub const PAID_TO_OTHERS_MAX: i128 = 1 << 100;
 pub const CLEARING_TOTAL_MAX: i128 = 1 << 112;
 /// Most entries of one asset in the journal of clearing: hourly windows of 32 members for 11 years.
 pub const JOURNAL_ENTRIES_OF_ASSET_MAX: u64 = 1 << 23;
-/// The same for all assets. They are in the memory of each replica of the HF chain.
+/// With so many of all assets, no window closes. They are in the memory of each replica of the HF chain.
 pub const JOURNAL_ENTRIES_MAX: u64 = 1 << 25;
-/// Further room that only wires and releases can take.
+/// Further room of each asset that only wires and releases can take.
 pub const JOURNAL_RESERVE: u64 = 1 << 20;
 
 /// Most unfinished orders to move slots.

@@ -2,6 +2,9 @@
 
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::charter::{Adoption, CharterChange, Member, MemberKeys, Requirements};
+use tributary_chain::clearing::{
+    AgentOrder, AgentStep, Backing, ClearingChange, Wire, WirePurpose,
+};
 use tributary_chain::message::{Fund, FundRequest, MerchantNotice, Transfer, TransferOutcome};
 use tributary_chain::operation::{
     AssetEntry, FloatPolicy, InstitutionEntry, InstitutionKey, OpenAccount, OpenMerchant,
@@ -121,10 +124,30 @@ pub fn actions() -> Vec<Action> {
             confirms: true,
         }),
         Action::ChangeSigners(Box::new(signers_order())),
+        new_token(),
+        cover(),
     ]
 }
 
 pub const DOCUMENT: DocumentFingerprint = DocumentFingerprint::from_bytes([0xd0; 32]);
+
+fn new_token() -> Action {
+    let asset = AssetEntry { id: AssetId::new(3), code: "X-TEA".parse().unwrap(), scale: 0 };
+    Action::ChangeClearing(Box::new(ClearingChange::AddAsset((
+        asset,
+        Backing::Issuer((InstitutionId::new(7), Amount::new(9))),
+    ))))
+}
+
+fn cover() -> Action {
+    let wire = Wire {
+        key: "wire 881".parse().unwrap(),
+        member: InstitutionId::new(8),
+        purpose: WirePurpose::AddCover(Amount::new(500)),
+        is_lost: false,
+    };
+    Action::Clear(Box::new(AgentOrder { asset: AssetId::new(1), step: AgentStep::Confirm(wire) }))
+}
 
 fn signers_order() -> SignersOrder {
     let signers = Signers { reset_delay_ms: Some(9), ..Signers::single(signing_key(6).public()) };

@@ -2,6 +2,9 @@
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::channel::{ChannelLeaf, DELIVERY_MESSAGES_MAX, channels_root};
+use tributary_chain::clearing::{
+    AgentOrder, AgentStep, Backing, ClearingChange, Wire, WirePurpose,
+};
 use tributary_chain::message::MerchantNotice;
 use tributary_chain::operation::{AccountStatus, FloatPolicy, OpenAccount, OpenMerchant};
 use tributary_chain::{
@@ -32,6 +35,7 @@ const NEVER_MS: u64 = 604_800_000;
 /// Shorter than the time between blocks, so every block settles.
 const EACH_BLOCK_MS: u64 = 1;
 const BANK: InstitutionId = InstitutionId::new(1);
+const OTHER_BANK: InstitutionId = InstitutionId::new(2);
 const CREATED: TimeMs = TimeMs::new(1_760_000_000_000);
 /// Seeds of the validators' and the institution's keys.
 const USER_VALIDATOR: u8 = 1;
@@ -71,9 +75,66 @@ impl World {
 
     fn user_chain_of(settlement_interval_ms: u64, accounts: usize, merchants: usize) -> Self {
         let mut world = Self::empty(USER_CHAIN, settlement_interval_ms);
-        world.open_merchants_by_notice(merchants);
+        world.open_merchants_by_notice(BANK, merchants);
         world.open_users(accounts);
         world
+    }
+
+    /// As [`World::user_chain`], but another institution has the merchants, and cover is enforced.
+    pub fn with_cover(accounts: usize, merchants: usize) -> Self {
+        let (mut hf, mut users) =
+            (Self::empty(HF_CHAIN, NEVER_MS), USER_CHAINS.map(|it| Self::empty(it, NEVER_MS)));
+        let asset = hf.ledger.registry().asset(ASSET).expect("registered").clone();
+        let purpose = WirePurpose::AddCover(Amount::new(1_000_000_000));
+        let step = AgentStep::Confirm(Wire {
+            key: "1".parse().expect("a key"),
+            member: BANK,
+            purpose,
+            is_lost: false,
+        });
+        for action in [
+            Action::ChangeClearing(Box::new(ClearingChange::SetBacking((
+                asset.clone(),
+                Backing::Agent(BANK),
+            )))),
+            Action::ChangeClearing(Box::new(ClearingChange::Enforce(asset))),
+            Action::Clear(Box::new(AgentOrder { asset: ASSET, step })),
+        ] {
+            let (operation, reports) = (
+                Operation { id: hf.id(), action },
+                users.iter().map(|it| it.delivery_to(&hf)).collect(),
+            );
+            let body = hf.body(vec![operation], Vec::new(), reports);
+            assert_committed(&hf.run(&body));
+            for user in &mut users {
+                for message in hf.delivery_to(user).messages {
+                    user.from_hf.send(HF_CHAIN, user.ledger.chain(), message);
+                }
+                user.receive_from_hf();
+            }
+        }
+        let [mut world, ..] = users;
+        world.open_merchants_by_notice(OTHER_BANK, merchants);
+        world.open_users(accounts);
+        world
+    }
+
+    /// With the messages that this ledger has really sent.
+    fn delivery_to(&self, peer: &Self) -> Delivery {
+        let channel = peer
+            .ledger
+            .channel_status()
+            .into_iter()
+            .find(|it| it.peer == self.ledger.chain())
+            .expect("a peer");
+        let outgoing = self
+            .ledger
+            .outgoing(peer.ledger.chain(), channel.received, usize::MAX)
+            .expect("no message was dropped");
+        outgoing.certified(
+            self.ledger.header().clone(),
+            certify(self.ledger.cluster(), self.ledger.header()),
+        )
     }
 
     /// The HF chain with this many merchants.
@@ -128,21 +189,25 @@ impl World {
     }
 
     /// Announces merchants as the HF chain does.
-    fn open_merchants_by_notice(&mut self, merchants: usize) {
+    fn open_merchants_by_notice(&mut self, sponsor: InstitutionId, merchants: usize) {
         for first in (0..merchants).step_by(DELIVERY_MESSAGES_MAX) {
             for number in first..merchants.min(first + DELIVERY_MESSAGES_MAX) {
-                let account = account(AccountClass::Hf, &name('m', number));
+                let account = account_of(sponsor, AccountClass::Hf, &name('m', number));
                 self.merchants.push(account);
                 let (status, float) = (AccountStatus::Open, FloatPolicy::default());
                 let notice = MerchantNotice { account, asset: ASSET, status, float };
                 self.from_hf.send(HF_CHAIN, USER_CHAIN, Message::Merchant(notice));
             }
-            let delivery = self.delivery_from_hf();
-            let body = self.body(Vec::new(), Vec::new(), vec![delivery]);
-            let executed = self.run(&body);
-            assert!(executed.deliveries.iter().all(Result::is_ok), "{:?}", executed.deliveries);
-            self.from_hf.acknowledge(self.from_hf.sent_sequence());
+            self.receive_from_hf();
         }
+    }
+
+    fn receive_from_hf(&mut self) {
+        let delivery = self.delivery_from_hf();
+        let body = self.body(Vec::new(), Vec::new(), vec![delivery]);
+        let executed = self.run(&body);
+        assert!(executed.deliveries.iter().all(Result::is_ok), "{:?}", executed.deliveries);
+        self.from_hf.acknowledge(self.from_hf.sent_sequence());
     }
 
     /// A delivery with all new messages of the HF chain. It acknowledges all statements.
@@ -311,8 +376,12 @@ fn name(prefix: char, number: usize) -> AccountName {
 }
 
 fn account(class: AccountClass, name: &AccountName) -> AccountId {
+    account_of(BANK, class, name)
+}
+
+fn account_of(sponsor: InstitutionId, class: AccountClass, name: &AccountName) -> AccountId {
     let slot = Slot::new(7).expect("a slot");
-    AccountId::named(class, BANK, name, slot)
+    AccountId::named(class, sponsor, name, slot)
 }
 
 fn key(seed: u8) -> SigningKey {

@@ -21,8 +21,9 @@ const LEAVES: u32 = 16_384;
 const LEAF_STEP: usize = 8;
 
 /// The cases, by name.
-const CASES: [(&str, fn()); 6] = [
+const CASES: [(&str, fn()); 7] = [
     ("execute", execute),
+    ("cleared", cleared),
     ("keyed", keyed),
     ("state", state),
     ("known-ids", known_ids),
@@ -58,6 +59,15 @@ fn counted(work: &mut dyn FnMut()) {
 /// A block of new payments to many merchants. Its header has no state root.
 fn execute() {
     let mut world = World::user_chain(ACCOUNTS, MERCHANTS);
+    let body = world.uniform_payments(PAYMENTS);
+    counted(&mut || {
+        assert_committed(&world.run(&body));
+    });
+}
+
+/// The same between two institutions, under an enforced cover.
+fn cleared() {
+    let mut world = World::with_cover(ACCOUNTS, MERCHANTS);
     let body = world.uniform_payments(PAYMENTS);
     counted(&mut || {
         assert_committed(&world.run(&body));

@@ -177,7 +177,7 @@ impl Core {
                 .get(&(flow.asset, Some(flow.payer)))
                 .is_some_and(|it| it.wanted.is_some())
         {
-            self.tallies.change(flow.asset, Some(flow.payer)).want(flow.amount);
+            self.tallies.change(flow.asset, Some(flow.payer)).want_later(flow.amount);
         }
         self.postpone(payment);
         Err(Refusal { code: OutcomeCode::NoHeadroom, detail: Amount::new(1) })

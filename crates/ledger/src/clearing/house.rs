@@ -216,7 +216,9 @@ impl ClearingHouse {
         let is_possible = sizes.iter().all(|it| *it <= CLEARING_TOTAL_MAX.unsigned_abs())
             && wanted.chain(row.returned).all(|it| (0..=CLEARING_TOTAL_MAX).contains(&it))
             && payments_made.max(payments_received) <= PAYMENTS_MAX
-            && row.returned.is_none_or(|returned| last.order.is_some() && fits(returned));
+            && row.returned.is_none_or(|returned| {
+                last.order.is_some_and(|(_, added)| added == 0 || returned == 0) && fits(returned)
+            });
         row.turnover.since(last.turnover).filter(|_| is_possible)
     }
 

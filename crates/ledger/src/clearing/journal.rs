@@ -143,9 +143,10 @@ impl ClearingHouse {
 
     /// Windows and warnings stop first, so that all cover can still leave.
     pub(super) fn has_room_beside_wires(&self, asset: AssetId) -> bool {
-        self.has_room(asset, 0)
+        self.has_room(asset, 0) && u64::from(self.journal.count()) < JOURNAL_ENTRIES_MAX
     }
 
+    /// No other asset's entries can lock a member's cover in.
     pub(super) fn has_room_for_wire(&self, asset: AssetId) -> bool {
         self.has_room(asset, JOURNAL_RESERVE)
     }
@@ -164,6 +165,5 @@ impl ClearingHouse {
         self.schemes
             .get(&asset)
             .is_some_and(|it| it.entries < JOURNAL_ENTRIES_OF_ASSET_MAX + further)
-            && u64::from(self.journal.count()) < JOURNAL_ENTRIES_MAX + further
     }
 }

@@ -123,7 +123,7 @@ impl ClearingHouse {
                     time,
                 )
             }
-            ClearingChange::Enforce(asset) => self.enforce(core, asset),
+            ClearingChange::Enforce(asset) => self.enforce(core, asset, time),
             ClearingChange::EnterOpening(opening) => self.enter_opening(core, opening),
         }
     }
@@ -174,7 +174,12 @@ impl ClearingHouse {
         Ok(())
     }
 
-    fn enforce(&mut self, core: &mut Core, asset: &AssetEntry) -> Result<(), Refusal> {
+    fn enforce(
+        &mut self,
+        core: &mut Core,
+        asset: &AssetEntry,
+        time: TimeMs,
+    ) -> Result<(), Refusal> {
         check_registered(core, asset)?;
         let number = self.schemes.find(&asset.id).ok_or(RegistryConflict)?;
         let scheme = self.schemes.row(number);
@@ -188,6 +193,12 @@ impl ClearingHouse {
         ensure(
             self.accounts.range(of_asset(asset.id)).all(|(_, it)| it.headroom(core) >= 0),
             InsufficientFunds,
+        )?;
+        // Other chains could spend the cover that a silent one still needs for its debt.
+        let shares = self.accounts.range(of_asset(asset.id)).flat_map(|(_, it)| &it.chains);
+        ensure(
+            shares.filter(|it| it.expected() < 0).all(|it| it.answers(core, time)),
+            StatusConflict,
         )?;
         core.announce_scheme(asset, scheme.backing, true)?;
         self.schemes.row_mut(number).is_enforced = true;

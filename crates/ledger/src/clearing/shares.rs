@@ -21,6 +21,9 @@ use crate::state::Core;
 
 /// A chain that leaves an order unanswered for so long is left out, with its share, until it answers.
 const SILENT_MS: u64 = 1_000;
+/// A demand that needs such a share waits so much longer. On a slow network, the headroom that has come
+/// back would otherwise be spread again before the rest arrives.
+const PATIENCE_MS: u64 = 4_000;
 /// So long after its last refusal, a chain keeps its turn.
 const TURN_MS: u64 = 1_000;
 /// So long it keeps what no other chain asks for, so that a person can try again too.
@@ -133,8 +136,8 @@ impl ClearingAccount {
         let known = self.chain_mut(chain);
         let open = known.demand.filter(|it| it.has_turn(time));
         // Clients repeat their payments, so the amounts of two reports are not added.
-        let amount = amount.max(least).max(open.map_or(0, |it| it.amount));
-        let (least, since) = open.map_or((least, time), |it| (least.min(it.least), it.since));
+        let amount = amount.max(open.map_or(0, |it| it.amount)).clamp(least, headroom);
+        let since = open.map_or(time, |it| it.since);
         known.demand = Some(Demand { amount, least, since, last_refusal: time });
     }
 
@@ -147,12 +150,11 @@ impl ClearingAccount {
     ) -> Vec<(ChainId, ShareOrder)> {
         let (own, mut pool) = (core.rules.chain, core.own_share(self.asset, self.holder));
         self.chain_mut(own).share = pool;
-        let answers = |it: &&mut ChainShare| {
-            it.chain == own
-                || core.takes_orders(it.chain)
-                    && it.order.is_none_or(|(sent, _)| time < sent.plus_ms(SILENT_MS))
-        };
-        let mut targets: Vec<_> = (self.chains.iter_mut().filter(answers))
+        let at_hand: i128 =
+            self.chains.iter().filter(|it| it.answers(core, time)).map(ChainShare::expected).sum();
+        let needs_more = self.chains.iter().filter_map(|it| it.demand).any(|it| it.least > at_hand);
+        let judged_at = if needs_more { time.minus_ms(PATIENCE_MS) } else { time };
+        let mut targets: Vec<_> = (self.chains.iter_mut().filter(|it| it.answers(core, judged_at)))
             .map(|known| Target {
                 is_serving: serving.contains(&known.chain),
                 known,
@@ -194,6 +196,7 @@ impl ClearingAccount {
                 && !core.takes_orders(it.chain);
             [
                 it.order.map(|(sent, _)| sent.plus_ms(SILENT_MS)),
+                it.order.map(|(sent, _)| sent.plus_ms(SILENT_MS + PATIENCE_MS)),
                 it.demand.map(|it| it.last_refusal.plus_ms(DEMAND_MS)),
                 is_full.then(|| time.plus_ms(SILENT_MS)),
             ]
@@ -287,6 +290,12 @@ impl Demand {
 }
 
 impl ChainShare {
+    pub(super) fn answers(&self, core: &Core, time: TimeMs) -> bool {
+        self.chain == core.rules.chain
+            || core.takes_orders(self.chain)
+                && self.order.is_none_or(|(sent, _)| time < sent.plus_ms(SILENT_MS))
+    }
+
     pub(super) fn meet_demand(&mut self, used: i128) {
         self.demand.take_if(|it| {
             it.amount -= used;

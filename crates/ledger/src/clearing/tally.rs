@@ -155,11 +155,16 @@ impl Tally {
 
     pub(super) fn want(&mut self, amount: i128) {
         let known = self.wanted.unwrap_or(Wanted { smallest: amount, largest: 0, sum: 0 });
-        self.wanted = Some(Wanted {
-            smallest: known.smallest.min(amount),
-            largest: known.largest.max(amount),
-            sum: (known.sum + amount).min(CLEARING_TOTAL_MAX),
-        });
+        self.wanted = Some(Wanted { smallest: known.smallest.min(amount), ..known });
+        self.want_later(amount);
+    }
+
+    /// For a payment behind a refused one. Its amount alone would be of no use.
+    pub(super) fn want_later(&mut self, amount: i128) {
+        if let Some(wanted) = &mut self.wanted {
+            wanted.largest = wanted.largest.max(amount);
+            wanted.sum = (wanted.sum + amount).min(CLEARING_TOTAL_MAX);
+        }
     }
 
     /// All that payments have taken from the share.

@@ -40,7 +40,12 @@ impl ClearingHouse {
         ensure(scheme.backing.agent() == Some(sender), Unauthorized)?;
         let awaits_wires = core.awaits_wires(scheme);
         match order.step {
-            AgentStep::Confirm(ref wire) => self.confirm(core, asset, wire, awaits_wires, time)?,
+            AgentStep::Confirm(ref wire) => {
+                self.confirm(core, asset, wire, awaits_wires, time)?;
+                if core.own_share(asset, Some(wire.member)) < 0 {
+                    self.schemes.row_mut(number).covered_since = None;
+                }
+            }
             AgentStep::Close(window) if (1..=scheme.windows).contains(&window) => {}
             AgentStep::Close(_) | AgentStep::Release(_) if awaits_wires => {
                 return Err(StatusConflict.into());

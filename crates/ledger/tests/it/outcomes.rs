@@ -83,8 +83,8 @@ fn every_code_has_its_cause() {
     codes_of_place(&mut scene);
     codes_of_operations(&mut scene);
     codes_of_limits(&mut scene);
-    // The module `terms` has the causes of the other codes.
-    let plain = OutcomeCode::ALL.iter().filter(|code| !code.is_of_terms());
+    // The modules `terms` and `shape::clearing` have the causes of the other codes.
+    let plain = OutcomeCode::ALL.iter().filter(|code| code.is_of_first_release());
     let missing: Vec<_> = plain.filter(|code| !scene.seen.contains(code)).collect();
     assert!(missing.is_empty(), "no test for {missing:?}");
     scene.world.books();

@@ -1,6 +1,7 @@
 //! Chains that join, and slots that move.
 
 mod charter;
+mod clearing;
 mod epochs;
 mod ids;
 mod joining;

@@ -83,6 +83,6 @@ fn the_header_after_aliases_never_changes() {
     let hash = scene.world.tick(ONE).header.hash(&scene.world.genesis.hash());
     assert_eq!(
         hash.to_string(),
-        "5dc01cb9e6dab9854e902fb1266526cf67423c1ab086fb1bfc4441d65f382012"
+        "fa3de4d38ff634f574eef9763d4d114d386508e0f89dd5ff9ad8394f687f8a12"
     );
 }

@@ -1,0 +1,173 @@
+//! Windows and their wires.
+
+use tributary_chain::clearing::Schedule;
+use tributary_ledger::clearing::ClearingEvent;
+use tributary_ledger::proof::ClearingProof;
+
+use super::*;
+
+impl Banks {
+    fn prove(&self, viewer: Viewer, window: u64) -> Option<ClearingProof> {
+        let (ledger, certificate) = (self.world.ledger(HF), self.world.certificate(HF));
+        let proof = ledger.prove_clearing(viewer, GBP, Some(window))?.certified(
+            ledger.header().clone(),
+            Vec::new(),
+            certificate,
+        );
+        proof.verify(&self.world.genesis).unwrap();
+        Some(proof)
+    }
+
+    pub(super) fn nets(&self, window: u64) -> Vec<i128> {
+        let report = self.prove(Viewer::Auditor, window).unwrap().window().unwrap();
+        report.transfers.iter().map(|it| it.line.net().to_signed().unwrap()).collect()
+    }
+
+    pub(super) fn close(&mut self, window: u64) -> Vec<i128> {
+        self.world.settle();
+        assert_eq!(self.step(AgentStep::Close(window)), Committed);
+        self.nets(window)
+    }
+}
+
+#[test]
+fn each_wire_and_each_transfer_counts_once() {
+    let mut it = Banks::with_cover(1_000);
+    assert_eq!(
+        it.try_step(BANK, AgentStep::Confirm(wire("own", BANK, AddCover(amount(1))))),
+        Unauthorized
+    );
+    it.pay(TWO, it.ben, it.zoe, 300);
+    assert_eq!([it.close(1), it.close(1)], [[-300, 300]; 2]);
+    assert_eq!(it.confirm("early", OTHER, Settle(1)), RegistryConflict);
+    assert_eq!(
+        [BANK, OTHER, OTHER].map(|member| it.step(AgentStep::Release((1, member)))),
+        [RegistryConflict, Committed, Committed]
+    );
+    for (key, member, purpose, code) in [
+        ("first", BANK, AddCover(amount(1_000)), Committed),
+        ("first", OTHER, AddCover(amount(1_000)), KeyReused),
+        ("first", BANK, Settle(1), KeyReused),
+        ("a", BANK, AddCover(amount(u128::MAX)), AmountOverflow),
+        ("a", BANK, RemoveCover(amount(1_001)), InsufficientFunds),
+        ("a", BANK, RemoveCover(amount(701)), NoHeadroom),
+        ("a", BANK, PaidIn(amount(1)), Malformed),
+        ("a", BANK, Settle(2), RegistryConflict),
+        ("a", BANK, Settle(1), Committed),
+        ("a", BANK, Settle(1), Committed),
+        ("b", BANK, SettleByCover(1), RegistryConflict),
+        ("b", OTHER, Settle(1), Committed),
+        ("c", BANK, RemoveCover(amount(1_000)), Committed),
+    ] {
+        assert_eq!(it.confirm(key, member, purpose), code, "{key}: {purpose:?}");
+        it.world.restart(HF);
+    }
+    assert_eq!([it.standing(BANK), it.standing(OTHER)], [(0, 0); 2]);
+    assert_eq!((it.step(AgentStep::Close(3)), it.close(2)), (RegistryConflict, vec![0, 0]));
+}
+
+#[test]
+fn money_that_came_in_and_was_spent_is_not_paid_out_as_well() {
+    let mut it = Banks::with_cover(1_000);
+    it.pay(TWO, it.ben, it.zoe, 300);
+    it.close(1);
+    assert_eq!(it.pay(TWO, it.zoe, it.ben, 10), Committed);
+    assert_eq!(it.step(AgentStep::Release((1, OTHER))), NoHeadroom);
+    assert_eq!(it.close(2), [10, -10]);
+    assert_eq!(
+        [it.confirm("a", OTHER, Settle(2)), it.step(AgentStep::Release((1, OTHER)))],
+        [Committed; 2]
+    );
+    assert_eq!(it.pay(TWO, it.zoe, it.ben, 1), NoHeadroom);
+    assert_eq!(
+        [it.confirm("b", BANK, SettleByCover(1)), it.confirm("c", BANK, SettleByCover(2))],
+        [Committed; 2]
+    );
+    assert_eq!([it.standing(BANK), it.standing(OTHER)], [(0, 710), (0, 0)]);
+}
+
+#[test]
+fn after_a_restore_nothing_closes_or_leaves_until_the_lost_wires_are_entered() {
+    let mut it = Banks::with_cover(1_000);
+    it.pay(TWO, it.ben, it.zoe, 300);
+    it.step(AgentStep::Schedule(Some(Schedule { period_ms: 1_000, offset_ms: 0 })));
+    let lost = |key, member, purpose| {
+        AgentStep::Confirm(Wire { is_lost: true, ..wire(key, member, purpose) })
+    };
+    assert_eq!(it.step(lost("a", BANK, RemoveCover(amount(900)))), StatusConflict);
+    it.world.restore_and_begin(&it.world.ledgers.clone(), 1);
+    it.world.advance(5_000);
+    assert_eq!(
+        [it.step(AgentStep::Close(1)), it.confirm("a", BANK, RemoveCover(amount(1)))],
+        [StatusConflict; 2]
+    );
+    for step in [
+        lost("first", BANK, AddCover(amount(1_000))),
+        lost("a", BANK, PaidIn(amount(350))),
+        lost("b", OTHER, PaidOut(amount(350))),
+    ] {
+        assert_eq!(it.step(step), Committed);
+    }
+    assert_eq!([it.standing(BANK), it.standing(OTHER)], [(50, 1_050), (-50, -50)]);
+    assert_eq!(
+        (it.pay(TWO, it.zoe, it.ben, 1), it.scheme(GBP).windows, it.scheme(GBP).covered_since),
+        (NoHeadroom, 0, None)
+    );
+    assert_eq!(
+        it.step(AgentStep::Resume(it.world.ledger(HF).epochs().present().unwrap())),
+        Committed
+    );
+    assert_eq!(it.close(1), [50, -50]);
+    assert!(
+        it.confirm("c", OTHER, Settle(1)) == Committed && it.scheme(GBP).covered_since.is_some()
+    );
+}
+
+#[test]
+fn the_clock_closes_only_windows_with_payments() {
+    let mut it = Banks::with_cover(1_000);
+    let every = |period_ms| AgentStep::Schedule(Some(Schedule { period_ms, offset_ms: 7 }));
+    assert_eq!([0, 60_000].map(|period| it.step(every(period))), [Malformed, Committed]);
+    it.pay(ONE, it.ann, it.cafe, 5);
+    it.world.settle();
+    for _ in 0..3 {
+        it.world.now = it.world.ledger(HF).next_due().unwrap();
+        assert_eq!(it.world.tick(HF).header.time.get() % 60_000, 7);
+    }
+    assert_eq!((it.scheme(GBP).windows, it.nets(1)), (1, vec![-5, 5]));
+}
+
+#[test]
+fn a_member_is_warned_and_sees_and_proves_only_its_own_figures() {
+    let mut it = Banks::with_cover(1_000);
+    it.pay(ONE, it.ann, it.cafe, 700);
+    it.close(1);
+    let read = |viewer, query| it.world.ledger(HF).read_clearing(viewer, &query).unwrap();
+    for (viewer, count) in
+        [(Viewer::Public, 0), (Viewer::Institution(BANK), 1), (Viewer::Institution(OTHER), 2)]
+    {
+        assert_eq!(it.prove(viewer, 1).map_or(0, |it| it.window().unwrap().transfers.len()), count);
+        assert_eq!(it.world.ledger(ONE).positions(viewer, GBP).positions.len(), count);
+        let headroom = read(viewer, ClearingQuery::Headroom { asset: GBP, member: None });
+        assert!(matches!(headroom, ClearingAnswer::Headroom(all) if all.len() == count));
+    }
+    let journal = ClearingQuery::Journal { asset: None, from: 0, is_backwards: false, limit: 9 };
+    let ClearingAnswer::Journal(page) = read(Viewer::Institution(BANK), journal) else {
+        panic!("a page")
+    };
+    assert!(
+        page.entries.len() == 4 && matches!(page.entries[1].1.event, ClearingEvent::HeadroomLow(_))
+    );
+
+    let changes: [fn(&mut ClearingProof); 4] = [
+        |it| it.clearing.scheme.windows += 1,
+        |it| it.clearing.entries[1].0.member = Some(OTHER),
+        |it| it.clearing.entries.push(it.clearing.entries[1].clone()),
+        |it| it.clearing.roots.statements = Default::default(),
+    ];
+    for change in changes {
+        let mut proof = it.prove(Viewer::Institution(BANK), 1).unwrap();
+        change(&mut proof);
+        assert!(proof.verify(&it.world.genesis).is_err());
+    }
+}
