@@ -1,6 +1,7 @@
 //! Three institutions adopt a charter, and none of them acts alone afterwards.
 
 mod cas;
+mod cover;
 mod forged;
 mod leaving;
 mod signers;
@@ -69,7 +70,11 @@ impl<'a> Member<'a> {
 
 /// Runs the commands of one section beside the cluster's directory, each with these options.
 fn run_example(cluster: &Cluster, (page, heading): (&str, &str), options: &str) {
-    let blocks = code_blocks(page, heading);
+    run_examples(cluster, page, &[heading], options);
+}
+
+fn run_examples(cluster: &Cluster, page: &str, headings: &[&str], options: &str) {
+    let blocks: Vec<_> = headings.iter().flat_map(|heading| code_blocks(page, heading)).collect();
     let (commands, outputs): (Vec<_>, Vec<_>) =
         examples(blocks.iter().map(String::as_str)).into_iter().unzip();
     let script = format!(

@@ -142,9 +142,14 @@ fn check_camt(cluster: &Cluster, movements: usize) {
     let xml = cluster.run(&["statement", "m1", "--output", "camt.053"]);
     assert_eq!((xml.matches("<Ntry>").count(), xml.matches("DBIT").count()), (movements, 2));
     assert!(xml.contains("<Amt Ccy=\"GBP\">4995.60</Amt>"));
-    let Some(schema) = shared("schemas/camt.053.001.08.xsd") else { return };
+
     let file = cluster.path().join("statement.xml");
     std::fs::write(&file, xml).expect("written");
+    check_schema(&file, "schemas/camt.053.001.08.xsd");
+}
+
+pub fn check_schema(file: &std::path::Path, schema: &str) {
+    let Some(schema) = shared(schema) else { return };
     let mut xmllint = Command::new("xmllint");
     match xmllint.args(["--noout", "--nonet", "--schema"]).arg(schema).arg(file).output() {
         Ok(output) => assert!(output.status.success(), "{}", text(&output.stderr)),

@@ -1,0 +1,95 @@
+//! Cover, windows and reserves by command: with and without a charter, and after a restore.
+
+use super::*;
+use crate::backup::Vault;
+use crate::statements::check_schema;
+
+impl Member<'_> {
+    /// On a busy machine, a recall can take longer than one command waits.
+    fn gets_headroom_for(&self, line: &str) {
+        let words = [vec!["--cluster", &self.directory], line.split(' ').collect()].concat();
+        wait_until(line, LIMIT, || {
+            let output = self.cluster.run_raw(&words);
+            let said = text(&output.stdout) + &text(&output.stderr);
+            assert!(output.status.success() || said.contains("no_headroom"), "{said}");
+            output.status.success()
+        });
+    }
+}
+
+#[test]
+fn the_examples_of_the_page_work_and_a_restore_waits_for_the_lost_wires() {
+    let cluster = Cluster::in_directory(scratch());
+    let folder = cluster.path().parent().unwrap();
+    run_examples(&cluster, "docs/CLEARING.md", &["## Try it", "## Assets with one issuer"], "");
+    check_schema(&folder.join("window-1.xml"), "consortium/iso20022/pacs.009.001.08.xsd");
+    let xml = std::fs::read_to_string(folder.join("window-1.xml")).unwrap();
+    assert_eq!(xml.matches(r#"<IntrBkSttlmAmt Ccy="CHF">300.00<"#).count(), 2, "{xml}");
+
+    let [alpha, bravo, charlie] = Member::all(&cluster);
+    let reserves = format!("reserves X-GOLD --statement {}/vault.json", shown(folder));
+    charlie.says(&format!("records show vault --proof {}/record.json", shown(folder)), 0, &[]);
+    bravo.says("pay issuer ben 60.00", 0, &[]);
+    alpha.says(
+        &format!("{reserves} --record-proof {}/record.json", shown(folder)),
+        1,
+        &["10.00 X-GOLD short"],
+    );
+    bravo.says(&format!("records add own {}/vault.json", shown(folder)), 0, &[]);
+    bravo.says(&format!("{reserves} --record own"), 1, &["no institution but the issuer"]);
+    alpha.gets_headroom_for("clearing supply 810.00 --currency X-GOLD");
+    bravo.says(
+        "clearing cover bravo --add 1.00 --key own",
+        1,
+        &["only the asset's settlement agent"],
+    );
+    bravo.gets_headroom_for("pay ann charlie/shop 450.00");
+    bravo.says("books", 0, &["CHF bravo 9,000.00 CHF 0.00 CHF -450.00 CHF"]);
+    assert!(!charlie.json("books").to_string().contains("bravo"));
+
+    let vault = Vault::new(&cluster);
+    let backup = vault.create(&cluster);
+    alpha.says("clearing close --output csv", 0, &["bravo,45000,0,0,-45000,1,0,due"]);
+    alpha.says("clearing settle 2 bravo --key w1", 0, &[]);
+    let cluster = vault.restore_elsewhere(cluster, &backup);
+    let [alpha, bravo, _] = Member::all(&cluster);
+    for line in ["clearing close", "clearing cover bravo --remove 1.00 --key w2"] {
+        alpha.says(line, 1, &["enter the wires since the backup"]);
+    }
+    alpha.says("clearing carry bravo --paid-in 450.00 --key w1", 0, &[]);
+    alpha.says("clearing carry bravo --paid-in 450.00 --key w1", 0, &["nothing has changed"]);
+    alpha.says("clearing resume", 0, &[]);
+    alpha.says("clearing schedule --every 1s", 0, &["The next window closes"]);
+    wait_until("the clock closes a window", LIMIT, || {
+        bravo.json("clearing windows")[0]["window"] == 2
+    });
+    alpha.says(
+        "clearing windows 2 --output pacs.009",
+        0,
+        &["must not be wired", "nothing is written"],
+    );
+    wait_until("it is released", LIMIT, || {
+        alpha.json("clearing release 2").to_string().contains("released")
+    });
+    alpha.says("clearing release 2", 0, &["450.00 CHF 0.00 CHF 1 0 none", "released"]);
+    alpha.gets_headroom_for("clearing cover bravo --remove 500.00 --key w2");
+    bravo.says("clearing log", 0, &["500.00 CHF of cover removed w2", "headroom is low"]);
+}
+
+#[test]
+fn no_member_alone_names_an_agent_or_enforces() {
+    let cluster = Cluster::up(&[&SMALL[..], &["--charter", "2"]].concat());
+    let [alpha, bravo, charlie] = Member::all(&cluster);
+    for line in [
+        "assets add CHF --agent charlie",
+        "clearing agent charlie --currency GBP",
+        "clearing enforce --currency GBP",
+    ] {
+        alpha.resolves(line, &bravo);
+    }
+    charlie.says("clearing close", 2, &["give --currency"]);
+    charlie.says("propose -- clearing close --currency GBP", 2, &["only changes"]);
+    charlie.says("clearing positions", 0, &["GBP is charlie. Cover is enforced."]);
+    alpha.resolves("charter suspend charlie", &bravo);
+    charlie.says("clearing cover charlie --add 1.00 --currency GBP --key k", 1, &["suspended"]);
+}
