@@ -9,6 +9,8 @@ from typing import Any
 AMOUNTS = (
     "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out",
     "received", "refunded", "refunded_before", "released", "remaining",
+    "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed",
+    "reserved", "supply", "supply_max",
 )  # fmt: skip
 HEAD = "Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit."
 PYTHON = {
@@ -36,7 +38,7 @@ def type_of(schema: Schema, words: dict[str, str], field: str = "") -> str:
         return " | ".join(type_of(schema | {"type": it}, words, field) for it in kind)
     if kind == "array":
         return words["array"].format(type_of(schema["items"], words))
-    if schema.get("pattern") == "^[0-9]+$" and field not in AMOUNTS:
+    if schema.get("pattern") in ("^[0-9]+$", "^-?[0-9]+$") and field not in AMOUNTS:
         sys.exit(f"`{field}` is an amount: add it to AMOUNTS in sdk/generate.py")
     return words["amount" if kind == "string" and field in AMOUNTS else kind]
 

@@ -54,7 +54,7 @@ pub enum KeysCommand {
     Create {
         /// What it is for.
         name: String,
-        /// Any of pay, refund, read, admin and govern, with commas between them.
+        /// Any of pay, refund, read, admin, govern and settle, with commas between them.
         #[arg(long, value_delimiter = ',', required_unless_present = "merchant")]
         scopes: Vec<Scope>,
         /// The key reads this merchant, and nothing else.

@@ -440,3 +440,16 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryOldRules",alertstate="firing"})
         eval_time: 61m
         exp_samples: [{labels: '{chain="5",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_clearing_headroom_low{currency="CHF"}', values: "0 1 1"}
+      - {series: 'tributary_clearing_headroom_low{currency="EUR"}', values: "1 0 1"}
+      - {series: 'tributary_clearing_awaits_wires{currency="CHF"}', values: "1 1 0"}
+      - {series: 'tributary_clearing_awaits_wires{currency="EUR"}', values: "1 1 1"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryHeadroomLow",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{currency="CHF",severity="page"}', value: 1}]
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryWiresAwaited",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{currency="EUR",severity="warning"}', value: 1}]

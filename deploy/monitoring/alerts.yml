@@ -297,6 +297,21 @@ groups:
         annotations:
           summary: "A certificate of {{ $labels.instance }} {{ if lt $value 0.0 }}has ended{{ else }}ends within two days{{ end }}."
           description: "Renew it now. After its end, its peers refuse new connections."
+      - alert: TributaryHeadroomLow
+        expr: >-
+          tributary_clearing_headroom_low == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The institution of {{ $labels.instance }} has less than a third of its {{ $labels.currency }} cover left."
+          description: "Wire the agent more cover, or settle a window. Without headroom, payments to other institutions are refused."
+      - alert: TributaryWiresAwaited
+        expr: >-
+          tributary_clearing_awaits_wires == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "After the restore, no window of {{ $labels.currency }} closes and no cover leaves."
+          description: "The agent must enter the wires since the backup again, and run `tributary clearing resume`."
       - alert: TributaryBlocksMissing
         expr: >-
           max by (instance) (tributary_archive_missing_blocks) > 0

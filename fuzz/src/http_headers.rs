@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use tributary_gateway::fuzzing::{
-    HeaderMap, HeaderName, HeaderValue, StreamStart, preferred_wait, retry_after,
+    HeaderMap, HeaderName, HeaderValue, JournalCursor, StreamStart, preferred_wait, retry_after,
 };
 
 pub(crate) fn check(bytes: &[u8]) {
@@ -21,6 +21,9 @@ pub(crate) fn check(bytes: &[u8]) {
     if let Some(start) = value.to_str().ok().and_then(|it| it.parse::<StreamStart>().ok()) {
         assert_eq!(start.to_string().parse(), Ok(start));
     }
+    if let Some(cursor) = value.to_str().ok().and_then(|it| it.parse::<JournalCursor>().ok()) {
+        assert_eq!(cursor.to_string().parse(), Ok(cursor));
+    }
 }
 
 pub(crate) fn samples() -> Vec<Vec<u8>> {
@@ -31,6 +34,8 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         "Sunday, 01-Mar-26 09:30:07 GMT",
         "Sun Mar  1 09:30:07 2026",
         "1_1.7.0_2.9.3~1772357407000",
+        "c17_5f0c0123456789ab",
+        "c~1772357407000",
     ];
     texts.map(|text| text.as_bytes().to_vec()).into()
 }

@@ -1,6 +1,7 @@
 //! What all requests share.
 
 use std::collections::HashSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
@@ -32,6 +33,7 @@ pub struct Api {
     pub(crate) room: Room,
     pub(crate) newest: Newest,
     pub(crate) chains: ChainWatch,
+    pub(crate) has_schemes: AtomicBool,
     pub(crate) webhooks: Option<Arc<Webhooks>>,
     pub(crate) is_stopping: watch::Sender<bool>,
 }
@@ -50,6 +52,7 @@ impl Api {
             room: Room::of_gateway(),
             newest,
             chains: ChainWatch::default(),
+            has_schemes: false.into(),
             webhooks: settings.webhooks.as_ref().map(Webhooks::open).transpose()?,
             is_stopping,
         }))
@@ -71,6 +74,11 @@ impl Api {
                 Err(Code::Unavailable.because("the gateway cannot read its API keys"))
             }
         }
+    }
+
+    /// Whether an asset had an agent or one issuer a few seconds ago.
+    pub fn has_schemes(&self) -> bool {
+        self.has_schemes.load(Ordering::Relaxed)
     }
 
     /// Completes when the gateway begins to stop.

@@ -36,6 +36,8 @@ pub enum Scope {
     Admin,
     /// Proposes and votes on the pages of a gateway that has a governing key.
     Govern,
+    /// Gives the orders of a settlement agent: wires, closings and releases.
+    Settle,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -198,7 +200,7 @@ fn read(path: &Path) -> Result<Option<ApiKey>> {
 }
 
 impl Scope {
-    /// Those of the HTTP API, so without [`Self::Govern`].
+    /// Those of payments and accounts, so without [`Self::Govern`] and [`Self::Settle`].
     pub const ALL: [Self; 4] = [Self::Pay, Self::Refund, Self::Read, Self::Admin];
 }
 
@@ -210,6 +212,7 @@ impl fmt::Display for Scope {
             Self::Read => "read",
             Self::Admin => "admin",
             Self::Govern => "govern",
+            Self::Settle => "settle",
         })
     }
 }
@@ -218,9 +221,11 @@ impl FromStr for Scope {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let found =
-            Self::ALL.into_iter().chain([Self::Govern]).find(|scope| scope.to_string() == text);
-        found.ok_or("the scopes are pay, refund, read, admin and govern")
+        let found = Self::ALL
+            .into_iter()
+            .chain([Self::Govern, Self::Settle])
+            .find(|scope| scope.to_string() == text);
+        found.ok_or("the scopes are pay, refund, read, admin, govern and settle")
     }
 }
 

@@ -14,6 +14,7 @@
 //! run, and a request may be repeated at another one. Only `webhooks` keeps state, in files.
 
 pub mod api_keys;
+pub mod clearing;
 pub mod limits;
 pub mod program;
 pub mod sessions;
@@ -44,6 +45,7 @@ mod submit;
 
 mod catalogue;
 mod event;
+mod feed;
 mod payment;
 mod problem;
 pub mod record;
@@ -56,6 +58,7 @@ mod webhooks;
 pub mod fuzzing {
     pub use axum::http::{HeaderMap, HeaderName, HeaderValue};
 
+    pub use crate::clearing::cursor::JournalCursor;
     pub use crate::headers::{preferred_wait, retry_after};
     pub use crate::stream_start::StreamStart;
 }

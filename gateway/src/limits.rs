@@ -19,6 +19,10 @@ pub const HTTPS_READ_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause between two reads of all chains. The second is for programs that have no events.
 pub const CHAIN_READ_INTERVAL: Duration = Duration::from_millis(250);
 pub const OLD_CHAIN_READ_INTERVAL: Duration = Duration::from_secs(5);
+/// The pause between two reads of cover and headroom, for their metrics. Programs that know no
+/// clearing log each read, so the second is for them.
+pub const CLEARING_READ_INTERVAL: Duration = Duration::from_secs(3);
+pub const OLD_CLEARING_READ_INTERVAL: Duration = Duration::from_secs(60);
 /// A chain that takes longer counts as out of reach.
 pub const CHAIN_ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
 
@@ -62,6 +66,8 @@ pub const PAGES_MAX: usize = 256;
 pub const KEY_SHARE_DIVISOR: usize = 2;
 /// How often streams and webhooks look for new events.
 pub const EVENT_INTERVAL: Duration = Duration::from_millis(100);
+/// The same for the events of clearing.
+pub const JOURNAL_READ_INTERVAL: Duration = Duration::from_secs(1);
 /// Events that a stream or webhook keeps in memory.
 pub const STREAM_PAGE_EVENTS: usize = 256;
 /// After this time a stream gets its status, even if the cluster has not answered.

@@ -26,7 +26,7 @@ const OF_ALL: &[(u16, &str)] = &[
     (401, "The API key is missing, wrong or revoked."),
     (403, "The key lacks the right."),
     (404, "There is no such thing. With `not_seen` it may still come."),
-    (429, "Overloaded. Repeat after `Retry-After`."),
+    (429, "Overloaded, or `no_headroom`. Repeat after `Retry-After`."),
     (503, "Unknown. Repeat with the same id or key."),
     (504, "Unknown. Repeat with the same id or key."),
 ];

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use tributary_client::{AskError, OperationError, PaymentId};
+use tributary_client::{AskError, Epoch, OperationError, PaymentId};
 use utoipa::ToSchema;
 
 use crate::catalogue::{Code, ProblemType};
@@ -85,6 +85,14 @@ impl Problem {
         }))
     }
 
+    /// For a cursor that a restore has ended.
+    pub(crate) fn restored(detail: impl Display, epoch: &Epoch, resume: impl Display) -> Self {
+        let mut problem = Code::ClusterRefused.because(detail).and("go on after `resume`");
+        problem.0.restore = Some(Restore::of(epoch, None));
+        problem.0.resume = Some(resume.to_string());
+        problem
+    }
+
     pub fn is(&self, kind: impl Into<ProblemType>) -> bool {
         self.0.kind.code == kind.into().code
     }
@@ -146,12 +154,7 @@ impl From<AskError> for Problem {
         match error {
             AskError::Denied(reason) => Code::Forbidden.because(reason),
             AskError::Refused(reason) => Code::ClusterRefused.because(reason),
-            AskError::LostCursor(lost) => {
-                let mut problem = Code::ClusterRefused.because(&lost).and("go on after `resume`");
-                problem.0.restore = Some(Restore::of(&lost.epoch, None));
-                problem.0.resume = Some(lost.resume.to_string());
-                problem
-            }
+            AskError::LostCursor(lost) => Self::restored(&lost, &lost.epoch, &lost.resume),
             AskError::Unreachable { .. } => unanswered(Code::NoAnswer, &error),
             _ => unanswered(Code::Unavailable, &error),
         }

@@ -27,6 +27,11 @@ const WAITING: &str = "waiting for a router";
 const METRICS: &[(&str, &str)] = &[
     ("tributary_gateway_request_seconds", "From the arrival of a request to its reply."),
     ("tributary_gateway_webhook_attempts_total", "Attempts to deliver a webhook."),
+    ("tributary_clearing_cover", "The institution's cover, in units of the currency."),
+    ("tributary_clearing_position", "What the others owe it. A debt is negative."),
+    ("tributary_clearing_headroom", "What it can still pay to other institutions."),
+    ("tributary_clearing_headroom_low", "1 if less than a third of an enforced cover is left."),
+    ("tributary_clearing_awaits_wires", "1 after a restore, until the agent resumes."),
 ];
 
 /// Runs the gateway of a configuration file until a signal stops it.

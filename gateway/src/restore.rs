@@ -1,9 +1,11 @@
 //! A restore from a backup, as events, webhooks and problems tell of it.
 
 use serde::Serialize;
-use tributary_client::{ChainId, Cut, Epoch, EventCursor};
+use tributary_client::{ChainId, Cut, Epoch};
 use tributary_reports::times::iso;
 use utoipa::ToSchema;
+
+use crate::feed::Cursor;
 
 /// The cluster was restored from a backup. What happened after a cut is lost.
 #[derive(Debug, Clone, Serialize, ToSchema)]
@@ -51,7 +53,7 @@ impl Restore {
 }
 
 impl RestoreNotice {
-    pub fn new(epoch: &Epoch, cursor: &EventCursor) -> Self {
+    pub fn new(epoch: &Epoch, cursor: &Cursor) -> Self {
         Self {
             id: format!("evt_restored_{}", epoch.id()),
             r#type: "cluster.restored",

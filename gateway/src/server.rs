@@ -24,6 +24,7 @@ use tributary_client::Client;
 use tributary_service::settings::Settings as _;
 
 use crate::api::Api;
+use crate::clearing;
 use crate::health::Stage;
 use crate::limits::{
     CONNECTIONS_MAX, HEAD_BYTES_MAX, READ_TIME_MAX, STOP_WAIT_MAX, WRITE_TIME_MAX,
@@ -105,6 +106,7 @@ impl Gateway {
         let (stopping, _) = watch::channel(());
         let api = Arc::clone(&self.api);
         let watch = tokio::spawn(async move { api.chains.run(&api.client).await });
+        let gauges = tokio::spawn(clearing::watch::run(Arc::clone(&self.api)));
         let deliver = |all| tokio::spawn(webhooks::run(Arc::clone(&self.api), all));
         let deliveries = self.api.webhooks.clone().map(deliver);
         loop {
@@ -133,6 +135,7 @@ impl Gateway {
         }
         drop(self.listener);
         watch.abort();
+        gauges.abort();
         deliveries.inspect(JoinHandle::abort);
         self.api.is_stopping.send_replace(true);
         stopping.send_replace(());

@@ -69,7 +69,7 @@ fn wanted(client: &Client, only: Option<ChainId>) -> Vec<ChainId> {
 
 /// Block time can be behind the clocks, above all after an outage. But no block executes a payment
 /// whose id is further ahead of it than this.
-fn before_new_payments(client: &Client) -> TimeMs {
+pub(crate) fn before_new_payments(client: &Client) -> TimeMs {
     TimeMs::new(wall_clock().get().saturating_sub(client.genesis().parameters.id_window_ahead_ms))
 }
 

@@ -11,7 +11,13 @@ pub struct Bar {
 
 /// `name` describes the picture to those who do not see it.
 pub fn bars(name: &str, bars: &[Bar]) -> Markup {
-    let highest = bars.iter().filter_map(|bar| bar.value).fold(f64::MIN_POSITIVE, f64::max);
+    bars_up_to(name, bars, 0.0, 0.0)
+}
+
+/// The scale reaches at least `top`. A bar with a title is marked if it is below `low`.
+pub fn bars_up_to(name: &str, bars: &[Bar], top: f64, low: f64) -> Markup {
+    let highest =
+        bars.iter().filter_map(|bar| bar.value).fold(top.max(f64::MIN_POSITIVE), f64::max);
     // A value above zero is always visible.
     let height =
         |bar: &Bar| bar.value.filter(|it| *it > 0.0).map(|it| (it / highest * 100.0).max(2.0));
@@ -22,7 +28,9 @@ pub fn bars(name: &str, bars: &[Bar]) -> Markup {
     html! { svg.bars role="img" aria-label=(name) viewBox={ "0 0 " (bars.len() * 10) " 100" } preserveAspectRatio="none" {
         path d=(untitled.map(|it| outline(it.0, it.1)).collect::<String>()) {}
         @for (left, height, bar) in drawn {
-            @if let Some(title) = &bar.title { path d=(outline(left, height)) { title { (title) } } }
+            @if let Some(title) = &bar.title {
+                path class=[(bar.value < Some(low)).then_some("low")] d=(outline(left, height)) { title { (title) } }
+            }
         }
     } }
 }

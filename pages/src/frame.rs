@@ -39,6 +39,7 @@ static VERSION: LazyLock<String> = LazyLock::new(|| {
 pub enum Part {
     Cluster,
     Charter,
+    Clearing,
     Merchants,
     Explorer,
 }
@@ -91,7 +92,10 @@ impl Page<'_> {
             (Part::Merchants, "/app/merchants", "Merchants"),
             (Part::Explorer, "/app/explorer", "Explorer"),
             (Part::Charter, "/app/charter", "Charter"),
+            (Part::Clearing, "/app/clearing", "Clearing"),
         ];
+        let has_clearing = self.part == Part::Clearing || visit.site.api.has_schemes();
+        let parts = parts.into_iter().filter(|it| it.0 != Part::Clearing || has_clearing);
         html! { header {
             (brand())
             @if visit.require(Scope::Read).is_ok() {

@@ -3,7 +3,7 @@
 //! The way of a page:
 //!
 //! 1. `visit` finds the browser's session, which `sign_in` has opened. Its rights are the API key's.
-//! 2. A function of `merchant`, `operator`, `charter` or `explorer` reads by the SDK.
+//! 2. A function of `merchant`, `operator`, `charter`, `clearing` or `explorer` reads by the SDK.
 //! 3. It makes a `table` of `cell`s, a `chart` and some text.
 //! 4. `frame` puts that into the page, or `download` answers with the table as CSV.
 //!
@@ -14,6 +14,7 @@ mod sign_in;
 mod visit;
 
 mod charter;
+mod clearing;
 mod explorer;
 mod merchant;
 mod operator;
@@ -66,6 +67,11 @@ pub fn routes(api: &Arc<Api>, settings: &GatewaySettings) -> Router {
         .route("/app/charter/proposals/{proposal}", get(proposals::one))
         .route("/app/charter/proposals/{proposal}/enact", post(vote::enact))
         .route("/app/charter/proposals/{proposal}/{ballot}", get(vote::ask).post(vote::vote))
+        .route("/app/clearing", get(clearing::first))
+        .route("/app/clearing/{currency}", get(clearing::position::page))
+        .route("/app/clearing/{currency}/windows", get(clearing::windows::all))
+        .route("/app/clearing/{currency}/windows/{window}", get(clearing::windows::one))
+        .route("/app/clearing/{currency}/wires", get(clearing::wires::page))
         .route("/app/explorer", get(chains::all))
         .route("/app/chains/{chain}", get(chains::one))
         .route("/app/chains/{chain}/blocks/{height}", get(block::page))

@@ -249,3 +249,23 @@ test("webhooks are verified", async () => {
   await api.deleteWebhook(id);
   await assert.rejects(api.getWebhook(id), sdk.NotAcceptedError);
 });
+
+test("wires, windows and a supply", async () => {
+  const [currency, { cursor }] = ["NOK", await api.clearingEventPage({ from: "now" })];
+  const wire = await api.confirmWire({ key: "881", currency, member: "1", purpose: "add_cover", amount: 500n });
+  assert.deepEqual((await take(api.streamClearingEvents({ after: cursor }), 1))[0]?.data.wire, wire);
+  assert.equal((await take(api.positions({ currency })))[0]?.cover, 500n);
+  assert.equal((await api.getHeadroom({ currency })).headroom, 500n);
+  for (const number of [1, 2, 2]) assert.equal((await api.closeWindow(currency, number)).lines[0]?.net, 0n);
+  assert.equal((await take(api.schemes()))[1]?.open_window, 3);
+  const windows = [await api.releaseWindow(currency, 2), await api.getWindow(currency, 1)];
+  assert.deepEqual(await take(api.windows({ currency, limit: 1 })), windows);
+  assert.match(Buffer.from(await api.windowFile(currency, 1, "csv")).toString(), /^1,NOK,/m);
+  for (const proof of [await api.windowProof(currency, 1), await api.supplyProof("SEK")]) {
+    assert.match(Buffer.from(proof).toString(), /^\{"clearing"/);
+  }
+  await api.createCustomer({ name: "ts/crowns", currency: "SEK" });
+  const amount = (await api.getSupply("SEK")).supply_max + 1n;
+  const issue = api.pay("crowns", { kind: "issue", payee: "ts/crowns", amount, currency: "SEK" });
+  await assert.rejects(issue, { outcome: "not_accepted", code: "no_headroom" });
+});

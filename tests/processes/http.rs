@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod access;
+mod clearing;
 mod events;
 mod faults;
 mod input;

@@ -37,7 +37,8 @@ impl Cluster {
 
     /// `under` is a program that runs the gateway, with its arguments, or empty.
     pub fn start_gateway(&mut self, under: &[&str]) -> Result<Gateway> {
-        let mut create = self.command(&[], "api keys create tests --scopes pay,refund,read,admin");
+        let mut create =
+            self.command(&[], "api keys create tests --scopes pay,refund,read,admin,settle");
         let key = command::read(&mut create)?.trim().to_owned();
         let log = self.folder.join("gateway.log");
         let started = self.command(under, SERVE).stderr(File::create(&log)?).spawn()?;
@@ -55,7 +56,7 @@ impl Cluster {
         }
     }
 
-    fn command(&self, under: &[&str], words: &str) -> Command {
+    pub fn command(&self, under: &[&str], words: &str) -> Command {
         let mut command = match under.split_first() {
             Some((runner, arguments)) => {
                 let mut command = program(runner);

@@ -45,7 +45,7 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     };
-    let ClusterView { processes, chains, institutions } = &view;
+    let ClusterView { processes, chains, institutions, .. } = &view;
     let forecasts = forecasts::of(&view);
     let forecasts = forecasts::tightest(&forecasts);
     let document = json!({

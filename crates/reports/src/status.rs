@@ -5,6 +5,7 @@
 
 mod ask;
 mod ask_router;
+pub mod clearing;
 pub mod findings;
 pub mod forecasts;
 pub mod gateway;

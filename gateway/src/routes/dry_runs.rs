@@ -6,8 +6,8 @@ use axum::Json;
 use serde::Serialize;
 use tributary_client::party::{Party, check_accounts, check_payee_is_active};
 use tributary_client::{
-    AccountClass, AccountId, AskError, Charter, Client, Hash, OutcomeCode, Payment, PaymentId,
-    Purpose, Request, new_payment_id,
+    AccountClass, AccountId, AskError, Backing, Balance, Charter, Client, Hash, OutcomeCode,
+    Payment, PaymentId, PaymentKind, Purpose, Request, new_payment_id,
 };
 use utoipa::ToSchema;
 
@@ -16,7 +16,9 @@ use super::payments::{Headers, NewPayment};
 use super::splits::NewSplit;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
+use crate::clearing::headroom_of;
 use crate::input::{JsonBody, KeyHeader, Nothing, Query};
+use crate::limits::CHAIN_ANSWER_TIME_MAX;
 use crate::parties::AccountType;
 use crate::problem::Problem;
 use crate::submit::Submission;
@@ -46,8 +48,8 @@ pub struct DryRun {
     /// Whether a customer has the amount now. Absent for other payers, and without the scope `read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     is_covered: Option<bool>,
-    /// The `code` of a refusal that the accounts give reason for now. Absent if they give none, and
-    /// without the scope `read`.
+    /// The `code` of a refusal that the accounts, the headroom or the supply give reason for now.
+    /// Absent if they give none, and without the scope `read`.
     #[serde(skip_serializing_if = "Option::is_none")]
     refusal: Option<&'static str>,
 }
@@ -120,6 +122,14 @@ async fn check(caller: &Caller, submission: &Submission) -> Result<Json<DryRun>,
         }
         refusal = Box::pin(refusal_of_accounts(&client, &legs)).await?;
         refusal = refusal.or((is_covered == Some(false)).then_some(OutcomeCode::InsufficientFunds));
+        if refusal.is_none() {
+            let hurried = client.with_deadline(CHAIN_ANSWER_TIME_MAX.min(caller.wait));
+            refusal = match Box::pin(refusal_of_scheme(&hurried, &legs)).await {
+                // Released programs know no schemes, and payments go on while the HF chain is down.
+                Err(AskError::Refused(_) | AskError::Unreachable { .. }) => None,
+                read => read?,
+            };
+        }
     }
     let (signing_hash, refusal) =
         (submission.request().signing_hash(client.cluster()), refusal.map(OutcomeCode::as_str));
@@ -187,6 +197,36 @@ async fn refusal_of_accounts(
         }
     }
     Ok(None)
+}
+
+/// Finds a wrong issuer, and an amount beyond the whole supply or headroom by the chains' last reports.
+async fn refusal_of_scheme(
+    client: &Client,
+    legs: &[Payment],
+) -> Result<Option<OutcomeCode>, AskError> {
+    let Payment { kind, asset, debit, credit, amount, .. } = legs[0];
+    let to_others = legs.iter().filter(|it| !it.debit.has_sponsor_of(it.credit));
+    let owed: Balance = to_others.map(|it| Balance::from(it.amount)).sum();
+    if owed.is_zero() && !matches!(kind, PaymentKind::Issue | PaymentKind::Redeem) {
+        return Ok(None);
+    }
+    let Some(scheme) = client.clearing().scheme(asset).await? else { return Ok(None) };
+    let exceeds = match (scheme.backing, kind) {
+        (Backing::Issuer((issuer, _)), PaymentKind::Redeem) if credit.institution() != issuer => {
+            return Ok(Some(OutcomeCode::Unauthorized));
+        }
+        (Backing::Issuer((issuer, _)), PaymentKind::Issue) if debit.institution() != issuer => {
+            return Ok(Some(OutcomeCode::Unauthorized));
+        }
+        (Backing::Issuer((_, most)), PaymentKind::Issue) => {
+            Balance::of(scheme.issued, scheme.redeemed) > Balance::of(most, amount)
+        }
+        (Backing::Agent(_), _) if !owed.is_zero() && client.access().covers(debit) => {
+            owed > headroom_of(client, asset, debit.institution()).await?.level.headroom
+        }
+        _ => false,
+    };
+    Ok((exceeds && scheme.is_enforced).then_some(OutcomeCode::NoHeadroom))
 }
 
 /// Of the chain that would execute the payment.

@@ -8,7 +8,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, Uri};
 use axum::response::{IntoResponse as _, Response};
 use serde::{Deserialize, Serialize};
-use tributary_client::{ChainId, EventCursor, EventFilter, TimeMs};
+use tributary_client::{ChainId, EventCursor, EventFilter, InvalidCursor, TimeMs};
 use tributary_reports::times::parse_start;
 use utoipa::{IntoParams, ToSchema};
 
@@ -101,13 +101,25 @@ pub async fn list_events(
     };
     let page = event::page(&client, filter, &after, limit).await?;
     let cursor = page.next.to_string();
-    let pairs = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
-    let next =
-        form_urlencoded::Serializer::for_suffix(format!("{}?", uri.path()), uri.path().len() + 1)
-            .extend_pairs(pairs.filter(|(name, _)| name != "after" && name != "from"))
-            .append_pair("after", &cursor)
-            .finish();
+    let next = next_page(&uri, &cursor);
     Ok(Json(EventList { data: page.events, has_more: page.has_more, cursor, next }).into_response())
+}
+
+/// The same request, after this cursor.
+pub fn next_page(uri: &Uri, cursor: &str) -> String {
+    let pairs = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
+    form_urlencoded::Serializer::for_suffix(format!("{}?", uri.path()), uri.path().len() + 1)
+        .extend_pairs(pairs.filter(|(name, _)| name != "after" && name != "from"))
+        .append_pair("after", cursor)
+        .finish()
+}
+
+pub fn last_event_id<T: FromStr<Err = InvalidCursor>>(
+    headers: &HeaderMap,
+) -> Result<Option<T>, Problem> {
+    let last = headers.get("last-event-id").filter(|it| !it.is_empty());
+    let start = last.map(|it| it.to_str().unwrap_or_default().parse()).transpose();
+    start.map_err(|error| Code::InvalidRequest.because(error).at("Last-Event-ID"))
 }
 
 /// Checks that the caller may read these events, and that what it names exists.
@@ -162,11 +174,10 @@ impl EventQuery {
 
     /// `None` if the request names no place, or now.
     fn start(&self, headers: &HeaderMap) -> Result<Option<StreamStart>, Problem> {
-        let Some(last) = headers.get("last-event-id").filter(|it| !it.is_empty()) else {
-            return start(self.after.as_ref(), self.from.as_ref());
-        };
-        let start = last.to_str().unwrap_or_default().parse().map(Some);
-        start.map_err(|error| Code::InvalidRequest.because(error).at("Last-Event-ID"))
+        match last_event_id(headers)? {
+            None => start(self.after.as_ref(), self.from.as_ref()),
+            last => Ok(last),
+        }
     }
 }
 

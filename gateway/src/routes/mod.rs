@@ -16,8 +16,10 @@ mod status;
 
 mod events;
 mod streams;
+mod webhook_start;
 mod webhooks;
 
+mod clearing;
 mod customers;
 mod merchants;
 mod records;
@@ -77,6 +79,7 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(webhooks::get_webhook, webhooks::delete_webhook))
         .routes(routes!(webhooks::list_deliveries))
         .routes(routes!(webhooks::replay_webhook))
+        .merge(clearing::described())
         .routes(routes!(registry::list_assets))
         .routes(routes!(registry::list_institutions))
         .routes(routes!(description::list_problems))

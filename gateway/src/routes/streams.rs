@@ -1,4 +1,4 @@
-//! `GET /v1/events` as a stream.
+//! Events as a stream.
 //!
 //! A standard client of server-sent events stops for good at any status other than 200, and comes
 //! back after a stream that ends. So only a wrong request gets a problem. While the cluster does not
@@ -12,17 +12,17 @@ use axum::response::sse::{self, KeepAlive, Sse};
 use axum::response::{IntoResponse as _, Response};
 use futures_util::{StreamExt as _, stream};
 use tokio::time::{Instant, sleep, timeout_at};
-use tributary_client::{AskError, EventCursor, EventFilter};
+use tributary_client::{AskError, EventFilter};
 
 use super::events::EventQuery;
 use crate::caller::Caller;
-use crate::event::{self, Event, Page};
-use crate::limits::{
-    HEARTBEAT_INTERVAL, RECONNECT_DELAY, STREAM_OPEN_TIME_MAX, STREAM_PAGE_EVENTS,
-};
+use crate::clearing;
+use crate::clearing::cursor::JournalCursor;
+use crate::feed::{Cursor, Feed, Message, News};
+use crate::limits::{HEARTBEAT_INTERVAL, RECONNECT_DELAY, STREAM_OPEN_TIME_MAX};
 use crate::problem::Problem;
 use crate::room::Place;
-use crate::stream_start::StreamStart;
+use crate::stream_start::{StreamStart, before_new_payments};
 
 /// Half of the time for opening is left to check the request.
 const NOW_TIME_MAX: Duration = Duration::from_millis(STREAM_OPEN_TIME_MAX.as_secs() * 1_000 / 2);
@@ -31,17 +31,15 @@ type Frames = Vec<sse::Event>;
 
 struct Stream {
     caller: Caller,
-    query: EventQuery,
-    start: StreamStart,
+    request: StreamRequest,
     /// `None` until the cluster has answered.
-    reader: Option<Reader>,
+    feed: Option<Feed>,
     _place: Place,
 }
 
-struct Reader {
-    filter: EventFilter,
-    after: EventCursor,
-    has_more: bool,
+enum StreamRequest {
+    Payments(Box<EventQuery>, StreamStart),
+    Clearing(JournalCursor),
 }
 
 pub fn is_asked_for(request: &HeaderMap) -> bool {
@@ -62,12 +60,37 @@ pub async fn open(
             StreamStart::now(&client, &caller.api.chains, query.chain).await
         }
     };
-    let stopped = caller.api.stopped();
-    let mut state = Stream { caller, query, start, reader: None, _place: place };
+    let (waiting, request) = (opening(&start), StreamRequest::Payments(Box::new(query), start));
+    respond(Stream { caller, request, feed: None, _place: place }, waiting, deadline).await
+}
+
+/// As [`open`], for the events of clearing.
+pub async fn open_clearing(
+    caller: Caller,
+    start: Option<JournalCursor>,
+) -> Result<Response, Problem> {
+    let (place, deadline) = (caller.long_reply()?, Instant::now() + STREAM_OPEN_TIME_MAX);
+    let client = caller.api.client.with_deadline(NOW_TIME_MAX);
+    let by_time = JournalCursor::From(before_new_payments(&client));
+    let start = match start {
+        Some(start) => start,
+        None => JournalCursor::now(&client).await.unwrap_or(by_time),
+    };
+    let request = StreamRequest::Clearing(start);
+    respond(Stream { caller, request, feed: None, _place: place }, opening(&start), deadline).await
+}
+
+/// `waiting` is the first frame if the cluster has not answered by the deadline.
+async fn respond(
+    mut state: Stream,
+    waiting: sse::Event,
+    deadline: Instant,
+) -> Result<Response, Problem> {
+    let stopped = state.caller.api.stopped();
     let first = match timeout_at(deadline, state.begin()).await {
         Ok(Ok(frames)) => frames,
         Ok(Err(problem)) if !is_temporary(&problem) => return Err(problem),
-        _ => vec![opening(&state.start).comment("waiting for the cluster")],
+        _ => vec![waiting.comment("waiting for the cluster")],
     };
     let later = stream::unfold(state, async |mut state| Some((state.next().await?, state)));
     let frames = stream::iter([first]).chain(later).flat_map(stream::iter);
@@ -82,7 +105,7 @@ pub async fn open(
 pub fn end_at_once(
     request: &HeaderMap,
     problem: Problem,
-    start: &StreamStart,
+    start: &impl ToString,
 ) -> Result<Response, Problem> {
     if !is_temporary(&problem) || !has_word(request, header::CACHE_CONTROL, "no-cache") {
         return Err(problem);
@@ -108,20 +131,31 @@ fn has_word(request: &HeaderMap, name: HeaderName, word: &str) -> bool {
 impl Stream {
     /// Checks the request, and reads the first page.
     async fn begin(&mut self) -> Result<Frames, Problem> {
-        let (filter, client) = (self.query.filter(&self.caller).await?, self.caller.client());
-        let after = self.start.cursor(&client, filter.chain).await?;
-        let page = event::page(&client, filter, &after, STREAM_PAGE_EVENTS).await?;
-        let opening = opening(&after);
-        let reader = self.reader.insert(Reader { filter, after, has_more: true });
-        Ok([opening].into_iter().chain(reader.advance(page)).collect())
+        let client = self.caller.client();
+        let (filter, after) = match &self.request {
+            StreamRequest::Payments(query, start) => {
+                let filter = query.filter(&self.caller).await?;
+                (filter, Cursor::Payments(start.cursor(&client, filter.chain).await?))
+            }
+            StreamRequest::Clearing(start) => {
+                let empty = Box::pin(clearing::events::page(&client, *start, 0))
+                    .await?
+                    .unless_restored()?;
+                (EventFilter::default(), Cursor::Clearing(empty.next))
+            }
+        };
+        let (opening, mut feed) = (opening(&after), Feed::new(filter, after));
+        let first = read(&mut feed, &self.caller).await?;
+        self.feed = Some(feed);
+        Ok([opening].into_iter().chain(first).collect())
     }
 
     /// `None` ends the stream. The client's next request then learns the reason.
     async fn next(&mut self) -> Option<Frames> {
         while self.caller.has_valid_key() {
-            let frames = match &mut self.reader {
-                Some(reader) => {
-                    let read = reader.read(&self.caller).await;
+            let frames = match &mut self.feed {
+                Some(feed) => {
+                    let read = read_news(feed, &self.caller).await;
                     read.inspect_err(|error| tracing::warn!("a stream ends: {error}")).ok()?
                 }
                 None => match Box::pin(self.begin()).await {
@@ -141,24 +175,23 @@ impl Stream {
     }
 }
 
-impl Reader {
-    /// `None` if there is nothing new, or a chain does not answer.
-    async fn read(&mut self, caller: &Caller) -> Result<Option<Frames>, AskError> {
-        let (client, newest) = (caller.client(), &caller.api.newest);
-        if !self.has_more && !newest.may_be_after(&client, &self.after, self.filter.chain).await {
-            return Ok(None);
-        }
-        self.has_more = false;
-        match event::page(&client, self.filter, &self.after, STREAM_PAGE_EVENTS).await {
-            Ok(page) => Ok(Some(self.advance(page))),
-            Err(AskError::Unreachable { .. } | AskError::Moved(_)) => Ok(None),
-            Err(error) => Err(error),
-        }
+/// `None` if there is nothing new, or a chain does not answer.
+async fn read_news(feed: &mut Feed, caller: &Caller) -> Result<Option<Frames>, AskError> {
+    if !feed.may_have_news(&caller.api, &caller.client()).await {
+        return Ok(None);
     }
+    match read(feed, caller).await {
+        Err(AskError::Unreachable { .. } | AskError::Moved(_)) => Ok(None),
+        frames => frames.map(Some),
+    }
+}
 
-    fn advance(&mut self, page: Page) -> Frames {
-        (self.after, self.has_more) = (page.next, page.has_more);
-        let frame = |it: &Event| sse::Event::default().id(&it.cursor).json_data(it);
-        page.events.iter().map(|it| frame(it).expect("an event is JSON")).collect()
+async fn read(feed: &mut Feed, caller: &Caller) -> Result<Frames, AskError> {
+    let News { events, restores } = feed.read(&caller.client()).await?;
+    // Only the events of payments tell of a restore themselves.
+    if !restores.is_empty() && matches!(feed.after, Cursor::Clearing(_)) {
+        return Err(AskError::Refused("the cluster was restored".to_owned()));
     }
+    let frame = |it: Message| sse::Event::default().id(it.cursor).data(it.body);
+    Ok(events.into_iter().map(frame).collect())
 }

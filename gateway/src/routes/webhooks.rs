@@ -6,20 +6,21 @@ use std::time::Duration;
 use axum::Json;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
-use tributary_client::{AccountId, ChainId, EventCursor, EventFilter, OutcomeCode, wall_clock};
+use tributary_client::{AccountId, ChainId, OutcomeCode, wall_clock};
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
 use super::events::{self, Start};
 use super::lists::page_limit;
+use super::webhook_start::WebhookStart;
 use crate::accounts::Account;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
+use crate::feed::Cursor;
 use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Segment};
 use crate::limits::{URL_BYTES_MAX, WEBHOOK_SECRET_REPEAT_MAX, WEBHOOKS_MAX};
 use crate::problem::Problem;
-use crate::stream_start::StreamStart;
 use crate::webhooks::keys::KeyUse;
 use crate::webhooks::store::{self, ChangeLock, Delivery, Files, Progress, if_found};
 use crate::webhooks::{Webhooks, sender};
@@ -37,9 +38,12 @@ pub struct NewWebhook {
     merchant: Option<Parsed<Account>>,
     #[schema(value_type = Option<u32>)]
     chain: Option<ChainId>,
+    /// With `true`, it gets the events of clearing in place of those of payments.
+    #[serde(default)]
+    clearing: bool,
     /// A cursor. Without it and `from`, deliveries begin now.
     #[schema(value_type = Option<String>)]
-    after: Option<Parsed<EventCursor>>,
+    after: Option<Parsed<Cursor>>,
     /// A day, a time, or `now`.
     #[schema(value_type = Option<String>)]
     from: Option<Parsed<Start>>,
@@ -51,7 +55,7 @@ pub struct NewWebhook {
 pub struct NewReplay {
     /// A cursor: of an event, a delivery or the webhook.
     #[schema(value_type = Option<String>)]
-    after: Option<Parsed<EventCursor>>,
+    after: Option<Parsed<Cursor>>,
     /// A day, a time, or `now`.
     #[schema(value_type = Option<String>, example = "2026-03-01")]
     from: Option<Parsed<Start>>,
@@ -70,6 +74,9 @@ pub struct Webhook {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u32>)]
     chain: Option<ChainId>,
+    /// Absent for a webhook of payments.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    clearing: Option<bool>,
     status: WebhookStatus,
     /// Failed attempts for the next event.
     failures: u32,
@@ -134,19 +141,24 @@ pub async fn create_webhook(
     body: JsonBody,
 ) -> Result<(StatusCode, Json<Webhook>), Problem> {
     caller.require(Scope::Admin)?;
-    let NewWebhook { url, customer, merchant, chain, after, from } = body.object()?;
+    let NewWebhook { url, customer, merchant, chain, clearing, after, from } = body.object()?;
+    if clearing && (customer.is_some() || merchant.is_some() || chain.is_some()) {
+        let rule = "the events of clearing have no `customer`, `merchant` or `chain`";
+        return Err(Code::InvalidRequest.because(rule).at("clearing"));
+    }
     if url.len() > URL_BYTES_MAX {
         let rule = format!("it has at most {URL_BYTES_MAX} bytes");
         return Err(Code::InvalidRequest.because(rule).at("url"));
     }
     let filter = events::filter(&caller, customer, merchant, chain).await?;
-    let start = events::start(after.as_ref(), from.as_ref())?;
-    let request = key_use(&caller, key, start.as_ref());
-    let progress = progress_at(&caller, filter, start).await?;
+    let start = WebhookStart::new(clearing, after, from.as_ref())?;
+    let request = key_use(&caller, key, &start);
+    let progress = start.progress(&caller, filter).await?;
     let checked = url.clone();
     let url_check = with_webhooks(&caller, move |it| Ok(it.sender.check(&checked))).await?;
     let (secret, created) = (sender::new_secret(), wall_clock());
-    let webhook = store::Webhook { url, secret, filter, created, request, takes_notices: true };
+    let webhook =
+        store::Webhook { url, secret, filter, created, request, takes_notices: true, clearing };
     let create = move |lock: &ChangeLock<'_>| {
         if let Some(request) = &webhook.request
             && let Some(first) = lock.created_with(&request.key)?
@@ -267,9 +279,9 @@ pub async fn replay_webhook(
     if after.is_none() && from.is_none() {
         return Err(Code::InvalidRequest.because("give `after` or `from`"));
     }
-    let start = events::start(after.as_ref(), from.as_ref())?;
-    let request = key_use(&caller, key, start.as_ref());
-    let progress = progress_at(&caller, webhook.filter, start).await?;
+    let start = WebhookStart::new(webhook.clearing, after, from.as_ref())?;
+    let request = key_use(&caller, key, &start);
+    let progress = start.progress(&caller, webhook.filter).await?;
     let order = move |lock: &ChangeLock<'_>| {
         if let Some(request) = &request
             && let Some(first) = lock.replayed_with(&files, &request.key)?
@@ -290,12 +302,8 @@ pub async fn replay_webhook(
     Ok((StatusCode::CREATED, Json(with_lock(&caller, order).await?)))
 }
 
-fn key_use(
-    caller: &Caller,
-    KeyHeader(key): KeyHeader,
-    start: Option<&StreamStart>,
-) -> Option<KeyUse> {
-    let start = start.map_or_else(|| "now".to_owned(), StreamStart::to_string);
+fn key_use(caller: &Caller, KeyHeader(key): KeyHeader, start: &WebhookStart) -> Option<KeyUse> {
+    let start = start.to_string();
     Some(KeyUse { key: key?.unquoted().into_owned(), api_key: caller.key().id.clone(), start })
 }
 
@@ -306,21 +314,6 @@ fn key_reused(first: &str) -> Problem {
 
 fn no_such_webhook() -> Problem {
     Code::NotFound.because("there is no such webhook")
-}
-
-/// Reads once from there, so that a cursor of another cluster is refused now.
-async fn progress_at(
-    caller: &Caller,
-    filter: EventFilter,
-    start: Option<StreamStart>,
-) -> Result<Progress, Problem> {
-    let client = caller.client();
-    let cursor = match start {
-        Some(start) => start.cursor(&client, filter.chain).await?,
-        None => client.event_cursor(filter.chain, None).await?,
-    };
-    crate::event::page(&client, filter, &cursor, 1).await?;
-    Ok(Progress { cursor: cursor.to_string(), ..Progress::default() })
 }
 
 async fn with_lock(
@@ -378,6 +371,7 @@ impl Webhook {
             secret: None,
             account: webhook.filter.account,
             chain: webhook.filter.chain,
+            clearing: webhook.clearing.then_some(true),
             status,
             failures: progress.failures,
             paused_until: progress.paused_until.map(iso),

@@ -7,15 +7,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use tributary_client::{AskError, EventCursor, TimeMs, wall_clock};
+use tributary_client::{AskError, TimeMs, wall_clock};
 use tributary_reports::times::iso;
 
 use super::Webhooks;
 use super::store::{Delivery, Lock, Progress, Webhook};
 use crate::api::Api;
-use crate::event::{self, Page};
+use crate::feed::{Cursor, Feed, Message, News};
 use crate::limits::{
-    STREAM_PAGE_EVENTS, WAIT_DEFAULT, WEBHOOK_LOOK_INTERVAL, WEBHOOK_PAUSE_MAX, WEBHOOK_PAUSE_MIN,
+    WAIT_DEFAULT, WEBHOOK_LOOK_INTERVAL, WEBHOOK_PAUSE_MAX, WEBHOOK_PAUSE_MIN,
     WEBHOOK_RETRY_AFTER_MAX,
 };
 use crate::restore::RestoreNotice;
@@ -28,15 +28,6 @@ const GONE: u16 = 410;
 /// A receiver that answers a notice so may not know its type. It must still get its payments.
 const NOT_UNDERSTOOD: [u16; 4] = [400, 404, 422, 500];
 const NOTICE_ATTEMPTS_MIN: u32 = 3;
-
-/// An event or a notice.
-#[derive(Clone)]
-struct Message {
-    id: String,
-    cursor: String,
-    body: String,
-    is_notice: bool,
-}
 
 struct Deliverer {
     api: Arc<Api>,
@@ -70,31 +61,29 @@ pub async fn run(api: Arc<Api>, webhooks: Arc<Webhooks>, lock: Lock) {
 
 impl Deliverer {
     async fn until_order(mut self) -> io::Result<()> {
-        let mut after: EventCursor = self.progress.cursor.parse().map_err(io::Error::other)?;
+        let after: Cursor = self.progress.cursor.parse().map_err(io::Error::other)?;
         let (client, filter) = (self.api.client.with_deadline(WAIT_DEFAULT), self.webhook.filter);
-        let (mut has_more, mut saved) = (true, Instant::now());
+        let (mut feed, mut saved) = (Feed::new(filter, after), Instant::now());
         while !self.lock.files.has_order() {
             if self.progress.is_disabled {
                 sleep(WEBHOOK_LOOK_INTERVAL).await;
-            } else if has_more || self.api.newest.may_be_after(&client, &after, filter.chain).await
-            {
-                let page = match event::page(&client, filter, &after, STREAM_PAGE_EVENTS).await {
+            } else if feed.may_have_news(&self.api, &client).await {
+                let news = match feed.read(&client).await {
                     Err(AskError::LostCursor(lost)) => {
                         tracing::warn!("webhook {} goes back: {lost}", self.lock.files.id);
-                        (after, has_more) = (lost.resume, true);
-                        self.progress.cursor = after.to_string();
+                        feed = Feed::new(filter, Cursor::Payments(lost.resume));
+                        self.progress.cursor = feed.after.to_string();
                         self.progress.failures = 0;
                         continue;
                     }
-                    page => page.map_err(io::Error::other)?,
+                    news => news.map_err(io::Error::other)?,
                 };
-                for message in self.messages(&page)? {
-                    if !self.deliver(&message).await? {
+                for (message, is_notice) in self.messages(news, &feed.after) {
+                    if !self.deliver(&message, is_notice).await? {
                         return Ok(());
                     }
                 }
-                (after, has_more) = (page.next, page.has_more);
-                self.progress.cursor = after.to_string();
+                self.progress.cursor = feed.after.to_string();
                 if saved.elapsed() >= SAVE_INTERVAL {
                     self.save_after(self.save().await).await?;
                     saved = Instant::now();
@@ -104,28 +93,25 @@ impl Deliverer {
         Ok(())
     }
 
-    fn messages(&self, page: &Page) -> io::Result<Vec<Message>> {
-        let events = page.events.iter().map(|event| {
-            let (id, cursor) = (event.id.clone(), event.cursor.clone());
-            Ok(Message { id, cursor, body: serde_json::to_string(event)?, is_notice: false })
-        });
-        let restores = page.restores.iter().filter(|_| self.webhook.takes_notices);
+    /// Each with whether it is a notice.
+    fn messages(&self, news: News, next: &Cursor) -> Vec<(Message, bool)> {
+        let restores = news.restores.iter().filter(|_| self.webhook.takes_notices);
         let notices = restores.map(|epoch| {
-            let notice = RestoreNotice::new(epoch, &page.next);
-            let body = serde_json::to_string(&notice)?;
-            Ok(Message { id: notice.id, cursor: notice.cursor, body, is_notice: true })
+            let notice = RestoreNotice::new(epoch, next);
+            (Message::new(&notice.id, &notice.cursor, &notice), true)
         });
-        events.chain(notices).collect()
+        news.events.into_iter().map(|event| (event, false)).chain(notices).collect()
     }
 
     /// `false` if an order came first, or the receiver wants no more.
-    async fn deliver(&mut self, event: &Message) -> io::Result<bool> {
+    async fn deliver(&mut self, event: &Message, is_notice: bool) -> io::Result<bool> {
         // An earlier gateway may have been asked for a pause.
         self.wait(asked_pause(&self.progress, wall_clock())).await;
         while !self.progress.is_disabled && !self.lock.files.has_order() {
             let (lock, webhook) = (Arc::clone(&self.lock), Arc::clone(&self.webhook));
             let (event, progress) = (event.clone(), self.progress.clone());
-            let attempt = move |it: &Webhooks| Ok(attempt(it, &lock, &webhook, &event, progress));
+            let attempt =
+                move |it: &Webhooks| Ok(attempt(it, &lock, &webhook, &event, is_notice, progress));
             let recorded;
             (self.progress, recorded) = self.webhooks.with(attempt).await?;
             self.save_after(recorded).await?;
@@ -170,6 +156,7 @@ fn attempt(
     lock: &Lock,
     webhook: &Webhook,
     event: &Message,
+    is_notice: bool,
     before: Progress,
 ) -> (Progress, io::Result<()>) {
     let (time, begin) = (iso(wall_clock()), Instant::now());
@@ -187,7 +174,7 @@ fn attempt(
         cursor: event.cursor.clone(),
     };
     let passed = || Progress { cursor: event.cursor.clone(), ..Progress::default() };
-    let may_be_left_out = event.is_notice && attempt >= NOTICE_ATTEMPTS_MIN;
+    let may_be_left_out = is_notice && attempt >= NOTICE_ATTEMPTS_MIN;
     let (progress, result) = match status {
         Some(200..300) => (passed(), "taken"),
         Some(status) if may_be_left_out && NOT_UNDERSTOOD.contains(&status) => (passed(), "failed"),

@@ -51,6 +51,9 @@ pub struct Webhook {
     /// A receiver from release 0.2 knows only the events of payments.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub takes_notices: bool,
+    /// It gets the events of clearing, and none of payments.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub clearing: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -18,6 +18,7 @@ use tributary_gateway::limits::TEXT_CHARACTERS_MAX;
 use super::list::payments;
 use super::{records, show};
 use crate::cell;
+use crate::clearing::wires;
 use crate::frame::Live;
 use crate::table::Table;
 use crate::visit::{Failure, Outcome, Visit, encoded};
@@ -120,8 +121,12 @@ pub async fn page(visit: Visit) -> Outcome {
         let what = if account.class() == AccountClass::Hf { "a merchant" } else { "a customer" };
         places.push([visit.account(*account).await, cell::text(what)]);
     }
-    let (others, records) =
-        tokio::join!(other_places(&visit, &words.lowercase), records::search(&visit, &text));
+    let (others, records, wires) = tokio::join!(
+        other_places(&visit, &words.lowercase),
+        records::search(&visit, &text),
+        wires::search(&visit, &text)
+    );
+    wires.iter().flatten().for_each(|row| places.push(row.clone()));
     for link in records.iter().flatten() {
         places.push([link.clone(), cell::text("a record")]);
     }
@@ -133,6 +138,7 @@ pub async fn page(visit: Visit) -> Outcome {
     let content = html! {
         h1 { "Search for “" (text) "”" }
         @if !places.is_empty() { section { (places) } }
+        @if wires.is_err() { p.quiet { "Wires were not searched, because the HF chain does not answer." } }
         @if records.is_err() { p.quiet { "The records could not be searched." } }
         section {
             h2 { "Payments" }

@@ -3,7 +3,7 @@
 from .client import Client
 from .documents import fingerprint, new_salt
 from .errors import NotAcceptedError, PendingError, RefusedError, TributaryError, UnknownError
-from .webhooks import SignatureError, verify_webhook
+from .webhooks import SignatureError, verify_clearing_webhook, verify_webhook
 
 __all__ = [
     "Client",
@@ -15,5 +15,6 @@ __all__ = [
     "UnknownError",
     "fingerprint",
     "new_salt",
+    "verify_clearing_webhook",
     "verify_webhook",
 ]

@@ -53,7 +53,10 @@ def target(route: Route, name: str = "", query: Mapping[str, object] | None = No
     return re.sub(r"\{\w+\}", quote(name, safe=""), route) + (f"?{given}" if given else "")
 
 
-def is_undecided(status: int) -> bool:
+def is_undecided(status: int, problem: Problem | None) -> bool:
+    # The gateway has already waited for headroom. More cover can take hours.
+    if problem and problem["code"] == "no_headroom":
+        return False
     return status in (409, 429) or status >= 500
 
 
@@ -127,7 +130,7 @@ class Call:
         is_problem = reply.headers.get_content_type() == "application/problem+json"
         document: Any = decode(reply.read()) if is_problem else {}
         problem: Problem | None = document if "outcome" in document else None
-        if is_undecided(reply.status):
+        if is_undecided(reply.status, problem):
             self.may_have_executed |= reply.status != 429
             after = reply.headers.get("Retry-After", "")
             pause = int(after) if after.isdecimal() else 0

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, suppress
-from typing import Any, cast
+from typing import Any, Literal, cast
 
 from . import models as m
 from ._transport import Call, UndecidedError, checked_key, decode, is_undecided, target
@@ -42,7 +42,7 @@ class Client:
         def attempt() -> None:
             reply = call.read(target("POST /v1/payments"), list(left.values()), {}, decode)
             for index, result in zip(list(left), reply["results"], strict=True):
-                if is_undecided(result["status"]):
+                if is_undecided(result["status"], result.get("problem")):
                     results[index] = error_of(result["problem"], may_have_executed=True)
                     if result["status"] != 429:
                         doubtful.add(index)
@@ -184,11 +184,64 @@ class Client:
 
         It reconnects after the last event. It raises if that fails until the deadline.
         """
-        request, headers = target("GET /v1/events", query=query), {"Accept": "text/event-stream"}
-        while True:
-            with suppress(UndecidedError):
-                yield from self._stream(request, headers)
-            time.sleep(RECONNECT_SECONDS)
+        return self._follow(target("GET /v1/events", query=query))
+
+    def schemes(self) -> Iterator[m.Scheme]:
+        return self._list(target("GET /v1/schemes"))
+
+    def positions(self, query: m.ListPositionsQuery | None = None) -> Iterator[m.Position]:
+        return self._list(target("GET /v1/positions", query=query))
+
+    def get_headroom(self, query: m.GetHeadroomQuery) -> m.Headroom:
+        return cast(m.Headroom, self._send(target("GET /v1/headroom", query=query)))
+
+    def windows(self, query: m.ListWindowsQuery) -> Iterator[m.ClearingWindow]:
+        """Newest first, through all pages."""
+        return self._list(target("GET /v1/windows", query=query))
+
+    def get_window(self, currency: str, number: int) -> m.ClearingWindow:
+        request = target("GET /v1/windows/{number}", str(number), {"currency": currency})
+        return cast(m.ClearingWindow, self._send(request))
+
+    def window_file(self, currency: str, number: int, format: Literal["csv", "pacs.009"]) -> bytes:
+        query = {"currency": currency, "format": format}
+        return self._file(target("GET /v1/windows/{number}", str(number), query))
+
+    def window_proof(self, currency: str, number: int) -> bytes:
+        """A file for `tributary proofs verify`."""
+        query = {"currency": currency}
+        return self._file(target("GET /v1/windows/{number}/proof", str(number), query))
+
+    def get_supply(self, currency: str) -> m.Supply:
+        return cast(m.Supply, self._send(target("GET /v1/assets/{currency}/supply", currency)))
+
+    def supply_proof(self, currency: str) -> bytes:
+        """A file for `tributary proofs verify`."""
+        return self._file(target("GET /v1/assets/{currency}/supply/proof", currency))
+
+    def confirm_wire(self, wire: m.Wire) -> m.Wire:
+        """For the agent, like the next two. Repeating any of them changes nothing."""
+        return cast(m.Wire, self._send(target("POST /v1/wires"), wire))
+
+    def close_window(self, currency: str, number: int) -> m.ClearingWindow:
+        closing = m.NewClosing(currency=currency, number=number)
+        return cast(m.ClearingWindow, self._send(target("POST /v1/windows"), closing))
+
+    def release_window(self, currency: str, number: int) -> m.ClearingWindow:
+        """Wire a creditor only if its `transfer` is `released` afterwards."""
+        request = target("POST /v1/windows/{number}/releases", str(number))
+        return cast(m.ClearingWindow, self._send(request, {"currency": currency}))
+
+    def clearing_event_page(
+        self, query: m.ListClearingEventsQuery | None = None
+    ) -> m.ClearingEventList:
+        return cast(m.ClearingEventList, self._send(target("GET /v1/clearing-events", query=query)))
+
+    def stream_clearing_events(
+        self, query: m.ListClearingEventsQuery | None = None
+    ) -> Iterator[m.ClearingEvent]:
+        """As `stream_events`."""
+        return self._follow(target("GET /v1/clearing-events", query=query))
 
     def create_webhook(self, webhook: m.NewWebhook, key: str | None = None) -> m.Webhook:
         """Only this reply has the `secret`. It is repeated only with an idempotency key."""
@@ -250,7 +303,14 @@ class Client:
                 return
             request = f"GET {page['next']}"
 
-    def _stream(self, request: str, headers: dict[str, str]) -> Iterator[m.Event]:
+    def _follow(self, request: str) -> Iterator[Any]:
+        headers = {"Accept": "text/event-stream"}
+        while True:
+            with suppress(UndecidedError):
+                yield from self._stream(request, headers)
+            time.sleep(RECONNECT_SECONDS)
+
+    def _stream(self, request: str, headers: dict[str, str]) -> Iterator[Any]:
         """One connection. It keeps `Last-Event-ID` in the headers up to date."""
         call, frame = self._call(), dict[str, str]()
         with ExitStack() as stack:

@@ -2,7 +2,7 @@
 
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-AMOUNTS = frozenset(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining"])
+AMOUNTS = frozenset(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max"])
 
 AccountType: TypeAlias = 'Literal["customer", "merchant", "issuer"]'
 
@@ -23,6 +23,45 @@ BatchResult = TypedDict("BatchResult", {
 
 BatchResults = TypedDict("BatchResults", {
     "results": 'list[BatchResult]',
+})
+
+ClearingDetails = TypedDict("ClearingDetails", {
+    "cover": NotRequired['int | None'],
+    "currency": 'str',
+    "headroom": NotRequired['int | None'],
+    "member": NotRequired['str | None'],
+    "net": NotRequired['int | None'],
+    "window": NotRequired['int | None'],
+    "wire": NotRequired['Wire'],
+})
+
+ClearingEvent = TypedDict("ClearingEvent", {
+    "cursor": 'str',
+    "data": 'ClearingDetails',
+    "id": 'str',
+    "timestamp": 'str',
+    "type": 'str',
+})
+
+ClearingEventList = TypedDict("ClearingEventList", {
+    "cursor": 'str',
+    "data": 'list[ClearingEvent]',
+    "has_more": 'bool',
+    "next": 'str',
+})
+
+ClearingProofFile = TypedDict("ClearingProofFile", {
+    "clearing": 'dict[str, Any]',
+})
+
+ClearingWindow = TypedDict("ClearingWindow", {
+    "agent": 'str',
+    "closed": 'str',
+    "currency": 'str',
+    "late_chains": NotRequired['list[int] | None'],
+    "lines": 'list[WindowLine]',
+    "number": 'int',
+    "opened": 'str',
 })
 
 Customer = TypedDict("Customer", {
@@ -99,6 +138,22 @@ EventList = TypedDict("EventList", {
     "next": 'str',
 })
 
+Headroom = TypedDict("Headroom", {
+    "cover": 'int',
+    "currency": 'str',
+    "day": 'list[HeadroomQuarter]',
+    "headroom": 'int',
+    "is_low": 'bool',
+    "member": 'str',
+    "position": 'int',
+    "reserved": 'int',
+})
+
+HeadroomQuarter = TypedDict("HeadroomQuarter", {
+    "lowest": 'int',
+    "start": 'str',
+})
+
 Hold = TypedDict("Hold", {
     "amount": 'int',
     "currency": 'str',
@@ -158,6 +213,11 @@ NewCapture = TypedDict("NewCapture", {
     "currency": 'str',
     "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
+})
+
+NewClosing = TypedDict("NewClosing", {
+    "currency": 'str',
+    "number": 'int',
 })
 
 NewCustomer = TypedDict("NewCustomer", {
@@ -228,6 +288,10 @@ NewRefund = TypedDict("NewRefund", {
     "refunded_before": NotRequired['int | None'],
 })
 
+NewRelease = TypedDict("NewRelease", {
+    "currency": 'str',
+})
+
 NewReplay = TypedDict("NewReplay", {
     "after": NotRequired['str | None'],
     "from": NotRequired['str | None'],
@@ -261,6 +325,7 @@ NewVoid = TypedDict("NewVoid", {
 NewWebhook = TypedDict("NewWebhook", {
     "after": NotRequired['str | None'],
     "chain": NotRequired['int | None'],
+    "clearing": NotRequired['bool'],
     "customer": NotRequired['str | None'],
     "from": NotRequired['str | None'],
     "merchant": NotRequired['str | None'],
@@ -327,6 +392,23 @@ PaymentList = TypedDict("PaymentList", {
 PaymentSignatures = TypedDict("PaymentSignatures", {
     "expires_ms": 'int',
     "signatures": 'list[SignerSignature]',
+})
+
+Position = TypedDict("Position", {
+    "cover": 'int',
+    "currency": 'str',
+    "is_complete": 'bool',
+    "issued": 'int',
+    "member": 'str',
+    "paid": 'int',
+    "position": 'int',
+    "received": 'int',
+    "redeemed": 'int',
+    "reserved": 'int',
+})
+
+PositionList = TypedDict("PositionList", {
+    "data": 'list[Position]',
 })
 
 Problem = TypedDict("Problem", {
@@ -397,6 +479,21 @@ RestoreCut = TypedDict("RestoreCut", {
     "time": 'str',
 })
 
+Scheme = TypedDict("Scheme", {
+    "agent": NotRequired['str | None'],
+    "awaits_wires": 'bool',
+    "covered_since": NotRequired['str | None'],
+    "currency": 'str',
+    "is_enforced": 'bool',
+    "issuer": NotRequired['str | None'],
+    "next_closing": NotRequired['str | None'],
+    "open_window": NotRequired['int | None'],
+})
+
+SchemeList = TypedDict("SchemeList", {
+    "data": 'list[Scheme]',
+})
+
 SignerKeys = TypedDict("SignerKeys", {
     "keys": 'list[str]',
     "reset_delay_ms": NotRequired['int | None'],
@@ -421,9 +518,19 @@ Split = TypedDict("Split", {
 
 Status: TypeAlias = 'Literal["committed", "pending", "refused", "held", "voided"]'
 
+Supply = TypedDict("Supply", {
+    "currency": 'str',
+    "issued": 'int',
+    "issuer": 'str',
+    "redeemed": 'int',
+    "supply": 'int',
+    "supply_max": 'int',
+})
+
 Webhook = TypedDict("Webhook", {
     "account": NotRequired['str | None'],
     "chain": NotRequired['int | None'],
+    "clearing": NotRequired['bool | None'],
     "created": 'str',
     "cursor": 'str',
     "failures": 'int',
@@ -440,6 +547,42 @@ WebhookList = TypedDict("WebhookList", {
 
 WebhookStatus: TypeAlias = 'Literal["active", "failing", "disabled"]'
 
+WindowLine = TypedDict("WindowLine", {
+    "carried": 'int',
+    "member": 'str',
+    "net": 'int',
+    "paid": 'int',
+    "payments_made": 'int',
+    "payments_received": 'int',
+    "received": 'int',
+    "settled_at": NotRequired['str | None'],
+    "transfer": 'str',
+    "wire_key": NotRequired['str | None'],
+})
+
+WindowList = TypedDict("WindowList", {
+    "data": 'list[ClearingWindow]',
+    "next": NotRequired['str | None'],
+})
+
+Wire = TypedDict("Wire", {
+    "amount": NotRequired['int | None'],
+    "currency": 'str',
+    "is_lost": NotRequired['bool'],
+    "key": 'str',
+    "member": 'str',
+    "purpose": 'WirePurpose',
+    "window": NotRequired['int | None'],
+})
+
+WirePurpose: TypeAlias = 'Literal["add_cover", "remove_cover", "settle", "settle_by_cover", "paid_in", "paid_out"]'
+
+ListClearingEventsQuery = TypedDict("ListClearingEventsQuery", {
+    "after": NotRequired['str'],
+    "from": NotRequired['str'],
+    "limit": NotRequired['int'],
+})
+
 ListEventsQuery = TypedDict("ListEventsQuery", {
     "customer": NotRequired['str'],
     "merchant": NotRequired['str'],
@@ -447,6 +590,11 @@ ListEventsQuery = TypedDict("ListEventsQuery", {
     "after": NotRequired['str'],
     "from": NotRequired['str'],
     "limit": NotRequired['int'],
+})
+
+GetHeadroomQuery = TypedDict("GetHeadroomQuery", {
+    "currency": 'str',
+    "member": NotRequired['str'],
 })
 
 GetHoldQuery = TypedDict("GetHoldQuery", {
@@ -503,6 +651,10 @@ GetPaymentDocumentQuery = TypedDict("GetPaymentDocumentQuery", {
     "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
 })
 
+ListPositionsQuery = TypedDict("ListPositionsQuery", {
+    "currency": NotRequired['str'],
+})
+
 ListRecordsQuery = TypedDict("ListRecordsQuery", {
     "limit": NotRequired['int'],
     "cursor": NotRequired['int'],
@@ -512,4 +664,19 @@ ListDeliveriesQuery = TypedDict("ListDeliveriesQuery", {
     "limit": NotRequired['int'],
 })
 
-Route: TypeAlias = 'Literal["GET /v1/assets", "POST /v1/customers", "GET /v1/customers/{customer}", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "GET /v1/events", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "GET /v1/merchants/{merchant}/statement", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/proof", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "POST /v1/splits", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays"]'
+ListWindowsQuery = TypedDict("ListWindowsQuery", {
+    "currency": 'str',
+    "cursor": NotRequired['int'],
+    "limit": NotRequired['int'],
+})
+
+GetWindowQuery = TypedDict("GetWindowQuery", {
+    "currency": 'str',
+    "format": NotRequired['Literal["json", "csv", "pacs.009"]'],
+})
+
+GetWindowProofQuery = TypedDict("GetWindowProofQuery", {
+    "currency": 'str',
+})
+
+Route: TypeAlias = 'Literal["GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "POST /v1/customers", "GET /v1/customers/{customer}", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "GET /v1/events", "GET /v1/headroom", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "GET /v1/merchants/{merchant}/statement", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/proof", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "POST /v1/splits", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires"]'

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import Protocol, cast
 
 from ._transport import decode
-from .models import Event
+from .models import ClearingEvent, Event
 
 
 class Headers(Protocol):
@@ -41,3 +41,11 @@ def verify_webhook(
     if not any(hmac.compare_digest(it, expected) for it in signatures):
         raise SignatureError("no signature matches")
     return cast(Event, decode(body))
+
+
+def verify_clearing_webhook(
+    secret: str, headers: Headers, body: bytes, *, tolerance_seconds: float = 300
+) -> ClearingEvent:
+    """As `verify_webhook`, for a webhook that was created with `clearing`."""
+    event = verify_webhook(secret, headers, body, tolerance_seconds=tolerance_seconds)
+    return cast(ClearingEvent, event)

@@ -63,6 +63,26 @@ export declare class Client {
      * last event. It throws if that fails until the deadline, or if the signal aborts.
      */
     streamEvents(query?: m.ListEventsQuery, signal?: AbortSignal): AsyncGenerator<m.Event, void>;
+    schemes(): AsyncGenerator<m.Scheme, void>;
+    positions(query?: m.ListPositionsQuery): AsyncGenerator<m.Position, void>;
+    getHeadroom(query: m.GetHeadroomQuery): Promise<m.Headroom>;
+    /** Newest first, through all pages. */
+    windows(query: m.ListWindowsQuery): AsyncGenerator<m.ClearingWindow, void>;
+    getWindow(currency: string, number: number): Promise<m.ClearingWindow>;
+    windowFile(currency: string, number: number, format: "csv" | "pacs.009"): Promise<Uint8Array>;
+    /** A file for `tributary proofs verify`. */
+    windowProof(currency: string, number: number): Promise<Uint8Array>;
+    getSupply(currency: string): Promise<m.Supply>;
+    /** A file for `tributary proofs verify`. */
+    supplyProof(currency: string): Promise<Uint8Array>;
+    /** For the agent, like the next two. Repeating any of them changes nothing. */
+    confirmWire(wire: m.Wire): Promise<m.Wire>;
+    closeWindow(currency: string, number: number): Promise<m.ClearingWindow>;
+    /** Wire a creditor only if its `transfer` is `released` afterwards. */
+    releaseWindow(currency: string, number: number): Promise<m.ClearingWindow>;
+    clearingEventPage(query?: m.ListClearingEventsQuery): Promise<m.ClearingEventList>;
+    /** As `streamEvents`. */
+    streamClearingEvents(query?: m.ListClearingEventsQuery, signal?: AbortSignal): AsyncGenerator<m.ClearingEvent, void>;
     /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
     createWebhook(webhook: m.NewWebhook, key?: string): Promise<m.Webhook>;
     webhooks(): AsyncGenerator<m.Webhook, void>;

@@ -29,7 +29,7 @@ export class Client {
             const reply = await call.json({ ...target("POST /v1/payments"), body: [...left.values()] });
             for (const [place, index] of [...left.keys()].entries()) {
                 const { status, payment, problem } = reply.results[place];
-                if (isUndecided(status)) {
+                if (isUndecided(status, problem)) {
                     results[index] = errorOf(problem, true);
                     if (status !== 429)
                         doubtful.add(index);
@@ -166,24 +166,56 @@ export class Client {
      * Endless. Without `after` or `from`, it begins when the iteration does. It reconnects after the
      * last event. It throws if that fails until the deadline, or if the signal aborts.
      */
-    async *streamEvents(query, signal) {
-        const headers = { accept: "text/event-stream" };
-        for (;;) {
-            try {
-                for await (const frame of frames(this.#call(signal), { ...target("GET /v1/events", "", query), headers })) {
-                    const [id, data] = [/^id: ?(.*)$/m.exec(frame)?.[1], /(?:^|\n)data: ?([^\n]*)/.exec(frame)?.[1]];
-                    if (data)
-                        yield decode(data);
-                    if (id)
-                        headers["last-event-id"] = id;
-                }
-            }
-            catch (error) {
-                if (!(error instanceof UndecidedError))
-                    throw error;
-            }
-            await sleep(RECONNECT_MS, undefined, { signal });
-        }
+    streamEvents(query, signal) {
+        return this.#follow(target("GET /v1/events", "", query), signal);
+    }
+    schemes() {
+        return this.#list(target("GET /v1/schemes"));
+    }
+    positions(query) {
+        return this.#list(target("GET /v1/positions", "", query));
+    }
+    async getHeadroom(query) {
+        return this.#send(target("GET /v1/headroom", "", query));
+    }
+    /** Newest first, through all pages. */
+    windows(query) {
+        return this.#list(target("GET /v1/windows", "", query));
+    }
+    async getWindow(currency, number) {
+        return this.#send(target("GET /v1/windows/{number}", String(number), { currency }));
+    }
+    async windowFile(currency, number, format) {
+        return this.#file(target("GET /v1/windows/{number}", String(number), { currency, format }));
+    }
+    /** A file for `tributary proofs verify`. */
+    async windowProof(currency, number) {
+        return this.#file(target("GET /v1/windows/{number}/proof", String(number), { currency }));
+    }
+    async getSupply(currency) {
+        return this.#send(target("GET /v1/assets/{currency}/supply", currency));
+    }
+    /** A file for `tributary proofs verify`. */
+    async supplyProof(currency) {
+        return this.#file(target("GET /v1/assets/{currency}/supply/proof", currency));
+    }
+    /** For the agent, like the next two. Repeating any of them changes nothing. */
+    async confirmWire(wire) {
+        return this.#send({ ...target("POST /v1/wires"), body: structuredClone(wire) });
+    }
+    async closeWindow(currency, number) {
+        return this.#send({ ...target("POST /v1/windows"), body: { currency, number } });
+    }
+    /** Wire a creditor only if its `transfer` is `released` afterwards. */
+    async releaseWindow(currency, number) {
+        return this.#send({ ...target("POST /v1/windows/{number}/releases", String(number)), body: { currency } });
+    }
+    async clearingEventPage(query) {
+        return this.#send(target("GET /v1/clearing-events", "", query));
+    }
+    /** As `streamEvents`. */
+    streamClearingEvents(query, signal) {
+        return this.#follow(target("GET /v1/clearing-events", "", query), signal);
     }
     /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
     async createWebhook(webhook, key) {
@@ -226,6 +258,25 @@ export class Client {
         if (payment.status === "pending")
             throw new PendingError(payment);
         return payment;
+    }
+    async *#follow(request, signal) {
+        const headers = { accept: "text/event-stream" };
+        for (;;) {
+            try {
+                for await (const frame of frames(this.#call(signal), { ...request, headers })) {
+                    const [id, data] = [/^id: ?(.*)$/m.exec(frame)?.[1], /(?:^|\n)data: ?([^\n]*)/.exec(frame)?.[1]];
+                    if (data)
+                        yield decode(data);
+                    if (id)
+                        headers["last-event-id"] = id;
+                }
+            }
+            catch (error) {
+                if (!(error instanceof UndecidedError))
+                    throw error;
+            }
+            await sleep(RECONNECT_MS, undefined, { signal });
+        }
     }
     async *#list(request) {
         for (let path = request.path; path;) {

@@ -9,7 +9,7 @@ export declare function decode<T>(text: string): T;
 export declare function checkedKey(key: string): string;
 /** `name` is the route's parameter. */
 export declare function target(route: Route, name?: string, query?: object): Request;
-export declare function isUndecided(status: number): boolean;
+export declare function isUndecided(status: number, problem?: Problem | null): boolean;
 /** One attempt has decided nothing. */
 export declare class UndecidedError extends Error {
     readonly problem?: Problem | undefined;

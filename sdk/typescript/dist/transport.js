@@ -36,7 +36,10 @@ export function target(route, name = "", query = {}) {
     const search = given.length ? `?${new URLSearchParams(given).toString()}` : "";
     return { method, path: path.replace(/\{\w+\}/, encodeURIComponent(name)) + search };
 }
-export function isUndecided(status) {
+export function isUndecided(status, problem) {
+    // The gateway has already waited for headroom. More cover can take hours.
+    if (problem?.code === "no_headroom")
+        return false;
     return status === 409 || status === 429 || status >= 500;
 }
 /** One attempt has decided nothing. */
@@ -141,7 +144,7 @@ export class Call {
         const isProblem = reply.headers.get("content-type")?.startsWith("application/problem+json");
         const document = isProblem ? decode(await reply.text()) : undefined;
         const problem = document?.outcome && document;
-        if (isUndecided(reply.status)) {
+        if (isUndecided(reply.status, problem)) {
             this.mayHaveExecuted ||= reply.status !== 429;
             const pauseMs = 1_000 * (Number(reply.headers.get("retry-after")) || 0);
             return new UndecidedError(`status ${reply.status}`, problem, pauseMs);

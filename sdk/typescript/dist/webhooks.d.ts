@@ -1,4 +1,4 @@
-import type { Event } from "./models.js";
+import type { ClearingEvent, Event } from "./models.js";
 /** The delivery is not from the gateway, was changed, or is too old. */
 export declare class SignatureError extends Error {
     name: string;
@@ -10,3 +10,5 @@ export declare class SignatureError extends Error {
 export declare function verifyWebhook(secret: string, headers: Headers | Record<string, string | string[] | undefined>, body: Uint8Array | string, { toleranceSeconds }?: {
     toleranceSeconds?: number | undefined;
 }): Event;
+/** As `verifyWebhook`, for a webhook that was created with `clearing`. */
+export declare function verifyClearingWebhook(...delivery: Parameters<typeof verifyWebhook>): ClearingEvent;

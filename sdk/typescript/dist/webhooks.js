@@ -30,3 +30,7 @@ export function verifyWebhook(secret, headers, body, { toleranceSeconds = 300 } 
     }
     return decode(typeof body === "string" ? body : new TextDecoder().decode(body));
 }
+/** As `verifyWebhook`, for a webhook that was created with `clearing`. */
+export function verifyClearingWebhook(...delivery) {
+    return verifyWebhook(...delivery);
+}

@@ -36,7 +36,7 @@ export class Client {
       const reply = await call.json<m.BatchResults>({ ...target("POST /v1/payments"), body: [...left.values()] });
       for (const [place, index] of [...left.keys()].entries()) {
         const { status, payment, problem } = reply.results[place]!;
-        if (isUndecided(status)) {
+        if (isUndecided(status, problem)) {
           results[index] = errorOf(problem!, true);
           if (status !== 429) doubtful.add(index);
           continue;
@@ -195,20 +195,70 @@ export class Client {
    * Endless. Without `after` or `from`, it begins when the iteration does. It reconnects after the
    * last event. It throws if that fails until the deadline, or if the signal aborts.
    */
-  async *streamEvents(query?: m.ListEventsQuery, signal?: AbortSignal): AsyncGenerator<m.Event, void> {
-    const headers: Record<string, string> = { accept: "text/event-stream" };
-    for (;;) {
-      try {
-        for await (const frame of frames(this.#call(signal), { ...target("GET /v1/events", "", query), headers })) {
-          const [id, data] = [/^id: ?(.*)$/m.exec(frame)?.[1], /(?:^|\n)data: ?([^\n]*)/.exec(frame)?.[1]];
-          if (data) yield decode<m.Event>(data);
-          if (id) headers["last-event-id"] = id;
-        }
-      } catch (error) {
-        if (!(error instanceof UndecidedError)) throw error;
-      }
-      await sleep(RECONNECT_MS, undefined, { signal });
-    }
+  streamEvents(query?: m.ListEventsQuery, signal?: AbortSignal): AsyncGenerator<m.Event, void> {
+    return this.#follow(target("GET /v1/events", "", query), signal);
+  }
+
+  schemes(): AsyncGenerator<m.Scheme, void> {
+    return this.#list(target("GET /v1/schemes"));
+  }
+
+  positions(query?: m.ListPositionsQuery): AsyncGenerator<m.Position, void> {
+    return this.#list(target("GET /v1/positions", "", query));
+  }
+
+  async getHeadroom(query: m.GetHeadroomQuery): Promise<m.Headroom> {
+    return this.#send(target("GET /v1/headroom", "", query));
+  }
+
+  /** Newest first, through all pages. */
+  windows(query: m.ListWindowsQuery): AsyncGenerator<m.ClearingWindow, void> {
+    return this.#list(target("GET /v1/windows", "", query));
+  }
+
+  async getWindow(currency: string, number: number): Promise<m.ClearingWindow> {
+    return this.#send(target("GET /v1/windows/{number}", String(number), { currency }));
+  }
+
+  async windowFile(currency: string, number: number, format: "csv" | "pacs.009"): Promise<Uint8Array> {
+    return this.#file(target("GET /v1/windows/{number}", String(number), { currency, format }));
+  }
+
+  /** A file for `tributary proofs verify`. */
+  async windowProof(currency: string, number: number): Promise<Uint8Array> {
+    return this.#file(target("GET /v1/windows/{number}/proof", String(number), { currency }));
+  }
+
+  async getSupply(currency: string): Promise<m.Supply> {
+    return this.#send(target("GET /v1/assets/{currency}/supply", currency));
+  }
+
+  /** A file for `tributary proofs verify`. */
+  async supplyProof(currency: string): Promise<Uint8Array> {
+    return this.#file(target("GET /v1/assets/{currency}/supply/proof", currency));
+  }
+
+  /** For the agent, like the next two. Repeating any of them changes nothing. */
+  async confirmWire(wire: m.Wire): Promise<m.Wire> {
+    return this.#send({ ...target("POST /v1/wires"), body: structuredClone(wire) });
+  }
+
+  async closeWindow(currency: string, number: number): Promise<m.ClearingWindow> {
+    return this.#send({ ...target("POST /v1/windows"), body: { currency, number } });
+  }
+
+  /** Wire a creditor only if its `transfer` is `released` afterwards. */
+  async releaseWindow(currency: string, number: number): Promise<m.ClearingWindow> {
+    return this.#send({ ...target("POST /v1/windows/{number}/releases", String(number)), body: { currency } });
+  }
+
+  async clearingEventPage(query?: m.ListClearingEventsQuery): Promise<m.ClearingEventList> {
+    return this.#send(target("GET /v1/clearing-events", "", query));
+  }
+
+  /** As `streamEvents`. */
+  streamClearingEvents(query?: m.ListClearingEventsQuery, signal?: AbortSignal): AsyncGenerator<m.ClearingEvent, void> {
+    return this.#follow(target("GET /v1/clearing-events", "", query), signal);
   }
 
   /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
@@ -261,6 +311,22 @@ export class Client {
     const payment = await this.#keyed<m.Payment>(request, key, body);
     if (payment.status === "pending") throw new PendingError(payment);
     return payment;
+  }
+
+  async *#follow<T>(request: Request, signal?: AbortSignal): AsyncGenerator<T, void> {
+    const headers: Record<string, string> = { accept: "text/event-stream" };
+    for (;;) {
+      try {
+        for await (const frame of frames(this.#call(signal), { ...request, headers })) {
+          const [id, data] = [/^id: ?(.*)$/m.exec(frame)?.[1], /(?:^|\n)data: ?([^\n]*)/.exec(frame)?.[1]];
+          if (data) yield decode<T>(data);
+          if (id) headers["last-event-id"] = id;
+        }
+      } catch (error) {
+        if (!(error instanceof UndecidedError)) throw error;
+      }
+      await sleep(RECONNECT_MS, undefined, { signal });
+    }
   }
 
   async *#list<T>(request: Request): AsyncGenerator<T, void> {

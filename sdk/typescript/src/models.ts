@@ -1,6 +1,6 @@
 // Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit.
 
-export const AMOUNTS = new Set(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining"]);
+export const AMOUNTS = new Set(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max"]);
 
 export type AccountType = "customer" | "merchant" | "issuer";
 
@@ -21,6 +21,45 @@ export interface BatchResult {
 
 export interface BatchResults {
   results: Array<BatchResult>;
+}
+
+export interface ClearingDetails {
+  cover?: bigint | null;
+  currency: string;
+  headroom?: bigint | null;
+  member?: string | null;
+  net?: bigint | null;
+  window?: number | null;
+  wire?: Wire;
+}
+
+export interface ClearingEvent {
+  cursor: string;
+  data: ClearingDetails;
+  id: string;
+  timestamp: string;
+  type: string;
+}
+
+export interface ClearingEventList {
+  cursor: string;
+  data: Array<ClearingEvent>;
+  has_more: boolean;
+  next: string;
+}
+
+export interface ClearingProofFile {
+  clearing: Record<string, unknown>;
+}
+
+export interface ClearingWindow {
+  agent: string;
+  closed: string;
+  currency: string;
+  late_chains?: Array<number> | null;
+  lines: Array<WindowLine>;
+  number: number;
+  opened: string;
 }
 
 export interface Customer {
@@ -97,6 +136,22 @@ export interface EventList {
   next: string;
 }
 
+export interface Headroom {
+  cover: bigint;
+  currency: string;
+  day: Array<HeadroomQuarter>;
+  headroom: bigint;
+  is_low: boolean;
+  member: string;
+  position: bigint;
+  reserved: bigint;
+}
+
+export interface HeadroomQuarter {
+  lowest: bigint;
+  start: string;
+}
+
 export interface Hold {
   amount: bigint;
   currency: string;
@@ -156,6 +211,11 @@ export interface NewCapture {
   currency: string;
   document?: string | null;
   id?: string | null;
+}
+
+export interface NewClosing {
+  currency: string;
+  number: number;
 }
 
 export interface NewCustomer {
@@ -226,6 +286,10 @@ export interface NewRefund {
   refunded_before?: bigint | null;
 }
 
+export interface NewRelease {
+  currency: string;
+}
+
 export interface NewReplay {
   after?: string | null;
   from?: string | null;
@@ -259,6 +323,7 @@ export interface NewVoid {
 export interface NewWebhook {
   after?: string | null;
   chain?: number | null;
+  clearing?: boolean;
   customer?: string | null;
   from?: string | null;
   merchant?: string | null;
@@ -325,6 +390,23 @@ export interface PaymentList {
 export interface PaymentSignatures {
   expires_ms: number;
   signatures: Array<SignerSignature>;
+}
+
+export interface Position {
+  cover: bigint;
+  currency: string;
+  is_complete: boolean;
+  issued: bigint;
+  member: string;
+  paid: bigint;
+  position: bigint;
+  received: bigint;
+  redeemed: bigint;
+  reserved: bigint;
+}
+
+export interface PositionList {
+  data: Array<Position>;
 }
 
 export interface Problem {
@@ -395,6 +477,21 @@ export interface RestoreCut {
   time: string;
 }
 
+export interface Scheme {
+  agent?: string | null;
+  awaits_wires: boolean;
+  covered_since?: string | null;
+  currency: string;
+  is_enforced: boolean;
+  issuer?: string | null;
+  next_closing?: string | null;
+  open_window?: number | null;
+}
+
+export interface SchemeList {
+  data: Array<Scheme>;
+}
+
 export interface SignerKeys {
   keys: Array<string>;
   reset_delay_ms?: number | null;
@@ -419,9 +516,19 @@ export interface Split {
 
 export type Status = "committed" | "pending" | "refused" | "held" | "voided";
 
+export interface Supply {
+  currency: string;
+  issued: bigint;
+  issuer: string;
+  redeemed: bigint;
+  supply: bigint;
+  supply_max: bigint;
+}
+
 export interface Webhook {
   account?: string | null;
   chain?: number | null;
+  clearing?: boolean | null;
   created: string;
   cursor: string;
   failures: number;
@@ -438,6 +545,42 @@ export interface WebhookList {
 
 export type WebhookStatus = "active" | "failing" | "disabled";
 
+export interface WindowLine {
+  carried: bigint;
+  member: string;
+  net: bigint;
+  paid: bigint;
+  payments_made: number;
+  payments_received: number;
+  received: bigint;
+  settled_at?: string | null;
+  transfer: string;
+  wire_key?: string | null;
+}
+
+export interface WindowList {
+  data: Array<ClearingWindow>;
+  next?: string | null;
+}
+
+export interface Wire {
+  amount?: bigint | null;
+  currency: string;
+  is_lost?: boolean;
+  key: string;
+  member: string;
+  purpose: WirePurpose;
+  window?: number | null;
+}
+
+export type WirePurpose = "add_cover" | "remove_cover" | "settle" | "settle_by_cover" | "paid_in" | "paid_out";
+
+export interface ListClearingEventsQuery {
+  after?: string;
+  from?: string;
+  limit?: number;
+}
+
 export interface ListEventsQuery {
   customer?: string;
   merchant?: string;
@@ -445,6 +588,11 @@ export interface ListEventsQuery {
   after?: string;
   from?: string;
   limit?: number;
+}
+
+export interface GetHeadroomQuery {
+  currency: string;
+  member?: string;
 }
 
 export interface GetHoldQuery {
@@ -501,6 +649,10 @@ export interface GetPaymentDocumentQuery {
   payer_type?: "customer" | "merchant" | "issuer";
 }
 
+export interface ListPositionsQuery {
+  currency?: string;
+}
+
 export interface ListRecordsQuery {
   limit?: number;
   cursor?: number;
@@ -510,4 +662,19 @@ export interface ListDeliveriesQuery {
   limit?: number;
 }
 
-export type Route = "GET /v1/assets" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "GET /v1/events" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "GET /v1/merchants/{merchant}/statement" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/proof" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "POST /v1/splits" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays";
+export interface ListWindowsQuery {
+  currency: string;
+  cursor?: number;
+  limit?: number;
+}
+
+export interface GetWindowQuery {
+  currency: string;
+  format?: "json" | "csv" | "pacs.009";
+}
+
+export interface GetWindowProofQuery {
+  currency: string;
+}
+
+export type Route = "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "GET /v1/events" | "GET /v1/headroom" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "GET /v1/merchants/{merchant}/statement" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/proof" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "POST /v1/splits" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires";

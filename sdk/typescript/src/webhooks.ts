@@ -2,7 +2,7 @@
 
 import { createHmac, timingSafeEqual } from "node:crypto";
 
-import type { Event } from "./models.js";
+import type { ClearingEvent, Event } from "./models.js";
 import { decode } from "./transport.js";
 
 /** The delivery is not from the gateway, was changed, or is too old. */
@@ -38,4 +38,9 @@ export function verifyWebhook(
     throw new SignatureError("no signature matches");
   }
   return decode(typeof body === "string" ? body : new TextDecoder().decode(body));
+}
+
+/** As `verifyWebhook`, for a webhook that was created with `clearing`. */
+export function verifyClearingWebhook(...delivery: Parameters<typeof verifyWebhook>): ClearingEvent {
+  return verifyWebhook(...delivery);
 }

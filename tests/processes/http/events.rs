@@ -31,7 +31,11 @@ impl Api {
 
     /// An empty `last_id` is none.
     pub fn stream(&self, query: &str, last_id: &str) -> Stream {
-        let request = self.agent.get(format!("{}/v1/events?{query}", self.url));
+        self.stream_at(&format!("/v1/events?{query}"), last_id)
+    }
+
+    pub fn stream_at(&self, path: &str, last_id: &str) -> Stream {
+        let request = self.agent.get(format!("{}{path}", self.url));
         let request = request.header("authorization", format!("Bearer {}", self.key));
         let request =
             request.header("accept", "text/event-stream").header("last-event-id", last_id);

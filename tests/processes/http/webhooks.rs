@@ -16,10 +16,10 @@ use super::{Api, market, payment, with};
 use crate::cluster::{Cluster, wait_until};
 
 const WAIT: Duration = Duration::from_secs(120);
-const LOOPBACK: &[&str] = &["--allow-webhooks", "127.0.0.1/32"];
+pub const LOOPBACK: &[&str] = &["--allow-webhooks", "127.0.0.1/32"];
 
-struct Receiver {
-    url: String,
+pub struct Receiver {
+    pub url: String,
     seen: Arc<Mutex<Seen>>,
 }
 
@@ -34,7 +34,7 @@ struct Seen {
 }
 
 impl Receiver {
-    fn start() -> Self {
+    pub fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}/hook", listener.local_addr().unwrap());
         let seen = Arc::<Mutex<Seen>>::default();
@@ -49,7 +49,7 @@ impl Receiver {
         self.seen.lock().unwrap().replies.extend(statuses);
     }
 
-    fn taken(&self, count: usize) -> Vec<Value> {
+    pub fn taken(&self, count: usize) -> Vec<Value> {
         wait_until("deliveries", WAIT, || self.seen.lock().unwrap().taken.len() >= count);
         self.seen.lock().unwrap().taken.clone()
     }

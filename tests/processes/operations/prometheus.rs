@@ -113,8 +113,9 @@ impl Prometheus {
         }
         let rules = fs::read_to_string(file("alerts.yml")).expect("read");
         let words = rules.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
-        // The tests of devices check these.
+        // The tests of devices and of clearing by HTTP check these.
         let words = words.filter(|it| !it.starts_with(crate::devices::METRICS));
+        let words = words.filter(|it| !it.starts_with("tributary_clearing_"));
         for metric in words.filter(|it| it.starts_with("tributary_") || it.starts_with("process_"))
         {
             self.wait_for(metric);

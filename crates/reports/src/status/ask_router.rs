@@ -12,6 +12,9 @@ use tributary_client::{
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::LedgerReport;
 
+use super::clearing;
+use super::findings::Finding;
+
 /// From this version of the rules on, references have room of their own beside the keys.
 const REFERENCES_RULES: u64 = 8;
 
@@ -24,6 +27,7 @@ pub struct RouterAnswers {
     pub chains: Vec<ChainOverview>,
     /// A limit that names no institution counts what all institutions have together.
     pub ledgers: BTreeMap<ChainId, LedgerReport>,
+    pub clearing: Vec<Finding>,
 }
 
 /// It stops asking about chains when `nodes_suffice` returns true.
@@ -41,8 +45,11 @@ pub async fn ask(
             told = of_chains => told,
         }
     };
-    let (institutions, (chains, mut ledgers)) =
-        tokio::join!(answer(deadline, client.institutions()), of_chains);
+    let (institutions, clearing, (chains, mut ledgers)) = tokio::join!(
+        answer(deadline, client.institutions()),
+        answer(deadline, Box::pin(clearing::findings(client))),
+        of_chains
+    );
     if let Some([only]) = institutions.as_deref() {
         for ledger in ledgers.values_mut() {
             // The count of keys then includes the references, so it cannot show that a limit is reached.
@@ -55,7 +62,7 @@ pub async fn ask(
         (client.access() != Access::Auditor).then(|| client.institution()),
         chains.unwrap_or_default(),
     );
-    RouterAnswers { own, institutions, chains, ledgers }
+    RouterAnswers { own, institutions, chains, ledgers, clearing: clearing.unwrap_or_default() }
 }
 
 async fn ledgers(client: &Client, deadline: Instant) -> BTreeMap<ChainId, LedgerReport> {

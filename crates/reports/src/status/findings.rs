@@ -76,6 +76,7 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
     }
     findings.extend(payments::of(view));
     findings.extend(trust::of(view));
+    findings.extend_from_slice(&view.clearing);
     findings.extend(of_forecasts(view));
     let versions: BTreeSet<_> = view.processes.iter().filter_map(version).collect();
     if versions.len() > 1 {

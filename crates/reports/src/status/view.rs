@@ -13,6 +13,7 @@ use tributary_service::status::{
 use super::Process;
 use super::ask::{Answer, Answers};
 use super::ask_router::RouterAnswers;
+use super::findings::Finding;
 
 /// Most blocks that a ready replica may lack, if only a router tells of it.
 const LAG_BLOCKS_MAX: u64 = 64;
@@ -23,6 +24,8 @@ pub struct ClusterView {
     pub chains: Vec<ChainView>,
     /// Those with a router in the topology, and the caller's. Empty if the HF chain has not answered.
     pub institutions: Vec<InstitutionView>,
+    /// As far as the caller may read it.
+    pub clearing: Vec<Finding>,
 }
 
 #[derive(Debug, Serialize)]
@@ -103,7 +106,7 @@ impl ClusterView {
                 process.state = State::Hidden;
             }
         }
-        Self { processes, chains, institutions }
+        Self { processes, chains, institutions, clearing: answers.router.clearing }
     }
 
     pub fn process(&self, name: &str) -> Option<&ProcessView> {

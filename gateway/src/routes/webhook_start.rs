@@ -1,0 +1,77 @@
+//! Where a new webhook or a replay begins.
+
+use std::fmt;
+
+use tributary_client::EventFilter;
+
+use super::clearing;
+use super::events::{self, Start};
+use crate::caller::Caller;
+use crate::catalogue::Code;
+use crate::clearing::cursor::JournalCursor;
+use crate::feed::Cursor;
+use crate::input::Parsed;
+use crate::problem::Problem;
+use crate::stream_start::StreamStart;
+use crate::webhooks::store::Progress;
+
+/// `None` is now.
+pub enum WebhookStart {
+    Payments(Option<StreamStart>),
+    Clearing(Option<JournalCursor>),
+}
+
+impl WebhookStart {
+    pub fn new(
+        is_clearing: bool,
+        after: Option<Parsed<Cursor>>,
+        from: Option<&Parsed<Start>>,
+    ) -> Result<Self, Problem> {
+        match (is_clearing, after.map(|it| it.0)) {
+            (false, None) => events::start(None, from).map(Self::Payments),
+            (false, Some(Cursor::Payments(it))) => {
+                events::start(Some(&Parsed(it)), from).map(Self::Payments)
+            }
+            (true, None) => clearing::events::start(None, from).map(Self::Clearing),
+            (true, Some(Cursor::Clearing(it))) => {
+                clearing::events::start(Some(it), from).map(Self::Clearing)
+            }
+            _ => Err(Code::InvalidRequest
+                .because("payments and clearing each have their own cursors")
+                .at("after")),
+        }
+    }
+
+    /// Reads once from there, so that a cursor of another cluster is refused now.
+    pub async fn progress(self, caller: &Caller, filter: EventFilter) -> Result<Progress, Problem> {
+        let client = caller.client();
+        let cursor = match self {
+            Self::Payments(start) => {
+                let cursor = match start {
+                    Some(start) => start.cursor(&client, filter.chain).await?,
+                    None => client.event_cursor(filter.chain, None).await?,
+                };
+                crate::event::page(&client, filter, &cursor, 1).await?;
+                cursor.to_string()
+            }
+            Self::Clearing(Some(start)) => {
+                let empty = Box::pin(crate::clearing::events::page(&client, start, 0)).await?;
+                empty.unless_restored()?.next.to_string()
+            }
+            Self::Clearing(None) => JournalCursor::now(&client).await?.to_string(),
+        };
+        Ok(Progress { cursor, ..Progress::default() })
+    }
+}
+
+/// A repetition under an idempotency key must have the same text.
+impl fmt::Display for WebhookStart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Payments(Some(start)) => start.fmt(f),
+            Self::Clearing(Some(start)) => start.fmt(f),
+            Self::Payments(None) => f.write_str("now"),
+            Self::Clearing(None) => f.write_str("clearing now"),
+        }
+    }
+}
