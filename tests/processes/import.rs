@@ -10,7 +10,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::cluster::{Cluster, scratch, shown, wait_until};
+use crate::cluster::{Cluster, SMALL, scratch, shown, wait_until};
 use crate::data::{Totals, is_full, parse_merchants, payments, slice, write};
 
 /// Checks that the settled totals are the expected ones and that the books balance.
@@ -99,4 +99,21 @@ fn import_into(options: &[&str]) {
     let report = cluster.json(&["import", shown(&data.path)]);
     assert_eq!(report["outcomes"]["committed"], data.rows, "{report}");
     check_totals(&cluster, &data.totals);
+}
+
+#[test]
+fn an_import_stops_at_the_largest_supply_and_is_completed_when_there_is_more() {
+    let (files, cluster) = (scratch(), Cluster::up(SMALL));
+    let path = files.path().join("payments.csv");
+    let rows = (0..40).map(|row| format!("r-{row},t,c{},shop,100,CHF,payment\n", row % 20));
+    write(&path, &rows.collect::<String>());
+    cluster.says("assets add CHF --issuer local-bank --supply 25.00", 0, &[]);
+    let import = format!("import {} --opening-customers 200", shown(&path));
+    cluster.says(&import, 1, &["the import stops at", "no_headroom", "Repeat the import"]);
+    // Opening money that was made twice would not fit.
+    cluster.says("clearing supply 40.00 --currency CHF", 0, &[]);
+    wait_until("the supply has reached the chains", Duration::from_secs(60), || {
+        cluster.run_raw(&import.split(' ').collect::<Vec<_>>()).status.success()
+    });
+    check_totals(&cluster, &Totals::from([("shop".to_owned(), (4_000, 0))]));
 }

@@ -1,5 +1,7 @@
 //! SIGKILL at random moments of an import. No payment is lost or executed twice.
 
+mod windows;
+
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use nix::sys::signal::Signal;

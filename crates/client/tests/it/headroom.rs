@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 
 use tributary_client::{
-    AccountStatus, Amount, OnNoHeadroom, Outcome, OutcomeCode, Payment, Receipt, Request,
-    status_change,
+    AccountStatus, Amount, ItemError, OnNoHeadroom, Outcome, OutcomeCode, Payment, Receipt,
+    Request, status_change,
 };
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
 
@@ -78,4 +78,26 @@ async fn an_operation_is_repeated_under_its_id() {
     let operation = status_change(draft(0).payment().debit, AccountStatus::Frozen);
     setup.client(&[&listener]).await.admin().apply(operation).await.unwrap();
     assert_eq!(router.asked()[0], router.asked()[1]);
+}
+
+#[tokio::test]
+async fn after_an_unanswered_attempt_the_outcome_stays_unknown() {
+    let check = async |choice| {
+        let (setup, mut lost) =
+            (Setup::new(), Some(RouterError::OutcomeUnknown("no leader".into())));
+        let (listener, _) = setup.router(move |_| {
+            Some(RouterReply::Outcomes(vec![lost.take().map_or(no_headroom(false), Err)]))
+        });
+        let results =
+            setup.client(&[&listener]).await.on_no_headroom(choice).submit(&[draft(0)]).await;
+        assert!(
+            matches!(results[0], Err(ItemError::Unanswered { may_have_executed: true, .. })),
+            "{results:?}"
+        );
+    };
+    tokio::join!(
+        check(OnNoHeadroom::RepeatThenSkip),
+        check(OnNoHeadroom::RepeatThenStop),
+        check(OnNoHeadroom::Return)
+    );
 }
