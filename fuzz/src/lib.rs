@@ -35,6 +35,7 @@ mod import;
 mod import_forms;
 mod import_journal;
 mod log_rule;
+mod opening_sums;
 mod proof_file;
 mod proofs;
 mod raft_messages;

@@ -2,7 +2,8 @@
 
 use crate::{
     archive, canonical, configuration, credentials, execution, frames, import, import_forms,
-    import_journal, log_rule, proof_file, proofs, raft_messages, state, storage, texts, wire,
+    import_journal, log_rule, opening_sums, proof_file, proofs, raft_messages, state, storage,
+    texts, wire,
 };
 
 /// A decoder, with a property that must hold for any input.
@@ -27,7 +28,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 41] = [
+pub const TARGETS: [Target; 42] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -65,6 +66,7 @@ pub const TARGETS: [Target; 41] = [
     target("rows_gz", import::compressed, import::compressed_samples, TEXT),
     target("statement", import_forms::statement, import_forms::statements, TEXT),
     target("workbook", import_forms::workbook, import_forms::workbooks, TEXT),
+    target("opening_sums", opening_sums::check, opening_sums::samples, TEXT),
     target("proof_file", proof_file::check, proof_file::samples, STATE),
     target("credentials", credentials::check, credentials::samples, MESSAGE),
     target("key_file", credentials::key_file, credentials::key_files, LINE),

@@ -10,6 +10,7 @@
 //! | [`stored`], [`stored_second`] | today's programs open the stored clusters |
 //! | [`files`] | they open API keys, webhooks, names and journals |
 //! | [`rules`] | the rules are upgraded once all replicas are |
+//! | [`clearing`] | opening positions, and old programs at the limit of a cover |
 //! | [`large_slot`] | a slot that an old import has filled moves after the upgrade |
 //! | [`sdk`] | the programs for the old Rust SDKs compile and work |
 //! | [`shop`] | the shop for the old HTTP API works |
@@ -20,6 +21,7 @@ mod mixed;
 mod release;
 mod terms;
 
+mod clearing;
 mod clients;
 mod files;
 mod large_slot;

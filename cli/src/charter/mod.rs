@@ -4,7 +4,7 @@ pub mod adoption;
 pub mod anchor;
 pub mod consent;
 pub mod in_use;
-mod proposals;
+pub mod proposals;
 mod show;
 mod trust;
 pub mod voting;

@@ -1,6 +1,7 @@
 //! `clearing`: positions, cover and windows between institutions.
 
 pub mod decide;
+mod opening;
 pub mod positions;
 pub mod reserves;
 pub mod windows;
@@ -17,6 +18,7 @@ use tributary_reports::charter::words::list;
 use tributary_reports::times::parse_period;
 
 use self::decide::Decision;
+use self::opening::OpeningArguments;
 use self::wires::WireCommand;
 use crate::connect::connect;
 use crate::exit::{WrongUsage, tell};
@@ -84,6 +86,8 @@ enum ClearingCommand {
     Resume,
     #[command(flatten)]
     Decide(Decision),
+    /// Add up what institutions paid each other before the chains counted, and enter that once.
+    Opening(OpeningArguments),
 }
 
 impl ClearingArguments {
@@ -94,7 +98,10 @@ impl ClearingArguments {
 
     /// Whether it needs an operator or a resolution.
     pub const fn needs_members(&self) -> bool {
-        matches!(self.command, ClearingCommand::Decide(_))
+        match &self.command {
+            ClearingCommand::Opening(it) => it.enters(),
+            other => matches!(other, ClearingCommand::Decide(_)),
+        }
     }
 }
 
@@ -113,6 +120,7 @@ pub async fn run(root: &Path, arguments: ClearingArguments, format: Format) -> R
             windows::schedule(it, every, offset).await
         }
         ClearingCommand::Wire(command) => wires::confirm(it, command).await,
+        ClearingCommand::Opening(arguments) => opening::run(it, root, &arguments).await,
         ClearingCommand::Resume => wires::resume(it).await,
         ClearingCommand::Decide(decision) => decide::run(it, root, decision).await,
     }
