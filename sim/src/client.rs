@@ -32,6 +32,8 @@ const PENDING_US: u64 = 700_000;
 const RETRIES_ELSEWHERE_MAX: u32 = 60;
 /// The same after the faults, when no participant lies any more.
 const RETRIES_ELSEWHERE_HEALING_MAX: u32 = 15;
+/// From this attempt on, the front-end gives up an order that lacks headroom.
+const HEADROOM_ATTEMPTS_MAX: u32 = 4;
 /// An answer is lost on its way to the front-end.
 const FORGETS: Chance = Chance::percent(3);
 /// A finished order is submitted again later.
@@ -96,8 +98,9 @@ impl Client {
         if !context.healing && !sleeps && self.open.len() < OPEN_ORDERS_MAX {
             orders.extend(self.workload.new_orders(context));
         }
-        for once in self.workload.charter_orders(&mut orders, context).chunks(SUBMISSION_ORDERS_MAX)
-        {
+        let mut once = self.workload.clearing_orders(&mut orders, context);
+        once.extend(self.workload.charter_orders(&mut orders, context));
+        for once in once.chunks(SUBMISSION_ORDERS_MAX) {
             self.submit(once.to_vec(), context);
         }
         for order in orders {
@@ -164,7 +167,8 @@ impl Client {
             || code.is_none() && content.awaits_upgrade(&context.archive);
         let is_about_terms = content.terms.is_some() && code.is_some_and(refuses_terms);
         let may_retry = progress.retries_elsewhere < RETRIES_ELSEWHERE_MAX
-            && progress.retries_elsewhere_healing < RETRIES_ELSEWHERE_HEALING_MAX;
+            && progress.retries_elsewhere_healing < RETRIES_ELSEWHERE_HEALING_MAX
+            && (code != Some(OutcomeCode::NoHeadroom) || progress.attempts < HEADROOM_ATTEMPTS_MAX);
         if code.is_none_or(may_depend_on_router) && may_retry && !is_early && !is_about_terms {
             progress.retries_elsewhere += 1;
             progress.retries_elsewhere_healing += u32::from(context.healing);

@@ -58,6 +58,9 @@ struct Args {
     /// Let the institutions adopt a charter and pass resolutions. It implies upgrades.
     #[arg(long)]
     charter: bool,
+    /// Limit what institutions owe each other by cover, and settle it in windows. It implies upgrades.
+    #[arg(long)]
+    clearing: bool,
     /// Restore all nodes from a backup, and let liars bring the blocks that were lost.
     #[arg(long, conflicts_with_all = ["growth", "sealing", "charter"])]
     restores: bool,
@@ -103,6 +106,7 @@ pub fn main() -> ExitCode {
         growth: args.growth,
         sealing: args.sealing,
         charter: args.charter,
+        clearing: args.clearing,
         restores: args.restores,
         wide: args.wide,
         long: args.long,

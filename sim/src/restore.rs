@@ -124,7 +124,7 @@ impl World {
     fn restore(&mut self, backup: Backup, attempt: u64) -> Result<(), Violation> {
         let (restore, context) = (restore_of(&backup), &mut self.context);
         context.note(Place::World, 0, "restore: all nodes", [attempt, 0]);
-        context.checks.restored();
+        context.checks.restored(&restore);
         self.nonces = Prng::new(context.scenario.seed).fork_nth("nonces", attempt);
         let sealed: Vec<_> = backup.values().map(|it| sealed_pages(it, context)).collect();
         self.damaged.clear();

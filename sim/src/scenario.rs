@@ -65,6 +65,8 @@ pub struct Scenario {
     pub sealing: bool,
     /// Whether the institutions adopt a charter. Only with `upgrades`.
     pub charter: bool,
+    /// Whether assets get an agent or one issuer. Only with `upgrades`.
+    pub clearing: bool,
     /// When a backup is taken from which all nodes are restored, if they are. Not with `growth` or
     /// `sealing`.
     pub backup_at_ms: Option<u64>,
@@ -114,6 +116,8 @@ pub struct Overrides {
     pub sealing: Option<bool>,
     /// Adopt a charter. It implies upgrades, and excludes a restore.
     pub charter: bool,
+    /// Give assets an agent or one issuer. It implies upgrades.
+    pub clearing: bool,
     /// Restore the cluster from a backup. It excludes growth and sealing.
     pub restores: bool,
     /// Draw topologies of all sizes. Otherwise there are at least three chains of three replicas.
@@ -147,7 +151,8 @@ impl Scenario {
         let mut sleep = root.fork("sleep");
         let sleeps = given.long && sleep.happens(PAUSES[usize::from(!is_long)]);
         let mut rules = root.fork("rules");
-        let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES)) || given.charter;
+        let upgrades =
+            given.upgrades.unwrap_or(rules.happens(UPGRADES)) || given.charter || given.clearing;
         let may_vary = upgrades && !given.restores;
         let mut grows = root.fork("growth");
         let growth = given.growth.unwrap_or(grows.happens(GROWTH) && may_vary);
@@ -176,6 +181,7 @@ impl Scenario {
             growth,
             sealing,
             charter: given.charter,
+            clearing: given.clearing,
             backup_at_ms: None,
             limits: limits(&mut root.fork("limits")),
             tick_ms: (shape.between(2, 5) * 10).max(if calm > 1 { CALM_TICK_MS } else { 0 }),
@@ -198,7 +204,10 @@ impl Scenario {
     fn with_restore(self) -> Self {
         let at_ms = self.quiet_ms + Prng::new(self.seed).fork("backup").between(2_000, 7_000);
         let faulty_ms = self.faulty_ms.max(at_ms) + RESTORE_MS;
-        Self { backup_at_ms: Some(at_ms), faulty_ms, ..self }
+        // The schemes must begin before the backup.
+        let rules = if self.clearing { RULES_MAX } else { self.parameters.rules };
+        let parameters = Parameters { rules, ..self.parameters };
+        Self { backup_at_ms: Some(at_ms), faulty_ms, parameters, ..self }
     }
 
     #[must_use]
@@ -232,6 +241,9 @@ impl Scenario {
         }
         if given.charter {
             command.push_str(" --charter");
+        }
+        if given.clearing {
+            command.push_str(" --clearing");
         }
         if given.restores {
             command.push_str(" --restores");

@@ -5,6 +5,7 @@
 
 mod accounts;
 mod charter;
+mod clearing;
 mod customers;
 mod mistakes;
 mod operations;
@@ -61,6 +62,7 @@ pub struct Workload {
     validators_due_us: u64,
     members: charter::Members,
     customers: customers::Customers,
+    clearing: clearing::Clearing,
     has_opened: bool,
     has_issued: bool,
 }
@@ -104,6 +106,7 @@ impl Workload {
             validators_due_us: 0,
             members: charter::Members::default(),
             customers: customers::Customers::new(context),
+            clearing: clearing::Clearing::default(),
             has_opened: false,
             has_issued: false,
         }

@@ -30,7 +30,7 @@ pub struct Concluded {
     decided: Decided,
     /// The contents of payments that were pending, by their contents without terms.
     pending: BTreeMap<Hash, Hash>,
-    /// Answers in blocks that leave the id unused: replays by a key, and refusals of terms.
+    /// Answers in blocks that leave the id unused: replays by a key, and refusals of terms or for headroom.
     undecided: BTreeSet<(Hash, OutcomeCode)>,
     times: BTreeMap<ChainId, TimeMs>,
     /// The last answer to each order; no code if the order was never admitted.
@@ -83,7 +83,10 @@ impl Concluded {
             if origin.institution.is_none() {
                 hash = self.pending.get(&hash).copied().unwrap_or(hash);
             }
-            if receipt.replay && origin.has_key() || origin.terms.is_some() && refuses_terms(code) {
+            if receipt.replay && origin.has_key()
+                || origin.terms.is_some() && refuses_terms(code)
+                || code == OutcomeCode::NoHeadroom
+            {
                 self.undecided.insert((hash, code));
             } else if code == OutcomeCode::Expired {
                 self.expired.extend(self.is_past(header.chain, subject).then_some(hash));

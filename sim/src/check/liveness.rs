@@ -38,6 +38,7 @@ pub fn under_way(cluster: &ClusterView<'_>) -> Option<String> {
         .or_else(|| not_upgraded(cluster.context))
         .or_else(|| unreleased(cluster.context))
         .or_else(|| growing(cluster.context))
+        .or_else(|| cluster.context.checks.clearing.as_ref()?.under_way(cluster.context))
 }
 
 fn growing(context: &Context) -> Option<String> {

@@ -22,6 +22,7 @@
 //! | refunds | the refunds of a payment never exceed it, and it was committed |
 //! | holds | captures never exceed a hold; held money is not spent; holds end |
 //! | splits | a split pays all of its legs or none |
+//! | clearing | no debt exceeds its cover, no supply its maximum; windows are exact; a wire counts once |
 //! | channels | every message arrives exactly once, in order, unchanged |
 //! | conservation | the books of each chain balance after each block, and those of all chains |
 //! | balances | only issuer and control accounts may be negative |
@@ -46,6 +47,7 @@ mod balances;
 mod bounds;
 mod certificates;
 mod channels;
+pub(crate) mod clearing;
 mod concluded;
 mod conservation;
 mod durability;
@@ -127,6 +129,7 @@ pub struct Checks {
     terms: BTreeMap<ChainId, terms::TermsChecks>,
     tally: Tally,
     channels: channels::Channels,
+    clearing: Option<clearing::ClearingChecks>,
     conservation: conservation::Conservation,
     predicted: model::Predicted,
     balances: balances::Balances,
@@ -160,6 +163,7 @@ impl Checks {
             terms: cluster.chains.iter().map(|chain| (*chain, terms())).collect(),
             tally: Tally::default(),
             channels: channels::Channels::default(),
+            clearing: scenario.clearing.then(Default::default),
             conservation: conservation::Conservation::new(every),
             predicted: model::Predicted::new(cluster, scenario.upgrades, every)?,
             balances: balances::Balances::new(cluster),
@@ -249,6 +253,7 @@ impl Checks {
         let validators =
             self.validators.executed(header, &body, &block.outcomes, &authority, &mut self.tally);
         self.report(validators.map_err(Violation::at("validators", header)));
+        self.check_clearing(header, &body, &block.outcomes, now);
         self.check("model", predicted);
         self.concluded.executed(header, &body, &block.outcomes);
         self.auditor.executed(block);
@@ -326,22 +331,6 @@ impl Checks {
         self.check("certificates", known);
     }
 
-    /// A replica answers a batch.
-    pub fn acknowledged(&mut self, told: SentReceipts, disks: &[Disk]) {
-        let told = self.acknowledged.told(told, disks);
-        self.check("acknowledged", told);
-    }
-
-    /// A read of a chain is answered at `height`. Receipts up to `acknowledged` had been sent when
-    /// the read arrived.
-    pub fn read(&mut self, chain: ChainId, acknowledged: BlockHeight, height: BlockHeight) {
-        if height < acknowledged {
-            let text =
-                format!("chain {chain}: a read sees height {height}, older than {acknowledged}");
-            self.violate("reads", text);
-        }
-    }
-
     /// After the faults, a chain has advanced its time for a read.
     pub fn time_advanced(&mut self, chain: ChainId) {
         self.time_advanced.insert(chain);
@@ -383,6 +372,7 @@ impl Checks {
         self.check("concluded", concluded);
         self.check("order", self.order.finish());
         self.report(self.accounts.finish());
+        self.finish_clearing();
     }
 
     fn report(&mut self, result: Result<(), Violation>) {

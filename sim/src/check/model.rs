@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use tributary_chain::epoch::Restore;
 use tributary_chain::{Body, Header};
 use tributary_ledger::{BlockOutcomes, Genesis, InlineVerifier, Ledger};
 use tributary_types::{AccountId, ChainId, OutcomeCode, PaymentId};
@@ -24,7 +25,7 @@ pub struct Predicted {
     every: u64,
     blocks: u64,
     /// The model knows no epochs, so it follows a run only up to a restore.
-    pub is_stopped: bool,
+    is_stopped: bool,
 }
 
 impl Checks {
@@ -52,6 +53,17 @@ impl Predicted {
         Ok(())
     }
 
+    pub const fn ledgers(&self) -> &BTreeMap<ChainId, Ledger> {
+        &self.in_memory
+    }
+
+    pub fn restored(&mut self, restore: &Restore) -> Result<(), String> {
+        self.is_stopped = true;
+        let restored =
+            self.in_memory.values_mut().try_for_each(|it| it.execute_restore(restore).map(drop));
+        restored.map_err(|error| error.to_string())
+    }
+
     /// A block was executed for the first time.
     pub fn executed(
         &mut self,
@@ -60,10 +72,10 @@ impl Predicted {
         outcomes: &BlockOutcomes,
         tally: &mut Tally,
     ) -> Result<(), String> {
-        if self.is_stopped {
-            return Ok(());
-        }
         let followed = match self.in_memory.get_mut(&header.chain) {
+            None if self.is_stopped => return Ok(()),
+            // The restore has appended this block.
+            Some(ledger) if ledger.header() == header => return Ok(()),
             None => self.model.follow(body, header, outcomes).map(drop),
             Some(ledger) => {
                 // The model verifies each batch's signature. This ledger does only if one may be wrong.
@@ -77,6 +89,9 @@ impl Predicted {
                         "a replica has {header:?} with {outcomes:?}. A ledger that reads nothing \
                          from disk has {own:?}"
                     ));
+                }
+                if self.is_stopped {
+                    return Ok(());
                 }
                 self.model.follow_ledger(body, ledger, outcomes)
             }

@@ -1,13 +1,14 @@
 //! Calls the checkers for what a node process does beside executing: it saves, sends and starts.
 
 use tributary_chain::Header;
+use tributary_chain::epoch::Restore;
 use tributary_ledger::Ledger;
 use tributary_replica::ReplicaStatus;
 use tributary_replica::peer::ChangeNotice;
 use tributary_replica::store::Checkpoint;
 use tributary_types::{BlockHeight, ChainId};
 
-use super::{Checks, durability};
+use super::{Checks, SentReceipts, durability};
 use crate::disk::Disk;
 
 impl Checks {
@@ -34,6 +35,22 @@ impl Checks {
         }
     }
 
+    /// A replica answers a batch.
+    pub fn acknowledged(&mut self, told: SentReceipts, disks: &[Disk]) {
+        let told = self.acknowledged.told(told, disks);
+        self.check("acknowledged", told);
+    }
+
+    /// A read of a chain is answered at `height`. Receipts up to `acknowledged` had been sent when
+    /// the read arrived.
+    pub fn read(&mut self, chain: ChainId, acknowledged: BlockHeight, height: BlockHeight) {
+        if height < acknowledged {
+            let text =
+                format!("chain {chain}: a read sees height {height}, older than {acknowledged}");
+            self.violate("reads", text);
+        }
+    }
+
     /// A validator tells the others that it is ready for a change.
     pub fn change_notice(&mut self, chain: ChainId, notice: &ChangeNotice) {
         if notice.signature.is_some() {
@@ -54,8 +71,10 @@ impl Checks {
     }
 
     /// All nodes are restored from a backup.
-    pub fn restored(&mut self) {
-        self.predicted.is_stopped = true;
+    pub fn restored(&mut self, restore: &Restore) {
+        self.clearing.iter_mut().for_each(|it| it.restored());
+        let restored = self.predicted.restored(restore);
+        self.check("epochs", restored);
     }
 
     pub fn damage(&mut self, node: u16, chain: ChainId) {

@@ -17,6 +17,7 @@ use tributary_types::{
 use super::channel::{Accepted, Channel, Sent};
 use super::charter::{Authority, Governance};
 use super::choices::Choices;
+use super::clearing::Clearing;
 use super::current_rules::CurrentRules;
 use super::difference::Difference;
 use super::growth::{Item, Plan, Question, Shape};
@@ -39,6 +40,7 @@ pub struct Chain {
     pub(super) registry: Registry,
     pub(super) validators: Validators,
     pub(super) governance: Governance,
+    pub(super) clearing: Clearing,
     pub(super) shape: Shape,
     pub(super) plan: Plan,
     pub(super) accounts: BTreeMap<AccountId, Account>,
@@ -80,6 +82,8 @@ pub(super) struct Block {
     pub(super) chosen_receipts: Vec<Receipt>,
     /// The users with an item in the current batch that waits for a move.
     pub(super) waiting: BTreeSet<AccountId>,
+    /// The accounts with a payment in the current batch that waits for headroom.
+    pub(super) postponed: BTreeSet<AccountId>,
     /// They go to former owners at the end of the block.
     pub(super) questions: Vec<Question>,
     pub(super) authority: Authority,
@@ -131,6 +135,7 @@ impl Chain {
             shape: Shape::new(rules.routes.clone(), added.is_some()),
             plan: Plan::default(),
             governance: Governance::default(),
+            clearing: Clearing::default(),
             accounts: BTreeMap::new(),
             pointers: BTreeMap::new(),
             left: BTreeMap::new(),
@@ -221,6 +226,7 @@ impl Chain {
     /// Executes the operations, then the payments. Each one gets a receipt.
     pub(super) fn run_batch(&mut self, batch: &Batch) {
         self.block.waiting.clear();
+        self.block.postponed.clear();
         let institution = self.registry.institutions.get(&batch.institution);
         let refused = if batch.chain != self.id {
             Some(OutcomeCode::WrongChain)
@@ -319,6 +325,9 @@ impl Chain {
         }
         let Some(choices) = choices else { return Ok(()) };
         self.adopt_messages(choices)?;
+        if self.is_hf() {
+            self.end_clearing(choices)?;
+        }
         choices.sealed.iter().try_for_each(|rows| self.seal(rows))
     }
 

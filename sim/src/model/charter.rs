@@ -54,6 +54,8 @@ pub struct Authority {
     pub has_charter: bool,
     /// The HF chain's version of the rules, if the first charter arrived in this block.
     pub arrived_with: Option<u64>,
+    /// The same, if a scheme arrived at a chain that does not count.
+    pub scheme_arrived_with: Option<u64>,
     /// The operations that a resolution allowed.
     pub resolved: Vec<PaymentId>,
     /// The successors that have acted, each with the institution that has left.
@@ -140,6 +142,7 @@ fn line_of_act(action: &Action) -> Option<&'static str> {
         Action::Register(RegistryChange::Asset(_)) => "charter: resolved, asset",
         Action::Register(_) => "charter: resolved, own batch key",
         Action::SetRules(_) => "charter: resolved, rules",
+        Action::ChangeClearing(_) => "charter: resolved, clearing",
         Action::ChangeValidators(_) => "charter: resolved, validators",
         Action::ChangeShape(ShapeChange::AddChain(_)) => "charter: resolved, new chain",
         Action::ChangeShape(ShapeChange::CancelChain(_)) => "charter: resolved, cancelled chain",

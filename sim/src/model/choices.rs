@@ -1,13 +1,14 @@
-//! What the model takes from the ledger instead of predicting it: when a step of a move happens, and
-//! which entries are sealed. It checks that each choice is allowed, and predicts all that follows.
+//! What the model takes from the ledger instead of predicting it: when a step of a move happens, which
+//! entries are sealed, how headroom is spread, and when a chain reports its positions. It checks that
+//! each choice is allowed, and predicts all that follows.
 
 use std::collections::BTreeMap;
 
 use tributary_chain::Message;
 use tributary_routing::RouteTable;
-use tributary_types::{ChainId, InstitutionId, OutcomeCode, PaymentId, Receipt, TimeMs};
+use tributary_types::{AssetId, ChainId, InstitutionId, OutcomeCode, PaymentId, Receipt, TimeMs};
 
-use super::chain::Chain;
+use super::chain::{Block, Chain};
 use super::channel::Sent;
 use super::difference::{Difference, expect};
 use super::growth::Note;
@@ -16,7 +17,7 @@ use super::terms::Refunded;
 /// The ledger's choices in one block.
 #[derive(Debug, Clone)]
 pub struct Choices {
-    /// They tell only whether an item of a leaving slot was postponed.
+    /// They tell only whether an item had to wait for a step of a move, or for a silent chain.
     pub(super) receipts: Vec<Receipt>,
     /// The new messages to each chain, with the meaning of those about the shape.
     pub(super) sent: BTreeMap<ChainId, Vec<(Message, Option<Told>)>>,
@@ -27,6 +28,8 @@ pub struct Choices {
     /// Whether a group is moving.
     pub(super) has_step: bool,
     pub(super) sealed: Vec<SealedRows>,
+    /// The assets for which the chain wants opening positions.
+    pub(super) uncounted: Vec<AssetId>,
 }
 
 /// A message about the shape, as far as the model reads it.
@@ -41,6 +44,7 @@ pub(super) enum Told {
     Answers(usize),
     /// The sender has handed the group of this number over, or declined it.
     Report(u64),
+    Positions(AssetId),
     Accounts,
     Holds,
     Refunded(Vec<Refunded>),
@@ -68,6 +72,13 @@ pub(super) enum SealedRows {
     Refunded(Vec<Refunded>),
 }
 
+impl Block {
+    /// Whether the ledger's receipt for the current item has this code.
+    pub(super) fn is_chosen(&self, code: OutcomeCode) -> bool {
+        self.chosen_receipts.get(self.receipts.len()).is_some_and(|it| it.code == code)
+    }
+}
+
 impl Chain {
     /// Replaces the messages that the model has sent in this block by those of the ledger. These must
     /// be the same, with messages about steps between them.
@@ -93,6 +104,9 @@ impl Chain {
                             return Err(self.differs(what, own, (message, told)));
                         }
                         own.and_then(|own| own.note)
+                    }
+                    Some(Told::Positions(asset)) => {
+                        Some(Note::Positions(self.report(*asset, choices)?))
                     }
                     Some(told) => self.note_of(peer, told)?,
                 };

@@ -5,6 +5,7 @@
 
 mod charter;
 mod choices;
+mod clearing;
 mod terms;
 
 use tributary_chain::channel::DELIVERY_BYTES_MAX;
@@ -111,6 +112,7 @@ impl Model {
         expect(here, "the block time", &chain.block.time, &ledger.header().time)?;
         chain.compare_registry(ledger)?;
         chain.compare_charter(ledger)?;
+        chain.compare_clearing(ledger)?;
         chain.compare_accounts(ledger)?;
         chain.compare_proxies(ledger)?;
         chain.compare_merchants(ledger)?;

@@ -11,7 +11,7 @@ use tributary_chain::placement::PlacementEntry;
 use tributary_chain::set_rules::TermLimits;
 use tributary_chain::{Header, ValidatorSet};
 use tributary_routing::RouteTable;
-use tributary_types::{AccountId, ChainId, PaymentId, Slot, SlotRange, TimeMs};
+use tributary_types::{AccountId, AssetId, ChainId, PaymentId, Slot, SlotRange, TimeMs};
 
 use self::former_owners::{Answer, FormerOwner};
 pub(super) use self::former_owners::{Item, Question};
@@ -21,6 +21,7 @@ use super::chain::Chain;
 use super::channel::Channel;
 use super::charter::Notice;
 use super::choices::Told;
+use super::clearing::{Party, Report, Scheme, ShareOrder};
 use super::difference::{Difference, expect};
 use super::terms::{Hold, Key, Refunded};
 
@@ -57,6 +58,9 @@ pub(super) enum Note {
     Charter(Notice),
     /// With the version of the first charter that a user chain got.
     CharterTaken(u64),
+    Scheme(Scheme),
+    Shares(AssetId, Vec<(Party, ShareOrder)>),
+    Positions(Report),
     Routes(RouteTable),
     Placement(PlacementEntry),
     Give {
@@ -115,6 +119,10 @@ impl Chain {
                 self.plan.activate(to);
                 Ok(Some(Note::Limits(*limits)))
             }
+            Told::Order(note @ Note::Shares(asset, orders)) => {
+                self.send_shares(to, *asset, orders)?;
+                Ok(Some(note.clone()))
+            }
             Told::Order(note) => Ok(Some(note.clone())),
             Told::Report(number) => {
                 let ended = self.shape.giving.take_if(|(own, _)| own == number);
@@ -136,6 +144,9 @@ impl Chain {
             Note::Chain(id, validators) => self.add_peer(*id, validators),
             Note::Charter(notice) => self.take_charter(notice),
             Note::CharterTaken(_) => self.take_confirmation(header),
+            Note::Scheme(scheme) => self.take_scheme(scheme),
+            Note::Shares(asset, orders) => self.take_shares(*asset, orders),
+            Note::Positions(report) => self.take_report(source, report.clone()),
             Note::Limits(_) if self.shape.keeps_floats => {}
             Note::Limits(limits) => self.current.limits = *limits,
             Note::Routes(routes) => self.learn_routes(routes),
@@ -145,7 +156,7 @@ impl Chain {
                 (self.shape.giving, self.shape.has_copied) = (Some((*number, *slots)), false);
             }
             Note::Accounts(rows) => return self.take_accounts(source, rows),
-            Note::Holds(holds) => holds.iter().for_each(|hold| self.keep_hold(*hold)),
+            Note::Holds(holds) => self.take_holds(holds),
             Note::Refunded(sums) => self.take_sums(sums),
             Note::Keys(_, keys) if keys.is_empty() && !self.version().has_signers => {
                 self.block.seen.push("signers: a chain with older rules is asked for room");

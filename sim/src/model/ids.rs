@@ -100,7 +100,7 @@ impl Ids {
 #[must_use]
 pub fn is_kept(code: OutcomeCode) -> bool {
     use OutcomeCode::{
-        Expired, FromFuture, IdReused, KeyReused, LimitReached, Malformed, Moved,
+        Expired, FromFuture, IdReused, KeyReused, LimitReached, Malformed, Moved, NoHeadroom,
         OwnerSignatureInvalid, OwnerSignatureMissing, PeriodTooLong, ProofInvalid, TooManyKeys,
         Unauthorized, UnknownKey, WrongChain,
     };
@@ -112,6 +112,7 @@ pub fn is_kept(code: OutcomeCode) -> bool {
         LimitReached,
         Malformed,
         Moved,
+        NoHeadroom,
         OwnerSignatureInvalid,
         OwnerSignatureMissing,
         PeriodTooLong,

@@ -6,13 +6,14 @@
 //! ledger's results with these predictions. The model knows all chains at once, so it does not
 //! depend on relays: a message exists because the model of its sender sent it.
 //!
-//! It takes some [`choices`] from the ledger: when a step of a move happens, and which entries are
-//! sealed into pages.
+//! It takes some [`choices`] from the ledger: when a step of a move happens, which entries are
+//! sealed into pages, how headroom is spread, and when a chain reports its positions.
 //!
 //! The model has no roots and proofs, no checkpoints, no limit on the number of accounts, chains,
 //! validators, departures and placement rules, no fixed limits on keys, holds and refunded payments or
 //! on their expiry in one block, no group that needs several messages for its accounts or holds, and no
-//! lying quorums. Other checks cover a lying quorum.
+//! lying quorums. Other checks cover a lying quorum. In clearing it has no warnings, and no limit on
+//! members, turnovers and the journal.
 //!
 //! Read [`chain`] first, then [`payments`].
 
@@ -20,6 +21,7 @@ pub mod chain;
 pub mod channel;
 mod charter;
 pub mod choices;
+mod clearing;
 pub mod compare;
 mod current_rules;
 mod difference;

@@ -79,6 +79,16 @@ impl Chain {
                 check_right(has_right)?;
                 self.change_charter(change)
             }
+            (Action::ChangeClearing(_) | Action::Clear(_), true)
+                if !self.version().has_clearing =>
+            {
+                Err(OutcomeCode::Malformed.into())
+            }
+            (Action::ChangeClearing(change), true) => {
+                check_right(has_right)?;
+                self.change_clearing(change)
+            }
+            (Action::Clear(order), true) => self.take_agents_order(by, order),
             (Action::Vote(ballot), _) if ballot.chain == self.id => self.vote(by, ballot),
             _ => Err(OutcomeCode::WrongChain.into()),
         }

@@ -16,6 +16,7 @@ impl Chain {
     /// The first failed check is the outcome. All checks come before any change.
     pub(super) fn pay(&mut self, signed: SignedPayment<'_>) -> Result<Receipt, Refused> {
         let payment = &signed.payment;
+        self.check_turn(payment)?;
         check_shape(payment, self.is_hf())?;
         self.check_order(signed, payment.debit)?;
         self.open_issuer(payment)?;
@@ -38,6 +39,12 @@ impl Chain {
         if payee.room < amount {
             return Err(overflow);
         }
+        let line = if self.is_hf() {
+            "clearing: no headroom, HF chain"
+        } else {
+            "clearing: no headroom, payment"
+        };
+        self.check_headroom(&[*payment], line)?;
         Ok(self.move_money(payment, self.block.position()))
     }
 
@@ -87,6 +94,7 @@ impl Chain {
 
     /// Commits a payment that has passed all checks.
     pub(super) fn move_money(&mut self, payment: &Payment, position: Position) -> Receipt {
+        self.count(payment);
         let previous_debit = self.debit(payment.debit, payment.amount.get(), position);
         let previous_credit = self.credit(payment.credit, payment.amount.get(), position);
         moved(OutcomeCode::Committed, previous_debit, previous_credit)

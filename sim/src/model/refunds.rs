@@ -18,12 +18,12 @@ impl Chain {
             let waiting: usize = self.proxies.values().map(|proxy| proxy.waiting.len()).sum();
             limit = limit.min(WAITING_OF_CHAIN_MAX).saturating_sub(waiting as u64);
         }
-        let proxy = self.proxies.get_mut(&payment.debit);
-        let proxy = proxy.ok_or(OutcomeCode::UnknownDebitAccount)?;
+        let proxy = self.proxies.get(&payment.debit).ok_or(OutcomeCode::UnknownDebitAccount)?;
         if proxy.waiting.len() as u64 >= limit {
             return Err(OutcomeCode::TooManyWaiting.into());
         }
-        proxy.waiting.push_back(*payment);
+        self.check_headroom(&[*payment], "clearing: no headroom, waiting refund")?;
+        self.proxies.entry(payment.debit).and_modify(|it| it.waiting.push_back(*payment));
         self.block.touched.insert(payment.debit);
         Ok(moved(OutcomeCode::AwaitingFunds, NO_ENTRY, NO_ENTRY))
     }

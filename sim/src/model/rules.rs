@@ -11,7 +11,7 @@ use tributary_types::{ChainId, Hash, Slot, TimeMs};
 /// Most credits of an account or merchant after a payment.
 pub(super) const TOTAL_MAX: u128 = u128::MAX >> 1;
 /// Most money that one payment moves.
-const PAYMENT_MAX: u128 = 1 << 80;
+pub(super) const PAYMENT_MAX: u128 = 1 << 80;
 /// Most money that a proxy can receive in total, and most that it can be sent in total.
 pub(super) const PROXY_TOTAL_MAX: u128 = 1 << 115;
 /// Most money that one chain may owe another, per asset.
@@ -59,6 +59,8 @@ pub struct Version {
     pub(super) has_charters: bool,
     /// The keys of an account can change, and several can sign a payment.
     pub(super) has_signers: bool,
+    /// Payments between institutions are counted.
+    pub(super) has_clearing: bool,
 }
 
 impl Version {
@@ -78,6 +80,7 @@ impl Version {
             closing_awaits_refunds: number >= 8,
             has_charters: number >= 8,
             has_signers: number >= 8,
+            has_clearing: number >= 8,
         }
     }
 }

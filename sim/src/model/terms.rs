@@ -169,6 +169,10 @@ impl Chain {
     ) -> Result<Receipt, Refused> {
         if *purpose != Purpose::Plain {
             self.check_purpose(signed, purpose)?;
+            let ends_open_hold = matches!(purpose, Purpose::Capture(id) | Purpose::Void(id) if self.hold_between(&signed.payment, *id).is_ok());
+            if !ends_open_hold {
+                self.check_turn(&signed.payment)?;
+            }
         }
         match purpose {
             Purpose::Plain => self.pay(signed),

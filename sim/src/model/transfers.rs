@@ -31,6 +31,7 @@ impl Chain {
         if !self.can_ask(peer) {
             return Err(OutcomeCode::LimitReached.into());
         }
+        self.check_headroom(&[*payment], "clearing: no headroom, transfer")?;
         self.ask_for_credit(peer, payment);
         let previous_debit = self.debit(payment.debit, amount, self.block.position());
         Ok(moved(OutcomeCode::InTransit, previous_debit, NO_ENTRY))
@@ -80,6 +81,7 @@ impl Chain {
             return None;
         }
         if outcome.code == OutcomeCode::Committed {
+            self.count(&payment);
             self.decide(&payment, moved(outcome.code, NO_ENTRY, NO_ENTRY));
             return Some(());
         }
@@ -98,6 +100,7 @@ impl Chain {
         let Some(owner) = self.elsewhere(payment.credit) else {
             return match self.credit_transfer(source, &payment, self.block.late_position()) {
                 Ok(previous) => {
+                    self.count(&payment);
                     self.decide(&payment, moved(OutcomeCode::Committed, NO_ENTRY, previous));
                     Some(())
                 }

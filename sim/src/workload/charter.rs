@@ -16,7 +16,7 @@ use tributary_chain::resolution::{AdminAction, Ballot, Resolution};
 use tributary_ledger::governance::Standing;
 use tributary_types::{ChainId, InstitutionId, PublicKey};
 
-pub(super) use self::adoption::is_adoption_late;
+pub(super) use self::adoption::{is_adoption_late, preparations};
 use super::Workload;
 use crate::clock::true_time;
 use crate::cluster::{BANK, SHOPS, THIRD, governing_key};

@@ -155,7 +155,7 @@ impl Workload {
 }
 
 /// The newest state of the chain that has this user.
-fn ledger_of(user: AccountId, context: &Context) -> Option<&Ledger> {
+pub(super) fn ledger_of(user: AccountId, context: &Context) -> Option<&Ledger> {
     let mut ledgers = context.archive.chain_ids().filter_map(|it| context.checks.ledger(it));
     ledgers.find(|it| it.account(&user).is_some())
 }

@@ -23,7 +23,7 @@ use crate::prng::Chance;
 /// Longest time of the holds that end within a run.
 pub const SHORT_HOLD_MS_MAX: u64 = 4_000;
 /// Time of the others.
-const LONG_HOLD_MS: u64 = 86_400_000;
+pub(super) const LONG_HOLD_MS: u64 = 86_400_000;
 const KEY_MS_MAX: u64 = 40_000;
 /// A refund, hold, capture, void or split has a key.
 const KEYED: Chance = Chance::percent(25);
@@ -227,7 +227,7 @@ impl Workload {
     }
 
     /// Often all or half, so that parts sum to exactly the whole.
-    fn part_of(&mut self, whole: Amount) -> Amount {
+    pub(super) fn part_of(&mut self, whole: Amount) -> Amount {
         match self.prng.below(5) {
             0 => whole,
             1 | 2 => Amount::new(whole.get() / 2),
@@ -235,7 +235,7 @@ impl Workload {
         }
     }
 
-    fn pence(&mut self, low: u64, high: u64) -> Amount {
+    pub(super) fn pence(&mut self, low: u64, high: u64) -> Amount {
         Amount::new(self.prng.between(low, high).into())
     }
 

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod charter;
+mod clearing;
 mod digest;
 mod growth;
 mod model;

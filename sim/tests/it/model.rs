@@ -26,8 +26,8 @@ fn ledgers_do_what_the_model_says() {
         }
     }
     let rare = OutcomeCode::ALL.iter().filter(|code| seen.get(code).is_none_or(|seen| *seen < 5));
-    // The whole cluster reaches the outcomes of terms: see `upgrades.rs`.
-    let rare = rare.filter(|code| !code.is_of_terms());
+    // The whole cluster reaches the outcomes of terms and headroom: see `upgrades.rs` and `clearing.rs`.
+    let rare = rare.filter(|code| !code.is_of_terms() && **code != OutcomeCode::NoHeadroom);
     // This outcome needs many accounts or messages. The next test reaches it.
     let rare: Vec<_> = rare.filter(|code| **code != OutcomeCode::LimitReached).collect();
     assert!(rare.is_empty(), "the workload hardly ever leads to {rare:?}: {seen:?}");

@@ -22,6 +22,8 @@ pub struct Bug {
     pub needs_restore: bool,
     /// Whether only runs with a charter can find it.
     pub needs_charter: bool,
+    /// Whether only runs with clearing can find it.
+    pub needs_clearing: bool,
     /// The text to replace.
     find: String,
     /// The text with the bug.
@@ -65,6 +67,7 @@ fn parse(entry: &Value) -> Result<Bug> {
         needs_growth: entry.get("growth").and_then(Value::as_bool).unwrap_or(false),
         needs_sealing: entry.get("sealing").and_then(Value::as_bool).unwrap_or(false),
         needs_restore: entry.get("restore").and_then(Value::as_bool).unwrap_or(false),
+        needs_clearing: entry.get("clearing").and_then(Value::as_bool).unwrap_or(false),
         needs_charter: entry.get("charter").and_then(Value::as_bool).unwrap_or(false),
         find: field("find")?,
         replace: field("replace")?,

@@ -93,6 +93,7 @@ fn failure(simulator: &Path, seed: u64, bug: &Bug) -> Result<Option<String>> {
         .args(["--seed", &seed.to_string()])
         .args(if bug.needs_restore { vec!["--restores".to_owned()] } else { kinds.into() })
         .args(bug.needs_charter.then_some("--charter"))
+        .args(bug.needs_clearing.then_some("--clearing"))
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())

@@ -39,8 +39,13 @@ impl Rules {
         if header.height.get() == 1 && version >= FIRST_WITH_TERMS {
             tally.count("rules: terms since the genesis");
         }
-        if let Some(version) = authority.arrived_with.filter(|new| *new > version) {
-            tally.count("charter: upgrades a chain");
+        let arrived_with = authority.arrived_with.max(authority.scheme_arrived_with);
+        if let Some(version) = arrived_with.filter(|new| *new > version) {
+            tally.count(if authority.arrived_with.is_some() {
+                "charter: upgrades a chain"
+            } else {
+                "clearing: upgrades a chain"
+            });
             *self = Self { version, since: header.height };
         }
         for (subject, receipt, origin) in with_terms(body, outcomes) {

@@ -20,11 +20,11 @@ pub enum Business {
 }
 
 impl Governance {
-    pub(super) fn is_suspended(&self, member: InstitutionId) -> bool {
+    pub(in crate::model) fn is_suspended(&self, member: InstitutionId) -> bool {
         self.charter.iter().any(|it| it.inactive.suspended.contains(&member))
     }
 
-    pub(super) fn successor_of(&self, leaver: InstitutionId) -> Option<InstitutionId> {
+    pub(in crate::model) fn successor_of(&self, leaver: InstitutionId) -> Option<InstitutionId> {
         let mut departed = self.charter.iter().flat_map(|it| &it.inactive.departed);
         departed.find(|it| it.institution == leaver).map(|it| it.successor)
     }

@@ -24,7 +24,9 @@ impl Governance {
             Action::Register(RegistryChange::AddKey(own) | RegistryChange::RevokeKey(own)) => {
                 self.alone(own.institution)
             }
-            Action::Register(RegistryChange::Asset(_)) => self.of_class(ActionClass::Assets),
+            Action::Register(RegistryChange::Asset(_)) | Action::ChangeClearing(_) => {
+                self.of_class(ActionClass::Assets)
+            }
             Action::SetRules(_) => self.of_class(ActionClass::Rules),
             Action::ChangeValidators(_) => self.of_class(ActionClass::Validators),
             Action::ChangeShape(change) => self.of_class(self.class_of(change)),

@@ -1,15 +1,17 @@
 //! Reads a ledger's [`Choices`] after a block.
 
 use tributary_chain::Message;
+use tributary_ledger::clearing::Viewer;
 use tributary_ledger::sealed::LogId;
 use tributary_ledger::shape::{AddedChain, Group};
 use tributary_ledger::{BlockOutcomes, KeptKey, Ledger, RefundedPayment};
 use tributary_routing::RouteTable;
-use tributary_types::Encode as _;
 use tributary_types::codec::{Decode, DecodeError, Reader, decode_exact};
+use tributary_types::{AssetId, Encode as _};
 
 use crate::model::charter::Notice;
 use crate::model::choices::{Choices, KeyRow, SealedRows, Told};
+use crate::model::clearing::{Party, Scheme, ShareOrder};
 use crate::model::growth::Note;
 use crate::model::terms::Refunded;
 use crate::model::{Difference, Model};
@@ -37,6 +39,7 @@ impl Model {
                 .collect(),
             has_step: ledger.shape().is_some_and(|it| it.step.is_some()),
             sealed: Vec::new(),
+            uncounted: uncounted(ledger),
         };
         let Some(chain) = self.chains.get(&id) else { return Ok(choices) };
         for status in ledger.channel_status() {
@@ -91,10 +94,32 @@ fn told(bytes: &[u8]) -> Result<Told, DecodeError> {
             rules: Decode::decode(reader)?,
         })),
         22 => Told::Predicted(Note::CharterTaken(Decode::decode(reader)?)),
+        24 => Told::Predicted(Note::Scheme(Scheme {
+            asset: Decode::decode(reader)?,
+            backing: Decode::decode(reader)?,
+            is_enforced: Decode::decode(reader)?,
+            rules: Decode::decode(reader)?,
+        })),
+        25 => Told::Order(Note::Shares(Decode::decode(reader)?, share_orders(reader)?)),
+        26 => Told::Positions(Decode::decode(reader)?),
         // The signers, 23, travel with their accounts in the model.
         6 | 9 | 19 | 20 | 23 => Told::Other,
         tag => return Err(DecodeError::Invalid { what: "shape message", value: tag.into() }),
     })
+}
+
+fn share_orders(reader: &mut Reader<'_>) -> Result<Vec<(Party, ShareOrder)>, DecodeError> {
+    let order = |(party, (tag, amount)): (Party, (u8, i128))| match tag {
+        1 => Ok((party, ShareOrder::Add(amount))),
+        2 => Ok((party, ShareOrder::Keep(amount))),
+        _ => Err(DecodeError::Invalid { what: "order for a share", value: tag.into() }),
+    };
+    Vec::decode(reader)?.into_iter().map(order).collect()
+}
+
+fn uncounted(ledger: &Ledger) -> Vec<AssetId> {
+    let assets = ledger.registry().assets().map(|it| it.id);
+    assets.filter(|it| ledger.positions(Viewer::Public, *it).has_uncounted).collect()
 }
 
 /// `known` is the number of pages that each log has had before.

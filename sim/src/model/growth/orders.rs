@@ -54,13 +54,15 @@ impl Plan {
 }
 
 impl Chain {
-    /// The last step of an aborted move may have ended in this block. The ledger's receipt tells that.
+    /// A step may have ended in this block. Whether the ledger's receipt has this code tells that.
+    pub(in crate::model) fn is_refused_for_step(&self, code: OutcomeCode) -> bool {
+        self.plan.had_step && self.block.is_chosen(code)
+    }
+
     pub(in crate::model) fn has_open_orders(&self) -> bool {
-        let chosen = self.block.chosen_receipts.get(self.block.receipts.len());
         !self.plan.moves.is_empty()
             || self.plan.added.values().any(|(_, status)| *status == Status::Joining)
-            || self.plan.had_step
-                && chosen.is_some_and(|it| it.code == OutcomeCode::RegistryConflict)
+            || self.is_refused_for_step(OutcomeCode::RegistryConflict)
     }
 
     /// The caller has checked the right to give the order.

@@ -23,14 +23,21 @@ impl Chain {
         holds.map(|hold| hold.rest).sum()
     }
 
-    pub(in crate::model) fn keep_hold(&mut self, hold: Hold) {
+    pub(in crate::model) fn take_holds(&mut self, holds: &[Hold]) {
+        holds.iter().for_each(|hold| self.keep_hold(*hold));
+        self.move_headroom(holds, 1);
+    }
+
+    fn keep_hold(&mut self, hold: Hold) {
         self.terms.holds.insert((hold.payment.debit, hold.payment.id), hold);
     }
 
     /// Removes the holds of these slots, and returns them.
     pub(in crate::model) fn give_holds(&mut self, slots: SlotRange) -> Vec<Hold> {
         let given = self.terms.holds.extract_if(.., |(payer, _), _| slots.has_user(*payer));
-        given.map(|(_, hold)| hold).collect()
+        let given: Vec<_> = given.map(|(_, hold)| hold).collect();
+        self.move_headroom(&given, -1);
+        given
     }
 
     pub(super) fn hold(
@@ -51,6 +58,7 @@ impl Chain {
         {
             return Err(OutcomeCode::LimitReached.into());
         }
+        self.check_headroom(&[payment], "clearing: no headroom, hold")?;
         let until = self.block.time.plus_ms(duration_ms);
         self.keep_hold(Hold { payment, rest: payment.amount.get(), until });
         Ok(Receipt::refused(OutcomeCode::Held, Amount::new(until.get().into())))
@@ -83,7 +91,7 @@ impl Chain {
 
     /// The hold, if it has the accounts and the asset of `payment`. One that came with its slot in
     /// this block may have ended.
-    fn hold_between(&self, payment: &Payment, id: PaymentId) -> Result<Hold, Refused> {
+    pub(super) fn hold_between(&self, payment: &Payment, id: PaymentId) -> Result<Hold, Refused> {
         let sides = |it: &Payment| (it.debit, it.credit, it.asset);
         match self.terms.holds.get(&(payment.debit, id)).filter(|hold| self.block.time < hold.until)
         {

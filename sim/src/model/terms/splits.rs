@@ -30,6 +30,7 @@ impl Chain {
         }
         self.check_owner(&payer, signed)?;
         check_available(&payer, legs.iter().map(|leg| leg.amount.get()).sum())?;
+        self.check_headroom(&legs, "clearing: no headroom, split")?;
 
         let link = Link::LegOf(first.id);
         let receipt = linked(self.move_money(&first, self.block.position()), link);

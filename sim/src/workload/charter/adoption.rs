@@ -57,7 +57,10 @@ impl Workload {
         // Routers now sign some batches with the planted key.
         context.orders.further_keys = context.orders.further_keys.max(PLANTED_KEY);
         let hf = context.checks.ledger(context.cluster.hf)?;
-        let mut orders = missing(hf, context)?;
+        let mut orders = preparations(hf, context)?;
+        if !hf.registry().has_key(SHOPS, &planted_key().key) {
+            orders.push(Action::Register(RegistryChange::AddKey(planted_key())));
+        }
         if orders.is_empty() && self.members.drafts.is_empty() {
             let mut adoption = self.adoption(hf, context);
             self.draft_change(CharterChange::Adopt(adoption.clone()), context);
@@ -86,8 +89,8 @@ impl Workload {
     }
 }
 
-/// The orders that must come before the adoption. A user chain may get its last upgrade by the charter.
-fn missing(hf: &Ledger, context: &Context) -> Option<Vec<Action>> {
+/// The orders that must come before a charter or a scheme. A user chain may get its last upgrade by those.
+pub fn preparations(hf: &Ledger, context: &Context) -> Option<Vec<Action>> {
     let mut orders = Vec::new();
     for chain in context.cluster.chains.iter().copied() {
         let version = if chain == hf.chain() { RULES_WITH_CHARTERS } else { UPGRADED };
@@ -99,9 +102,6 @@ fn missing(hf: &Ledger, context: &Context) -> Option<Vec<Action>> {
         let (name, keys) = ("third".parse().ok()?, vec![institution_key(THIRD, 0).public()]);
         let entry = InstitutionEntry { id: THIRD, name, keys, operator: false };
         orders.push(Action::Register(RegistryChange::Institution(entry)));
-    }
-    if !hf.registry().has_key(SHOPS, &planted_key().key) {
-        orders.push(Action::Register(RegistryChange::AddKey(planted_key())));
     }
     Some(orders)
 }
