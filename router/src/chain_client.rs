@@ -16,7 +16,7 @@ use tributary_decisions::router::retry_state::{NextStep, RetryState};
 use tributary_service::wall_clock;
 use tributary_transport::{Backoff, PeerLink, RequestError};
 use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
-use tributary_types::{AccountId, ChainId};
+use tributary_types::{AccountId, ChainId, OutcomeCode};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf, Submitted};
 use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::router::RouterError;
@@ -244,6 +244,15 @@ impl ChainClient {
             let step = match self.attempt(validator, request, deadline).await {
                 Ok(NodeReply::Error(error)) => {
                     retry_state.handle_node_error(&released::node_error(error))
+                }
+                // This refusal fetches headroom, so an earlier attempt that is delayed would then be paid.
+                Ok(NodeReply::Submitted(it))
+                    if retry_state.may_have_executed()
+                        && it.receipts.iter().any(|it| it.code == OutcomeCode::NoHeadroom) =>
+                {
+                    return Err(RouterError::OutcomeUnknown(
+                        "an earlier attempt has no answer".to_owned(),
+                    ));
                 }
                 Ok(reply) => return Ok(reply),
                 Err(AttemptError::NotSent(reason)) => retry_state.handle_not_sent(reason),

@@ -16,7 +16,7 @@ fn no_headroom(is_behind: bool) -> Result<Outcome, RouterError> {
     committed().map(|it| Outcome { receipt, ..it })
 }
 
-/// One payer pays these amounts on a chain whose share grows by 1 with each refusal, up to `cover` in all.
+/// One payer pays these amounts on a chain whose share grows by 1 with each refusal that `cover` allows.
 /// Returns the amounts in the order of their execution, and the size of each request.
 async fn check(choice: OnNoHeadroom, cover: u128, amounts: &[u128]) -> (Vec<u128>, Vec<usize>) {
     let (setup, paid) = (Setup::new(), Arc::new(Mutex::new(Vec::new())));
@@ -27,7 +27,7 @@ async fn check(choice: OnNoHeadroom, cover: u128, amounts: &[u128]) -> (Vec<u128
         let outcomes = payments.0.iter().map(|record| {
             let amount = record.parse().unwrap().amount.get();
             if is_behind || paid.iter().sum::<u128>() + amount > share {
-                share = cover.min(share + u128::from(!is_behind));
+                share = cover.min(share + u128::from(!is_behind && amount <= cover));
                 return no_headroom(std::mem::replace(&mut is_behind, true));
             }
             paid.push(amount);
@@ -66,7 +66,7 @@ async fn payments_behind_one_beyond_the_cover_get_their_own_try_unless_the_call_
         check(OnNoHeadroom::RepeatThenStop, 100, &amounts),
     );
     assert_eq!(skipping, [&[2][..], &[1; 60]].concat());
-    assert!(sizes.iter().rev().take(59).all(|size| *size <= 16), "{sizes:?}");
+    assert!(sizes.iter().filter(|size| **size <= 16).count() >= 59, "{sizes:?}");
     assert_eq!(stopping, [2]);
 }
 

@@ -35,6 +35,12 @@ pub enum NextStep {
 }
 
 impl RetryState {
+    /// Whether an attempt has had no clear answer.
+    #[must_use]
+    pub const fn may_have_executed(&self) -> bool {
+        self.may_have_executed
+    }
+
     #[must_use]
     pub fn new(chain: ChainId, timeout_ms: u64) -> Self {
         let last = LastError::Other("no leader is known".to_owned());

@@ -98,6 +98,10 @@ impl HeadroomWait {
             });
             if is_over || is_hopeless {
                 self.given_up.extend(need.filter(|_| !is_hopeless));
+                if !is_hopeless {
+                    // The chain has fetched nothing for the payments behind this one.
+                    self.waited = Duration::ZERO;
+                }
                 items.decide(index, outcome);
                 skipped += 1;
             }
