@@ -252,7 +252,7 @@ test("webhooks are verified", async () => {
 
 test("wires, windows and a supply", async () => {
   const [currency, { cursor }] = ["NOK", await api.clearingEventPage({ from: "now" })];
-  const wire = await api.confirmWire({ key: "881", currency, member: "1", purpose: "add_cover", amount: 500n });
+  const { wire } = await api.confirmWire({ key: "881", currency, member: "1", purpose: "add_cover", amount: 500n });
   assert.deepEqual((await take(api.streamClearingEvents({ after: cursor }), 1))[0]?.data.wire, wire);
   assert.equal((await take(api.positions({ currency })))[0]?.cover, 500n);
   assert.equal((await api.getHeadroom({ currency })).headroom, 500n);

@@ -14,8 +14,8 @@ class Clearing(unittest.TestCase):
     def test_wires_and_windows(self) -> None:
         start = api.clearing_event_page({"from": "now"})["cursor"]
         wire = Wire(key="881", currency="CHF", member="1", purpose="add_cover", amount=500)
-        booked = api.confirm_wire(wire)
-        self.assertEqual(api.confirm_wire(wire), booked)
+        booked = api.confirm_wire(wire)["wire"]
+        self.assertEqual(api.confirm_wire(wire), {"wire": booked, "replayed": True})
         self.assertEqual(next(api.stream_clearing_events({"after": start}))["data"]["wire"], booked)
         self.assertEqual([it["cover"] for it in api.positions({"currency": "CHF"})], [500])
         self.assertEqual(api.get_headroom({"currency": "CHF"})["headroom"], 500)

@@ -12,7 +12,7 @@ use tributary_ledger::rules_version::RULES_WITH_CLEARING;
 use tributary_reports::InstitutionNames;
 use tributary_reports::clearing::scheme_words;
 
-use super::{ClearingContext, amount_in};
+use super::context::{ClearingContext, amount_in};
 use crate::charter::consent;
 use crate::exit::WrongUsage;
 use crate::output::{Format, Rows, cells, print, print_line};

@@ -1,32 +1,27 @@
 //! `clearing`: positions, cover and windows between institutions.
 
+mod context;
 pub mod decide;
 mod opening;
 pub mod positions;
 pub mod reserves;
-pub mod windows;
+mod windows;
 mod wires;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, Error, Result, bail};
+use anyhow::Result;
 use clap::{Args, Subcommand};
-use tributary_client::{Amount, AmountText, AssetCode, AssetEntry, Client, InstitutionId, Scheme};
-use tributary_reports::InstitutionNames;
-use tributary_reports::charter::words::list;
+use tributary_client::AssetCode;
 use tributary_reports::times::parse_period;
 
+use self::context::ClearingContext;
 use self::decide::Decision;
 use self::opening::OpeningArguments;
 use self::wires::WireCommand;
-use crate::connect::connect;
-use crate::exit::{WrongUsage, tell};
 use crate::names::parse_currency;
 use crate::output::Format;
-
-/// A read waits so long for a chain that is behind with its reports.
-const REPORTS_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
 pub struct ClearingArguments {
@@ -124,76 +119,4 @@ pub async fn run(root: &Path, arguments: ClearingArguments, format: Format) -> R
         ClearingCommand::Resume => wires::resume(it).await,
         ClearingCommand::Decide(decision) => decide::run(it, root, decision).await,
     }
-}
-
-/// What all these commands work with.
-struct ClearingContext {
-    client: Client,
-    names: InstitutionNames,
-    /// That of --currency.
-    asset: Option<AssetEntry>,
-    format: Format,
-}
-
-impl ClearingContext {
-    async fn open(root: &Path, currency: Option<AssetCode>, format: Format) -> Result<Self> {
-        let client = connect(root).await?;
-        let asset = match currency {
-            Some(code) => Some(
-                client
-                    .find_asset(code)
-                    .await?
-                    .cloned()
-                    .with_context(|| format!("there is no asset {code}: see `assets list`"))?,
-            ),
-            None => None,
-        };
-        Ok(Self { names: InstitutionNames::read(&client).await?, client, asset, format })
-    }
-
-    /// Those with an agent, or only that of --currency.
-    async fn schemes(&self) -> Result<Vec<Scheme>> {
-        let mut all = self.client.clearing().schemes().await?;
-        all.retain(|it| {
-            it.backing.agent().is_some()
-                && self.asset.as_ref().is_none_or(|asset| *asset == it.asset)
-        });
-        Ok(all)
-    }
-
-    async fn scheme(&self) -> Result<Scheme> {
-        match (&self.schemes().await?[..], &self.asset) {
-            ([one], _) => Ok(one.clone()),
-            ([], Some(asset)) => {
-                bail!("{} has no settlement agent: see `clearing agent`", asset.code)
-            }
-            ([], None) => bail!(
-                "no asset has a settlement agent: see `assets add --agent` and `clearing agent`"
-            ),
-            (all, _) => bail!(WrongUsage(format!(
-                "give --currency, with one of {}",
-                list(all.iter().map(|it| it.asset.code))
-            ))),
-        }
-    }
-
-    fn member(&self, name: &str) -> Result<InstitutionId> {
-        self.names.find(name).map_err(Error::msg)
-    }
-
-    /// Returns whether all chains have reported.
-    async fn wait_for_reports(&self, asset: &AssetEntry) -> Result<bool> {
-        let late = self.client.clearing().wait_for_reports(asset.id, REPORTS_WAIT).await?;
-        for chain in &late {
-            tell(&format!(
-                "warning: chain {chain} has not reported, so its last payments in {} are missing.",
-                asset.code
-            ));
-        }
-        Ok(late.is_empty())
-    }
-}
-
-fn amount_in(text: &AmountText, asset: &AssetEntry) -> Result<Amount, WrongUsage> {
-    text.in_asset(asset).map_err(|error| WrongUsage(error.to_string()))
 }

@@ -12,7 +12,8 @@ use tributary_client::{
 };
 use tributary_reports::charter::words::list;
 
-use super::{ClearingContext, decide};
+use super::context::ClearingContext;
+use super::decide;
 use crate::charter::proposals::read_all;
 use crate::exit::{WrongUsage, tell};
 use crate::output::{Rows, cells, print};

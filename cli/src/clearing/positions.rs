@@ -7,7 +7,7 @@ use tributary_reports::InstitutionNames;
 use tributary_reports::charter::words::list;
 use tributary_reports::clearing::scheme_words;
 
-use super::ClearingContext;
+use super::context::ClearingContext;
 use crate::commands::if_known;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print, print_line};

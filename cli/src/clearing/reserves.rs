@@ -15,7 +15,7 @@ use tributary_client::{
 use tributary_reports::charter::words::list;
 use tributary_reports::times::{iso, parse_time};
 
-use super::ClearingContext;
+use super::context::ClearingContext;
 use crate::commands::verify::{self, Proof};
 use crate::exit::tell;
 use crate::names::parse_currency;

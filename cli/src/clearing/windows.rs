@@ -3,16 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
-use tributary_client::{AssetEntry, ClearingProof, Money, Schedule, WindowError, WindowReport};
-use tributary_reports::InstitutionNames;
-use tributary_reports::charter::words;
+use tributary_client::{AssetEntry, Schedule, WindowError, WindowReport};
 use tributary_reports::clearing::{
-    WINDOW_COLUMNS, pacs009, scheme_words, transfer_status, window_rows,
+    AWAITS_WIRES, WINDOW_COLUMNS, pacs009, transfer_status, window_rows,
 };
 
-use super::ClearingContext;
+use super::context::ClearingContext;
 use super::decide::show_scheme;
 use crate::commands::definite;
 use crate::commands::verify::{self, Proof};
@@ -35,15 +33,16 @@ const IN_TABLE: &[&str] = &[
 pub(super) async fn close(context: &ClearingContext, number: Option<u64>) -> Result<()> {
     let scheme = context.scheme().await?;
     let number = number.unwrap_or(scheme.windows + 1);
+    let again = || format!("window {number} (to repeat this, run `clearing close {number}`)");
     let closed = outcome(context.client.clearing().close(scheme.asset.id, number).await)
-        .with_context(|| format!("`clearing close {number}`"))?;
+        .with_context(again)?;
     tell(&format!("Window {number} of {} is closed.", scheme.asset.code));
     for chain in closed.late {
         tell(&format!(
             "warning: chain {chain} has not reported, so its last payments go into the next window."
         ));
     }
-    show(context, number, None).await
+    show(context, number, None).await.with_context(again)
 }
 
 pub(super) async fn release(context: &ClearingContext, number: u64) -> Result<()> {
@@ -70,7 +69,12 @@ pub(super) async fn show(
     number: u64,
     proof_file: Option<&Path>,
 ) -> Result<()> {
-    let asset = context.scheme().await?.asset;
+    let scheme = context.scheme().await?;
+    let asset = scheme.asset.clone();
+    if context.client.clearing().awaited_wires(&scheme).await?.is_some() {
+        ensure!(context.format != Format::Pacs009, AWAITS_WIRES);
+        tell(&format!("warning: {AWAITS_WIRES}."));
+    }
     let missing = || format!("{} has no closed window {number} that you may read", asset.code);
     let proof =
         context.client.clearing().prove(asset.id, Some(number)).await?.with_context(missing)?;
@@ -92,7 +96,7 @@ pub(super) async fn show(
             &document(context, &asset, &report),
         );
     }
-    let xml = pacs009(context.client.cluster(), &report, &asset, &context.names)?;
+    let xml = pacs009(context.client.cluster(), &report, &scheme, &context.names)?;
     if xml.is_none() {
         tell("No transfer is to be made, so nothing is written.");
     }
@@ -114,39 +118,6 @@ pub(super) async fn list(context: &ClearingContext, limit: u32) -> Result<()> {
     }
     let documents: Vec<_> = reports.iter().map(|it| document(context, &asset, it)).collect();
     print(context.format, &rows(context, &asset, &reports), &documents)
-}
-
-/// What a valid proof proves.
-pub fn proved_facts(proof: &ClearingProof, names: &InstitutionNames) -> String {
-    let (scheme, asset) = (proof.scheme(), &proof.scheme().asset);
-    let Some(WindowReport { window, closed, transfers, .. }) = proof.window() else {
-        let blocks =
-            scheme.chains.iter().map(|it| format!("block {} of chain {}", it.height, it.chain));
-        return format!(
-            "{}\nThat counts up to {}.",
-            scheme_words(scheme, names),
-            words::list(blocks)
-        );
-    };
-    let mut text = format!(
-        "Window {} of {} closed at {}. This has {} of its {} lines:",
-        window.number,
-        asset.code,
-        iso(closed),
-        transfers.len(),
-        window.members
-    );
-    for it in transfers {
-        let [paid, received] =
-            [it.line.turnover.paid, it.line.turnover.received].map(|it| Money::new(it, asset));
-        text += &format!(
-            "\n{} paid {paid} and received {received}; net {}",
-            names.name(it.member),
-            Money::new(it.line.net(), asset)
-        );
-        text.extend(it.settled.map(|(_, wire)| format!("; settled by {:?}", wire.key.as_str())));
-    }
-    text
 }
 
 fn outcome<T>(result: Result<T, WindowError>) -> Result<T> {

@@ -6,8 +6,8 @@ use serde_json::json;
 use tributary_client::{AmountText, ClearingEvent, Wire, WireKey, WirePurpose};
 use tributary_reports::clearing::{event_words, wire_words};
 
+use super::context::{ClearingContext, amount_in};
 use super::decide::show_scheme;
-use super::{ClearingContext, amount_in};
 use crate::commands::definite;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print, print_line};

@@ -140,7 +140,7 @@ fn fact(proof: &Proof, names: &InstitutionNames) -> Result<String> {
             let fingerprint = proof.document.fingerprint;
             format!("{}\nIt carries the fingerprint {fingerprint}.", outcome(&proof.outcome)?)
         }
-        Proof::Clearing(proof) => crate::clearing::windows::proved_facts(proof, names),
+        Proof::Clearing(proof) => tributary_reports::clearing::proved_facts(proof, names),
         Proof::Record(proof) => entries(&proof.record, names),
     })
 }

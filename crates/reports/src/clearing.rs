@@ -3,13 +3,17 @@
 mod pacs009;
 
 use tributary_client::{
-    Amount, AssetEntry, Backing, Balance, ClearingEvent, HeadroomLevel, Money, Scheme,
-    WindowReport, WindowTransfer, Wire, WirePurpose,
+    Amount, AssetEntry, Backing, Balance, ClearingEvent, ClearingProof, HeadroomLevel, Money,
+    Scheme, WindowReport, WindowTransfer, Wire, WirePurpose,
 };
 
 pub use self::pacs009::pacs009;
+use crate::charter::words::list;
 use crate::times::iso;
 use crate::{Cell, InstitutionNames, cells};
+
+pub const AWAITS_WIRES: &str = "the cluster was restored: until the agent has entered its wires again \
+    and resumed, a transfer that looks open may have been wired already";
 
 pub const WINDOW_COLUMNS: &[&str] = &[
     "window",
@@ -118,4 +122,33 @@ pub fn scheme_words(scheme: &Scheme, names: &InstitutionNames) -> String {
             format!("The agent of {code} is {}. {state}", names.name(agent))
         }
     }
+}
+
+/// What a valid proof proves.
+pub fn proved_facts(proof: &ClearingProof, names: &InstitutionNames) -> String {
+    let (scheme, asset) = (proof.scheme(), &proof.scheme().asset);
+    let Some(WindowReport { window, closed, transfers, .. }) = proof.window() else {
+        let blocks =
+            scheme.chains.iter().map(|it| format!("block {} of chain {}", it.height, it.chain));
+        return format!("{}\nThat counts up to {}.", scheme_words(scheme, names), list(blocks));
+    };
+    let mut text = format!(
+        "Window {} of {} closed at {}. This has {} of its {} lines:",
+        window.number,
+        asset.code,
+        iso(closed),
+        transfers.len(),
+        window.members
+    );
+    for it in transfers {
+        let [paid, received] =
+            [it.line.turnover.paid, it.line.turnover.received].map(|it| Money::new(it, asset));
+        text += &format!(
+            "\n{} paid {paid} and received {received}; net {}",
+            names.name(it.member),
+            Money::new(it.line.net(), asset)
+        );
+        text.extend(it.settled.map(|(_, wire)| format!("; settled by {:?}", wire.key.as_str())));
+    }
+    text
 }

@@ -219,9 +219,9 @@ class Client:
         """A file for `tributary proofs verify`."""
         return self._file(target("GET /v1/assets/{currency}/supply/proof", currency))
 
-    def confirm_wire(self, wire: m.Wire) -> m.Wire:
+    def confirm_wire(self, wire: m.Wire) -> m.ConfirmedWire:
         """For the agent, like the next two. Repeating any of them changes nothing."""
-        return cast(m.Wire, self._send(target("POST /v1/wires"), wire))
+        return cast(m.ConfirmedWire, self._send(target("POST /v1/wires"), wire))
 
     def close_window(self, currency: str, number: int) -> m.ClearingWindow:
         closing = m.NewClosing(currency=currency, number=number)

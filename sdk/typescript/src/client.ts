@@ -239,7 +239,7 @@ export class Client {
   }
 
   /** For the agent, like the next two. Repeating any of them changes nothing. */
-  async confirmWire(wire: m.Wire): Promise<m.Wire> {
+  async confirmWire(wire: m.Wire): Promise<m.ConfirmedWire> {
     return this.#send({ ...target("POST /v1/wires"), body: structuredClone(wire) });
   }
 

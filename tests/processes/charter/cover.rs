@@ -58,6 +58,7 @@ fn the_examples_of_the_page_work_and_a_restore_waits_for_the_lost_wires() {
     }
     alpha.says("clearing carry bravo --paid-in 450.00 --key w1", 0, &[]);
     alpha.says("clearing carry bravo --paid-in 450.00 --key w1", 0, &["nothing has changed"]);
+    alpha.says("clearing windows 1 --output pacs.009", 1, &["may have been wired already"]);
     alpha.says("clearing resume", 0, &[]);
     alpha.says("clearing schedule --every 1s", 0, &["The next window closes"]);
     wait_until("the clock closes a window", LIMIT, || {
@@ -89,7 +90,9 @@ fn no_member_alone_names_an_agent_or_enforces() {
     }
     charlie.says("clearing close", 2, &["give --currency"]);
     charlie.says("propose -- clearing close --currency GBP", 2, &["only changes"]);
-    charlie.says("clearing positions", 0, &["GBP is charlie. Cover is enforced."]);
+    wait_until("all chains enforce", LIMIT, || {
+        cluster.run(&["clearing", "positions"]).contains("GBP is charlie. Cover is enforced.")
+    });
     alpha.resolves("charter suspend charlie", &bravo);
     charlie.says("clearing cover charlie --add 1.00 --currency GBP --key k", 1, &["suspended"]);
 }

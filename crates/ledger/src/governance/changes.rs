@@ -1,7 +1,7 @@
 //! The HF chain adopts and changes the charter, and the user chains follow it.
 
 use tributary_chain::Header;
-use tributary_chain::charter::{Adoption, Charter, CharterChange, MemberKeys};
+use tributary_chain::charter::{Adoption, Charter, CharterChange, Member, MemberKeys};
 use tributary_chain::membership::Departure;
 use tributary_chain::operation::{InstitutionEntry, RegistryChange};
 use tributary_chain::set_rules::{SETTABLE_VERSIONS, SetRules};
@@ -113,14 +113,7 @@ impl Core {
                 (Charter { requirements: requirements.clone(), ..charter }, &[][..])
             }
             (CharterChange::Admit(keys), Some(mut charter)) => {
-                // An institution without keys may still have accounts.
-                let new = &keys.member;
-                ensure(
-                    registry
-                        .institutions()
-                        .all(|it| it.id != new.institution && it.name != new.name),
-                )?;
-                self.check_room_for_institution()?;
+                self.check_newcomer(&keys.member)?;
                 charter.members.push(keys.member);
                 (charter, std::slice::from_ref(keys))
             }
@@ -169,6 +162,13 @@ impl Core {
         ensure(institutions.iter().all(|entry| !entry.keys.is_empty()))?;
         ensure(charter.members.iter().all(|it| after.owner_of(&it.governing_key).is_none()))?;
         Ok(self.notice(charter, institutions))
+    }
+
+    /// An institution without keys may still have accounts.
+    fn check_newcomer(&self, new: &Member) -> Result<(), Refusal> {
+        let mut known = self.registry.get().institutions();
+        ensure(known.all(|it| it.id != new.institution && it.name != new.name))?;
+        self.check_room_for_institution()
     }
 
     fn after_departure(

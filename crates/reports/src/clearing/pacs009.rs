@@ -4,7 +4,7 @@
 
 use std::io::{self, Write};
 
-use tributary_client::{AssetEntry, Hash, InstitutionId, WindowReport, WindowTransfer, wall_clock};
+use tributary_client::{Hash, InstitutionId, Scheme, WindowReport, WindowTransfer, wall_clock};
 use tributary_types::Domain;
 use uuid::{Builder, Uuid};
 
@@ -19,9 +19,11 @@ const NAMESPACE: &str = "urn:iso:std:iso:20022:tech:xsd:pacs.009.001.08";
 pub fn pacs009(
     cluster: &Hash,
     report: &WindowReport,
-    asset: &AssetEntry,
+    scheme: &Scheme,
     names: &InstitutionNames,
 ) -> Result<Option<String>, WriteError> {
+    // Open transfers pass to a new agent.
+    let (asset, agent) = (&scheme.asset, scheme.backing.agent().unwrap_or(report.window.agent));
     check_currency("pacs.009", asset)?;
     let payable: Vec<_> =
         report.transfers.iter().filter(|it| it.is_open() && !it.awaits_release()).collect();
@@ -46,7 +48,7 @@ pub fn pacs009(
     xml.close("GrpHdr")?;
     for transfer in payable {
         let (id, net) = (id_of(cluster, report, &[transfer]), transfer.line.net());
-        let (member, agent) = (transfer.member, report.window.agent);
+        let member = transfer.member;
         let (debtor, creditor) = if net.is_negative() { (member, agent) } else { (agent, member) };
         xml.open("CdtTrfTxInf/PmtId")?;
         xml.text("EndToEndId", &id.simple().to_string())?;

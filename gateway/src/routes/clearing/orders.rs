@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::http::StatusCode;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use tributary_client::{Access, AssetCode, AssetId, WindowError};
 use tributary_reports::InstitutionNames;
 use utoipa::ToSchema;
@@ -32,23 +32,34 @@ struct NewRelease {
     currency: AssetCode,
 }
 
+#[derive(Serialize, ToSchema)]
+pub struct ConfirmedWire {
+    wire: Wire,
+    /// An earlier request has booked it. Do not wire the money a second time.
+    replayed: bool,
+}
+
 /// Confirm a wire
 ///
 /// Confirm `remove_cover` before you wire the money, and all others afterwards. Scope `settle`, at the
 /// agent's gateway.
 #[utoipa::path(post, path = "/v1/wires", tag = "clearing", request_body = Wire, responses(
-    (status = 201, body = Wire, description = "Booked, exactly once."),
+    (status = 201, body = ConfirmedWire, description = "Booked, exactly once."),
 ))]
 pub async fn confirm_wire(
     caller: Caller,
     _: Query<Nothing>,
     body: JsonBody,
-) -> Result<(StatusCode, Json<Wire>), Problem> {
+) -> Result<(StatusCode, Json<ConfirmedWire>), Problem> {
     let wire: Wire = body.object()?;
     let (currency, (asset, names)) = (wire.currency, as_agent(&caller, wire.currency).await?);
     let wire = wire.checked(&names)?;
+    let replayed = caller.client().clearing().wire(asset, &wire.key).await?.is_some();
     Box::pin(caller.client().clearing().confirm(asset, wire.clone())).await?;
-    Ok((StatusCode::CREATED, Json(Wire::of(wire, currency, &names))))
+    Ok((
+        StatusCode::CREATED,
+        Json(ConfirmedWire { wire: Wire::of(wire, currency, &names), replayed }),
+    ))
 }
 
 /// Close a window

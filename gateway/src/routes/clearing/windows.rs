@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use tributary_client::{Amount, AssetCode, Balance, ChainId, WindowReport, WindowTransfer};
 use tributary_reports::Cell;
 use tributary_reports::InstitutionNames;
-use tributary_reports::clearing::{WINDOW_COLUMNS, pacs009, transfer_status, window_rows};
+use tributary_reports::clearing::{
+    AWAITS_WIRES, WINDOW_COLUMNS, pacs009, transfer_status, window_rows,
+};
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
@@ -147,8 +149,8 @@ pub async fn get_window(
     Segment(number): Segment<u64>,
     Query(WindowQuery { currency, format }): Query<WindowQuery>,
 ) -> Result<Response, Problem> {
-    let (client, asset) =
-        (caller.client(), with_agent(&caller, Scope::Read, currency).await?.asset);
+    let scheme = with_agent(&caller, Scope::Read, currency).await?;
+    let (client, asset) = (caller.client(), &scheme.asset);
     let report =
         client.clearing().window(asset.id, number).await?.ok_or_else(|| not_closed(number))?;
     let names = InstitutionNames::read(&client).await?;
@@ -157,11 +159,14 @@ pub async fn get_window(
             return Ok(Json(ClearingWindow::of(&report, currency, &names)).into_response());
         }
         Format::Csv => {
-            let rows = window_rows(&report, &asset, &names);
+            let rows = window_rows(&report, asset, &names);
             ("text/csv; charset=utf-8", "csv", csv(&rows))
         }
         Format::Pacs009 => {
-            let xml = pacs009(client.cluster(), &report, &asset, &names);
+            if client.clearing().awaited_wires(&scheme).await?.is_some() {
+                return Err(Code::NotFound.because(AWAITS_WIRES));
+            }
+            let xml = pacs009(client.cluster(), &report, &scheme, &names);
             let xml = xml.map_err(|error| Code::InvalidRequest.because(error).at("format"))?;
             let none =
                 || Code::NotFound.because("the window has no transfer that is due or released");
