@@ -64,6 +64,11 @@ ClearingWindow = TypedDict("ClearingWindow", {
     "opened": 'str',
 })
 
+ConfirmedWire = TypedDict("ConfirmedWire", {
+    "replayed": 'bool',
+    "wire": 'Wire',
+})
+
 Customer = TypedDict("Customer", {
     "available": 'int',
     "balance": 'int',

@@ -76,7 +76,7 @@ export declare class Client {
     /** A file for `tributary proofs verify`. */
     supplyProof(currency: string): Promise<Uint8Array>;
     /** For the agent, like the next two. Repeating any of them changes nothing. */
-    confirmWire(wire: m.Wire): Promise<m.Wire>;
+    confirmWire(wire: m.Wire): Promise<m.ConfirmedWire>;
     closeWindow(currency: string, number: number): Promise<m.ClearingWindow>;
     /** Wire a creditor only if its `transfer` is `released` afterwards. */
     releaseWindow(currency: string, number: number): Promise<m.ClearingWindow>;

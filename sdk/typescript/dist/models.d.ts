@@ -49,6 +49,10 @@ export interface ClearingWindow {
     number: number;
     opened: string;
 }
+export interface ConfirmedWire {
+    replayed: boolean;
+    wire: Wire;
+}
 export interface Customer {
     available: bigint;
     balance: bigint;

@@ -62,6 +62,11 @@ export interface ClearingWindow {
   opened: string;
 }
 
+export interface ConfirmedWire {
+  replayed: boolean;
+  wire: Wire;
+}
+
 export interface Customer {
   available: bigint;
   balance: bigint;
