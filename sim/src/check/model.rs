@@ -9,12 +9,16 @@ use std::collections::BTreeMap;
 use tributary_chain::epoch::Restore;
 use tributary_chain::{Body, Header};
 use tributary_ledger::{BlockOutcomes, Genesis, InlineVerifier, Ledger};
-use tributary_types::{AccountId, ChainId, OutcomeCode, PaymentId};
+use tributary_routing::{route_account, routing_account};
+use tributary_types::{AccountClass, AccountId, ChainId, OutcomeCode, PaymentId};
 
 use super::Checks;
 use crate::cluster::Cluster;
 use crate::model::{Authority, Model, Rules};
 use crate::tally::Tally;
+
+/// From this version on, a chain keeps no key for a user of another chain.
+const FIRST_WITH_STRAYS: u64 = 8;
 
 pub struct Predicted {
     model: Model,
@@ -26,6 +30,8 @@ pub struct Predicted {
     blocks: u64,
     /// The model knows no epochs, so it follows a run only up to a restore.
     is_stopped: bool,
+    /// Those of the last block, once the model has stopped.
+    strays: Vec<(PaymentId, AccountId)>,
 }
 
 impl Checks {
@@ -39,8 +45,14 @@ impl Checks {
 impl Predicted {
     pub fn new(cluster: &Cluster, has_upgrades: bool, every: u64) -> Result<Self, String> {
         let model = Model::new(Rules::from(&cluster.genesis));
-        let mut predicted =
-            Self { model, in_memory: BTreeMap::new(), every, blocks: 0, is_stopped: false };
+        let mut predicted = Self {
+            model,
+            in_memory: BTreeMap::new(),
+            every,
+            blocks: 0,
+            is_stopped: false,
+            strays: Vec::new(),
+        };
         for chain in cluster.chains.iter().filter(|_| has_upgrades) {
             predicted.add_ledger(&cluster.genesis, *chain)?;
         }
@@ -91,6 +103,7 @@ impl Predicted {
                     ));
                 }
                 if self.is_stopped {
+                    self.strays = strays(ledger, body);
                     return Ok(());
                 }
                 self.model.follow_ledger(body, ledger, outcomes)
@@ -105,7 +118,7 @@ impl Predicted {
     }
 
     pub fn strays(&self, chain: ChainId) -> &[(PaymentId, AccountId)] {
-        self.model.strays(chain)
+        if self.is_stopped { &self.strays } else { self.model.strays(chain) }
     }
 
     /// Compares the newest state of a chain: its channels always, the rest sometimes.
@@ -128,4 +141,21 @@ impl Predicted {
         let with_pages = self.in_memory.get(&ledger.chain()).unwrap_or(ledger);
         self.model.compare_apart(ledger, with_pages).map_err(|difference| difference.to_string())
     }
+}
+
+/// As [`Model::strays`], for a block that `ledger` has just executed and in which no slot moved.
+fn strays(ledger: &Ledger, body: &Body) -> Vec<(PaymentId, AccountId)> {
+    let rules = ledger.rules();
+    if rules.version < FIRST_WITH_STRAYS || rules.since == ledger.header().height {
+        return Vec::new();
+    }
+    let is_elsewhere = |account: AccountId| {
+        account.class() == AccountClass::User
+            && route_account(account, ledger.routes()) != ledger.chain()
+    };
+    let payments = body.batches.iter().flat_map(|it| &it.payments).filter_map(|it| it.parse().ok());
+    payments
+        .map(|it| (it.id, routing_account(it.debit, it.credit)))
+        .filter(|it| is_elsewhere(it.1))
+        .collect()
 }

@@ -132,3 +132,8 @@ fn damage_to_outdated_rows_changes_no_state() {
     survives_with(63, &given);
     survives_with(2, &Overrides { calm: NonZero::new(24), ..given });
 }
+
+#[test]
+fn after_a_restore_a_chain_keeps_no_key_for_a_user_of_another_one() {
+    survives_with(321, &Overrides { clearing: true, restores: true, ..Overrides::default() });
+}
