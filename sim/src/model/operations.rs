@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use tributary_chain::message::MerchantNotice;
-use tributary_chain::operation::{Action, FloatPolicy, OpenMerchant, RegistryChange, SetStatus};
+use tributary_chain::operation::{
+    Action, FloatPolicy, OpenMerchant, RegistryChange, SetFloat, SetStatus,
+};
 use tributary_chain::placement::PlaceAccount;
 use tributary_chain::{AccountStatus, Message};
 use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode, Position};
@@ -44,22 +46,8 @@ impl Chain {
             }
             (Action::ChangeSigners(order), false) => self.change_signers(by, order),
             (Action::OpenMerchant(open), true) => self.open_merchant(by, open),
-            (Action::SetMerchantStatus(set), true) => {
-                self.check_sponsor(AccountClass::Hf, by, set.account, Business::Existing)?;
-                let known = self.merchants.get(&set.account);
-                let mut merchant = known.ok_or(OutcomeCode::UnknownDebitAccount)?.clone();
-                check_status(merchant.status, set.status)?;
-                merchant.status = set.status;
-                self.announce_merchant(set.account, merchant)
-            }
-            (Action::SetFloat(set), true) => {
-                self.check_sponsor(AccountClass::Hf, by, set.account, Business::Existing)?;
-                check_float(&set.float)?;
-                let known = self.merchants.get(&set.account);
-                let mut merchant = known.ok_or(OutcomeCode::UnknownDebitAccount)?.clone();
-                merchant.float = set.float;
-                self.announce_merchant(set.account, merchant)
-            }
+            (Action::SetMerchantStatus(set), true) => self.set_merchant_status(by, set),
+            (Action::SetFloat(set), true) => self.set_float(by, set),
             (Action::Register(change), true) => self.register(has_right, change),
             (Action::SetRules(set), _) => self.accept_rules(has_right, *set),
             (Action::ChangeShape(change), true) => {
@@ -142,6 +130,24 @@ impl Chain {
             chains: BTreeMap::new(),
         };
         self.announce_merchant(open.account, merchant)
+    }
+
+    fn set_merchant_status(&mut self, by: InstitutionId, set: &SetStatus) -> Result<(), Refused> {
+        self.check_sponsor(AccountClass::Hf, by, set.account, Business::Existing)?;
+        let known = self.merchants.get(&set.account);
+        let mut merchant = known.ok_or(OutcomeCode::UnknownDebitAccount)?.clone();
+        check_status(merchant.status, set.status)?;
+        merchant.status = set.status;
+        self.announce_merchant(set.account, merchant)
+    }
+
+    fn set_float(&mut self, by: InstitutionId, set: &SetFloat) -> Result<(), Refused> {
+        self.check_sponsor(AccountClass::Hf, by, set.account, Business::Existing)?;
+        check_float(&set.float)?;
+        let known = self.merchants.get(&set.account);
+        let mut merchant = known.ok_or(OutcomeCode::UnknownDebitAccount)?.clone();
+        merchant.float = set.float;
+        self.announce_merchant(set.account, merchant)
     }
 
     fn register(&mut self, has_right: bool, change: &RegistryChange) -> Result<(), Refused> {
