@@ -156,6 +156,7 @@ fn outcome_codes() {
         "122 refund_period_over",
         "123 refund_exceeds_payment",
         "124 refunded_total_differs",
+        "130 no_headroom",
     ];
     assert_eq!(codes, expected);
     for code in OutcomeCode::ALL {
