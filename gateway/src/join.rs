@@ -68,6 +68,9 @@ async fn submit_group(client: &Client, (items, senders): Group) {
             _ = sender.send(result);
         }
     }
+    if again.is_empty() {
+        return;
+    }
     let client = client.with_deadline(client.deadline().saturating_sub(began.elapsed()));
     for (sender, result) in waiting.into_iter().zip(client.submit(&again).await) {
         _ = sender.send(result);

@@ -70,18 +70,20 @@ impl InstitutionBooks {
 
 /// Under an agent it needs only the HF chain. Other assets have no cover, so they get the table of `books`.
 pub(super) async fn show(context: &ClearingContext) -> Result<()> {
-    if context.schemes().await?.is_empty() {
+    let schemes = context.schemes().await?;
+    if schemes.is_empty() {
         let mut assets = context.client.assets().await?;
         assets.retain(|it| context.asset.as_ref().is_none_or(|asset| asset == it));
         return InstitutionBooks::read(&context.client, &context.names, assets)
             .await?
             .print(context.format);
     }
-    for scheme in context.schemes().await? {
+    for scheme in schemes {
         context.wait_for_reports(&scheme.asset).await?;
     }
     let mut rows =
         Rows::new(&["currency", "institution", "cover", "position", "reserved", "headroom"]);
+    // The reports that have arrived can have changed the schemes.
     let (schemes, mut documents) = (context.schemes().await?, Vec::new());
     for scheme in &schemes {
         add_members(context, scheme, &mut rows, &mut documents).await?;

@@ -105,13 +105,10 @@ pub(super) async fn show(
 
 pub(super) async fn list(context: &ClearingContext, limit: u32) -> Result<()> {
     let (asset, mut reports) = (context.scheme().await?.asset, Vec::<WindowReport>::new());
-    loop {
-        let (before, left) = (
-            reports.last().map(|it| it.window.number),
-            limit.saturating_sub(u32::try_from(reports.len())?),
-        );
+    while let left @ 1.. = limit.saturating_sub(u32::try_from(reports.len())?) {
+        let before = reports.last().map(|it| it.window.number);
         let page = context.client.clearing().windows(asset.id, before, left).await?;
-        if page.is_empty() || left == 0 {
+        if page.is_empty() {
             break;
         }
         reports.extend(page);

@@ -232,7 +232,6 @@ impl UncountedSum {
 }
 
 fn add(sum: &mut Amount, amount: Amount) -> Result<(), OpeningError> {
-    let total = sum.get().checked_add(amount.get());
-    *sum = Amount::new(total.ok_or(OpeningError::Impossible("is too large"))?);
+    *sum = sum.checked_add(amount).ok_or(OpeningError::Impossible("is too large"))?;
     Ok(())
 }

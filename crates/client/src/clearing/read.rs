@@ -146,13 +146,7 @@ impl Clearing<'_> {
         from: u32,
         limit: u32,
     ) -> Result<JournalPage, AskError> {
-        match self
-            .ask_hf_chain(ClearingQuery::Journal { asset, from, is_backwards: false, limit })
-            .await?
-        {
-            ClearingAnswer::Journal(found) => Ok(found),
-            _ => Err(OTHER_ANSWER),
-        }
+        self.read_journal(ClearingQuery::Journal { asset, from, is_backwards: false, limit }).await
     }
 
     /// The entries before this one, newest first. `u32::MAX` begins with the newest.
@@ -165,13 +159,7 @@ impl Clearing<'_> {
         from: u32,
         limit: u32,
     ) -> Result<JournalPage, AskError> {
-        match self
-            .ask_hf_chain(ClearingQuery::Journal { asset, from, is_backwards: true, limit })
-            .await?
-        {
-            ClearingAnswer::Journal(found) => Ok(found),
-            _ => Err(OTHER_ANSWER),
-        }
+        self.read_journal(ClearingQuery::Journal { asset, from, is_backwards: true, limit }).await
     }
 
     /// The wire that was confirmed under this key.
@@ -269,16 +257,8 @@ impl Clearing<'_> {
         asset: AssetId,
         patience: Duration,
     ) -> Result<Vec<ChainId>, AskError> {
-        let active = self.client.read_as(
-            self.client.genesis().hf_chain(),
-            Query::Channels,
-            "channels",
-            |value| match value {
-                AnswerValue::Channels(all) => Some(all),
-                _ => None,
-            },
-        );
-        let waits = active.await?.value.into_iter().map(|channel| async move {
+        let active = self.client.admin().channels(self.client.genesis().hf_chain()).await?;
+        let waits = active.value.into_iter().map(|channel| async move {
             let chain = channel.peer;
             let wait = self.client.following(|client| async move {
                 client.clearing().wait_for_report(chain, asset).await
@@ -297,6 +277,13 @@ impl Clearing<'_> {
             sleep(POLL_INTERVAL).await;
         }
         Ok(())
+    }
+
+    async fn read_journal(self, query: ClearingQuery) -> Result<JournalPage, AskError> {
+        match self.ask_hf_chain(query).await? {
+            ClearingAnswer::Journal(found) => Ok(found),
+            _ => Err(OTHER_ANSWER),
+        }
     }
 
     async fn ask_hf_chain(self, query: ClearingQuery) -> Result<ClearingAnswer, AskError> {

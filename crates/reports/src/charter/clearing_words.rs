@@ -1,6 +1,6 @@
 //! Says in words what a change of clearing does. It leaves out no field.
 
-use tributary_client::{Amount, AssetEntry, Backing, Charter, ClearingChange, Money, Opening};
+use tributary_client::{Backing, Charter, ClearingChange, Money, Opening};
 
 use super::words::{list, name};
 
@@ -11,7 +11,11 @@ pub fn effect(change: &ClearingChange, charter: Option<&Charter>) -> String {
             name(agent, charter)
         ),
         Backing::Issuer((issuer, supply)) => {
-            format!("Only {} issues it, up to {}.", name(issuer, charter), money(supply, asset))
+            format!(
+                "Only {} issues it, up to {}.",
+                name(issuer, charter),
+                Money::new(supply, asset)
+            )
         }
     };
     match change {
@@ -42,14 +46,10 @@ fn of_opening(Opening { chains, assets }: &Opening, charter: Option<&Charter>) -
             format!(
                 "{} has paid others {} and received {}.",
                 name(it.institution, charter),
-                money(it.paid, asset),
-                money(it.received, asset)
+                Money::new(it.paid, asset),
+                Money::new(it.received, asset)
             )
         }));
     }
     lines.join("\n")
-}
-
-fn money(amount: Amount, asset: &AssetEntry) -> Money {
-    Money::new(amount, asset)
 }
