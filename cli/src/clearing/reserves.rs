@@ -80,7 +80,10 @@ impl CustodianStatement {
 pub async fn run(root: &Path, arguments: &ReservesArguments, format: Format) -> Result<()> {
     let context = ClearingContext::open(root, Some(arguments.code), format).await?;
     let no_issuer = || {
-        format!("{} was not added with --issuer: `books` shows who has issued it", arguments.code)
+        format!(
+            "{} was not added with --issuer: `books` shows what each institution has issued",
+            arguments.code
+        )
     };
     let asset = context.asset.as_ref().with_context(no_issuer)?;
     let is_complete = context.wait_for_reports(asset).await?;
@@ -131,7 +134,7 @@ pub async fn run(root: &Path, arguments: &ReservesArguments, format: Format) -> 
     Ok(())
 }
 
-/// With the names of those who have confirmed it. The issuer's own word does not count.
+/// With the names of the institutions that have confirmed it. The issuer's own word does not count.
 async fn read_statement(
     context: &ClearingContext,
     arguments: &ReservesArguments,
