@@ -40,7 +40,8 @@ static NEXT: AtomicU32 = AtomicU32::new(1);
 
 /// A running cluster. It is stopped and removed when dropped.
 pub struct Cluster {
-    programs: PathBuf,
+    /// The `tributary` that runs it.
+    program: PathBuf,
     /// Contains the cluster and the files of its programs.
     scratch: PathBuf,
 }
@@ -56,11 +57,11 @@ pub struct Process {
 
 impl Cluster {
     /// Creates and starts a cluster. Returns when every process is ready.
-    pub fn up(programs: &Path, parent: &Path, shape: Shape, has_shortcuts: bool) -> Result<Self> {
+    pub fn up(program: &Path, parent: &Path, shape: Shape, has_shortcuts: bool) -> Result<Self> {
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let scratch = parent.join(format!("{PREFIX}{}-{number}", std::process::id()));
         fs::create_dir_all(&scratch).with_context(|| scratch.display().to_string())?;
-        let cluster = Self { programs: programs.to_owned(), scratch };
+        let cluster = Self { program: program.to_owned(), scratch };
         let mut up = cluster.tributary();
         up.args(["cluster", "up", "--relays", "2", "--settlement-interval", "200ms"]);
         up.args(["--chains", &shape.chains.to_string()]);
@@ -79,7 +80,7 @@ impl Cluster {
 
     /// A call of `tributary` on this cluster.
     pub fn tributary(&self) -> Command {
-        let mut tributary = command::program(self.programs.join("tributary"));
+        let mut tributary = command::program(&self.program);
         tributary.env("TRIBUTARY_CLUSTER", self.directory());
         tributary
     }
@@ -193,7 +194,7 @@ pub fn remove_leftovers(programs: &Path, parent: &Path) -> Result<()> {
         let name = entry.file_name();
         let owner = name.to_str().and_then(|name| name.strip_prefix(PREFIX)?.split('-').next());
         if owner.is_some_and(|pid| !Path::new("/proc").join(pid).exists()) {
-            drop(Cluster { programs: programs.to_owned(), scratch: entry.path() });
+            drop(Cluster { program: programs.join("tributary"), scratch: entry.path() });
         }
     }
     Ok(())

@@ -18,6 +18,8 @@ use xtask::command;
 pub struct Workbench {
     /// The folder of the programs.
     pub programs: PathBuf,
+    /// The `tributary` of an earlier release.
+    pub baseline: Option<PathBuf>,
     pub scale: Scale,
     pub sizes: Sizes,
     /// The results so far.
@@ -115,12 +117,31 @@ impl Workbench {
         let scale = if is_quick { QUICK } else { FULL };
         let figures = Figures::default();
         let sizes = Sizes::default();
-        Self { programs, scale, sizes, figures, has_shortcuts: true, scratch, shared: None }
+        Self {
+            programs,
+            baseline: None,
+            scale,
+            sizes,
+            figures,
+            has_shortcuts: true,
+            scratch,
+            shared: None,
+        }
     }
 
     /// Starts a new cluster.
     pub fn new_cluster(&self, shape: Shape) -> Result<Prepared> {
-        let cluster = Cluster::up(&self.programs, &self.scratch, shape, self.has_shortcuts)?;
+        self.cluster_of(&self.programs.join("tributary"), shape)
+    }
+
+    /// Starts a new cluster of the earlier release, if `--baseline` names one.
+    pub fn baseline_cluster(&self, shape: Shape) -> Result<Option<Prepared>> {
+        self.baseline.as_ref().map(|program| self.cluster_of(program, shape)).transpose()
+    }
+
+    /// Starts a new cluster with this `tributary`. Its loads come from this build's `loadtest`.
+    pub fn cluster_of(&self, program: &Path, shape: Shape) -> Result<Prepared> {
+        let cluster = Cluster::up(program, &self.scratch, shape, self.has_shortcuts)?;
         Ok(Prepared { cluster, payments: 0.0, disk_bytes_opened: 0, opened: BTreeSet::new() })
     }
 
