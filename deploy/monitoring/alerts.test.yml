@@ -38,6 +38,14 @@ tests:
         exp_samples: [{labels: '{instance="ill",job="tributary",severity="warning"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'tributary_broken_links{instance="well"}', values: "0 0 2 2 0"}
+      - {series: 'tributary_broken_links{instance="ill"}', values: "2x5"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryLinkBroken",alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'tributary_peer_connected{peer="well"}', values: "1x5"}
       - {series: 'tributary_peer_connected{peer="ill"}', values: "0x5"}
     promql_expr_test:

@@ -199,6 +199,14 @@ groups:
         annotations:
           summary: "A node does not reach {{ $labels.peer }}."
           description: "Tell its operator. Stop no other machine."
+      - alert: TributaryLinkBroken
+        expr: >-
+          tributary_broken_links > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reaches a node only through another one."
+          description: "`tributary status` names the link. Repair it, and stop no machine until then."
       - alert: TributaryStillDrained
         expr: >-
           tributary_drained == 1

@@ -41,6 +41,7 @@ async fn serve(loaded: &LoadedConfig) -> Result<(), Box<dyn std::error::Error>> 
     let observer = observer.with_revocations(move || revocations.to_text());
     let endpoint = relay.endpoint.clone();
     let observer = observer.with_details(move |status| {
+        status.detours = endpoint.detours();
         status.issuers = endpoint.issuers();
         status.trust_list = endpoint.trust().list().map(|it| it.hash());
         status.anchor = endpoint.trust().anchor().map(|it| it.to_string());

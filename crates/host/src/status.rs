@@ -34,6 +34,7 @@ impl StatusSources {
         let disks = disks.filter_map(|(name, path)| Some((name.to_owned(), Disk::measure(&path)?)));
         let disks = disks.collect();
         let peers = self.peers.borrow();
+        status.detours = self.endpoint.detours();
         status.issuers = self.endpoint.issuers();
         status.trust_list = self.endpoint.trust().list().map(|it| it.hash());
         status.anchor = self.endpoint.trust().anchor().map(|it| it.to_string());

@@ -58,6 +58,9 @@ pub struct ProcessStatus {
     /// Of a router or gateway: whether it reaches each chain that payments need.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub reaches: BTreeMap<ChainId, bool>,
+    /// The nodes to which its direct link is broken, each with the node through which it reaches it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub detours: BTreeMap<String, String>,
     /// Of a process with several certificates: the end of each, as Unix time in ms.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub certificates: BTreeMap<String, u64>,

@@ -59,6 +59,8 @@ pub(crate) fn add(text: &mut String, status: &ProcessStatus) {
         "1 if this router or gateway reaches the chain.",
         reached,
     );
+    let help = "Nodes that this process reaches only through another node.";
+    page.one("tributary_broken_links", help, status.detours.len());
     page.devices(&status.devices);
     page.limits(status);
 }

@@ -35,6 +35,8 @@ pub(crate) struct Dialler {
     pub(crate) address: SocketAddr,
     pub(crate) expected: Expected,
     pub(crate) outage: Outage,
+    /// The node through which the link goes, if it takes a detour.
+    pub(crate) way: watch::Receiver<Option<String>>,
     /// See [`PeerLink::ends`](crate::PeerLink::ends).
     pub(crate) ends_found: watch::Sender<u64>,
     /// See [`PeerLink::revoked`](crate::PeerLink::revoked).
@@ -69,8 +71,12 @@ impl Dialler {
             let Ok(address) = known else { return };
             self.address = address;
             let probe = self.probe();
+            let mut way = self.way.clone();
+            let is_direct = way.borrow_and_update().is_none();
             let attempt = tokio::select! {
-                attempt = self.dial(probe.as_ref()) => attempt,
+                attempt = self.dial(probe.as_ref().filter(|_| is_direct)) => attempt,
+                // A handshake cannot change its way.
+                Ok(()) = way.changed() => continue,
                 Ok(()) = addresses.changed() => continue,
                 () = sessions.closed() => return,
             };
@@ -104,6 +110,7 @@ impl Dialler {
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
                 () = port_opens(probe.as_ref()), if is_closed => {}
+                Ok(()) = way.changed() => {}
                 () = sessions.closed() => return,
             }
         }
@@ -205,6 +212,7 @@ impl Dialler {
         let (messages, message_queue) = frame_queue(LINK_MESSAGES_MAX, LINK_BYTES_MAX);
         let session = Arc::new(Session {
             connection: connection.clone(),
+            is_on_this_machine: streams.are_unix_sockets,
             requests,
             messages,
             large: Arc::new(Semaphore::new(LARGE_MESSAGES_IN_FLIGHT_MAX as usize)),
@@ -223,9 +231,7 @@ impl Dialler {
             () = &mut messages_written => End::Broken,
             () = session.read_replies(streams.replies, stats) => End::Broken,
             _ = connection.closed() => End::Broken,
-            () = port_closes(silence_probe, || connection.stats().udp_rx.datagrams) => {
-                End::PortClosed
-            }
+            () = self.peer_ends(silence_probe, &connection) => End::PortClosed,
             () = sessions.closed() => End::Unused,
         };
         let reason = connection.close_reason();
@@ -246,6 +252,16 @@ impl Dialler {
         }
         connection.close(CloseCode::Done.code(), b"link closed");
         is_wanted.then_some(())
+    }
+
+    /// During a detour, a refusal on the direct way may come from a firewall.
+    async fn peer_ends(&self, probe: Option<&Probe>, connection: &Connection) {
+        loop {
+            port_closes(probe, || connection.stats().udp_rx.datagrams).await;
+            if self.way.borrow().is_none() {
+                return;
+            }
+        }
     }
 
     /// Opens the connection's persistent streams. Returns `None` if the connection breaks.

@@ -84,6 +84,13 @@ impl Frame {
 
     /// Reads the next frame. A payload longer than the limit is refused before it is read.
     pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Result<Self, FrameError> {
+        Self::read_up_to(stream, FRAME_BYTES_MAX).await
+    }
+
+    pub(crate) async fn read_up_to(
+        stream: &mut (impl AsyncRead + Unpin),
+        bytes_max: usize,
+    ) -> Result<Self, FrameError> {
         let mut header = [0; HEADER_BYTES];
         if stream.read(&mut header[..1]).await? == 0 {
             return Err(FrameError::End);
@@ -92,7 +99,7 @@ impl Frame {
         let (length, rest) = header.split_at(4);
         let length =
             length.try_into().map_or(usize::MAX, |bytes| u32::from_le_bytes(bytes) as usize);
-        if length > FRAME_BYTES_MAX {
+        if length > bytes_max {
             return Err(FrameError::TooLong(length));
         }
         let kind = match rest[8] {

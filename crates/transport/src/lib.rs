@@ -32,6 +32,7 @@ pub mod authority;
 mod backoff;
 mod closed_port;
 mod credentials;
+mod detour;
 mod dialler;
 mod expiry;
 mod fair_limit;

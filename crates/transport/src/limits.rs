@@ -20,6 +20,15 @@ pub const LINK_MESSAGES_MAX: usize = 4_096;
 pub const LINK_BYTES_MAX: usize = 64 << 20;
 /// Connections of a listener. One peer may have at most as many as are still free.
 pub const CONNECTIONS_MAX: usize = 2_048;
+/// Tunnels that a node keeps open for others, each with a socket. One peer, or one member of a charter,
+/// may have at most as many as are still free.
+pub const TUNNELS_MAX: usize = 512;
+/// Tunnels of one connection.
+pub const CONNECTION_TUNNELS_MAX: u32 = 64;
+/// Datagrams that wait for one tunnel, and that wait for an endpoint after they have left its tunnels.
+pub const TUNNEL_DATAGRAMS_MAX: usize = 1_024;
+/// Most bytes of a datagram in a tunnel.
+pub const TUNNEL_FRAME_BYTES_MAX: usize = 16 << 10;
 /// Handshakes of a listener at the same time.
 pub const HANDSHAKES_MAX: usize = 512;
 /// From this number of handshakes, a peer must first prove its address. So forged addresses cannot

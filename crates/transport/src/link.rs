@@ -3,7 +3,7 @@
 //! If a request gets no reply, the error says whether it was sent. If it was, the peer may or may
 //! not have executed it.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -17,10 +17,11 @@ use tokio::time::timeout;
 
 use crate::authority::SERVER_NAME;
 use crate::credentials::Credentials;
+use crate::detour::{DetourSocket, LinkTable, Watcher};
 use crate::dialler::Dialler;
 use crate::expiry;
 use crate::frame::{Frame, FrameKind, too_long};
-use crate::identity::Expected;
+use crate::identity::{Expected, RoleKind};
 use crate::limits::{
     ACKNOWLEDGE_WAIT, CONNECT_WAIT, FRAME_BYTES_MAX, LINK_REQUESTS_MAX, WRITE_BYTES_MAX,
 };
@@ -74,6 +75,8 @@ pub struct Endpoint {
     pub(crate) stats: Arc<TransportStats>,
     pub(crate) refusals: Arc<RefusalLog>,
     pub(crate) trust: Trust,
+    pub(crate) socket: Arc<DetourSocket>,
+    pub(crate) links: Arc<LinkTable>,
     takes_typed_errors: bool,
 }
 
@@ -84,14 +87,15 @@ impl Endpoint {
     /// [`BindError`], one sentence.
     pub fn client(credentials: &Credentials) -> Result<Self, BindError> {
         let address = SocketAddr::from(([0, 0, 0, 0], 0));
-        let socket = bind(address)?;
-        let endpoint = quinn::Endpoint::new(
+        let other = |error: std::io::Error| BindError::Other { address, reason: error.to_string() };
+        let socket = DetourSocket::new(bind(address)?).map_err(other)?;
+        let endpoint = quinn::Endpoint::new_with_abstract_socket(
             take_large_datagrams(quinn::EndpointConfig::default()),
             None,
-            socket,
+            Arc::<DetourSocket>::clone(&socket),
             Arc::new(quinn::TokioRuntime),
         )
-        .map_err(|error| BindError::Other { address, reason: error.to_string() })?;
+        .map_err(other)?;
         let trust = credentials.trust().clone();
         let credentials = Arc::new(RwLock::new(credentials.clone()));
         tokio::spawn(expiry::watch(Arc::downgrade(&credentials)));
@@ -101,6 +105,8 @@ impl Endpoint {
             stats: Arc::default(),
             refusals: Arc::default(),
             trust,
+            socket,
+            links: Arc::default(),
             takes_typed_errors: false,
         })
     }
@@ -114,7 +120,8 @@ impl Endpoint {
     }
 
     /// A link to `address`. It connects in the background, and again whenever the connection
-    /// breaks. A peer that is not as `expected` is refused.
+    /// breaks. A peer that is not as `expected` is refused. If the direct way to a named node is broken,
+    /// the link goes through another node to which this endpoint has a link.
     #[must_use]
     pub fn connect(&self, address: SocketAddr, expected: Expected) -> PeerLink {
         let (sender, session) = watch::channel(None);
@@ -122,8 +129,14 @@ impl Endpoint {
         let (revoked_found, revoked) = watch::channel(None);
         let (wanted, addresses) = watch::channel(address);
         let name = expected.name.as_deref().map(Arc::from);
+        let (way_found, way) = watch::channel(None);
+        if let (RoleKind::Node, Some(node)) = (expected.role, &expected.name) {
+            let watcher = Watcher::new(self.clone(), node.clone(), way_found);
+            tokio::spawn(watcher.run(sender.clone(), addresses.clone()));
+        }
         let (endpoint, outage) = (self.clone(), Outage::default());
-        let dialler = Dialler { endpoint, address, expected, outage, ends_found, revoked_found };
+        let dialler =
+            Dialler { endpoint, address, expected, outage, way, ends_found, revoked_found };
         tokio::spawn(dialler.run(sender, addresses));
         PeerLink { name, address: wanted, session, ends, revoked, stats: Arc::clone(&self.stats) }
     }
@@ -176,6 +189,12 @@ impl Endpoint {
         self.credentials().ends_ms()
     }
 
+    /// The nodes to which the direct way is broken, each with the node through which it is reached.
+    #[must_use]
+    pub fn detours(&self) -> BTreeMap<String, String> {
+        self.links.detours()
+    }
+
     /// Counters of all links.
     #[must_use]
     pub fn stats(&self) -> &Arc<TransportStats> {
@@ -212,6 +231,8 @@ pub struct PeerLink {
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) connection: Connection,
+    /// Whether it uses UNIX sockets.
+    pub(crate) is_on_this_machine: bool,
     pub(crate) requests: FrameSender,
     pub(crate) messages: FrameSender,
     pub(crate) large: Arc<Semaphore>,

@@ -15,6 +15,7 @@ use crate::fair_limit::FairLimit;
 use crate::identity::Identity;
 use crate::limits::{
     CONNECTIONS_MAX, DRAIN_WAIT, HANDSHAKE_WAIT, HANDSHAKES_MAX, HANDSHAKES_UNPROVEN_MAX,
+    TUNNELS_MAX,
 };
 use crate::refusals::RefusalLog;
 use crate::server_connection::ServerConnection;
@@ -26,6 +27,9 @@ use crate::unix_sockets::{SocketAcceptor, UnixSockets, open_socket_listener};
 
 /// What a server does with requests and messages.
 pub trait Handler: Send + Sync + 'static {
+    /// Whether peers may reach other nodes through this listener: see [`Handler::address_of_node`].
+    const PASSES_ON: bool = false;
+
     /// Decides whether this peer may connect. If not, the connection is closed.
     ///
     /// # Errors
@@ -46,6 +50,12 @@ pub trait Handler: Send + Sync + 'static {
     /// Tells that a connection was refused or closed because the peer's certificate is revoked, or does
     /// not count under the charter.
     fn refused_as_revoked(&self) {}
+
+    /// The address of a node that a peer wants to reach through this one. Datagrams are passed on to no
+    /// other address.
+    fn address_of_node(&self, _name: &str) -> Option<SocketAddr> {
+        None
+    }
 
     /// Answers a request. An error refuses it with a reason.
     fn request(
@@ -127,6 +137,7 @@ pub(crate) struct Service<H> {
     connections: Arc<FairLimit>,
     /// The same connections by member, because a member can make any number of identities.
     members: Arc<FairLimit>,
+    pub(crate) tunnels: Arc<FairLimit>,
     /// Permits for handshakes. They end before the connection is counted, so unknown peers take no
     /// connection from known ones.
     handshakes: Arc<Semaphore>,
@@ -176,6 +187,7 @@ impl Listener {
             trust: credentials.trust().clone(),
             connections: Arc::clone(&connections),
             members: FairLimit::new(CONNECTIONS_MAX),
+            tunnels: FairLimit::new(TUNNELS_MAX),
             handshakes: Arc::new(Semaphore::new(HANDSHAKES_MAX)),
             acceptor: Arc::default(),
             closing: is_closing,

@@ -6,15 +6,16 @@
 
 use std::sync::Arc;
 
-use quinn::{Connection, RecvStream};
+use quinn::{Connection, RecvStream, SendStream};
 use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::sync::Semaphore;
 
+use crate::detour;
 use crate::frame::{Frame, FrameError, FrameKind, too_long};
 use crate::identity::{Identity, Role};
 use crate::limits::{
-    FRAME_BYTES_MAX, LARGE_MESSAGE_BYTES_MAX, LINK_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX,
-    WRITE_BYTES_MAX,
+    CONNECTION_TUNNELS_MAX, FRAME_BYTES_MAX, LARGE_MESSAGE_BYTES_MAX, LINK_BYTES_MAX,
+    REQUESTS_IN_FLIGHT_MAX, WRITE_BYTES_MAX,
 };
 use crate::listener::{Handler, Service};
 use crate::outgoing::Outgoing;
@@ -51,11 +52,18 @@ impl<H: Handler> ServerConnection<H> {
     pub(crate) async fn run(self: Arc<Self>) {
         let mut sockets = self.service.acceptor.expect(&self.connection);
         tokio::spawn(Arc::clone(&self).guard());
+        if H::PASSES_ON {
+            self.connection.set_max_concurrent_bi_streams((1 + CONNECTION_TUNNELS_MAX).into());
+        }
         loop {
             tokio::select! {
                 stream = self.connection.accept_bi() => {
                     let Ok((send, receive)) = stream else { return };
-                    self.spawn(|served| served.requests(Outgoing::Quic(send), receive));
+                    if H::PASSES_ON && send.id().index() > 0 {
+                        tokio::spawn(Arc::clone(&self).tunnel(send, receive));
+                    } else {
+                        self.spawn(|served| served.requests(Outgoing::Quic(send), receive));
+                    }
                 }
                 stream = self.connection.accept_uni() => {
                     let Ok(receive) = stream else { return };
@@ -184,6 +192,19 @@ impl<H: Handler> ServerConnection<H> {
             });
         }
         Ok(())
+    }
+
+    /// A refusal ends only the tunnel, because the peer's topology may just be newer.
+    async fn tunnel(self: Arc<Self>, send: SendStream, receive: RecvStream) {
+        let Service { handler, tunnels, trust, refusals, .. } = &*self.service;
+        let holder = self.certificate.member(trust).unwrap_or_else(|| Arc::clone(&self.peer));
+        let end = match tunnels.acquire(&holder, 1) {
+            Some(_place) => detour::pass_on(send, receive, |it| handler.address_of_node(it)).await,
+            None => Err("too many are open".to_owned()),
+        };
+        if let Err(reason) = end {
+            refusals.warn(&format!("a tunnel of {}", self.peer), &reason);
+        }
     }
 
     /// Serves a unidirectional QUIC stream.

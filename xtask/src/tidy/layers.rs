@@ -49,7 +49,7 @@ const SERVICES: u8 = 7;
 /// then in code that every other host runs too.
 pub const SIMULATOR: &str = "tributary-sim";
 const PURE_MAX: u8 = 3;
-/// The only pure crate above [`PURE_MAX`].
+/// The only pure crate above [`PURE_MAX`]. The other crates of its layer may use it.
 const DECISIONS: &str = "tributary-decisions";
 
 /// The only crates up to [`PURE_MAX`] that are not pure. Pure crates must not import them.
@@ -93,7 +93,8 @@ fn check_package(package: &Package, layers: &BTreeMap<&str, u8>) -> Vec<Finding>
             findings.push(finding(format!("{name} is pure and imports {}", dependency.name)));
             continue;
         }
-        let is_sideways = other == own && dependency.is_dev && own != SERVICES;
+        let is_shared = dependency.is_dev || dependency.name == DECISIONS;
+        let is_sideways = other == own && is_shared && own != SERVICES;
         let is_impure = name == SIMULATOR && other > PURE_MAX && dependency.name != DECISIONS;
         if (other < own && !is_impure) || is_sideways {
             continue;

@@ -19,6 +19,7 @@ pub mod searches;
 pub mod submit;
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -291,6 +292,8 @@ impl Server {
 }
 
 impl Handler for Server {
+    const PASSES_ON: bool = true;
+
     fn admit(&self, peer: &Identity) -> Result<(), String> {
         let admitted = match peer.role {
             Role::Node => self.topology.borrow().node(&peer.name).is_some(),
@@ -303,6 +306,10 @@ impl Handler for Server {
         let reason = format!("{peer} may not connect to a node");
         measure::refused();
         Err(reason)
+    }
+
+    fn address_of_node(&self, name: &str) -> Option<SocketAddr> {
+        self.topology.borrow().node(name).map(|node| node.address).filter(|it| it.port() != 0)
     }
 
     fn refused_as_revoked(&self) {

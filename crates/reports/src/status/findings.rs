@@ -1,5 +1,6 @@
 //! What is wrong, and what to do about it. An error needs an operator now, a warning within days.
 
+mod links;
 mod payments;
 #[cfg(test)]
 mod tests;
@@ -74,6 +75,7 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
         findings.extend(of_devices(process));
         findings.extend(of_connections(view, process));
     }
+    findings.extend(links::of(view));
     findings.extend(payments::of(view));
     findings.extend(trust::of(view));
     findings.extend_from_slice(&view.clearing);

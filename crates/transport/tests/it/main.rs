@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod detour;
 mod full_window;
 mod harness;
 mod renewal;

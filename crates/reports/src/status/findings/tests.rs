@@ -73,6 +73,15 @@ fn each_illness_of_a_machine_is_one_finding() {
 }
 
 #[test]
+fn a_broken_link_is_named() {
+    assert_eq!(
+        findings(|it, _| it.detours = [("c".to_owned(), "a".to_owned())].into()),
+        ["warning: the link between b and c is broken: b reaches c through a. Check that UDP \
+          passes in both directions, and stop no machine until then."]
+    );
+}
+
+#[test]
 fn what_is_full_soon_is_one_warning() {
     let told = |window_seconds: u64, days: u64| {
         let disk = |directory| {

@@ -1,0 +1,183 @@
+//! Watches one link to a node: tells [`Detour`] what has arrived, and does what it decides.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use quinn::Connection;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+use tributary_decisions::detour::{Detour, Heard, TICK_MS};
+
+use super::lock;
+use super::ping::{DATAGRAM_BYTES_MIN, Ping};
+use super::tunnel::Tunnel;
+use crate::link::{Endpoint, Session};
+use crate::outage::Outage;
+
+const TICK: Duration = Duration::from_millis(TICK_MS);
+
+/// The links of an endpoint to nodes, by the node's name.
+#[derive(Debug, Default)]
+pub(crate) struct LinkTable(Mutex<BTreeMap<String, LinkState>>);
+
+#[derive(Debug)]
+enum LinkState {
+    CanCarry(Connection),
+    Through(String),
+}
+
+impl LinkTable {
+    pub(crate) fn detours(&self) -> BTreeMap<String, String> {
+        let detour = |(node, state): (&String, &LinkState)| match state {
+            LinkState::Through(through) => Some((node.clone(), through.clone())),
+            LinkState::CanCarry(_) => None,
+        };
+        lock(&self.0).iter().filter_map(detour).collect()
+    }
+
+    fn carriers(&self, except: &str) -> BTreeMap<String, Connection> {
+        let carrier = |(node, state): (&String, &LinkState)| match state {
+            LinkState::CanCarry(it) if node != except => Some((node.clone(), it.clone())),
+            _ => None,
+        };
+        lock(&self.0).iter().filter_map(carrier).collect()
+    }
+
+    fn has_detour(&self, node: &str) -> bool {
+        matches!(lock(&self.0).get(node), Some(LinkState::Through(_)))
+    }
+
+    fn set(&self, node: &str, state: Option<LinkState>) {
+        match state {
+            Some(state) => lock(&self.0).insert(node.to_owned(), state),
+            None => lock(&self.0).remove(node),
+        };
+    }
+}
+
+pub(crate) struct Watcher {
+    endpoint: Endpoint,
+    node: String,
+    detour: Detour<String>,
+    /// Tells the dialler [`Detour::through`].
+    way: watch::Sender<Option<String>>,
+    ping: Ping,
+    /// By the node that they go through.
+    tunnels: BTreeMap<String, Tunnel>,
+    /// Of the connection, at the last tick.
+    acknowledgements: u64,
+    outage: Outage,
+}
+
+impl Watcher {
+    pub(crate) fn new(
+        endpoint: Endpoint,
+        node: String,
+        way: watch::Sender<Option<String>>,
+    ) -> Self {
+        let (ping, (detour, tunnels, outage)) =
+            (endpoint.socket.answers.new_ping(), Default::default());
+        Self { endpoint, node, detour, way, ping, tunnels, acknowledgements: 0, outage }
+    }
+
+    /// Runs until the link's dialler ends.
+    pub(crate) async fn run(
+        mut self,
+        sessions: watch::Sender<Option<Arc<Session>>>,
+        addresses: watch::Receiver<SocketAddr>,
+    ) {
+        while timeout(TICK, self.way.closed()).await.is_err() {
+            let session =
+                sessions.borrow().as_ref().map(|it| (it.connection.clone(), it.is_on_this_machine));
+            let address = *addresses.borrow();
+            match session {
+                Some((_, true)) if self.detour.through().is_none() => {
+                    self.detour = Detour::default();
+                    self.tunnels.clear();
+                    self.report(None);
+                }
+                Some((connection, is_on_this_machine)) => {
+                    self.tick(Some(&connection), connection.remote_address()).await;
+                    self.report(Some(connection).filter(|_| !is_on_this_machine));
+                }
+                None if address.port() == 0 => {}
+                None => {
+                    self.tick(None, address).await;
+                    self.report(None);
+                }
+            }
+        }
+        self.endpoint.links.set(&self.node, None);
+    }
+
+    async fn tick(&mut self, connection: Option<&Connection>, address: SocketAddr) {
+        let stats = connection.map(Connection::stats);
+        let acknowledgements = stats.map_or(0, |it| it.frame_rx.acks);
+        let answered = self.tunnels.iter().filter(|(_, tunnel)| tunnel.ping.take_answer());
+        let heard = Heard {
+            acknowledgement: acknowledgements > self.acknowledgements,
+            direct_answer: self.ping.take_answer(),
+            answers_through: answered.map(|(node, _)| node.clone()).collect(),
+        };
+        self.acknowledgements = acknowledgements;
+        let usable = || self.endpoint.links.carriers(&self.node).into_keys().collect();
+        self.detour.handle_tick(&heard, usable);
+        self.update_tunnels(address);
+        let through = self.detour.through();
+        if let Some(tunnel) = through.and_then(|node| self.tunnels.get(node)) {
+            tunnel.route(stats.map_or(DATAGRAM_BYTES_MIN, |it| it.path.current_mtu));
+        }
+        if self.detour.pings() {
+            self.endpoint.socket.ping_directly(address, &self.ping);
+            self.detour.tried().filter_map(|it| self.tunnels.get(it)).for_each(Tunnel::send_ping);
+        }
+        let has_changed = self.way.borrow().as_ref() != through;
+        if has_changed {
+            self.way.send_replace(through.cloned());
+        }
+        if let Some(connection) = connection
+            && (has_changed || through.is_some() && !heard.acknowledgement)
+        {
+            // An empty stream shows the peer the new way, and is acknowledged. If no stream is free,
+            // those under way do the same.
+            drop(timeout(Duration::ZERO, connection.open_uni()).await);
+        }
+    }
+
+    fn update_tunnels(&mut self, address: SocketAddr) {
+        let Endpoint { socket, links, .. } = &self.endpoint;
+        let wanted: Vec<_> = self.detour.tried().chain(self.detour.through()).collect();
+        self.tunnels.retain(|node, tunnel| {
+            wanted.contains(&node) && tunnel.leads_to(address) && !links.has_detour(node)
+        });
+        for node in wanted {
+            if !self.tunnels.contains_key(node)
+                && let Some(carrier) = links.carriers(&self.node).remove(node)
+            {
+                self.tunnels
+                    .insert(node.clone(), Tunnel::open(socket, carrier, &self.node, address));
+            }
+        }
+    }
+
+    fn report(&self, connection: Option<Connection>) {
+        let (node, now) = (&self.node, Instant::now().into_std());
+        let state = match self.detour.confirmed() {
+            Some(through) => Some(LinkState::Through(through.clone())),
+            None => connection.filter(|_| self.detour.can_carry()).map(LinkState::CanCarry),
+        };
+        self.endpoint.links.set(node, state);
+        if let Some(through) = self.detour.confirmed()
+            && self.outage.fails(through, now).is_some()
+        {
+            tracing::warn!("the link to {node} is broken: its traffic goes through {through}");
+        }
+        if self.detour.through().is_none()
+            && let Some(seconds) = self.outage.ends(now)
+        {
+            tracing::info!("the detour to {node} has ended after {seconds} s");
+        }
+    }
+}
