@@ -59,7 +59,7 @@ impl Cluster {
     /// Creates and starts a cluster. Returns when every process is ready.
     pub fn up(program: &Path, parent: &Path, shape: Shape, has_shortcuts: bool) -> Result<Self> {
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let scratch = parent.join(format!("{PREFIX}{}-{number}", std::process::id()));
+        let scratch = parent.join(format!("{}{number}", own_prefix()));
         fs::create_dir_all(&scratch).with_context(|| scratch.display().to_string())?;
         let cluster = Self { program: program.to_owned(), scratch };
         let mut up = cluster.tributary();
@@ -187,6 +187,11 @@ impl Drop for Cluster {
     }
 }
 
+/// How the names of this run's directories begin.
+pub fn own_prefix() -> String {
+    format!("{PREFIX}{}-", std::process::id())
+}
+
 /// Stops and removes the clusters that interrupted runs left.
 pub fn remove_leftovers(programs: &Path, parent: &Path) -> Result<()> {
     for entry in fs::read_dir(parent).with_context(|| parent.display().to_string())? {
@@ -227,7 +232,7 @@ pub fn wait_at_most(
 }
 
 /// Sends a GET request. Returns the status and the body.
-fn get(address: &str, path: &str) -> Result<(u16, String)> {
+pub fn get(address: &str, path: &str) -> Result<(u16, String)> {
     let address = address.parse().with_context(|| format!("{address:?} is not an address"))?;
     let mut stream = TcpStream::connect_timeout(&address, HTTP_WAIT)?;
     stream.set_read_timeout(Some(HTTP_WAIT))?;

@@ -141,6 +141,14 @@ pub const GOALS: &[Goal] = &[
     less("accounts.elections", "elections with many accounts", "", |_| Some(0.0), |_| None),
     less("lost", "a follower with an empty disk, until it is ready", "s", |_| None, |_| None),
     less("lost.elections", "elections meanwhile", "", |_| Some(0.0), |_| None),
+    less("link", "a link is cut: the slowest payment", "s", |_| Some(2.0), |_| None),
+    less("link.settle", "the longest settlement lag meanwhile", "s", |_| Some(2.0), |_| None),
+    less("delay.idle", "20 ms round trip, idle: p50", "RTT", |_| None, |_| Some(2.5)),
+    less("delay.single", "the same at 2,000 single payments/s", "RTT", |_| None, |_| Some(2.5)),
+    less("delay.busy", "the same at 50,000/s", "RTT", |_| None, |_| Some(2.5)),
+    more("loss.refill", "20 ms and 1 % loss: refill of a disk", "MB/s", |_| None, |_| Some(25.0)),
+    more("loss.share", "the same, of its rate without loss", "%", |_| Some(50.0), |_| None),
+    more("loss.rate", "20 ms and 1 % loss: one chain", "/s", |_| None, |_| Some(1e5)),
 ];
 
 /// The settlement interval of all measured clusters.

@@ -198,7 +198,7 @@ impl Workbench {
         if prepared.opened.insert((load.accounts, load.merchants, load.signed == Signed::Owner)) {
             let is_first = prepared.opened.len() == 1;
             let before = if is_first { 0 } else { prepared.cluster.disk_bytes()? };
-            let mut setup = self.call(prepared, load);
+            let mut setup = self.call(&prepared.cluster.directory(), load);
             command::run(setup.args(["--setup", "only", "--connections", "4"]))?;
             prepared.disk_bytes_opened += prepared.cluster.disk_bytes()?.saturating_sub(before);
         }
@@ -207,7 +207,12 @@ impl Workbench {
 
     /// The call of `loadtest` that runs a load and writes its result to `file`.
     pub fn loadtest(&self, prepared: &Prepared, load: &Load, file: &Path) -> Command {
-        let mut call = self.call(prepared, load);
+        self.loadtest_at(&prepared.cluster.directory(), load, file)
+    }
+
+    /// The same for the cluster that a directory's `client.toml` names.
+    pub fn loadtest_at(&self, cluster: &Path, load: &Load, file: &Path) -> Command {
+        let mut call = self.call(cluster, load);
         call.args(["--setup", "done", "--duration", &load.seconds.to_string()]);
         if !load.arguments.iter().any(|word| word == "--lag-probes") {
             call.args(["--lag-probes", "0"]);
@@ -259,9 +264,10 @@ impl Workbench {
         Ok(LoadResult { result })
     }
 
-    fn call(&self, prepared: &Prepared, load: &Load) -> Command {
+    /// A call of `loadtest` with the accounts of a load.
+    pub fn call(&self, cluster: &Path, load: &Load) -> Command {
         let mut call = command::program(self.programs.join("loadtest"));
-        call.arg("--cluster").arg(prepared.cluster.directory());
+        call.arg("--cluster").arg(cluster);
         call.args(["--accounts", &load.accounts.to_string()]);
         call.args(["--merchants", &load.merchants.to_string()]);
         call.args(["--signed", load.signed.name()]);

@@ -11,7 +11,7 @@ use anyhow::{Result, bail};
 use super::cluster::{CANONICAL, Shape, wait_until};
 use super::goals::GOALS;
 use super::load::{Load, LoadResult, Signed, Workbench};
-use super::{capacity, failover, growth, http, large, machine, micro, moves};
+use super::{capacity, failover, growth, http, large, machine, micro, moves, network};
 use xtask::command;
 
 /// Measures one or more rows.
@@ -29,7 +29,7 @@ pub struct Step {
 pub enum Runs {
     All,
     Full,
-    /// It takes many minutes, and tens of gigabytes.
+    /// It needs no yardstick, and may take many minutes and tens of gigabytes.
     None,
 }
 
@@ -70,6 +70,10 @@ const STEPS: &[Step] = &[
     named(&["keys", "keys.restart", "keys.move"], large::keys::measure),
     named(&["accounts.p99", "accounts.small", "accounts.elections"], large::accounts::measure),
     named(&["lost", "lost.elections"], large::lost_disk::measure),
+    named(&["link", "link.settle"], network::link::measure),
+    named(&["delay.idle", "delay.single", "delay.busy"], network::delay::measure),
+    named(&["loss.refill", "loss.share"], network::loss::measure_refill),
+    named(&["loss.rate"], network::loss::measure_rate),
 ];
 
 /// Payments per request when latency is measured.

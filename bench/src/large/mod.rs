@@ -79,7 +79,7 @@ fn samples_of(measured: &LoadResult) -> impl Iterator<Item = &Value> {
 }
 
 /// The number of payments of a load, which is above zero. Fails unless all were committed.
-fn all_committed(measured: &LoadResult) -> Result<u64> {
+pub fn all_committed(measured: &LoadResult) -> Result<u64> {
     let count = |name| measured.result["payments"][name].as_u64().unwrap_or(0);
     let (due, committed) = (count("due"), count("committed"));
     let others = measured.others();

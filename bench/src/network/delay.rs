@@ -1,0 +1,28 @@
+//! Rows `delay`: a payment's latency in round trips. It cannot be below two: one from the router to
+//! the leader, and one from the leader to a follower.
+
+use anyhow::Result;
+
+use super::{DELAYED, Figure, compare, load};
+use crate::load::Workbench;
+
+const LOADS: [(&str, &str); 3] = [
+    // The pause between two payments is longer than a payment, and out of step with settlement.
+    ("delay.idle", "--rate 7 --batch 1"),
+    ("delay.single", "--rate 2000 --batch 1"),
+    ("delay.busy", "--rate 50000 --batch 100"),
+];
+
+pub fn measure(bench: &mut Workbench) -> Result<()> {
+    compare(bench, 1, |bench, machines| {
+        machines.site.network.set(DELAYED);
+        let figure = |(key, arguments)| {
+            let measured = machines.run(bench, &load(bench, key, arguments))?;
+            let [p50, p99] =
+                ["p50", "p99"].map(|it| measured.number(&format!("/due_latency_ms/{it}")));
+            let value = p50 / 1_000.0 / DELAYED.round_trip.as_secs_f64();
+            Ok(Figure { key, value, note: format!("p50 {p50:.1} ms, p99 {p99:.1} ms") })
+        };
+        LOADS.into_iter().map(figure).collect()
+    })
+}

@@ -1,0 +1,19 @@
+//! A network with delay, loss, limited bandwidth and cuts, for tests and benchmarks. It consists of
+//! UDP proxies on loopback, so it needs no privileges. [`Site`] runs a cluster of three machines on it.
+//!
+//! ```text
+//! process on machine 0 ──▶ proxy ── link 0 → 1 ──▶ process on machine 1
+//!                      ◀──       ◀─ link 1 → 0 ───
+//! ```
+//!
+//! Like Ethernet, it drops packets above 1,500 bytes. Like a strict firewall, it passes no ICMP.
+//! Probes and metrics use TCP, and go around it.
+
+mod link;
+mod network;
+mod site;
+mod socket;
+
+pub use link::{Bottleneck, Conditions, Traffic};
+pub use network::Network;
+pub use site::{MACHINES, ROLES, Site};
