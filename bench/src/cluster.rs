@@ -58,9 +58,7 @@ pub struct Process {
 impl Cluster {
     /// Creates and starts a cluster. Returns when every process is ready.
     pub fn up(program: &Path, parent: &Path, shape: Shape, has_shortcuts: bool) -> Result<Self> {
-        let number = NEXT.fetch_add(1, Ordering::Relaxed);
-        let scratch = parent.join(format!("{}{number}", own_prefix()));
-        fs::create_dir_all(&scratch).with_context(|| scratch.display().to_string())?;
+        let scratch = new_scratch(parent)?;
         let cluster = Self { program: program.to_owned(), scratch };
         let mut up = cluster.tributary();
         up.args(["cluster", "up", "--relays", "2", "--settlement-interval", "200ms"]);
@@ -190,6 +188,14 @@ impl Drop for Cluster {
 /// How the names of this run's directories begin.
 pub fn own_prefix() -> String {
     format!("{PREFIX}{}-", std::process::id())
+}
+
+/// A new folder, which the next run removes if this one is interrupted.
+pub fn new_scratch(parent: &Path) -> Result<PathBuf> {
+    let number = NEXT.fetch_add(1, Ordering::Relaxed);
+    let scratch = parent.join(format!("{}{number}", own_prefix()));
+    fs::create_dir_all(&scratch).with_context(|| scratch.display().to_string())?;
+    Ok(scratch)
 }
 
 /// Stops and removes the clusters that interrupted runs left.

@@ -24,7 +24,7 @@ pub const FAILOVER_SECONDS_MAX: f64 = 1.5;
 /// All goals, in the order of the table.
 pub const GOALS: &[Goal] = &[
     Goal {
-        yardstick: Some("postgres_hot_row_per_second"),
+        yardstick: Some("postgres_batches_per_second"),
         ..more("1", "payments, full batches, uniform", "/s", |_| Some(4e5), |_| Some(6.5e5))
     },
     more("2", "the same to one merchant, of row 1", "%", |_| Some(95.0), |_| Some(105.0)),
@@ -99,6 +99,10 @@ pub const GOALS: &[Goal] = &[
         |_| None,
     ),
     less("overload.p99", "its latency, admitted, p99", "ms", three_times_row_6, |_| None),
+    more("baseline", "full batches, of the baseline", "×", |_| None, |_| None),
+    less("baseline.p99", "p99 at half rate, of the baseline's", "×", |_| None, |_| Some(0.5)),
+    more("tigerbeetle", "full batches, of TigerBeetle", "×", |_| None, |_| Some(6.0)),
+    more("tigerbeetle.quic", "the same with QUIC only", "×", |_| None, |_| Some(5.0)),
     less("move.p50", "pause of a payer that moves, p50", "ms", |_| None, |_| None),
     less("move.p99", "pause of a payer that moves, p99", "ms", |_| None, |_| Some(100.0)),
     less("move.max", "pause of a payer that moves, longest", "ms", |_| None, |_| None),

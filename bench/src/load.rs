@@ -20,6 +20,7 @@ pub struct Workbench {
     pub programs: PathBuf,
     /// The `tributary` of an earlier release.
     pub baseline: Option<PathBuf>,
+    pub tigerbeetle: Option<PathBuf>,
     pub scale: Scale,
     pub sizes: Sizes,
     /// The results so far.
@@ -120,6 +121,7 @@ impl Workbench {
         Self {
             programs,
             baseline: None,
+            tigerbeetle: None,
             scale,
             sizes,
             figures,

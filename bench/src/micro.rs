@@ -31,9 +31,16 @@ pub fn yardsticks(bench: &mut Workbench) -> Result<()> {
         }
     }
     eprintln!("yardstick postgres");
-    match postgres::hot_row_per_second(bench.scratch(), bench.scale.seconds) {
-        Ok(rate) => {
-            bench.figures.yardsticks.insert("postgres_hot_row_per_second".to_owned(), rate);
+    match postgres::measure(bench.scratch(), bench.scale) {
+        Ok(rates) => {
+            bench
+                .figures
+                .yardsticks
+                .insert("postgres_hot_row_per_second".to_owned(), rates.hot_row);
+            bench
+                .figures
+                .yardsticks
+                .insert("postgres_batches_per_second".to_owned(), rates.batches);
         }
         Err(error) => bench.figures.remarks.push(format!("no PostgreSQL yardstick: {error:#}")),
     }

@@ -1,5 +1,5 @@
-//! PostgreSQL on this machine, as a yardstick. Each payment is a transaction with double entry, and
-//! all go to one row. There are 16 clients and the default settings, which include fsync.
+//! PostgreSQL on this machine, as a yardstick. A payment is a row and a double entry. The server
+//! syncs to disk, has no replica, and has a cache that holds all accounts.
 //!
 //! The server is private: it has a temporary directory and is reached by a UNIX socket only.
 //! PostgreSQL refuses to run as root, so root starts it as the user `postgres`.
@@ -10,22 +10,33 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail};
 
+use super::load::Scale;
 use xtask::command;
 
-const CLIENTS: &str = "16";
-const ACCOUNTS: u32 = 100_000;
+const HOT_ROW_CLIENTS: usize = 16;
+/// This and the next as in row 1.
+const BATCH_CLIENTS: usize = 4;
+const BATCH_PAYMENTS: u32 = 8_192;
 /// The folder of the server's programs on Debian, by version.
 const DEBIAN: &str = "/usr/lib/postgresql";
 /// Timeout for starting and stopping the server.
 const WAIT_SECONDS: &str = "30";
 
-/// Payments per second to one row. Fails if PostgreSQL is not installed.
-pub fn hot_row_per_second(parent: &Path, seconds: u64) -> Result<f64> {
+/// Payments per second.
+pub struct Rates {
+    /// Each is a transaction, and all go to one merchant.
+    pub hot_row: f64,
+    /// A full batch is one statement.
+    pub batches: f64,
+}
+
+/// Fails if PostgreSQL is not installed.
+pub fn measure(parent: &Path, scale: Scale) -> Result<Rates> {
     let programs = programs().context("PostgreSQL is not installed")?;
     let folder = parent.join(format!("tributary-postgres-{}", std::process::id()));
     fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
     let server = Server { programs, folder, as_postgres: is_root() };
-    server.measure(seconds)
+    server.measure(scale)
 }
 
 /// The folder with the programs of the newest version.
@@ -45,7 +56,7 @@ struct Server {
 }
 
 impl Server {
-    fn measure(&self, seconds: u64) -> Result<f64> {
+    fn measure(&self, scale: Scale) -> Result<Rates> {
         if self.as_postgres {
             command::run(command::program("chown").arg("postgres").arg(&self.folder))?;
         }
@@ -53,32 +64,58 @@ impl Server {
         let mut init = self.call("initdb");
         init.args(["--auth", "trust", "--username", "bench", "--no-instructions", "--pgdata"]);
         quiet(init.arg(&data))?;
-        let options = format!("-c listen_addresses='' -k {}", self.folder.display());
+        let options =
+            format!("-c listen_addresses='' -c shared_buffers=1GB -k {}", self.folder.display());
         let log = self.folder.join("log");
         let mut start = self.call("pg_ctl");
         start.arg("start").arg("--pgdata").arg(&data).arg("--log").arg(&log);
         quiet(start.args(["--wait", "--timeout", WAIT_SECONDS, "--options", &options]))?;
-        self.pay(seconds)
+        self.pay(scale)
     }
 
-    fn pay(&self, seconds: u64) -> Result<f64> {
-        let script = self.folder.join("pay.sql");
-        let text = format!(
-            "\\set payer random(2, {ACCOUNTS})\nBEGIN;\n\
+    fn pay(&self, scale: Scale) -> Result<Rates> {
+        let Scale { accounts, merchants, seconds, .. } = scale;
+        // Merchants have the first ids. Half-empty pages let an update leave the index alone.
+        let (first, last) = (merchants + 1, merchants + accounts);
+        let tables = format!(
+            "CREATE TABLE account (id int PRIMARY KEY, debits bigint NOT NULL, \
+             credits bigint NOT NULL) WITH (fillfactor = 50); INSERT INTO account SELECT n, 0, 0 \
+             FROM generate_series(1, {last}) AS n; CREATE TABLE payment (id bigserial PRIMARY KEY, \
+             payer int NOT NULL, payee int NOT NULL, amount bigint NOT NULL); ANALYZE; CHECKPOINT;"
+        );
+        quiet(self.client("psql").args(["--quiet", "--command", &tables]))?;
+        let single = format!(
+            "\\set payer random({first}, {last})\nBEGIN;\n\
              UPDATE account SET debits = debits + 1 WHERE id = :payer;\n\
              UPDATE account SET credits = credits + 1 WHERE id = 1;\n\
              INSERT INTO payment (payer, payee, amount) VALUES (:payer, 1, 1);\nCOMMIT;\n"
         );
-        fs::write(&script, text).context("writing the script")?;
-        let tables = format!(
-            "CREATE TABLE account (id int PRIMARY KEY, debits bigint NOT NULL, \
-             credits bigint NOT NULL); INSERT INTO account SELECT n, 0, 0 FROM \
-             generate_series(1, {ACCOUNTS}) AS n; CREATE TABLE payment (id bigserial PRIMARY KEY, \
-             payer int NOT NULL, payee int NOT NULL, amount bigint NOT NULL);"
+        // Each client has payers and merchants of its own, so no batch waits for another's locks.
+        let one_of = |first: usize, count: usize| {
+            let share = count / BATCH_CLIENTS;
+            format!("{first} + :client_id * {share} + floor(random() * {share})::int")
+        };
+        let (payer, payee) = (one_of(first, accounts), one_of(1, merchants));
+        let batch = format!(
+            "WITH paid AS (INSERT INTO payment (payer, payee, amount) SELECT {payer}, {payee}, 1 \
+             FROM generate_series(1, {BATCH_PAYMENTS}) RETURNING *), \
+             sums (id, debits, credits) AS (SELECT payer, sum(amount), 0 FROM paid GROUP BY 1 \
+             UNION ALL SELECT payee, 0, sum(amount) FROM paid GROUP BY 1) \
+             UPDATE account SET debits = account.debits + sums.debits, \
+             credits = account.credits + sums.credits FROM sums WHERE account.id = sums.id;\n"
         );
-        quiet(self.client("psql").args(["--quiet", "--command", &tables]))?;
+        Ok(Rates {
+            hot_row: self.transactions(&single, HOT_ROW_CLIENTS, seconds)?,
+            batches: self.transactions(&batch, BATCH_CLIENTS, seconds)? * f64::from(BATCH_PAYMENTS),
+        })
+    }
+
+    /// How often a second the clients run this script.
+    fn transactions(&self, text: &str, clients: usize, seconds: u64) -> Result<f64> {
+        let script = self.folder.join("pay.sql");
+        fs::write(&script, text).context("writing the script")?;
         let mut pgbench = self.client("pgbench");
-        pgbench.args(["--no-vacuum", "--client", CLIENTS, "--jobs", "2", "--time"]);
+        pgbench.args(["--no-vacuum", "--client", &clients.to_string(), "--jobs", "2", "--time"]);
         let text = command::read(pgbench.arg(seconds.to_string()).arg("--file").arg(&script))?;
         per_second(&text).with_context(|| format!("pgbench printed no rate: {text}"))
     }

@@ -11,7 +11,7 @@ use anyhow::{Result, bail};
 use super::cluster::{CANONICAL, Shape, wait_until};
 use super::goals::GOALS;
 use super::load::{Load, LoadResult, Signed, Workbench};
-use super::{capacity, failover, growth, http, large, machine, micro, moves, network};
+use super::{beside, capacity, failover, growth, http, large, machine, micro, moves, network};
 use xtask::command;
 
 /// Measures one or more rows.
@@ -50,6 +50,14 @@ const STEPS: &[Step] = &[
     step(&["10"], micro::audit),
     step(&["12"], micro::credits),
     step(&["13", "13.id"], micro::memory),
+    Step {
+        skipped: beside::without_baseline,
+        ..long(&["baseline", "baseline.p99"], beside::baseline)
+    },
+    Step {
+        skipped: beside::without_tigerbeetle,
+        ..long(&["tigerbeetle", "tigerbeetle.quic"], beside::tigerbeetle)
+    },
     long(&["11"], growth::measure),
     Step { skipped: few_cores, ..long(&["18"], more_chains) },
     long(&["move.p50", "move.p99", "move.max", "move.rate"], moves::measure),
@@ -77,7 +85,7 @@ const STEPS: &[Step] = &[
 ];
 
 /// Payments per request when latency is measured.
-const LATENCY_BATCH: &str = "2048";
+pub const LATENCY_BATCH: &str = "2048";
 /// How often overload is measured, each time beside a normal load.
 const OVERLOAD_TURNS: u64 = 3;
 /// Shortest duration of these loads.
