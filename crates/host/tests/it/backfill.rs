@@ -245,31 +245,39 @@ fn stored(
     Database::open(&path, DatabaseLimits::default()).unwrap().blocks().block(CHAIN, height)
 }
 
-#[test]
-fn a_block_that_the_disk_has_damaged_is_fetched_again() {
-    let mut cluster = cluster();
-    cluster.submit(&open_and_issue(&cluster.genesis, 0..2));
-    // Enough for a file of its own, not only a row of the database.
+fn store_large_block_and_stop(cluster: &mut Cluster) -> BlockHeight {
     let payments = (0..40).map(|_| transfer(0, 1, 1)).collect();
     let height = cluster.submit(&batch(&cluster.genesis, vec![], payments)).height;
     eventually("a state behind it is saved", || {
-        pay(&cluster, 3);
+        pay(cluster, 3);
         cluster.stop(AWAY);
-        let found = stored(&cluster, AWAY, height).unwrap();
+        let found = stored(cluster, AWAY, height).unwrap();
         if found.is_none() {
             cluster.start(AWAY);
         }
         found
     });
-    let files = cluster.config(AWAY).data_dir.join(format!("database/bodies/{CHAIN}"));
-    for file in std::fs::read_dir(files).unwrap() {
-        let path = file.unwrap().path();
-        let length = std::fs::metadata(&path).unwrap().len();
-        std::fs::write(path, vec![0; usize::try_from(length).unwrap()]).unwrap();
-    }
-    let damaged = stored(&cluster, AWAY, height);
-    assert!(matches!(damaged, Err(StorageFault::Corrupt { .. })), "{damaged:?}");
-    cluster.start(AWAY);
+    height
+}
+
+#[test]
+fn a_block_that_the_disk_has_damaged_is_fetched_again() {
+    let mut cluster = cluster();
+    cluster.submit(&open_and_issue(&cluster.genesis, 0..2));
+    // A replica that lags gets the block by a backfill, which stores it as a row of the database.
+    let height = eventually("a block in a file of its own is damaged", || {
+        let height = store_large_block_and_stop(&mut cluster);
+        let files = cluster.config(AWAY).data_dir.join(format!("database/bodies/{CHAIN}"));
+        for file in std::fs::read_dir(files).into_iter().flatten() {
+            let path = file.unwrap().path();
+            let length = std::fs::metadata(&path).unwrap().len();
+            std::fs::write(path, vec![0; usize::try_from(length).unwrap()]).unwrap();
+        }
+        let found = stored(&cluster, AWAY, height);
+        cluster.start(AWAY);
+        cluster.wait_until_ready();
+        matches!(found, Err(StorageFault::Corrupt { .. })).then_some(height)
+    });
     make_it_lead(&mut cluster);
     let whole = history(&cluster, AWAY);
     assert_eq!(whole.iter().filter(|entry| entry.position.height() == height).count(), 40);
