@@ -32,6 +32,7 @@ mod identity;
 mod log;
 mod measure;
 mod network;
+mod priority;
 mod readiness;
 mod sealed;
 mod server;

@@ -12,8 +12,8 @@ use tributary_replica::store::{Checkpoint, CheckpointStore as _, StorageFault};
 use tributary_storage::{Checkpoints, SealedPages};
 
 use crate::chain::Completion;
-use crate::measure;
 use crate::snapshots::KeptSnapshots;
+use crate::{measure, priority};
 
 /// A checkpoint to save. All blocks up to it are stored.
 #[derive(Debug)]
@@ -36,6 +36,7 @@ pub fn run(
     sealed: &SealedPages,
     jobs: &Receiver<CheckpointJob>,
 ) -> Result<(), StorageFault> {
+    priority::lower_by(priority::CHECKPOINTS);
     while let Ok(CheckpointJob { mut checkpoint, complete, keeper, done }) = jobs.recv() {
         let started = Instant::now();
         sealed.take_from(checkpoint.header.chain, &mut checkpoint.pages)?;

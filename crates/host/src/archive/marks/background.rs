@@ -15,8 +15,8 @@ use super::marker::{Marker, Progress};
 use crate::archive::blocks::BlockReader;
 use crate::archive::missing::MissingBlocks;
 use crate::chain::{ChainHandle, Published};
-use crate::measure;
 use crate::stop::Stop;
+use crate::{measure, priority};
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// After a fault, or a block that is missing.
@@ -55,6 +55,7 @@ impl Background {
 
     /// Runs until the node stops.
     pub(crate) fn run(mut self, stop: &Stop) -> Result<(), Infallible> {
+        priority::lower_by(priority::MARKS);
         let (mut counted_at, mut counted, mut is_busy) = (Instant::now(), 0, false);
         loop {
             let began = Instant::now();
