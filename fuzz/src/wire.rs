@@ -53,6 +53,10 @@ pub(crate) fn node_requests() -> Vec<Vec<u8>> {
     let deliveries = vec![Canonical(WORLD.delivery(TWO, HF)), Canonical(delivery)];
     let mut requests = vec![
         NodeRequest::Submit(Canonical(sample_batch())),
+        NodeRequest::SubmitAfter {
+            batch: Canonical(sample_batch()),
+            after: vec![sample_batch().signature],
+        },
         NodeRequest::Deliver { chain: HF, deliveries },
         NodeRequest::Outgoing { chain: ONE, peer: HF, after: 1, acknowledged: 1, wait_ms: 300 },
     ];

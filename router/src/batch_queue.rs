@@ -1,5 +1,5 @@
 //! Step 5 of a payment's path: a batch queue. It joins the parts of many requests into one signed
-//! batch for a chain, and has one batch under way at a time.
+//! batch for a chain. A chain nearby gets one batch at a time.
 //!
 //! While no batch is under way, the queue sends a part at once. Parts that arrive during a batch
 //! wait and go together into the next one.
@@ -9,41 +9,42 @@
 //! Batches are then larger, and half as many. After a batch with a single request there is no
 //! pause. A part that follows its moved account ends the pause, because it needs several batches.
 //!
+//! If the chain is far away, the queue does not wait for replies. It sends at the interval of its
+//! [`Pace`], and each batch names those that must execute before it.
+//!
 //! A part is never split, and parts keep their order: see [`RequestPart`].
 
+use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::Gauge;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
-use tributary_chain::Batch;
-use tributary_chain::batch::{
-    BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX, OwnerSignature,
-};
-use tributary_chain::terms::{self, PaymentTerms};
-use tributary_decisions::router::request_part::{RequestPart, payment_index};
+use tributary_chain::terms;
+use tributary_decisions::router::request_part::RequestPart;
 use tributary_ledger::rules_version::RULES_WITH_KEY_ALIASES;
 use tributary_service::keys;
 use tributary_types::{Hash, InstitutionId, SigningKey};
-use tributary_wire::BatchOutcomes;
+use tributary_wire::node::EARLIER_BATCHES_MAX;
 use tributary_wire::router::RouterError;
 
+use crate::batch_builder::{BatchBuilder, QueuedPart, distribute};
 use crate::chain_client::ChainClient;
+use crate::earlier_batches::EarlierBatches;
 use crate::metric;
+use crate::pace::Pace;
 use crate::part_outcomes::PartOutcomes;
 
 /// How long a front-end should wait before it retries after a queue was full: about the duration of
 /// one batch under load.
 pub const OVERLOADED_RETRY_MS: u64 = 50;
 
-/// Most canonical bytes of a batch that joins several requests. This is less than a node accepts: a
-/// node refuses a batch as a whole, so one large request would fail all others in it. A single
-/// request above this limit gets a batch of its own, and the node decides.
-const BATCH_BYTES_MAX: usize = 3 << 20;
-
 /// Longest pause after a batch. If a batch took longer, there may have been an election.
 const PAUSE_MAX: Duration = Duration::from_millis(20);
+/// Batches that are not full go at least 4 ms apart, with up to eight in the time of one.
+const BATCH_PACE: Pace = Pace::new(Duration::from_millis(4), 8);
 
 /// The outcomes of a part, or the reason why there are none.
 pub type PartResult = Result<PartOutcomes, RouterError>;
@@ -86,6 +87,20 @@ pub struct BatchSender {
     has_version_8: bool,
     /// Whether the chain is known to have rules with aliases of keys.
     takes_key_aliases: bool,
+    under_way: JoinSet<FinishedBatch>,
+    earlier: EarlierBatches,
+    pace: Pace,
+    last_sent: Instant,
+    /// When the pause after the last result ends.
+    pause_end: Instant,
+}
+
+struct FinishedBatch {
+    is_executed: bool,
+    has_terms: bool,
+    needs_version_8: bool,
+    took: Duration,
+    pause_end: Instant,
 }
 
 /// Limits the payments and operations that wait or are under way.
@@ -106,17 +121,6 @@ impl Capacity {
 pub enum Urgency {
     MayWait,
     EndsPause,
-}
-
-/// A part that waits for its batch.
-struct QueuedPart {
-    part: RequestPart,
-    urgency: Urgency,
-    /// Canonical bytes of the part in a batch.
-    bytes: usize,
-    result_sender: oneshot::Sender<PartResult>,
-    /// Held until the part has its outcomes.
-    permit: OwnedSemaphorePermit,
 }
 
 impl BatchQueue {
@@ -143,6 +147,11 @@ impl BatchQueue {
             takes_terms: false,
             has_version_8: false,
             takes_key_aliases: false,
+            under_way: JoinSet::new(),
+            earlier: EarlierBatches::default(),
+            pace: BATCH_PACE,
+            last_sent: Instant::now(),
+            pause_end: Instant::now(),
         };
         (Self { parts: sender, capacity }, task)
     }
@@ -178,42 +187,103 @@ impl BatchSender {
     /// Sends batches until the [`BatchQueue`] is dropped.
     pub async fn run(mut self) {
         let mut left_over = None;
-        let mut pause_end = Instant::now();
         while let Some(first) = match left_over.take() {
             Some(queued) => Some(queued),
             None => self.parts.recv().await,
         } {
+            let pause_end = self.wait_for_turn().await;
             let mut builder = BatchBuilder::default();
             let is_alone = first.part.must_go_alone(self.takes_terms, self.has_version_8);
             builder.add(first);
             if !is_alone {
                 left_over = self.fill(&mut builder, pause_end).await;
             }
-            let (begin, request_count) = (Instant::now(), builder.parts.len());
             metric::set(&self.gauge, self.capacity.taken());
             self.send(builder).await;
-            metric::set(&self.gauge, self.capacity.taken());
-            pause_end = Instant::now() + pause_after(request_count, begin.elapsed());
+            if is_alone {
+                // The leader may refuse it, and later batches would wait for it there in vain.
+                self.collect_results(0).await;
+            }
+        }
+        self.collect_results(0).await;
+    }
+
+    /// Waits until another batch may be under way. Returns until when it should gather parts.
+    async fn wait_for_turn(&mut self) -> Instant {
+        self.collect_results(EARLIER_BATCHES_MAX).await;
+        match self.pace.interval() {
+            Some(interval)
+                if self.chain.leader().is_some_and(|it| self.chain.orders_batches(it)) =>
+            {
+                self.last_sent + interval
+            }
+            _ => {
+                self.collect_results(0).await;
+                self.pause_end
+            }
+        }
+    }
+
+    /// Learns from finished batches, and waits until at most `left` are under way.
+    async fn collect_results(&mut self, left: usize) {
+        while let Some(finished) = match self.under_way.len() > left {
+            true => self.under_way.join_next().await,
+            false => self.under_way.try_join_next(),
+        } {
+            match finished {
+                Ok(batch) => self.learn_from(&batch),
+                Err(error) if error.is_panic() => resume_unwind(error.into_panic()),
+                // The runtime is stopping.
+                Err(_) => {}
+            }
+        }
+    }
+
+    fn learn_from(&mut self, batch: &FinishedBatch) {
+        self.pause_end = batch.pause_end;
+        if batch.is_executed {
+            self.pace.record(batch.took);
+            self.takes_terms |= batch.has_terms;
+            self.has_version_8 |= batch.needs_version_8;
+        } else {
+            // The chain may have been restored from a backup with older rules.
+            (self.takes_key_aliases, self.has_version_8) = (false, false);
         }
     }
 
     async fn send(&mut self, mut builder: BatchBuilder) {
+        let begin = Instant::now();
         // Older rules are asked about before each batch, so that aliases count from the first
         // payment after an upgrade.
         if !self.takes_key_aliases && builder.joined.has_key_aliases() {
             match self.chain.rules_version().await {
                 Ok(RULES_WITH_KEY_ALIASES..) => self.takes_key_aliases = true,
                 Ok(_) => builder.joined.remove_key_aliases(),
-                Err(error) => return builder.fail(error),
+                Err(error) => std::mem::take(&mut builder).fail(error),
             }
         }
-        let has_terms = !builder.joined.terms.is_empty();
-        self.has_version_8 |= terms::need_version_8(&builder.joined.terms);
-        let is_executed = builder.send(&self.chain, &self.signer).await;
-        self.takes_terms |= has_terms && is_executed;
-        // The chain may have been restored from a backup with older rules.
-        self.takes_key_aliases &= is_executed;
-        self.has_version_8 &= is_executed;
+        let Some((batch, parts)) = builder.sign(self.chain.id(), &self.signer).await else {
+            return metric::set(&self.gauge, self.capacity.taken());
+        };
+        self.last_sent = begin;
+        let (earlier, open) = (self.earlier.clone(), self.earlier.add(batch.signature));
+        if !earlier.is_empty() {
+            metric::pipelined(self.chain.id());
+        }
+        let (chain, gauge, capacity) =
+            (Arc::clone(&self.chain), self.gauge.clone(), self.capacity.clone());
+        self.under_way.spawn(async move {
+            let (has_terms, needs_version_8) =
+                (!batch.terms.is_empty(), terms::need_version_8(&batch.terms));
+            let result = chain.submit_after(batch, earlier).await;
+            drop(open);
+            let (is_executed, request_count) = (result.is_ok(), parts.len());
+            distribute(parts, result);
+            metric::set(&gauge, capacity.taken());
+            let took = begin.elapsed();
+            let pause_end = begin + took + pause_after(request_count, took);
+            FinishedBatch { is_executed, has_terms, needs_version_8, took, pause_end }
+        });
     }
 
     /// Adds the waiting parts to the batch, and those that arrive before `pause_end`. Returns the
@@ -242,125 +312,13 @@ fn pause_after(request_count: usize, took: Duration) -> Duration {
     if request_count > 1 { took.min(PAUSE_MAX) } else { Duration::ZERO }
 }
 
-/// The next batch.
-#[derive(Default)]
-struct BatchBuilder {
-    /// The items of all parts.
-    joined: RequestPart,
-    parts: Vec<BatchedPart>,
-    /// Of `joined`.
-    payments_and_legs: usize,
-    terms_bytes: usize,
-    /// Canonical bytes of `joined`.
-    bytes: usize,
-    is_urgent: bool,
-}
-
-/// What is left of a part once its items are in `joined`.
-struct BatchedPart {
-    /// Number of its operations.
-    operations: usize,
-    /// Number of its payments.
-    payments: usize,
-    result_sender: oneshot::Sender<PartResult>,
-    permit: OwnedSemaphorePermit,
-}
-
-impl BatchBuilder {
-    /// Whether one more payment fits.
-    fn has_room(&self) -> bool {
-        self.payments_and_legs < BATCH_PAYMENTS_MAX && self.bytes < BATCH_BYTES_MAX
-    }
-
-    fn has_room_for(&self, part: &RequestPart, bytes: usize) -> bool {
-        self.joined.operations.len() + part.operations.len() <= BATCH_OPERATIONS_MAX
-            && self.payments_and_legs + part.payments_and_legs() <= BATCH_PAYMENTS_MAX
-            && self.terms_bytes + terms::bytes_max(&part.terms) <= BATCH_TERMS_BYTES_MAX
-            && self.bytes + bytes <= BATCH_BYTES_MAX
-    }
-
-    fn add(&mut self, queued: QueuedPart) {
-        let QueuedPart { part, urgency, bytes, result_sender, permit } = queued;
-        if result_sender.is_closed() {
-            // The request was cancelled, and its part was not sent yet.
-            return;
-        }
-        let (operations, payments) = (part.operations.len(), part.payments.len());
-        self.is_urgent |= urgency == Urgency::EndsPause;
-        self.bytes += bytes;
-        self.terms_bytes += terms::bytes_max(&part.terms);
-        self.payments_and_legs += part.payments_and_legs();
-        if self.parts.is_empty() {
-            self.joined = part;
-        } else {
-            let before = payment_index(self.joined.payments.len());
-            let shifted =
-                |it: OwnerSignature| OwnerSignature { payment: before + it.payment, ..it };
-            self.joined.owner_signatures.extend(part.owner_signatures.into_iter().map(shifted));
-            let shifted = |it: PaymentTerms| PaymentTerms { payment: before + it.payment, ..it };
-            self.joined.terms.extend(part.terms.into_iter().map(shifted));
-            self.joined.operations.extend(part.operations);
-            self.joined.payments.extend(part.payments);
-        }
-        self.parts.push(BatchedPart { operations, payments, result_sender, permit });
-    }
-
-    /// Gives every part this error, and sends nothing.
-    fn fail(self, error: RouterError) {
-        distribute(self.parts, self.joined.operations.len(), Err(error));
-    }
-
-    /// Returns whether the chain executed the batch.
-    async fn send(self, chain: &ChainClient, signer: &Signer) -> bool {
-        let Self { joined, parts, .. } = self;
-        if parts.is_empty() {
-            return false;
-        }
-        let RequestPart { operations, payments, owner_signatures, terms } = joined;
-        let (operation_count, empty) =
-            (operations.len(), Batch::empty(chain.id(), signer.institution));
-        let in_use = signer.key_in_use();
-        let key = in_use.public();
-        let batch = Batch { key, operations, payments, owner_signatures, terms, ..empty };
-        let result = match in_use.sign(&batch.signing_hash(&signer.cluster)).await {
-            Ok(signature) => chain.submit(Batch { signature, ..batch }).await,
-            Err(error) => Err(RouterError::unsigned(&error)),
-        };
-        let is_executed = result.is_ok();
-        distribute(parts, operation_count, result);
-        is_executed
-    }
-}
-
-/// Gives every request its outcomes. `operations` is the number of operations in the batch: their
-/// outcomes come first.
-fn distribute(
-    parts: Vec<BatchedPart>,
-    operations: usize,
-    result: Result<BatchOutcomes, RouterError>,
-) {
-    let result = result.map(Arc::new);
-    let (mut next_operation, mut next_payment) = (0, operations);
-    for BatchedPart { operations, payments, result_sender, permit } in parts {
-        let operations = next_operation..next_operation + operations;
-        let payments = next_payment..next_payment + payments;
-        (next_operation, next_payment) = (operations.end, payments.end);
-        let part_result = match &result {
-            Ok(batch) => Ok(PartOutcomes { batch: Arc::clone(batch), operations, payments }),
-            Err(error) => Err(error.clone()),
-        };
-        drop(permit);
-        // The request may be cancelled by now. The outcome is in the block all the same.
-        drop(result_sender.send(part_result));
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::pin::pin;
     use std::task::{Context, Poll, Waker};
     use tributary_chain::Operation;
+    use tributary_chain::batch::BATCH_PAYMENTS_MAX;
     use tributary_chain::operation::{Action, InstitutionEntry, RegistryChange};
     use tributary_types::payment::Payment;
     use tributary_types::{

@@ -1,6 +1,6 @@
 //! Step 6 of a payment's path: sends a batch to the leader of its chain until there is an answer.
 //!
-//! If an attempt fails, the router sends the same bytes with the same ids again, to the leader
+//! If an attempt fails, the router sends the same batch with the same ids again, to the leader
 //! known by then. After a time limit it reports `outcome unknown`. If no attempt can have executed
 //! and the last one was refused as `overloaded`, it reports that instead.
 
@@ -16,12 +16,13 @@ use tributary_decisions::router::retry_state::{NextStep, RetryState};
 use tributary_service::wall_clock;
 use tributary_transport::{Backoff, PeerLink, RequestError};
 use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
-use tributary_types::{AccountId, ChainId, OutcomeCode};
+use tributary_types::{AccountId, ChainId, Encode, OutcomeCode};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf, Submitted};
 use tributary_wire::query::{Answer, AnswerValue, Query};
 use tributary_wire::router::RouterError;
 use tributary_wire::{BatchOutcomes, Canonical, decode, encode, released};
 
+use crate::earlier_batches::EarlierBatches;
 use crate::metric;
 use crate::sent_batches::SentBatches;
 
@@ -118,8 +119,21 @@ impl ChainClient {
     /// # Errors
     /// Any [`RouterError`] except [`RouterError::Malformed`].
     pub async fn submit(&self, batch: Batch) -> Result<BatchOutcomes, RouterError> {
+        self.submit_after(batch, EarlierBatches::default()).await
+    }
+
+    pub(crate) async fn submit_after(
+        &self,
+        batch: Batch,
+        earlier: EarlierBatches,
+    ) -> Result<BatchOutcomes, RouterError> {
         let count = batch.outcome_count();
-        self.execute(encode(&NodeRequest::Submit(Canonical(batch))), count).await
+        self.execute(&Request::Batch(&batch, earlier), count).await
+    }
+
+    /// Whether this validator can keep several batches of a queue in order.
+    pub(crate) fn orders_batches(&self, validator: u16) -> bool {
+        self.connected_link(validator).is_some_and(|link| link.is_after_second_release())
     }
 
     /// Sends a batch that a front-end signed, and returns its outcomes.
@@ -129,15 +143,19 @@ impl ChainClient {
     pub async fn forward(&self, batch: SealedBatch) -> Result<BatchOutcomes, RouterError> {
         let count = batch.outcome_count();
         // `NodeRequest` would need the decoded batch. The encoded bytes are the same.
-        self.execute(encode(&NodeRequestOf::Submit(Canonical(batch))), count).await
+        let bytes = encode(&NodeRequestOf::Submit(Canonical(batch)));
+        self.execute(&Request::Encoded(bytes.into()), count).await
     }
 
-    /// Retries an encoded batch until it is answered. `count` is the number of outcomes that the
+    /// Retries a batch until it is answered. `count` is the number of outcomes that the
     /// reply must have.
-    async fn execute(&self, request: Vec<u8>, count: usize) -> Result<BatchOutcomes, RouterError> {
-        let request = Bytes::from(request);
+    async fn execute(
+        &self,
+        request: &Request<'_>,
+        count: usize,
+    ) -> Result<BatchOutcomes, RouterError> {
         let (begin, sent) = (Instant::now(), wall_clock());
-        let reply = self.ask_leader(&request, BATCH_TIMEOUT_MS).await;
+        let reply = self.ask_leader(request, BATCH_TIMEOUT_MS).await;
         let took = begin.elapsed();
         metric::batch(self.id, count, took);
         match reply {
@@ -192,7 +210,7 @@ impl ChainClient {
             }
             (None, None) => NodeRequest::Query { chain: self.id, query },
         }));
-        match self.ask_leader(&request, READ_TIMEOUT_MS).await {
+        match self.ask_leader(&Request::Encoded(request), READ_TIMEOUT_MS).await {
             Ok(NodeReply::Answer(answer)) if answer.chain == self.id => Ok(answer),
             Ok(_) => Err(self.unexpected_reply("it is of another type")),
             Err(error) => Err(error),
@@ -236,11 +254,19 @@ impl ChainClient {
     }
 
     /// Retries a request until a reply comes, or an error that a retry cannot overcome.
-    async fn ask_leader(&self, request: &Bytes, timeout_ms: u64) -> Result<NodeReply, RouterError> {
+    async fn ask_leader(
+        &self,
+        request: &Request<'_>,
+        timeout_ms: u64,
+    ) -> Result<NodeReply, RouterError> {
         let deadline = Instant::now() + Duration::from_millis(timeout_ms);
         let mut retry_state = RetryState::new(self.id, timeout_ms);
         let mut backoff = Backoff::new();
         while let Some(validator) = self.wait_for_leader(deadline).await {
+            if let Some(earlier) = request.earlier().filter(|_| !self.orders_batches(validator)) {
+                earlier.wait_for_oldest(deadline).await;
+                continue;
+            }
             let step = match self.attempt(validator, request, deadline).await {
                 Ok(NodeReply::Error(error)) => {
                     retry_state.handle_node_error(&released::node_error(error))
@@ -267,7 +293,11 @@ impl ChainClient {
                 }
             };
             metric::retry(self.id);
-            backoff.wait(wait_ms, deadline).await;
+            match request.earlier() {
+                // Only the oldest batch probes the chain. Once it is through, all others go together.
+                Some(earlier) => earlier.wait_for_oldest(deadline).await,
+                None => backoff.wait(wait_ms, deadline).await,
+            }
         }
         Err(retry_state.timeout_error())
     }
@@ -277,7 +307,7 @@ impl ChainClient {
     async fn attempt(
         &self,
         validator: u16,
-        request: &Bytes,
+        request: &Request<'_>,
         deadline: Instant,
     ) -> Result<NodeReply, AttemptError> {
         let Some(link) = self.connected_link(validator) else {
@@ -287,7 +317,7 @@ impl ChainClient {
         let mut leader = self.leader.subscribe();
         let replaced = leader.wait_for(|known| known.is_some_and(|known| known != validator));
         let reply = tokio::select! {
-            reply = timeout_at(limit, link.request(request.clone())) => reply,
+            reply = timeout_at(limit, link.request(request.bytes())) => reply,
             _ = replaced => {
                 let reason = "another replica became leader".to_owned();
                 return Err(AttemptError::NoReply(reason));
@@ -347,6 +377,45 @@ impl ChainClient {
     fn unexpected_reply(&self, what: &str) -> RouterError {
         tracing::error!(chain = %self.id, "unexpected reply from the leader: {what}");
         RouterError::OutcomeUnknown(format!("chain {}: unexpected reply: {what}", self.id))
+    }
+}
+
+enum Request<'a> {
+    Encoded(Bytes),
+    Batch(&'a Batch, EarlierBatches),
+}
+
+impl Request<'_> {
+    /// `None` once all have their results.
+    fn earlier(&self) -> Option<&EarlierBatches> {
+        match self {
+            Self::Batch(_, earlier) if !earlier.is_empty() => Some(earlier),
+            _ => None,
+        }
+    }
+
+    fn bytes(&self) -> Bytes {
+        let (batch, after) = match self {
+            Self::Encoded(bytes) => return bytes.clone(),
+            Self::Batch(batch, earlier) => (Canonical(BatchRef(batch)), earlier.signatures()),
+        };
+        Bytes::from(encode(&match after.is_empty() {
+            true => NodeRequestOf::Submit(batch),
+            false => NodeRequestOf::SubmitAfter { batch, after },
+        }))
+    }
+}
+
+/// Spares each attempt a copy of the batch.
+struct BatchRef<'a>(&'a Batch);
+
+impl Encode for BatchRef<'_> {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.0.encode(out);
+    }
+
+    fn bytes_estimate(&self) -> usize {
+        self.0.bytes_estimate()
     }
 }
 

@@ -34,7 +34,8 @@
 //! - The router retries a payment under the same id until the chain answers or a time limit passes.
 //!   The payment never executes twice.
 //! - On each chain, the payments of one payer execute in the order in which the front-end sends
-//!   them. While the payer's slot moves to another chain, this holds only within one request.
+//!   them. While the payer's slot moves to another chain, this holds only within one request. The
+//!   same goes for a payment that the chain does not accept at first, such as for lack of headroom.
 //! - The router uses only the genesis' route table and later ones that the HF chain proved. It
 //!   never returns to an earlier version.
 //! - A full queue answers `overloaded` at once. Nothing grows without bound.
@@ -70,6 +71,10 @@ pub mod program;
 pub mod sent_batches;
 pub mod settings;
 
+mod batch_builder;
+mod earlier_batches;
+#[path = "../../crates/replica/src/pace.rs"]
+mod pace;
 mod rate;
 mod signing_key;
 mod status;

@@ -16,6 +16,7 @@ pub const HELP: &[(&str, &str)] = &[
     ("tributary_router_denied_total", "Reads and writes without the right; revoked certificates."),
     ("tributary_router_items_per_batch", "Payments and operations in a batch."),
     ("tributary_router_batch_seconds", "From sending a batch to its outcomes, with all retries."),
+    ("tributary_router_pipelined_batches_total", "Batches sent before the reply to the last one."),
     ("tributary_router_retries_total", "Attempts that failed and were repeated."),
     ("tributary_router_moved_total", "Outcomes that say that the chain does not own the slot."),
     ("tributary_router_rerouted_items_total", "Items sent on after their slots had moved."),
@@ -125,6 +126,10 @@ pub fn batch(chain: ChainId, items: usize, took: Duration) {
     let items = u32::try_from(items).unwrap_or(u32::MAX);
     histogram!("tributary_router_items_per_batch", "chain" => label(chain)).record(items);
     histogram!("tributary_router_batch_seconds", "chain" => label(chain)).record(took);
+}
+
+pub fn pipelined(chain: ChainId) {
+    counter!("tributary_router_pipelined_batches_total", "chain" => label(chain)).increment(1);
 }
 
 /// An attempt failed and is retried.

@@ -77,9 +77,9 @@ pub struct RouterLimits {
     /// batches: one under way and one that waits. A longer queue adds delay, not throughput. Large
     /// requests of one front-end are admitted until they fill five eighths of all queues.
     pub queue_payments_max: u32,
-    /// Batch queues of each chain, at most 16. Each has one batch under way, so this is also the
-    /// number of batches that a chain gets from this router at the same time. One queue gives the
-    /// largest batches and the fewest blocks. Two keep a distant chain busy while a reply travels.
+    /// Batch queues of each chain, at most 16. One queue gives the largest batches and the fewest
+    /// blocks. It keeps a distant chain busy too, with several batches under way. Only nodes of
+    /// release 0.2 or older get one batch at a time from each queue.
     #[serde(alias = "strands_per_chain")]
     pub queues_per_chain: NonZero<u8>,
     /// The payments per second that each front-end may send. If it is not set, there is no quota.

@@ -6,7 +6,7 @@ use tributary_chain::Delivery;
 use tributary_decisions::relay::cursor::Cursor;
 use tributary_ledger::RoutesProof;
 use tributary_replica::SealedJob;
-use tributary_types::{ChainId, Hash};
+use tributary_types::{ChainId, Hash, Signature};
 use tributary_wire::node::{NodeError, Submitted};
 use tributary_wire::router::{Outcome, RouterError};
 
@@ -220,8 +220,8 @@ const fn place(first: u16, second: u16) -> u64 {
 /// A request to a node.
 #[derive(Debug, Clone)]
 pub enum Ask {
-    /// Execute this encoded batch.
-    Submit(Arc<[u8]>),
+    /// Execute this encoded batch, after the batches with these signatures.
+    Submit(Arc<[u8]>, Vec<Signature>),
     /// Accept this encoded delivery.
     Deliver(Arc<[u8]>),
     /// Send what the chain has for another one. The call stays open until there is something.

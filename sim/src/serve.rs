@@ -55,13 +55,13 @@ impl Node {
         self.input(chain, context, |hosted, context| {
             let caller = |purpose| Caller { place: from, call, purpose };
             match ask {
-                Ask::Submit(bytes) => match decode_exact::<Batch>(&bytes) {
+                Ask::Submit(bytes, after) => match decode_exact::<Batch>(&bytes) {
                     Ok(batch)
                         if !hosted.replica.is_leader()
                             || batch.is_signed(&context.cluster.hash) =>
                     {
                         let request = hosted.open(caller(Purpose::Submit));
-                        hosted.replica.handle_submit(request, batch);
+                        hosted.replica.handle_submit_after(request, batch, after);
                     }
                     _ => context.answer(place, from, call, Answer::refused("no signed batch")),
                 },

@@ -129,6 +129,7 @@ impl Replica {
 
     fn change_role(&mut self, role: Role) {
         self.emit(Effect::LeaderChanged { leader: role.leader, term: role.term });
+        let proposed = self.in_flight.len();
         // This replica cannot know whether blocks that it proposed in an earlier term will commit.
         while let Some(lost) =
             self.in_flight.pop_front_if(|block| !role.leads || block.position.term != role.term)
@@ -136,7 +137,7 @@ impl Replica {
             self.pending.finish(&lost.body);
             self.abandon(&lost.requests);
         }
-        if !role.leads {
+        if !role.leads || self.in_flight.len() < proposed {
             self.refuse_waiting();
         }
         self.handover.role_changed(role.leads);
@@ -181,6 +182,7 @@ impl Replica {
                     self.unfinished_work.waiting = Some((entry, None));
                     return Ok(());
                 }
+                self.pace.record(self.time_since(own.proposed_ms));
                 self.execute(bytes, &own.body, &own.requests, true)?;
             }
             (Some(bytes), None) => {

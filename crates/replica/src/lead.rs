@@ -1,8 +1,9 @@
 //! The leader's side: accepts requests, and decides when to propose what.
 //!
 //! - If no block is in flight, the leader proposes at once what waits. Otherwise it gathers
-//!   requests until they fill a whole block. Several blocks may be in flight. There are no timers
-//!   and no empty blocks.
+//!   requests until they fill a whole block. If its followers are far away, it gathers only for the
+//!   interval of its [`Pace`]. Several blocks may be in flight. There are no empty blocks.
+//! - A batch can demand to execute after others ([`crate::batch_order`]).
 //! - A body with clock reports alone is proposed in these cases:
 //!   - the ledger has work that is due by block time (a settlement);
 //!   - a read needs a later block time than that of an idle chain;
@@ -17,15 +18,19 @@
 //!   not move, and new ids might be refused for good. A leader that hears a quorum has the reports
 //!   within [`crate::CLOCK_INTERVAL_MS`].
 
+use std::time::Duration;
+
 use tributary_chain::succession::ValidatorStep;
 use tributary_chain::{Batch, Body, ClockReport, Delivery};
 use tributary_ledger::DeliveryCheck;
-use tributary_types::TimeMs;
 use tributary_types::codec::Encode;
+use tributary_types::{Signature, TimeMs};
 
+use crate::batch_order::EarlyBatch;
 use crate::effect::{Reply, RequestId};
 use crate::engine::ENTRY_BYTES_MAX;
 use crate::membership::Duty;
+use crate::pace::Pace;
 use crate::pending::{Gathered, InFlight, Item};
 use crate::reads::Reads;
 use crate::replica::Replica;
@@ -34,16 +39,48 @@ use crate::replica::Replica;
 pub const RETRY_AFTER_MS: u64 = 100;
 /// Most bytes of one batch or delivery, so that a block with it alone fits a log entry.
 pub const ITEM_BYTES_MAX: usize = ENTRY_BYTES_MAX - (64 << 10);
+/// Small blocks follow each other at least 2 ms apart, with up to eight in a round trip.
+pub(crate) const BLOCK_PACE: Pace = Pace::new(Duration::from_millis(2), 8);
 
 impl Replica {
     /// A batch whose signatures the host has verified. It gets one [`Reply`].
     pub fn handle_submit(&mut self, request: RequestId, batch: Batch) {
+        self.handle_submit_after(request, batch, Vec::new());
+    }
+
+    /// Like [`Replica::handle_submit`], but the batch executes only after the batches with these
+    /// signatures. If they do not arrive soon, the reply is [`Reply::Overloaded`].
+    pub fn handle_submit_after(&mut self, request: RequestId, batch: Batch, after: Vec<Signature>) {
         if self.is_stopped() {
             return;
         }
         if !self.accepts_requests() {
             return self.refuse(request);
         }
+        let arrived_ms = self.now_ms();
+        if self.batch_order.are_queued(&after) {
+            self.queue_batch(request, batch);
+            while let Some(ready) = self.batch_order.take_ready() {
+                self.queue_batch(ready.request, ready.batch);
+            }
+        } else if !self.batch_order.hold(EarlyBatch { request, batch, after, arrived_ms }) {
+            self.reply(request, Reply::Overloaded { retry_after_ms: RETRY_AFTER_MS });
+        }
+    }
+
+    /// When waiting requests are due for a block although others are in flight. The host should
+    /// call [`Replica::handle_tick`] then.
+    #[must_use]
+    pub fn next_block_in(&self) -> Option<Duration> {
+        let last = self.in_flight.back().filter(|_| !self.pending.is_queue_empty())?;
+        Some(self.pace.interval()?.saturating_sub(self.time_since(last.proposed_ms)))
+    }
+
+    pub(crate) fn time_since(&self, then_ms: u64) -> Duration {
+        Duration::from_millis(self.now_ms().saturating_sub(then_ms))
+    }
+
+    fn queue_batch(&mut self, request: RequestId, batch: Batch) {
         if let Err(error) = self.ledger.admit_batch(&batch) {
             return self.reply(request, Reply::Refused(error));
         }
@@ -58,6 +95,7 @@ impl Replica {
             let (bytes, limit) = (bytes.len(), ITEM_BYTES_MAX);
             return self.reply(request, Reply::TooLarge { bytes, limit });
         }
+        self.batch_order.note_queued(&batch.signature);
         self.pending.push(request, Item::Batch(batch), bytes);
     }
 
@@ -125,10 +163,14 @@ impl Replica {
         push(&mut self.reads, request);
     }
 
-    /// Does what is due for a leader. Returns whether it gave the engine something to do.
+    /// Does what is due for a leader. Returns whether it replied, or gave the engine something to do.
     pub(crate) fn lead(&mut self) -> bool {
         if !self.accepts_requests() {
             return false;
+        }
+        if let Some(request) = self.batch_order.take_overdue(self.now_ms()) {
+            self.reply(request, Reply::Overloaded { retry_after_ms: 0 });
+            return true;
         }
         let mut gave = false;
         if self.reads.want_later() {
@@ -147,6 +189,7 @@ impl Replica {
     /// Refuses everything that was not proposed, because this replica does not lead any longer.
     pub(crate) fn refuse_waiting(&mut self) {
         let mut requests = self.pending.clear();
+        requests.extend(self.batch_order.clear());
         requests.extend(self.reads.clear());
         for request in requests {
             self.refuse(request);
@@ -229,7 +272,8 @@ impl Replica {
         if needs_provable || waits && present > self.expected_time.plus_ms(step_ms_max) {
             return self.propose(without_requests(clocks, None), present);
         }
-        if waits && (idle || self.pending.fills_a_block()) {
+        let is_paced = self.next_block_in() == Some(Duration::ZERO);
+        if waits && (idle || is_paced || self.pending.fills_a_block()) {
             let gathered = self.pending.gather(clocks);
             return self.propose(gathered, present);
         }
@@ -259,12 +303,16 @@ impl Replica {
             for request in requests.ids() {
                 self.refuse(request);
             }
+            if !requests.batches.is_empty() {
+                // Later batches may depend on these.
+                self.refuse_waiting();
+            }
             return false;
         };
         let step_ms_max = self.ledger.parameters().time_step_ms_max;
         let reached = present.min(self.expected_time.plus_ms(step_ms_max));
         self.expected_time = self.expected_time.max(reached);
-        self.in_flight.push_back(InFlight { position, body, requests });
+        self.in_flight.push_back(InFlight { position, proposed_ms: self.now_ms(), body, requests });
         true
     }
 }

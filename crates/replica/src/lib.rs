@@ -10,6 +10,7 @@
 //! handle_tick(Now)                              every tick_ms or more often
 //! handle_peer(from: u16, PeerMessage)           -> Result<(), PeerError>
 //! handle_submit(RequestId, Batch)               the host has verified the signature
+//! handle_submit_after(.., Vec<Signature>)       the same, but only after those batches
 //! handle_delivery(RequestId, Delivery)
 //! handle_read(RequestId)
 //! handle_read_after(RequestId, TimeMs)          reads a state with a later block time
@@ -42,6 +43,7 @@
 
 pub mod replica;
 
+mod batch_order;
 mod checkpoints;
 mod clock;
 mod drive;
@@ -52,6 +54,8 @@ mod health;
 mod lead;
 mod leave;
 mod membership;
+
+mod pace;
 mod pending;
 mod reads;
 mod recovery;

@@ -67,6 +67,7 @@ impl Requests {
 #[derive(Debug)]
 pub(crate) struct InFlight {
     pub position: LogPosition,
+    pub proposed_ms: u64,
     pub body: Body,
     pub requests: Requests,
 }

@@ -40,6 +40,7 @@ use std::sync::Arc;
 use tributary_ledger::{Genesis, Ledger};
 use tributary_types::{BlockHeight, Hash, TimeMs};
 
+use crate::batch_order::BatchOrder;
 use crate::checkpoints::{Checkpoints, first_offset};
 use crate::clock::Clocks;
 use crate::config::{ReplicaConfig, Restored, StartError};
@@ -48,7 +49,9 @@ use crate::effect::{Effect, Fatality, Now, ReplicaStatus, Reply, RequestId};
 use crate::engine::{Engine, LogPosition, Tail};
 use crate::external_key::ExternalKey;
 use crate::handover::Handover;
+use crate::lead::BLOCK_PACE;
 use crate::membership::Membership;
+use crate::pace::Pace;
 use crate::pending::{InFlight, Pending};
 use crate::reads::Reads;
 use crate::recovery::{check_bodies, check_replay, recover_ledger};
@@ -78,6 +81,8 @@ pub struct Replica {
     pub(crate) handover: Handover,
     pub(crate) pending: Pending,
     pub(crate) in_flight: VecDeque<InFlight>,
+    pub(crate) batch_order: BatchOrder,
+    pub(crate) pace: Pace,
     pub(crate) reads: Reads,
     pub(crate) checkpoints: Checkpoints,
     /// A verified state. The engine may install it when it receives its announcement.
@@ -161,6 +166,8 @@ impl Replica {
             handover: Handover::default(),
             pending: Pending::new(config.limits),
             in_flight: VecDeque::new(),
+            batch_order: BatchOrder::default(),
+            pace: BLOCK_PACE,
             reads: Reads::default(),
             checkpoints: Checkpoints::new(config.limits, offset, saved),
             verified_snapshot: None,

@@ -26,6 +26,7 @@ use crate::limits::{
     ACKNOWLEDGE_WAIT, CONNECT_WAIT, FRAME_BYTES_MAX, LINK_REQUESTS_MAX, WRITE_BYTES_MAX,
 };
 use crate::outage::Outage;
+use crate::protocol::Protocol;
 use crate::queue::{FrameSender, NotQueued};
 use crate::refusals::RefusalLog;
 use crate::socket::{BindError, bind, close, take_large_datagrams, transport_config};
@@ -273,6 +274,14 @@ impl PeerLink {
     /// [`RequestError::NotConnected`].
     pub async fn is_of_first_release(&self) -> Result<bool, RequestError> {
         Ok(!crate::trust::exchange::is_supported(&self.connected().await?.connection))
+    }
+
+    /// Whether the peer is connected, and its program is newer than release 0.2. Only an endpoint
+    /// [with typed errors](Endpoint::with_typed_errors) learns that.
+    #[must_use]
+    pub fn is_after_second_release(&self) -> bool {
+        let session = self.session.borrow();
+        session.as_ref().is_some_and(|it| Protocol::of(&it.connection) >= Protocol::TypedErrors)
     }
 
     /// The reason, if the last attempt to connect failed because this end's or the peer's

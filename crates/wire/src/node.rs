@@ -12,6 +12,8 @@ use crate::canonical::{self, Canonical};
 use crate::query::{Answer, Query};
 use crate::refusal::RefusalCause;
 
+/// Most batches that one [`NodeRequest::SubmitAfter`] names.
+pub const EARLIER_BATCHES_MAX: usize = 15;
 /// Most deliveries in one request.
 pub const DELIVERIES_PER_REQUEST_MAX: usize = 64;
 /// How long a node may hold a [`NodeRequest::Outgoing`] request open, in ms.
@@ -87,6 +89,9 @@ pub enum NodeRequestOf<B> {
     /// From nodes that host the chain: asks for sealed pages. Any replica answers. The caller must
     /// check their hashes.
     SealedPages { chain: ChainId, pages: Vec<Canonical<SealedInfo>> },
+    /// From routers: as `Submit`, but the batch executes only after the batches with these
+    /// signatures. If this leader does not get them soon, it answers `Overloaded`.
+    SubmitAfter { batch: Canonical<B>, after: Vec<Signature> },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

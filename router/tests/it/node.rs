@@ -3,13 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 use tributary_chain::Batch;
 use tributary_ledger::RoutesProof;
 use tributary_transport::{Handler, Identity};
-use tributary_types::{Amount, BlockHeight, ChainId, OutcomeCode, PaymentId, Receipt, TimeMs};
+use tributary_types::{
+    Amount, BlockHeight, ChainId, OutcomeCode, PaymentId, Receipt, Signature, TimeMs,
+};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, Submitted};
 use tributary_wire::query::{Answer, AnswerValue, Query, ReplicaStatus};
 use tributary_wire::{RefusalCause, decode, encode};
@@ -37,6 +40,7 @@ pub enum Fault {
 pub struct Received {
     pub validator: u16,
     pub batch: Batch,
+    pub after: Vec<Signature>,
 }
 
 impl Received {
@@ -53,6 +57,8 @@ impl Received {
 pub struct ScriptedChain {
     /// The validator that leads.
     pub leader: Option<u16>,
+    /// How long a batch takes to arrive.
+    pub delay: Duration,
     /// Faults of the next batches.
     pub faults: VecDeque<Fault>,
     /// All received batches, also those that failed.
@@ -60,6 +66,7 @@ pub struct ScriptedChain {
     /// All executed ids, in order.
     pub executed: Vec<PaymentId>,
     known: BTreeSet<PaymentId>,
+    signatures: Vec<Signature>,
     height: u64,
 }
 
@@ -129,12 +136,18 @@ pub struct Node {
 }
 
 impl Node {
-    async fn submit(&self, batch: Batch) -> NodeReply {
+    async fn submit(&self, batch: Batch, after: Vec<Signature>) -> NodeReply {
         let chain = batch.chain;
-        let received = Received { validator: self.validator, batch };
+        let delay = self.world.with(chain, |state| state.delay);
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
+        }
+        let received = Received { validator: self.validator, batch, after };
         let fault = self.world.with(chain, |state| {
             state.received.push(received.clone());
-            if state.leader == Some(self.validator) {
+            if !received.after.iter().all(|it| state.signatures.contains(it)) {
+                Err(NodeError::Overloaded { retry_after_ms: 0 })
+            } else if state.leader == Some(self.validator) {
                 Ok(state.faults.pop_front())
             } else {
                 Err(NodeError::NotLeader { chain, leader: state.leader })
@@ -164,6 +177,7 @@ impl Node {
         let chain = received.batch.chain;
         self.world.with(chain, |state| {
             state.height += 1;
+            state.signatures.push(received.batch.signature);
             let mut receipts = Vec::new();
             for id in received.ids() {
                 let replay = !state.known.insert(id);
@@ -225,7 +239,8 @@ impl Handler for Node {
 
     async fn request(self: Arc<Self>, _: Arc<Identity>, payload: Bytes) -> Result<Vec<u8>, String> {
         let reply = match decode(&payload).map_err(|error| error.to_string())? {
-            NodeRequest::Submit(batch) => self.submit(batch.0).await,
+            NodeRequest::Submit(batch) => self.submit(batch.0, Vec::new()).await,
+            NodeRequest::SubmitAfter { batch, after } => self.submit(batch.0, after).await,
             NodeRequest::Query { chain, query }
             | NodeRequest::QueryOfChains { chain, query, .. }
             | NodeRequest::MerchantQuery { chain, query, .. } => self.query(chain, &query),

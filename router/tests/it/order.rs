@@ -1,6 +1,7 @@
 //! Joined requests, the order of payments, and retries under the same ids.
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::record::DocumentFingerprint;
@@ -95,6 +96,45 @@ async fn payments_of_one_payer_stay_in_order_and_execute_once_despite_faults() {
     }
     cluster.world.with(CHAIN, |chain| {
         assert_eq!(chain.executed, (0..30).map(id).collect::<Vec<_>>());
+        assert!(chain.faults.is_empty());
+    });
+}
+
+#[tokio::test]
+async fn a_distant_chain_gets_several_batches_at_once_and_faults_keep_their_order() {
+    let cluster = Cluster::start(RouterLimits::default()).await;
+    cluster.world.with(CHAIN, |chain| chain.delay = Duration::from_millis(10));
+    let front_end = cluster.front_end("a");
+    for number in 0..10 {
+        assert!(front_end.pay_one(payment(number)).await.is_ok());
+    }
+    let faults = [
+        Fault::Hold,
+        Fault::Error(NodeError::Overloaded { retry_after_ms: 1 }),
+        Fault::ExecuteAndForget,
+        Fault::Error(NodeError::OutcomeUnknown),
+        Fault::ExecuteAndFallSilent { next_leader: 1 },
+    ];
+    cluster.world.with(CHAIN, |chain| chain.faults = VecDeque::from(faults));
+    let first_attempt = |number| {
+        cluster
+            .world
+            .with(CHAIN, |chain| chain.received.iter().find(|it| it.ids() == [id(number)]).cloned())
+    };
+    let (mut asked, mut earlier) = (Vec::new(), Vec::new());
+    for number in 10..15 {
+        asked.push(cluster.begin_payment(&front_end, payment(number)).await);
+        eventually(|| first_attempt(number).is_some()).await;
+        let received = first_attempt(number).unwrap();
+        assert_eq!(received.after, earlier);
+        earlier.push(received.batch.signature);
+    }
+    cluster.world.release();
+    for asked in asked {
+        assert!(asked.await.unwrap().unwrap().receipt.code.is_committed());
+    }
+    cluster.world.with(CHAIN, |chain| {
+        assert_eq!(chain.executed, (0..15).map(id).collect::<Vec<_>>());
         assert!(chain.faults.is_empty());
     });
 }

@@ -77,7 +77,8 @@ use tributary_ledger::{Genesis, Ledger, ShapeProof};
 use tributary_replica::ExecutedBlock;
 use tributary_types::codec::decode_exact;
 use tributary_types::payment::Payment;
-use tributary_types::{BlockHeight, ChainId, Hash, OutcomeCode, TimeMs};
+use tributary_types::{BlockHeight, ChainId, Hash, OutcomeCode, Signature, TimeMs};
+use tributary_wire::node::Submitted;
 use tributary_wire::router::Outcome;
 
 use crate::auditor::Auditor;
@@ -228,12 +229,12 @@ impl Checks {
             Err(text) => return self.violate("agreement", text),
         }
         self.blocks += 1;
-        self.order.executed(header);
         let time = self.time.executed(header, now);
         self.check("time", time);
         let Ok(body) = decode_exact::<Body>(&block.body) else {
             return self.violate("agreement", "an executed body does not decode".to_owned());
         };
+        self.order.executed(header, &body);
         let once = self.once.executed(header.chain, &body, &block.outcomes);
         self.check("once", once);
         let accounts = self.accounts.executed(header, &body, &block.outcomes, &mut self.tally);
@@ -344,6 +345,11 @@ impl Checks {
     /// A router replies to a request with these outcomes of its payments.
     pub fn replied(&mut self, outcomes: impl Iterator<Item = (Payment, Outcome)>) {
         self.order.replied(outcomes);
+    }
+
+    /// A leader has executed a batch that named these earlier ones.
+    pub fn executed_after(&mut self, batch: &Submitted, earlier: &[Signature]) {
+        self.order.executed_after(batch, earlier);
     }
 
     /// An order with a known outcome was submitted again.

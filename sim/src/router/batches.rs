@@ -1,5 +1,6 @@
 //! Signs batches, and sends the same bytes to the leader of the chain until [`RetryState`] or the
-//! number of attempts ends that.
+//! number of attempts ends that. A first attempt names the chain's other first attempts that are
+//! open, and must execute after them.
 
 use std::sync::Arc;
 
@@ -7,8 +8,9 @@ use tributary_chain::Batch;
 use tributary_decisions::router::request_part::RequestPart;
 use tributary_decisions::router::retry_state::{NextStep, RetryState};
 use tributary_ledger::rules_version::RULES_WITH_KEY_ALIASES;
-use tributary_types::{ChainId, Encode, InstitutionId};
+use tributary_types::{ChainId, Encode, InstitutionId, Signature};
 use tributary_wire::BatchOutcomes;
+use tributary_wire::node::EARLIER_BATCHES_MAX;
 use tributary_wire::router::{Outcome, RouterError};
 
 use super::Router;
@@ -31,6 +33,9 @@ pub(super) struct PendingBatch {
     origin: Origin,
     chain: ChainId,
     bytes: Arc<[u8]>,
+    signature: Signature,
+    /// What the last attempt named.
+    after: Vec<Signature>,
     retry_state: RetryState,
     attempt: u32,
     /// The open call; zero for none.
@@ -81,9 +86,15 @@ impl Router {
         let forgery = liars::clients::remember_and_forge(&signed, context);
         let mut bytes = signed.to_bytes();
         liars::garble(&mut bytes, context);
-        self.begin(origin, chain, bytes, context);
+        self.begin(origin, chain, bytes, signed.signature, context);
         if let Some(it) = forgery {
-            self.begin(Origin::Forged(it.lie), it.chain, it.batch.to_bytes(), context);
+            self.begin(
+                Origin::Forged(it.lie),
+                it.chain,
+                it.batch.to_bytes(),
+                it.batch.signature,
+                context,
+            );
         }
     }
 
@@ -108,7 +119,13 @@ impl Router {
                 let step = batch.retry_state.handle_node_error(&error);
                 return self.retry(task, step, context);
             }
-            Answer::Receipts(submitted) => BatchOutcomes::new(submitted),
+            Answer::Receipts(submitted) => {
+                if !batch.after.is_empty() {
+                    context.trace.count("router: a batch behind others");
+                }
+                context.checks.executed_after(&submitted, &batch.after);
+                BatchOutcomes::new(submitted)
+            }
             _ => None,
         };
         match outcomes {
@@ -117,10 +134,26 @@ impl Router {
         }
     }
 
-    fn begin(&mut self, origin: Origin, chain: ChainId, bytes: Vec<u8>, context: &mut Context) {
+    fn begin(
+        &mut self,
+        origin: Origin,
+        chain: ChainId,
+        bytes: Vec<u8>,
+        signature: Signature,
+        context: &mut Context,
+    ) {
         let retry_state = RetryState::new(chain, u64::from(ATTEMPTS_MAX) * ATTEMPT_US / 1_000);
         let bytes = bytes.into();
-        let batch = PendingBatch { origin, chain, bytes, retry_state, attempt: 0, call: 0 };
+        let batch = PendingBatch {
+            origin,
+            chain,
+            bytes,
+            signature,
+            after: Vec::new(),
+            retry_state,
+            attempt: 0,
+            call: 0,
+        };
         self.last_task += 1;
         self.batches.insert(self.last_task, batch);
         self.attempt(self.last_task, context);
@@ -129,7 +162,15 @@ impl Router {
     fn attempt(&mut self, task: u64, context: &mut Context) {
         let Some(mut batch) = self.batches.remove(&task) else { return };
         let validator = self.leaders.get(&batch.chain).copied().unwrap_or(0);
-        let ask = Ask::Submit(Arc::clone(&batch.bytes));
+        let open = self.batches.values().filter(|it| {
+            it.chain == batch.chain
+                && it.attempt == 1
+                && it.call != 0
+                && matches!(it.origin, Origin::Part { .. })
+        });
+        let count = if batch.attempt == 0 { EARLIER_BATCHES_MAX } else { 0 };
+        batch.after = open.take(count).map(|it| it.signature).collect();
+        let ask = Ask::Submit(Arc::clone(&batch.bytes), batch.after.clone());
         batch.call = self.ask(batch.chain, validator, ask, context);
         batch.attempt += 1;
         self.set_timer(ATTEMPT_US, task, batch.attempt, context);

@@ -4,7 +4,7 @@
 //! payer in order:
 //!
 //! - All items of one payer on one chain go through the same queue.
-//! - A queue has one batch under way at a time.
+//! - A batch of a queue executes only after those that were sent before it and have no result yet.
 //! - A part is never split over two batches.
 //!
 //! So a part gets all its outcomes or none, and a retry does not change the order.

@@ -280,12 +280,12 @@ impl ChainDriver {
         }
     }
 
-    /// How long to wait for an input: a tick, or less if the ledger has scheduled work before
-    /// that.
+    /// How long to wait for an input: a tick, or less if a block is due before that.
     pub(super) fn max_wait(&self) -> Duration {
         let due = self.replica.ledger().next_due().filter(|_| self.replica.is_leader());
-        let until_due = due.map(|due| due.since_ms(wall_clock()).max(CLOCK_AGE_MS_MAX));
-        until_due.map_or(self.tick, |due| self.tick.min(Duration::from_millis(due)))
+        let until_due = due.map(|due| Duration::from_millis(due.since_ms(wall_clock())));
+        let first = until_due.into_iter().chain(self.replica.next_block_in()).min();
+        first.map_or(self.tick, |it| it.max(Duration::from_millis(CLOCK_AGE_MS_MAX)).min(self.tick))
     }
 
     /// An idle chain waits for one input. A busy one takes inputs that are there already.
@@ -358,9 +358,9 @@ impl ChainDriver {
 
     pub(super) fn take_request(&mut self, request: Request) {
         match request {
-            Request::Submit { batch, received, reply } => {
+            Request::Submit { batch, after, received, reply } => {
                 let id = self.open(PendingRequest::Submit { received, reply });
-                self.replica.handle_submit(id, *batch);
+                self.replica.handle_submit_after(id, *batch, after);
             }
             Request::Deliver { delivery, reply } => {
                 let id = self.open(PendingRequest::Deliver { reply });

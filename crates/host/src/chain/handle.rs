@@ -9,7 +9,7 @@ use tributary_chain::channel::OutboxSlice;
 use tributary_chain::epoch::EpochStart;
 use tributary_chain::{Batch, Delivery};
 use tributary_ledger::sealed::{SealedInfo, SealedPage};
-use tributary_types::{AccountId, ChainId, PublicKey};
+use tributary_types::{AccountId, ChainId, PublicKey, Signature};
 use tributary_wire::node::{NodeError, Submitted};
 
 use super::input::{
@@ -67,10 +67,15 @@ impl ChainHandle {
     }
 
     /// Executes a batch whose signatures are verified.
-    pub async fn submit(&self, batch: Batch, received: Instant) -> Result<Submitted, NodeError> {
+    pub async fn submit(
+        &self,
+        batch: Batch,
+        after: Vec<Signature>,
+        received: Instant,
+    ) -> Result<Submitted, NodeError> {
         let batch = Box::new(batch);
         let unknown = NodeError::OutcomeUnknown;
-        self.call(|reply| Request::Submit { batch, received, reply }, unknown).await
+        self.call(|reply| Request::Submit { batch, after, received, reply }, unknown).await
     }
 
     /// The owner keys of accounts, as of a moment ago.

@@ -79,6 +79,8 @@ pub enum Request {
     /// Execute a batch whose signatures are verified.
     Submit {
         batch: Box<Batch>,
+        /// Of the batches that must execute first.
+        after: Vec<Signature>,
         received: Instant,
         /// Sent when the batch is final.
         reply: ReplySender<Submitted>,

@@ -21,7 +21,10 @@ use tributary_wire::peer::PeerFrame;
 
 pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeError> {
     match (request, peer.role) {
-        (NodeRequest::Submit(batch), Role::Router(institution)) => {
+        (
+            NodeRequest::Submit(batch) | NodeRequest::SubmitAfter { batch, .. },
+            Role::Router(institution),
+        ) => {
             let signer = batch.0.institution;
             if signer == institution {
                 return Ok(());

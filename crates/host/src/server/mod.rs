@@ -24,14 +24,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::watch;
+use tributary_chain::Batch;
 use tributary_decisions::rights::Reader;
 use tributary_ledger::sealed::SealedInfo;
 use tributary_replica::PeerMessage;
 use tributary_service::limits::Limit;
 use tributary_service::{Topology, wall_clock};
 use tributary_transport::{FairLimit, FairPermit, Handler, Identity, Role, Trust};
-use tributary_types::ChainId;
 use tributary_types::codec::decode_shared;
+use tributary_types::{ChainId, Signature};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, SealedRecords};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::Query;
@@ -134,11 +135,8 @@ impl Server {
             return Err(NodeError::Unavailable("the node is stopping".to_owned()));
         }
         match request {
-            NodeRequest::Submit(batch) => {
-                let (chain, share) = (self.chain(batch.0.chain)?, self.trust.share_of(caller));
-                let submitted = self.admission.submit(&share, chain, batch.0).await?;
-                Ok(NodeReply::Submitted(submitted))
-            }
+            NodeRequest::Submit(batch) => self.submit(caller, batch.0, Vec::new()).await,
+            NodeRequest::SubmitAfter { batch, after } => self.submit(caller, batch.0, after).await,
             NodeRequest::Deliver { chain, deliveries } => {
                 let results =
                     deliver::deliver(self.chain(chain)?, &self.cluster.genesis, deliveries).await?;
@@ -193,6 +191,16 @@ impl Server {
             }
             NodeRequest::SealedPages { chain, pages } => self.sealed(caller, chain, pages).await,
         }
+    }
+
+    async fn submit(
+        &self,
+        caller: &Arc<Identity>,
+        batch: Batch,
+        after: Vec<Signature>,
+    ) -> Result<NodeReply, NodeError> {
+        let (chain, share) = (self.chain(batch.chain)?, self.trust.share_of(caller));
+        Ok(NodeReply::Submitted(self.admission.submit(&share, chain, batch, after).await?))
     }
 
     async fn sealed(

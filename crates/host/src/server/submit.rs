@@ -10,8 +10,8 @@ use std::time::Instant;
 use tokio::sync::oneshot;
 use tributary_chain::Batch;
 use tributary_transport::{FairLimit, Identity};
-use tributary_types::{AccountId, Encode as _, Hash, PublicKey};
-use tributary_wire::node::{NodeError, Submitted};
+use tributary_types::{AccountId, Encode as _, Hash, PublicKey, Signature};
+use tributary_wire::node::{EARLIER_BATCHES_MAX, NodeError, Submitted};
 
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS};
 use crate::measure;
@@ -46,7 +46,14 @@ impl Admission {
         peer: &Arc<Identity>,
         chain: &ChainHandle,
         batch: Batch,
+        after: Vec<Signature>,
     ) -> Result<Submitted, NodeError> {
+        if after.len() > EARLIER_BATCHES_MAX {
+            let (found, limit) = (after.len(), EARLIER_BATCHES_MAX);
+            return Err(NodeError::Refused(format!(
+                "{found} earlier batches, at most {limit} are allowed"
+            )));
+        }
         let received = Instant::now();
         chain.check_leads()?;
         let _permit = self.in_progress.acquire(peer, 1).ok_or_else(|| {
@@ -57,7 +64,7 @@ impl Admission {
         let owners = if debited.is_empty() { Vec::new() } else { chain.owners(debited).await? };
         let batch = self.verify(batch, owners).await?;
         let keyed = keyed_items(&batch);
-        let submitted = chain.submit(batch, received).await?;
+        let submitted = chain.submit(batch, after, received).await?;
         self.duplicates.compare(chain, submitted, &keyed).await
     }
 

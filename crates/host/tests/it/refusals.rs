@@ -23,6 +23,10 @@ fn serves(cluster: &Cluster) -> bool {
 fn a_role_does_only_what_it_may() {
     let cluster = Cluster::running(1);
     let batch = open_and_issue(&cluster.genesis, 0..1);
+    let ordered = NodeRequest::SubmitAfter { batch: Canonical(batch.clone()), after: vec![] };
+    let after = vec![batch.signature; 16];
+    let after_too_many = NodeRequest::SubmitAfter { batch: Canonical(batch.clone()), after };
+    assert!(serves(&cluster));
     let submit = NodeRequest::Submit(Canonical(batch));
     let deliver = NodeRequest::Deliver { chain: CHAIN, deliveries: vec![] };
     let stranger = Role::Router(InstitutionId::new(8));
@@ -30,6 +34,9 @@ fn a_role_does_only_what_it_may() {
         (Role::Relay, &submit, true),
         (Role::Node, &submit, true),
         (stranger, &submit, false),
+        (Role::Relay, &ordered, true),
+        (stranger, &ordered, false),
+        (Role::Router(crate::cluster::BANK), &after_too_many, false),
         (stranger, &deliver, true),
     ] {
         // A node may connect if the topology has its name.

@@ -21,6 +21,7 @@ use crate::fixture::{START, config, genesis, open_and_issue};
 /// The faults of the network.
 #[derive(Clone, Copy)]
 pub struct Network {
+    pub delay_ms_min: u64,
     pub delay_ms_max: u64,
     /// Lost messages of a thousand.
     pub loss_permille: u64,
@@ -93,7 +94,7 @@ impl Cluster {
     pub fn with_genesis(genesis: Genesis, configs: Vec<ReplicaConfig>, seed: u64) -> Self {
         let mut cluster = Self {
             genesis,
-            network: Network { delay_ms_max: 5, loss_permille: 0 },
+            network: Network { delay_ms_min: 1, delay_ms_max: 5, loss_permille: 0 },
             replies: BTreeMap::new(),
             nodes: Vec::new(),
             events: BTreeMap::new(),

@@ -202,7 +202,8 @@ impl Cluster {
         if lost || usize::from(to) >= self.nodes.len() || self.cut.contains(&(from, to)) {
             return;
         }
-        let delay_ms = 1 + self.draw(self.network.delay_ms_max);
+        let least = self.network.delay_ms_min;
+        let delay_ms = least + self.draw(self.network.delay_ms_max - least + 1);
         self.after(delay_ms, to, Event::Arrive { from, bytes });
     }
 

@@ -18,6 +18,7 @@ mod handover;
 mod hostile;
 mod leading;
 mod membership;
+mod pipelining;
 mod recovery;
 mod sealed;
 mod snapshots;

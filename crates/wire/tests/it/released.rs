@@ -57,6 +57,7 @@ const LATER: &[(&str, &str, &str)] = &[
     ("NodeRequest", "MerchantQuery", NEW_REQUEST),
     ("NodeRequest", "Generation", "not sent to a peer whose handshake is of the release"),
     ("NodeReply", "Generation", NEW_REPLY),
+    ("NodeRequest", "SubmitAfter", "sent only to a node whose handshake has typed errors"),
     ("NodeRequest", "SnapshotPart", "sent only to a node that has offered a streamed snapshot"),
     ("NodeReply", "SnapshotPart", NEW_REPLY),
     ("NodeRequest", "Epochs", "a new request: a peer that refuses it has no restored data"),

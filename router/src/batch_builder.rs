@@ -1,0 +1,139 @@
+//! Joins the parts of many requests into one signed batch, and gives each its outcomes.
+
+use std::sync::Arc;
+
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tributary_chain::Batch;
+use tributary_chain::batch::{
+    BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX, OwnerSignature,
+};
+use tributary_chain::terms::{self, PaymentTerms};
+use tributary_decisions::router::request_part::{RequestPart, payment_index};
+use tributary_types::ChainId;
+use tributary_wire::BatchOutcomes;
+use tributary_wire::router::RouterError;
+
+use crate::batch_queue::{PartResult, Signer, Urgency};
+use crate::part_outcomes::PartOutcomes;
+
+/// Most canonical bytes of a batch that joins several requests. This is less than a node accepts: a
+/// node refuses a batch as a whole, so one large request would fail all others in it. A single
+/// request above this limit gets a batch of its own, and the node decides.
+const BATCH_BYTES_MAX: usize = 3 << 20;
+
+/// A part that waits for its batch.
+pub(crate) struct QueuedPart {
+    pub part: RequestPart,
+    pub urgency: Urgency,
+    /// Canonical bytes of the part in a batch.
+    pub bytes: usize,
+    pub result_sender: oneshot::Sender<PartResult>,
+    /// Held until the part has its outcomes.
+    pub permit: OwnedSemaphorePermit,
+}
+
+/// The next batch.
+#[derive(Default)]
+pub(crate) struct BatchBuilder {
+    /// The items of all parts.
+    pub joined: RequestPart,
+    pub parts: Vec<BatchedPart>,
+    /// Of `joined`.
+    payments_and_legs: usize,
+    terms_bytes: usize,
+    /// Canonical bytes of `joined`.
+    pub bytes: usize,
+    pub is_urgent: bool,
+}
+
+/// What is left of a part once its items are in `joined`.
+pub(crate) struct BatchedPart {
+    /// Number of its operations.
+    operations: usize,
+    /// Number of its payments.
+    payments: usize,
+    result_sender: oneshot::Sender<PartResult>,
+    permit: OwnedSemaphorePermit,
+}
+
+impl BatchBuilder {
+    /// Whether one more payment fits.
+    pub fn has_room(&self) -> bool {
+        self.payments_and_legs < BATCH_PAYMENTS_MAX && self.bytes < BATCH_BYTES_MAX
+    }
+
+    pub fn has_room_for(&self, part: &RequestPart, bytes: usize) -> bool {
+        self.joined.operations.len() + part.operations.len() <= BATCH_OPERATIONS_MAX
+            && self.payments_and_legs + part.payments_and_legs() <= BATCH_PAYMENTS_MAX
+            && self.terms_bytes + terms::bytes_max(&part.terms) <= BATCH_TERMS_BYTES_MAX
+            && self.bytes + bytes <= BATCH_BYTES_MAX
+    }
+
+    pub fn add(&mut self, queued: QueuedPart) {
+        let QueuedPart { part, urgency, bytes, result_sender, permit } = queued;
+        if result_sender.is_closed() {
+            // The request was cancelled, and its part was not sent yet.
+            return;
+        }
+        let (operations, payments) = (part.operations.len(), part.payments.len());
+        self.is_urgent |= urgency == Urgency::EndsPause;
+        self.bytes += bytes;
+        self.terms_bytes += terms::bytes_max(&part.terms);
+        self.payments_and_legs += part.payments_and_legs();
+        if self.parts.is_empty() {
+            self.joined = part;
+        } else {
+            let before = payment_index(self.joined.payments.len());
+            let shifted =
+                |it: OwnerSignature| OwnerSignature { payment: before + it.payment, ..it };
+            self.joined.owner_signatures.extend(part.owner_signatures.into_iter().map(shifted));
+            let shifted = |it: PaymentTerms| PaymentTerms { payment: before + it.payment, ..it };
+            self.joined.terms.extend(part.terms.into_iter().map(shifted));
+            self.joined.operations.extend(part.operations);
+            self.joined.payments.extend(part.payments);
+        }
+        self.parts.push(BatchedPart { operations, payments, result_sender, permit });
+    }
+
+    /// Gives every part this error, and sends nothing.
+    pub fn fail(self, error: RouterError) {
+        distribute(self.parts, Err(error));
+    }
+
+    /// `None` if there is nothing to send: all requests are cancelled, or have the key's error.
+    pub async fn sign(self, chain: ChainId, signer: &Signer) -> Option<(Batch, Vec<BatchedPart>)> {
+        let Self { joined, parts, .. } = self;
+        if parts.is_empty() {
+            return None;
+        }
+        let RequestPart { operations, payments, owner_signatures, terms } = joined;
+        let in_use = signer.key_in_use();
+        let (key, empty) = (in_use.public(), Batch::empty(chain, signer.institution));
+        let batch = Batch { key, operations, payments, owner_signatures, terms, ..empty };
+        match in_use.sign(&batch.signing_hash(&signer.cluster)).await {
+            Ok(signature) => Some((Batch { signature, ..batch }, parts)),
+            Err(error) => {
+                distribute(parts, Err(RouterError::unsigned(&error)));
+                None
+            }
+        }
+    }
+}
+
+/// Gives every request its outcomes. Those of all operations come first.
+pub(crate) fn distribute(parts: Vec<BatchedPart>, result: Result<BatchOutcomes, RouterError>) {
+    let result = result.map(Arc::new);
+    let (mut next_operation, mut next_payment) = (0, parts.iter().map(|it| it.operations).sum());
+    for BatchedPart { operations, payments, result_sender, permit } in parts {
+        let operations = next_operation..next_operation + operations;
+        let payments = next_payment..next_payment + payments;
+        (next_operation, next_payment) = (operations.end, payments.end);
+        let part_result = match &result {
+            Ok(batch) => Ok(PartOutcomes { batch: Arc::clone(batch), operations, payments }),
+            Err(error) => Err(error.clone()),
+        };
+        drop(permit);
+        // The request may be cancelled by now. The outcome is in the block all the same.
+        drop(result_sender.send(part_result));
+    }
+}
