@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use axum::http::HeaderMap;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tributary_client::Client;
 
 use crate::api_keys::{ApiKeys, UsedKey};
@@ -14,6 +14,7 @@ use crate::catalogue::Code;
 use crate::chain_watch::ChainWatch;
 use crate::event::Newest;
 use crate::join::Joiner;
+use crate::limits::HTTP2_REQUESTS_MAX;
 use crate::names::Names;
 use crate::problem::Problem;
 use crate::room::Room;
@@ -31,6 +32,7 @@ pub struct Api {
     pub(crate) plain: Joiner,
     pub(crate) keyed: Joiner,
     pub(crate) room: Room,
+    pub(crate) http2_requests: Arc<Semaphore>,
     pub(crate) newest: Newest,
     pub(crate) chains: ChainWatch,
     pub(crate) has_schemes: AtomicBool,
@@ -50,6 +52,7 @@ impl Api {
             plain,
             keyed,
             room: Room::of_gateway(),
+            http2_requests: Arc::new(Semaphore::new(HTTP2_REQUESTS_MAX)),
             newest,
             chains: ChainWatch::default(),
             has_schemes: false.into(),

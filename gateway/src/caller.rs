@@ -13,7 +13,9 @@ use crate::api::Api;
 use crate::api_keys::{ApiKey, Rights, Scope, UsedKey};
 use crate::catalogue::Code;
 use crate::headers::preferred_wait;
-use crate::limits::{BODY_BYTES_MAX, REQUEST_BYTES_MIN, WAIT_DEFAULT, WAIT_MAX, WAIT_MIN};
+use crate::limits::{
+    BODY_BYTES_MAX, HEAD_BYTES_MAX, REQUEST_BYTES_MIN, WAIT_DEFAULT, WAIT_MAX, WAIT_MIN,
+};
 use crate::problem::Problem;
 use crate::room::{self, Place};
 use crate::sessions::Session;
@@ -121,6 +123,11 @@ pub fn not_its_merchant() -> Problem {
     Code::Forbidden.because("a merchant's key reads that merchant and its payments, and no more")
 }
 
+/// Room for a request's head, from the share of its API key. `None` also without a valid key.
+pub fn room_for_head(headers: &HeaderMap, api: &Api) -> Option<Place> {
+    room::take(&api_key(headers, api).ok()?.room.bytes, &api.room.bytes, HEAD_BYTES_MAX)
+}
+
 fn api_key(headers: &HeaderMap, api: &Api) -> Result<Arc<UsedKey>, Problem> {
     let value = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let bearer =
@@ -131,9 +138,12 @@ fn api_key(headers: &HeaderMap, api: &Api) -> Result<Arc<UsedKey>, Problem> {
     api.used_key(text)
 }
 
+pub fn declared_length(headers: &HeaderMap) -> Option<usize> {
+    headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+}
+
 fn body_bytes(headers: &HeaderMap) -> Result<usize, Problem> {
-    let length = headers.get(header::CONTENT_LENGTH).and_then(|it| it.to_str().ok()?.parse().ok());
-    match length {
+    match declared_length(headers) {
         _ if headers.contains_key(header::TRANSFER_ENCODING) => Ok(BODY_BYTES_MAX),
         Some(bytes) if bytes > BODY_BYTES_MAX => Err(too_large()),
         bytes => Ok(bytes.unwrap_or(0).max(REQUEST_BYTES_MIN)),

@@ -8,7 +8,7 @@ use tributary_service::limits::Limit;
 use tributary_service::status::ProcessStatus;
 
 use crate::api::Api;
-use crate::limits::{CONNECTIONS_MAX, WEBHOOKS_MAX};
+use crate::limits::{CONNECTIONS_MAX, HTTP2_REQUESTS_MAX, WEBHOOKS_MAX};
 use crate::room::Room;
 use crate::tls::Tls;
 
@@ -74,6 +74,8 @@ fn add_limits(status: &mut ProcessStatus, api: &Api, connections: &Semaphore) {
     add(Limit::GATEWAY_PAGES_OF_KEY, used.pages, max.pages);
     let open = CONNECTIONS_MAX - connections.available_permits();
     add(Limit::GATEWAY_CONNECTIONS, open, CONNECTIONS_MAX);
+    let requests = HTTP2_REQUESTS_MAX - api.http2_requests.available_permits();
+    add(Limit::GATEWAY_HTTP2_REQUESTS, requests, HTTP2_REQUESTS_MAX);
     // The task that delivers logs why the directory cannot be read.
     if let Some(Ok(all)) = api.webhooks.as_ref().map(|it| it.store.all()) {
         add(Limit::GATEWAY_WEBHOOKS, all.len(), WEBHOOKS_MAX);

@@ -2,13 +2,14 @@
 //!
 //! The way of a request:
 //!
-//! 1. `server` accepts the connection, with `tls` unless it is on loopback.
+//! 1. `server` accepts the connection, with `tls` unless it is on loopback, and speaks HTTP/1.1
+//!    or HTTP/2 on it.
 //! 2. `caller` finds the request's API key in [`api_keys`], or in a browser's [`sessions`].
 //! 3. `input` reads body, query and path within the [`limits`].
 //! 4. A function of `routes` finds the accounts (`accounts`) and makes payments.
 //! 5. `submit` sends them, under load together (`join`), and makes of the SDK's
 //!    result a `payment` or a `problem`.
-//! 6. `unread` discards the body of a request that was refused before it was read.
+//! 6. `server` discards the body of a request that was refused before it was read.
 //!
 //! The gateway decides nothing about money and remembers no payment. Any number of gateways may
 //! run, and a request may be repeated at another one. Only `webhooks` keeps state, in files.
@@ -24,7 +25,6 @@ mod chain_watch;
 mod health;
 mod server;
 mod tls;
-mod unread;
 
 mod api;
 mod caller;

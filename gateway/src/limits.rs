@@ -4,10 +4,10 @@ use std::time::Duration;
 
 pub const CONNECTIONS_MAX: usize = 16_384;
 /// Of the request line and all headers.
-pub const HEAD_BYTES_MAX: usize = 32 << 10;
+pub const HEAD_BYTES_MAX: u32 = 32 << 10;
 /// For the TLS handshake, the next request's head, and its body, each.
 pub const READ_TIME_MAX: Duration = Duration::from_secs(30);
-/// A peer that takes no bytes for this long is disconnected.
+/// A peer that takes no bytes for this long is disconnected. With HTTP/2 it holds for each stream.
 pub const WRITE_TIME_MAX: Duration = Duration::from_secs(30);
 /// Of what a caller still sends after an early refusal. Beyond these, its connection is reset.
 pub const DISCARD_BYTES_MAX: u64 = 64 << 20;
@@ -15,6 +15,27 @@ pub const DISCARD_TIME_MAX: Duration = Duration::from_secs(30);
 pub const DISCARD_SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How often the files of the HTTPS certificate are read.
 pub const HTTPS_READ_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Requests under way on one connection.
+pub const HTTP2_STREAMS_MAX: u32 = 1_024;
+/// A connection can always have this many, so that no caller can keep a browser out.
+pub const HTTP2_STREAMS_MIN: usize = 8;
+/// The further requests of all connections. Beyond it, a request needs room of its API key.
+pub const HTTP2_REQUESTS_MAX: usize = 16_384;
+/// Requests of one connection that are cancelled or refused within the interval. One more ends it.
+pub const HTTP2_RESETS_MAX: usize = 2_048;
+pub const HTTP2_RESET_INTERVAL: Duration = Duration::from_secs(10);
+/// Streams of one connection that break the protocol. One more ends it.
+pub const HTTP2_STREAM_ERRORS_MAX: usize = 1_024;
+/// What a caller may send before the gateway has read it.
+pub const HTTP2_STREAM_WINDOW_BYTES: u32 = 1 << 20;
+pub const HTTP2_CONNECTION_WINDOW_BYTES: u32 = 2 << 20;
+/// Of one reply, waiting for the socket.
+pub const HTTP2_SEND_BYTES_MAX: usize = 128 << 10;
+/// A body without a length counts as small if it ends within this time and [`REQUEST_BYTES_MIN`].
+pub const HTTP2_SMALL_BODY_TIME_MAX: Duration = Duration::from_secs(5);
+/// A closing connection without requests waits this long for its caller.
+pub const HTTP2_CLOSE_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// The pause between two reads of all chains. The second is for programs that have no events.
 pub const CHAIN_READ_INTERVAL: Duration = Duration::from_millis(250);

@@ -26,6 +26,8 @@ const CONNECT_REPORT_INTERVAL: Duration = Duration::from_secs(5);
 const WAITING: &str = "waiting for a router";
 const METRICS: &[(&str, &str)] = &[
     ("tributary_gateway_request_seconds", "From the arrival of a request to its reply."),
+    ("tributary_gateway_connections_total", "Connections of callers, by protocol."),
+    ("tributary_gateway_http2_resets_total", "HTTP/2 requests without a whole reply, by reason."),
     ("tributary_gateway_webhook_attempts_total", "Attempts to deliver a webhook."),
     ("tributary_clearing_cover", "The institution's cover, in units of the currency."),
     ("tributary_clearing_position", "What the others owe it. A debt is negative."),

@@ -1,38 +1,32 @@
-//! Accepts connections and serves HTTP/1.1 on them. A slow or vanished peer loses its connection.
+//! Accepts connections and serves HTTP on them. A slow or vanished peer loses its connection.
 
-use std::convert::Infallible;
+mod connection;
+mod http1;
+mod http2;
+mod unread;
+
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use axum::http::{HeaderValue, header};
-use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::{TokioIo, TokioTimer};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
-use tokio_rustls::TlsAcceptor;
 use tributary_client::Client;
 use tributary_service::settings::Settings as _;
 
 use crate::api::Api;
 use crate::clearing;
 use crate::health::Stage;
-use crate::limits::{
-    CONNECTIONS_MAX, HEAD_BYTES_MAX, READ_TIME_MAX, STOP_WAIT_MAX, WRITE_TIME_MAX,
-};
+use crate::limits::{CONNECTIONS_MAX, STOP_WAIT_MAX};
 use crate::routes::Routes;
 use crate::settings::GatewaySettings;
 use crate::tls::Tls;
-use crate::unread::{Unread, discard_until_closed};
 use crate::webhooks;
 
 /// Connections that wait to be accepted.
@@ -53,7 +47,7 @@ pub struct Gateway {
     tls: Option<Arc<Tls>>,
     connections: Arc<Semaphore>,
     api: Arc<Api>,
-    routes: Routes,
+    routes: Arc<Routes>,
 }
 
 impl Gateway {
@@ -79,7 +73,7 @@ impl Gateway {
         let listener = listen(settings.listen)
             .with_context(|| format!("cannot listen at {}", settings.listen))?;
         let api = Api::new(client, settings)?;
-        let routes = Routes::new(&api, pages(&api, settings));
+        let routes = Arc::new(Routes::new(&api, pages(&api, settings)));
         api.chains.read_all(&api.client).await;
         let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         Ok(Self { address: listener.local_addr()?, listener, tls, connections, api, routes })
@@ -119,7 +113,12 @@ impl Gateway {
             match tokio::select! { next = next => next, () = &mut stop => break } {
                 (place, Ok((stream, peer))) => {
                     let tls = self.tls.as_deref().map(Tls::acceptor);
-                    let served = connection(stream, tls, self.routes.clone(), stopping.subscribe());
+                    let served = connection::serve(
+                        stream,
+                        tls,
+                        Arc::clone(&self.routes),
+                        stopping.subscribe(),
+                    );
                     tokio::spawn(async move {
                         if let Err(error) = served.await {
                             tracing::debug!(%peer, "connection ended: {error:#}");
@@ -150,59 +149,6 @@ fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
-}
-
-async fn connection(
-    mut stream: TcpStream,
-    tls: Option<TlsAcceptor>,
-    routes: Routes,
-    mut stopping: watch::Receiver<()>,
-) -> Result<()> {
-    stream.set_nodelay(true)?;
-    socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(WRITE_TIME_MAX))?;
-    let unread = Arc::<Unread>::default();
-    let served = match tls {
-        None => requests(&mut stream, routes, &unread, &mut stopping).await,
-        Some(tls) => {
-            let stream = tokio::select! {
-                stream = timeout(READ_TIME_MAX, tls.accept(&mut stream)) => stream??,
-                _ = stopping.changed() => return Ok(()),
-            };
-            requests(stream, routes, &unread, &mut stopping).await
-        }
-    };
-    // hyper itself answers a head that is malformed or too long.
-    if unread.is_closing() || served.as_ref().is_err_and(hyper::Error::is_parse) {
-        discard_until_closed(stream).await;
-    }
-    Ok(served?)
-}
-
-async fn requests(
-    stream: impl AsyncRead + AsyncWrite + Unpin,
-    routes: Routes,
-    unread: &Arc<Unread>,
-    stopping: &mut watch::Receiver<()>,
-) -> hyper::Result<()> {
-    let service = service_fn(|request| {
-        let begin = Instant::now();
-        routes.call(unread.follow(request)).map(move |mut response| {
-            unread.answer_with(&mut response);
-            Ok::<_, Infallible>(finish(response, begin))
-        })
-    });
-    let mut served = pin!(
-        http1::Builder::new()
-            .timer(TokioTimer::new())
-            .header_read_timeout(READ_TIME_MAX)
-            .max_buf_size(HEAD_BYTES_MAX)
-            .serve_connection(TokioIo::new(stream), service)
-    );
-    tokio::select! {
-        end = &mut served => return end,
-        _ = stopping.changed() => served.as_mut().graceful_shutdown(),
-    }
-    served.await
 }
 
 fn finish(mut response: axum::response::Response, begin: Instant) -> axum::response::Response {

@@ -18,6 +18,8 @@ use tributary_service::with_causes;
 use crate::limits::HTTPS_READ_INTERVAL;
 use crate::settings::HttpsFiles;
 
+pub const ALPN_HTTP2: &[u8] = b"h2";
+
 pub struct Tls {
     files: HttpsFiles,
     current: RwLock<Certificate>,
@@ -89,7 +91,7 @@ fn read(HttpsFiles { certificate, key }: &HttpsFiles) -> Result<Certificate> {
             .with_no_client_auth()
             .with_single_cert(chain.clone(), secret)
             .with_context(|| format!("{} with {}", certificate.display(), key.display()))?;
-    config.alpn_protocols = vec![b"http/1.1".to_vec()];
+    config.alpn_protocols = vec![ALPN_HTTP2.to_vec(), b"http/1.1".to_vec()];
     Ok(Certificate { chain, ends_ms, acceptor: Arc::new(config).into() })
 }
 

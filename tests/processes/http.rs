@@ -6,6 +6,7 @@ mod access;
 mod clearing;
 mod events;
 mod faults;
+mod http2;
 mod input;
 mod money;
 mod outage;

@@ -116,6 +116,8 @@ limits! {
     ROUTER_QUOTA "router_quota": "payments per second from one front-end", "its further payments",
         "Raise `limits.payments_per_second_max`";
     GATEWAY_CONNECTIONS "gateway_connections": "HTTP connections", "new connections", FIND_CALLER;
+    GATEWAY_HTTP2_REQUESTS "gateway_http2_requests": "HTTP/2 requests under way",
+        "further ones without an API key", FIND_CALLER;
     GATEWAY_BODY_BYTES "gateway_body_bytes": "bytes in request bodies", "further requests",
         FIND_CALLER;
     GATEWAY_BODY_BYTES_OF_KEY "gateway_body_bytes_of_key": "bytes in the bodies of one API key",

@@ -29,9 +29,10 @@ mod description;
 
 use std::sync::Arc;
 
-use axum::Router;
+use axum::body::{Bytes, HttpBody};
 use axum::http::{Method, Request};
 use axum::response::{IntoResponse, Response};
+use axum::{BoxError, Router};
 use futures_util::FutureExt as _;
 use futures_util::future::Either;
 use hyper::service::Service as _;
@@ -43,7 +44,6 @@ use utoipa_axum::routes;
 use crate::api::Api;
 use crate::catalogue::Code;
 use crate::openapi::Head;
-use crate::unread::RequestBody;
 
 pub fn described() -> OpenApiRouter<Arc<Api>> {
     OpenApiRouter::with_openapi(Head::openapi())
@@ -87,9 +87,8 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
 }
 
 /// Finds the handler of a request.
-#[derive(Clone)]
 pub struct Routes {
-    api: Arc<Api>,
+    pub api: Arc<Api>,
     all: TowerToHyperService<Router>,
 }
 
@@ -100,12 +99,23 @@ impl Routes {
     }
 
     /// Payments skip the router and its allocations, because they are most of all requests.
-    pub fn call(&self, request: Request<RequestBody>) -> impl Future<Output = Response> + Send {
-        if request.method() == Method::POST && request.uri() == payments::PATH {
+    pub fn call(
+        &self,
+        request: Request<
+            impl HttpBody<Data = Bytes, Error: Into<BoxError>> + Unpin + Send + 'static,
+        >,
+    ) -> impl Future<Output = Response> + Send {
+        if is_payment(&request) {
             return Either::Left(payments::create_directly(&self.api, request));
         }
         Either::Right(Box::pin(self.all.call(request)).map(IntoResponse::into_response))
     }
+}
+
+/// One payment or a batch, without a query.
+pub fn is_payment<B>(request: &Request<B>) -> bool {
+    let uri = request.uri();
+    request.method() == Method::POST && uri.path() == payments::PATH && uri.query().is_none()
 }
 
 fn router(api: Arc<Api>) -> Router {

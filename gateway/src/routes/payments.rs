@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::body::{Bytes, HttpBody};
 use axum::http::Request;
 use axum::response::{IntoResponse as _, Response};
 use serde::Deserialize;
@@ -24,7 +25,6 @@ use crate::parties::{AccountType, Kind, Party, Side, check_same_type};
 use crate::payment::Payment;
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
-use crate::unread::RequestBody;
 
 pub const PATH: &str = "/v1/payments";
 
@@ -111,7 +111,10 @@ pub async fn create_payment(
 }
 
 /// [`create_payment`], for a request without a query.
-pub async fn create_directly(api: &Arc<Api>, request: Request<RequestBody>) -> Response {
+pub async fn create_directly(
+    api: &Arc<Api>,
+    request: Request<impl HttpBody<Data = Bytes> + Unpin>,
+) -> Response {
     let created = async {
         let caller = Caller::of_api_key(request.headers(), api)?;
         let key = KeyHeader::of(request.headers())?;

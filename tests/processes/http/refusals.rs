@@ -56,10 +56,13 @@ impl Connection {
 }
 
 pub fn tls_client(cluster: &Cluster) -> ClientConnection {
+    ClientConnection::new(Arc::new(tls_config(cluster)), SERVER_NAME.try_into().unwrap()).unwrap()
+}
+
+pub fn tls_config(cluster: &Cluster) -> ClientConfig {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(cluster.path().join("ca/ca.pem")).unwrap()).unwrap();
-    let config = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
-    ClientConnection::new(Arc::new(config), SERVER_NAME.try_into().unwrap()).unwrap()
+    ClientConfig::builder().with_root_certificates(roots).with_no_client_auth()
 }
 
 /// Takes all of a key's room for bodies, until the connections are dropped.

@@ -150,6 +150,8 @@ fn a_gateway_tells_what_it_cannot_reach_and_takes_new_certificates() {
     assert_eq!(probe.limit("gateway_body_bytes"), [128 << 20, 256 << 20]);
     assert_eq!(probe.limit("gateway_body_bytes_of_key"), [128 << 20; 2]);
     assert_eq!(probe.limit("gateway_connections"), [16, 16_384]);
+    assert_eq!(probe.metric("tributary_gateway_connections_total{protocol=\"http/1.1\"}"), 16);
+    assert_eq!(probe.limit("gateway_http2_requests"), [0, 16_384]);
     assert_eq!(probe.limit("gateway_streams"), [0, 2_048]);
     let said = ["this machine's gateway has 134217728 of", "certificate of this machine's gateway"];
     cluster.says("status --wait 30s", 0, &said);
