@@ -1,11 +1,12 @@
 -- For wrk: payments of 1 between the load test's accounts, each with a new UUIDv7.
 -- Arguments: API key, accounts, merchants, payments in a request, and "ids" or "keys".
--- With "keys", a single payment has an Idempotency-Key in place of its id.
+-- With "keys", each payment has an idempotency key in place of its id.
 --
 -- An id has the time, a number of this run, the number of the request, and that of the payer.
 
 local START = '{"id":"%08x-%04x-7%03x-8000-%06x'
 local END = '%06x","payer":"loadtest-u%d","payee":"loadtest-m%d","amount":"1","currency":"GBP"}'
+local KEY_START = '{"idempotency_key":"order-%x%04x-%03x-%06x'
 local WHOLE = START .. END
 local KEYED = '{"payer":"loadtest-u%d","payee":"loadtest-m%d","amount":"1","currency":"GBP"}'
 -- This prime visits every account, in no order that a cache could use.
@@ -43,7 +44,7 @@ function request()
     return head .. #body .. "\r\n\r\n" .. body
   end
   first = first + 2 * size - 1 <= accounts and first + size or 1
-  local start = string.format(START, high, low, run, requests)
+  local start = string.format(has_keys and KEY_START or START, high, low, run, requests)
   local body = table.concat(ends, "," .. start, first, first + size - 1)
   return head .. #start + #body + 2 .. "\r\n\r\n[" .. start .. body .. "]"
 end

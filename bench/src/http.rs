@@ -3,6 +3,10 @@
 //! Both send payments with ids, which the router signs. `wrk` names accounts, as a shop does.
 //! Single payments by HTTP are also sent with idempotency keys.
 
+mod h2load;
+pub mod keyed;
+mod new_bodies;
+
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
@@ -48,8 +52,12 @@ struct Turn {
 }
 
 pub fn without_wrk(_: &Workbench) -> Option<String> {
-    let is_there = command::program("wrk").arg("--version").output().is_ok();
-    (!is_there).then(|| "wrk is not installed".to_owned())
+    without("wrk")
+}
+
+fn without(program: &str) -> Option<String> {
+    let is_there = command::program(program).arg("--version").output().is_ok();
+    (!is_there).then(|| format!("{program} is not installed"))
 }
 
 pub fn measure(bench: &mut Workbench) -> Result<()> {
@@ -57,12 +65,7 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     let warm_up = load(bench, BATCHES, FEW_CONNECTIONS, "http: first load");
     bench.run_load(&mut prepared, &warm_up)?;
     let gateway = Gateway::start(&prepared)?;
-    let (mut named, warm_up) = (0.0, Load { seconds: WARM_UP_SECONDS, ..warm_up });
-    for _ in 0..WARM_UPS_MAX {
-        if named < ACCOUNTS as f64 {
-            named = gateway.load(&prepared, &warm_up, BATCHES, IDS)?.rate * WARM_UP_SECONDS as f64;
-        }
-    }
+    gateway.learn_names(&prepared, &warm_up)?;
     for (key, work) in [("http.batch", BATCHES), ("http.single", SINGLES), ("http.idle", IDLE)] {
         let (mut own, mut shared, mut keyed) = (Vec::new(), Vec::new(), Vec::new());
         for turn in 1..=TURNS {
@@ -121,6 +124,17 @@ impl Gateway {
         gateway.url = url.context("the gateway does not start")?;
         std::thread::spawn(|| log.for_each(|line| eprintln!("{line}")));
         Ok(gateway)
+    }
+
+    fn learn_names(&self, prepared: &Prepared, load: &Load) -> Result<()> {
+        let load = Load { seconds: WARM_UP_SECONDS, ..load.clone() };
+        for _ in 0..WARM_UPS_MAX {
+            let rate = self.load(prepared, &load, BATCHES, IDS)?.rate;
+            if rate * WARM_UP_SECONDS as f64 >= ACCOUNTS as f64 {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Fails unless the books show at least the payments that `wrk` got replies for.

@@ -69,6 +69,7 @@ const STEPS: &[Step] = &[
             http::measure,
         )
     },
+    Step { skipped: http::keyed::without_clients, ..long(http::keyed::ROWS, http::keyed::measure) },
     long(&["chains.1"], |bench| capacity::chains(bench, "chains.1", 1)),
     long(&["chains.2"], |bench| capacity::chains(bench, "chains.2", 2)),
     long(&["chains.4"], |bench| capacity::chains(bench, "chains.4", 4)),
