@@ -1,7 +1,7 @@
 //! Decides whether a link to a node goes directly, or through a third node.
 //!
 //! A silent link first searches: it pings its peer directly and through other nodes. It takes a detour
-//! only if the peer answers there and not directly. So a peer that is dead or slow changes nothing.
+//! only if the peer answers there and not directly. So honest nodes attract no link to a dead peer.
 //!
 //! A node can forge the answers to the pings that it carries, but no acknowledgement of the encrypted
 //! connection. So a detour lasts only while acknowledgements come.
@@ -14,7 +14,7 @@ pub const TICK_MS: u64 = 100;
 /// Silent ticks after which the search begins.
 const SEARCH_AFTER_TICKS: u64 = 3;
 /// Most nodes that are tried at the same time, beside that of the present detour.
-pub const SEARCH_NODES_MAX: usize = 8;
+pub const SEARCH_NODES_MAX: usize = 32;
 /// How long the same nodes are tried.
 const ROUND_TICKS: u64 = 20;
 /// After the first round the peer is probably down, and is pinged once in this many ticks.
@@ -22,8 +22,8 @@ const SLOW_PING_TICKS: u64 = 4;
 /// Ticks with an answer through a node before it is chosen. One answer may just be faster than the
 /// direct one.
 const ANSWERS_MIN: u64 = 2;
-/// How long a detour may bring no acknowledgement although it brings answers.
-const PATIENCE_TICKS: u64 = 15;
+/// How long a detour may stall although it brings answers.
+const PATIENCE_TICKS: u64 = 13;
 /// Ticks in a row with a direct answer that end a working detour. So a link that comes and goes is
 /// not used.
 const RETURN_AFTER_TICKS: u64 = 10;
@@ -42,9 +42,11 @@ pub struct Heard<N> {
 pub struct Detour<N> {
     through: Option<N>,
     is_confirmed: bool,
-    /// The node of the last detour. The others come first, so a liar cannot hold the link.
+    /// The node of the last detour. The others come first, so each gets its turn.
     last: Option<N>,
     silent_ticks: u64,
+    /// Ticks of search since this way was taken. A rare acknowledgement does not clear them.
+    stalled_ticks: u64,
     direct_ticks: u64,
     /// The nodes of this round, each with the number of ticks in which it brought an answer.
     tried: BTreeMap<N, u64>,
@@ -59,6 +61,7 @@ impl<N> Default for Detour<N> {
             is_confirmed: false,
             last: None,
             silent_ticks: 0,
+            stalled_ticks: 0,
             direct_ticks: 0,
             tried: BTreeMap::new(),
             first_tried: 0,
@@ -72,7 +75,7 @@ impl<N: Ord + Clone> Detour<N> {
         self.direct_ticks = if heard.direct_answer { self.direct_ticks + 1 } else { 0 };
         self.silent_ticks = if heard.acknowledgement { 0 } else { self.silent_ticks + 1 };
         self.is_confirmed |= heard.acknowledgement;
-        let has_working_detour = self.through.is_some() && !self.searches();
+        let has_working_detour = self.confirmed().is_some() && !self.searches();
         if self.direct_ticks >= RETURN_AFTER_TICKS || heard.direct_answer && !has_working_detour {
             self.take(None);
         }
@@ -82,12 +85,15 @@ impl<N: Ord + Clone> Detour<N> {
         for (node, answers) in &mut self.tried {
             *answers += u64::from(heard.answers_through.contains(node));
         }
-        let is_patient = self.silent_ticks < PATIENCE_TICKS;
+        self.stalled_ticks += 1;
+        let is_patient = self.stalled_ticks < PATIENCE_TICKS;
         let answers = self.through.as_ref().is_some_and(|node| self.tried.get(node) > Some(&0));
         match self.next_node() {
             Some(_) if answers && is_patient => {}
             Some(node) => self.take(Some(node)),
-            None if self.through.is_some() && !is_patient => self.take(None),
+            None if self.through.is_some() && self.silent_ticks >= PATIENCE_TICKS => {
+                self.take(None)
+            }
             None => self.search(&usable()),
         }
     }
@@ -141,7 +147,8 @@ impl<N: Ord + Clone> Detour<N> {
 
     fn take(&mut self, through: Option<N>) {
         self.last = through.clone().or(self.last.take());
-        (self.through, self.is_confirmed, self.silent_ticks) = (through, false, 0);
+        (self.through, self.is_confirmed) = (through, false);
+        (self.silent_ticks, self.stalled_ticks) = (0, 0);
         self.tried.clear();
     }
 }
@@ -183,11 +190,21 @@ mod tests {
         let silence =
             Heard { acknowledgement: false, direct_answer: false, answers_through: Vec::new() };
         for _ in 0..3 * ROUND_TICKS {
-            link.handle_tick(&silence, || (0..20_u8).collect());
+            link.handle_tick(&silence, || (0..80_u8).collect());
             assert!(link.through().is_none() && link.tried().count() <= SEARCH_NODES_MAX);
             tried.extend(link.tried().copied());
         }
-        assert_eq!(tried.len(), 20);
+        assert_eq!(tried.len(), 80);
+    }
+
+    #[test]
+    fn an_acknowledgement_each_second_does_not_hold_a_link() {
+        let mut link = Detour::default();
+        for _ in 0..4 {
+            run(&mut link, 9, false, &[4], &[1]);
+            run(&mut link, 1, false, &[1, 4], &[]);
+        }
+        assert_eq!(link.confirmed(), Some(&4));
     }
 
     #[test]
@@ -195,7 +212,7 @@ mod tests {
         let mut link = Detour::default();
         run(&mut link, 6, false, &[4], &[1]);
         assert_eq!((link.through(), link.confirmed()), (Some(&1), None));
-        run(&mut link, PATIENCE_TICKS, false, &[4], &[1]);
+        run(&mut link, 15, false, &[4], &[1]);
         assert_eq!(link.confirmed(), Some(&4));
         run(&mut link, 6, false, &[2], &[]);
         assert_eq!(link.confirmed(), Some(&2));

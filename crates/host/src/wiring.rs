@@ -162,8 +162,8 @@ fn start_chains(
 }
 
 fn peers(follower: &TopologyFollower, generations: &Arc<Generations>, own: &Endpoint) -> Peers {
-    let (topology, trust) = (follower.topology(), own.trust().clone());
-    Peers { topology, generations: Arc::clone(generations), trust }
+    let (topology, endpoint) = (follower.topology(), own.clone());
+    Peers { topology, generations: Arc::clone(generations), endpoint }
 }
 
 fn listen(checked: &Checked, server: Server) -> Result<(Listener, SharedLimits), StartError> {

@@ -254,11 +254,15 @@ impl Dialler {
         is_wanted.then_some(())
     }
 
-    /// During a detour, a refusal on the direct way may come from a firewall.
+    /// During a detour, a refusal on the direct way may come from a firewall. A detour that only
+    /// a third node vouches for does not count.
     async fn peer_ends(&self, probe: Option<&Probe>, connection: &Connection) {
+        let began_on_detour = self.way.borrow().is_some();
+        let node = self.expected.name.as_deref().unwrap_or_default();
         loop {
             port_closes(probe, || connection.stats().udp_rx.datagrams).await;
-            if self.way.borrow().is_none() {
+            let is_on_detour = began_on_detour && self.way.borrow().is_some();
+            if !is_on_detour && !self.endpoint.links.has_detour(node) {
                 return;
             }
         }

@@ -27,6 +27,8 @@ pub const TUNNELS_MAX: usize = 512;
 pub const CONNECTION_TUNNELS_MAX: u32 = 64;
 /// Datagrams that wait for one tunnel, and that wait for an endpoint after they have left its tunnels.
 pub const TUNNEL_DATAGRAMS_MAX: usize = 1_024;
+/// Requested size of the receive buffer of a tunnel's socket, in bytes.
+pub const TUNNEL_BUFFER_BYTES: usize = 256 << 10;
 /// Most bytes of a datagram in a tunnel.
 pub const TUNNEL_FRAME_BYTES_MAX: usize = 16 << 10;
 /// Handshakes of a listener at the same time.

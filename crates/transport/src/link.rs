@@ -196,6 +196,13 @@ impl Endpoint {
         self.links.detours()
     }
 
+    /// The address of a connected node on another machine, if it has answered there directly. A host
+    /// name proves nothing: its owner can point it anywhere.
+    #[must_use]
+    pub fn proved_address(&self, node: &str) -> Option<SocketAddr> {
+        self.links.proved_address(node)
+    }
+
     /// Counters of all links.
     #[must_use]
     pub fn stats(&self) -> &Arc<TransportStats> {

@@ -30,7 +30,7 @@ use tributary_ledger::sealed::SealedInfo;
 use tributary_replica::PeerMessage;
 use tributary_service::limits::Limit;
 use tributary_service::{Topology, wall_clock};
-use tributary_transport::{FairLimit, FairPermit, Handler, Identity, Role, Trust};
+use tributary_transport::{Endpoint, FairLimit, FairPermit, Handler, Identity, Role, Trust};
 use tributary_types::codec::decode_shared;
 use tributary_types::{ChainId, Signature};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, SealedRecords};
@@ -71,6 +71,7 @@ pub struct Server {
     refusals: Arc<Refusals>,
     generations: Arc<Generations>,
     trust: Trust,
+    endpoint: Endpoint,
     stop: Arc<Stop>,
 }
 
@@ -78,7 +79,7 @@ pub struct Server {
 pub struct Peers {
     pub topology: watch::Receiver<Arc<Topology>>,
     pub generations: Arc<Generations>,
-    pub trust: Trust,
+    pub endpoint: Endpoint,
 }
 
 impl Server {
@@ -86,7 +87,7 @@ impl Server {
     #[must_use]
     pub fn new(
         cluster: Arc<Cluster>,
-        Peers { topology, generations, trust }: Peers,
+        Peers { topology, generations, endpoint }: Peers,
         chains: BTreeMap<ChainId, ChainHandle>,
         limits: &Limits,
         signatures: Arc<SignaturePool>,
@@ -112,7 +113,8 @@ impl Server {
             waiters: FairLimit::new(limits.waiters_max),
             refusals,
             generations,
-            trust,
+            trust: endpoint.trust().clone(),
+            endpoint,
             stop,
         }
     }
@@ -317,7 +319,7 @@ impl Handler for Server {
     }
 
     fn address_of_node(&self, name: &str) -> Option<SocketAddr> {
-        self.topology.borrow().node(name).map(|node| node.address).filter(|it| it.port() != 0)
+        self.topology.borrow().node(name).and_then(|_| self.endpoint.proved_address(name))
     }
 
     fn refused_as_revoked(&self) {

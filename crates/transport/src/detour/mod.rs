@@ -13,12 +13,14 @@ mod watcher;
 
 mod socket;
 
+mod link_table;
 mod ping;
 mod tunnel;
 
+pub(crate) use link_table::LinkTable;
 pub(crate) use socket::DetourSocket;
 pub(crate) use tunnel::pass_on;
-pub(crate) use watcher::{LinkTable, Watcher};
+pub(crate) use watcher::Watcher;
 
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)

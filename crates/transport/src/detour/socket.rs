@@ -21,6 +21,8 @@ use crate::limits::TUNNEL_DATAGRAMS_MAX;
 pub(crate) struct DetourSocket {
     direct: Arc<dyn AsyncUdpSocket>,
     routes: Mutex<HashMap<SocketAddr, Route>>,
+    /// The last datagram to each address that acknowledges nothing.
+    last_sent: Mutex<HashMap<SocketAddr, Vec<u8>>>,
     arrivals: mpsc::Sender<(SocketAddr, Bytes)>,
     arrived: Mutex<mpsc::Receiver<(SocketAddr, Bytes)>>,
     pub(super) answers: Answers,
@@ -33,12 +35,22 @@ pub(super) struct Route {
     pub datagram_bytes_max: u16,
 }
 
+impl Route {
+    fn send(&self, datagram: &[u8]) {
+        if datagram.len() <= self.datagram_bytes_max.into() {
+            // A full tunnel loses datagrams as a network does, and QUIC repeats them.
+            drop(self.tunnel.try_send(Bytes::copy_from_slice(datagram)));
+        }
+    }
+}
+
 impl DetourSocket {
     pub(crate) fn new(socket: std::net::UdpSocket) -> io::Result<Arc<Self>> {
         let (arrivals, arrived) = mpsc::channel(TUNNEL_DATAGRAMS_MAX);
         Ok(Arc::new(Self {
             direct: quinn::TokioRuntime.wrap_udp_socket(socket)?,
             routes: Mutex::default(),
+            last_sent: Mutex::default(),
             arrivals,
             arrived: Mutex::new(arrived),
             answers: Answers::default(),
@@ -51,6 +63,23 @@ impl DetourSocket {
 
     pub(super) fn remove_routes(&self, tunnel: &mpsc::Sender<Bytes>) {
         lock(&self.routes).retain(|_, route| !route.tunnel.same_channel(tunnel));
+    }
+
+    pub(super) fn keep_last(&self, address: SocketAddr, keeps: bool) {
+        let mut last_sent = lock(&self.last_sent);
+        if keeps {
+            last_sent.entry(address).or_default();
+        } else {
+            last_sent.remove(&address);
+        }
+    }
+
+    /// With a window full of lost packets, QUIC sends ever more rarely, and would try a new route late.
+    pub(super) fn repeat_last(&self, address: SocketAddr) {
+        let last = lock(&self.last_sent).get(&address).cloned();
+        if let Some((route, datagram)) = self.route(address).zip(last) {
+            route.send(&datagram);
+        }
     }
 
     pub(super) fn ping_directly(&self, destination: SocketAddr, ping: &Ping) {
@@ -81,14 +110,14 @@ impl DetourSocket {
 
 impl AsyncUdpSocket for DetourSocket {
     fn try_send(&self, transmit: &Transmit) -> io::Result<()> {
+        let datagrams = || transmit.contents.chunks(transmit.segment_size.unwrap_or(usize::MAX));
+        if let Some(last) = lock(&self.last_sent).get_mut(&transmit.destination) {
+            datagrams().next_back().unwrap_or_default().clone_into(last);
+        }
         let Some(route) = self.route(transmit.destination) else {
             return self.direct.try_send(transmit);
         };
-        let datagrams = transmit.contents.chunks(transmit.segment_size.unwrap_or(usize::MAX));
-        for datagram in datagrams.filter(|it| it.len() <= route.datagram_bytes_max.into()) {
-            // A full tunnel loses datagrams as a network does, and QUIC repeats them.
-            drop(route.tunnel.try_send(Bytes::copy_from_slice(datagram)));
-        }
+        datagrams().for_each(|datagram| route.send(datagram));
         Ok(())
     }
 

@@ -20,8 +20,10 @@ use tokio::time::{sleep, timeout};
 use super::ping::Ping;
 use super::socket::{DetourSocket, Route};
 use crate::frame::{Frame, FrameKind};
-use crate::limits::{IDLE_WAIT, RECONNECT_DELAY_MAX, TUNNEL_DATAGRAMS_MAX, TUNNEL_FRAME_BYTES_MAX};
-use crate::socket::bind;
+use crate::limits::{
+    IDLE_WAIT, RECONNECT_DELAY_MAX, TUNNEL_BUFFER_BYTES, TUNNEL_DATAGRAMS_MAX,
+    TUNNEL_FRAME_BYTES_MAX,
+};
 
 /// The client's end. Dropping it closes the tunnel and removes its route.
 pub(super) struct Tunnel {
@@ -79,6 +81,9 @@ impl Tunnel {
     }
 
     pub fn send_ping(&self) {
+        if self.datagrams.capacity() < TUNNEL_DATAGRAMS_MAX {
+            return;
+        }
         // A ping that cannot be sent gets no answer, which says the same.
         drop(self.datagrams.try_send(self.ping.datagram()));
     }
@@ -110,8 +115,8 @@ pub(crate) async fn pass_on(
     let mut receive = BufReader::new(receive);
     let Some(name) = read(&mut receive).await? else { return Ok(()) };
     let name = String::from_utf8_lossy(&name);
-    let unknown = || format!("the topology has no node {:.64}", name.escape_debug().to_string());
-    let address = address_of(&name).ok_or_else(unknown)?;
+    // Clients ask all their nodes, so this is no fault.
+    let Some(address) = address_of(&name) else { return Ok(()) };
     let socket = connect(address).map_err(|error| format!("no socket for {name}: {error}"))?;
     // The socket's errors tell of lost datagrams. The client notices that itself.
     let forth = async {
@@ -138,7 +143,8 @@ pub(crate) async fn pass_on(
 }
 
 fn connect(address: SocketAddr) -> io::Result<UdpSocket> {
-    let socket = bind((Ipv4Addr::UNSPECIFIED, 0).into()).map_err(io::Error::other)?;
+    let socket = std::net::UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?;
+    socket2::SockRef::from(&socket).set_recv_buffer_size(TUNNEL_BUFFER_BYTES)?;
     socket.connect(address)?;
     socket.set_nonblocking(true)?;
     UdpSocket::from_std(socket)

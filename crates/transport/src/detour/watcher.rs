@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use quinn::Connection;
@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use tributary_decisions::detour::{Detour, Heard, TICK_MS};
 
-use super::lock;
+use super::link_table::LinkState;
 use super::ping::{DATAGRAM_BYTES_MIN, Ping};
 use super::tunnel::Tunnel;
 use crate::link::{Endpoint, Session};
@@ -18,52 +18,18 @@ use crate::outage::Outage;
 
 const TICK: Duration = Duration::from_millis(TICK_MS);
 
-/// The links of an endpoint to nodes, by the node's name.
-#[derive(Debug, Default)]
-pub(crate) struct LinkTable(Mutex<BTreeMap<String, LinkState>>);
-
-#[derive(Debug)]
-enum LinkState {
-    CanCarry(Connection),
-    Through(String),
-}
-
-impl LinkTable {
-    pub(crate) fn detours(&self) -> BTreeMap<String, String> {
-        let detour = |(node, state): (&String, &LinkState)| match state {
-            LinkState::Through(through) => Some((node.clone(), through.clone())),
-            LinkState::CanCarry(_) => None,
-        };
-        lock(&self.0).iter().filter_map(detour).collect()
-    }
-
-    fn carriers(&self, except: &str) -> BTreeMap<String, Connection> {
-        let carrier = |(node, state): (&String, &LinkState)| match state {
-            LinkState::CanCarry(it) if node != except => Some((node.clone(), it.clone())),
-            _ => None,
-        };
-        lock(&self.0).iter().filter_map(carrier).collect()
-    }
-
-    fn has_detour(&self, node: &str) -> bool {
-        matches!(lock(&self.0).get(node), Some(LinkState::Through(_)))
-    }
-
-    fn set(&self, node: &str, state: Option<LinkState>) {
-        match state {
-            Some(state) => lock(&self.0).insert(node.to_owned(), state),
-            None => lock(&self.0).remove(node),
-        };
-    }
-}
-
 pub(crate) struct Watcher {
     endpoint: Endpoint,
     node: String,
     detour: Detour<String>,
     /// Tells the dialler [`Detour::through`].
     way: watch::Sender<Option<String>>,
+    /// See [`LinkTable::claim`](super::LinkTable::claim).
+    has_claim: bool,
+    address: Option<SocketAddr>,
     ping: Ping,
+    /// Whether that address has ever answered directly.
+    has_answered: bool,
     /// By the node that they go through.
     tunnels: BTreeMap<String, Tunnel>,
     /// Of the connection, at the last tick.
@@ -79,7 +45,20 @@ impl Watcher {
     ) -> Self {
         let (ping, (detour, tunnels, outage)) =
             (endpoint.socket.answers.new_ping(), Default::default());
-        Self { endpoint, node, detour, way, ping, tunnels, acknowledgements: 0, outage }
+        let has_claim = endpoint.links.claim(&node);
+        Self {
+            endpoint,
+            node,
+            detour,
+            way,
+            has_claim,
+            address: None,
+            ping,
+            has_answered: false,
+            tunnels,
+            acknowledgements: 0,
+            outage,
+        }
     }
 
     /// Runs until the link's dialler ends.
@@ -89,6 +68,10 @@ impl Watcher {
         addresses: watch::Receiver<SocketAddr>,
     ) {
         while timeout(TICK, self.way.closed()).await.is_err() {
+            self.has_claim = self.has_claim || self.endpoint.links.claim(&self.node);
+            if !self.has_claim {
+                continue;
+            }
             let session =
                 sessions.borrow().as_ref().map(|it| (it.connection.clone(), it.is_on_this_machine));
             let address = *addresses.borrow();
@@ -96,6 +79,7 @@ impl Watcher {
                 Some((_, true)) if self.detour.through().is_none() => {
                     self.detour = Detour::default();
                     self.tunnels.clear();
+                    self.set_address(None);
                     self.report(None);
                 }
                 Some((connection, is_on_this_machine)) => {
@@ -109,10 +93,25 @@ impl Watcher {
                 }
             }
         }
-        self.endpoint.links.set(&self.node, None);
+        self.set_address(None);
+        if self.has_claim {
+            self.endpoint.links.release(&self.node);
+        }
+    }
+
+    fn set_address(&mut self, address: Option<SocketAddr>) {
+        let socket = &self.endpoint.socket;
+        if let Some(old) = std::mem::replace(&mut self.address, address)
+            && Some(old) != address
+        {
+            socket.keep_last(old, false);
+            // The old address knows the ping's id, and could answer for the new one.
+            (self.ping, self.has_answered) = (socket.answers.new_ping(), false);
+        }
     }
 
     async fn tick(&mut self, connection: Option<&Connection>, address: SocketAddr) {
+        self.set_address(Some(address));
         let stats = connection.map(Connection::stats);
         let acknowledgements = stats.map_or(0, |it| it.frame_rx.acks);
         let answered = self.tunnels.iter().filter(|(_, tunnel)| tunnel.ping.take_answer());
@@ -122,20 +121,23 @@ impl Watcher {
             answers_through: answered.map(|(node, _)| node.clone()).collect(),
         };
         self.acknowledgements = acknowledgements;
-        let usable = || self.endpoint.links.carriers(&self.node).into_keys().collect();
+        self.has_answered |= heard.direct_answer;
+        self.endpoint.socket.keep_last(address, connection.is_some() && !heard.acknowledgement);
+        let usable = || self.endpoint.links.carriers(&self.node);
         self.detour.handle_tick(&heard, usable);
         self.update_tunnels(address);
         let through = self.detour.through();
         if let Some(tunnel) = through.and_then(|node| self.tunnels.get(node)) {
             tunnel.route(stats.map_or(DATAGRAM_BYTES_MIN, |it| it.path.current_mtu));
         }
-        if self.detour.pings() {
+        if self.detour.pings() || connection.is_some() && !self.has_answered {
             self.endpoint.socket.ping_directly(address, &self.ping);
             self.detour.tried().filter_map(|it| self.tunnels.get(it)).for_each(Tunnel::send_ping);
         }
         let has_changed = self.way.borrow().as_ref() != through;
         if has_changed {
             self.way.send_replace(through.cloned());
+            self.endpoint.socket.repeat_last(address);
         }
         if let Some(connection) = connection
             && (has_changed || through.is_some() && !heard.acknowledgement)
@@ -154,7 +156,7 @@ impl Watcher {
         });
         for node in wanted {
             if !self.tunnels.contains_key(node)
-                && let Some(carrier) = links.carriers(&self.node).remove(node)
+                && let Some(carrier) = links.carrier(node)
             {
                 self.tunnels
                     .insert(node.clone(), Tunnel::open(socket, carrier, &self.node, address));
@@ -164,9 +166,10 @@ impl Watcher {
 
     fn report(&self, connection: Option<Connection>) {
         let (node, now) = (&self.node, Instant::now().into_std());
-        let state = match self.detour.confirmed() {
-            Some(through) => Some(LinkState::Through(through.clone())),
-            None => connection.filter(|_| self.detour.can_carry()).map(LinkState::CanCarry),
+        let state = LinkState {
+            proved_address: self.address.filter(|_| self.has_answered && connection.is_some()),
+            carrier: connection.filter(|_| self.detour.can_carry()),
+            through: self.detour.confirmed().cloned(),
         };
         self.endpoint.links.set(node, state);
         if let Some(through) = self.detour.confirmed()

@@ -161,7 +161,34 @@ async fn a_node_that_passes_on_only_pings_is_left() {
     setup.goes_through(Some("b")).await;
     let _honest = setup.add_honest("c");
     onward.pass(|_, datagram| datagram.first().is_some_and(|first| first & 0x80 != 0));
+    // They fill the congestion window.
+    (0..500).for_each(|_| setup.link.send(vec![b'x'; 1_000]).unwrap());
     setup.goes_through(Some("c")).await;
+    eventually("all messages arrive", || setup.recorder.messages().len() == 500).await;
+}
+
+#[tokio::test]
+async fn a_detour_serves_all_links_to_its_node_and_proves_no_address() {
+    let mut setup = Setup::new("r", NONE).await;
+    let second = NodeLinks::new(setup.endpoint.clone()).to("a", setup.wire.address);
+    let _third = setup.add_honest("b");
+    eventually("the second link connects", || second.is_connected()).await;
+    setup.goes_through(Some("b")).await;
+    assert_eq!(setup.endpoint.proved_address("a"), None);
+    setup.wire.pass(ALL);
+    eventually("proved", || setup.endpoint.proved_address("a") == Some(setup.wire.address)).await;
+}
+
+#[tokio::test]
+async fn a_way_that_answers_port_unreachable_is_passed_too() {
+    let mut setup = Setup::new("r", NONE).await;
+    // A connected socket keeps its port, and the system refuses all other senders.
+    let firewall = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    firewall.connect(setup.wire.address).await.unwrap();
+    setup.link.set_address(firewall.local_addr().unwrap());
+    eventually("refused", || *setup.link.ends().borrow() > 0).await;
+    let _third = setup.add_honest("b");
+    setup.goes_through(Some("b")).await;
 }
 
 #[tokio::test]
