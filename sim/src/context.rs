@@ -13,6 +13,7 @@ use crate::disk::Disk;
 use crate::event::Event;
 use crate::growth::Growth;
 use crate::liars::Memory;
+use crate::links::BrokenLink;
 use crate::network::Network;
 use crate::orders::Orders;
 use crate::prng::Prng;
@@ -29,6 +30,7 @@ pub struct Context {
     pub now_us: u64,
     pub schedule: Schedule<Event>,
     pub network: Network,
+    pub(crate) broken_link: Option<BrokenLink>,
     pub trace: Trace,
     /// By node number. Disks survive the processes.
     pub disks: Vec<Disk>,
@@ -64,6 +66,7 @@ impl Context {
             now_us: 0,
             schedule: Schedule::default(),
             network: Network::new(scenario.profile.network, root.fork("network")),
+            broken_link: None,
             trace: Trace::new(prints),
             disks: (0..cluster.node_count()).map(disk).collect(),
             kept_snapshots: KeptSnapshots::new(),
@@ -88,7 +91,12 @@ impl Context {
     }
 
     /// Sends an event over the network. It arrives once, twice or never.
-    pub fn send(&mut self, from: Place, to: Place, event: Event) {
+    pub fn send(&mut self, from: Place, to: Place, mut event: Event) {
+        if let Some(broken) = &mut self.broken_link {
+            broken.progress.sent(&event, self.now_us);
+            let Some(admitted) = broken.admit(from, to, event) else { return };
+            event = admitted;
+        }
         let [first, again] = self.network.carry(from, to);
         if let Some(delay_us) = again {
             self.after(delay_us, event.clone());

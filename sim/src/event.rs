@@ -157,6 +157,8 @@ pub enum Event {
     FaultEnds(TemporaryFault),
     /// All limits are checked.
     Inspect,
+    /// The links of all processes choose their way, while one is broken.
+    LinkTick,
 }
 
 impl Event {
@@ -206,6 +208,7 @@ impl Event {
             Self::Fault(index) => (15, *index as u64),
             Self::FaultEnds(_) => (16, 0),
             Self::Inspect => (17, 0),
+            Self::LinkTick => (17, 1),
             Self::SaveBeforeStop { node, .. } => (18, place(*node, 0)),
             Self::PeerEnded { node, chain, .. } => (19, place(*node, chain.get())),
             Self::SwitchOff { chain, validator } => (20, place(*validator, chain.get())),

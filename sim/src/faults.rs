@@ -80,6 +80,7 @@ impl World {
             Fault::Partition => self.partition(true),
             Fault::OneWay => self.partition(false),
             Fault::SlowLink => self.slow_link(),
+            Fault::BrokenLink => self.break_link(),
             Fault::Crash => self.with_node(node, Node::crash),
             Fault::PowerCut => {
                 for node in 0..self.context.cluster.node_count() {
@@ -208,7 +209,7 @@ impl World {
         self.schedule_end(TemporaryFault::Cut(pairs));
     }
 
-    fn places(&self) -> Vec<Place> {
+    pub(crate) fn places(&self) -> Vec<Place> {
         let scenario = &self.context.scenario;
         let cluster = &self.context.cluster;
         let nodes = (0..cluster.node_count()).filter(|node| !cluster.hosted(*node).is_empty());
@@ -383,6 +384,7 @@ const fn name(fault: Fault) -> &'static str {
         Fault::Partition => "fault: partition",
         Fault::OneWay => "fault: one-way cut",
         Fault::SlowLink => "fault: slow link",
+        Fault::BrokenLink => "fault: broken link",
         Fault::Crash => "fault: crash",
         Fault::PowerCut => "fault: power cut",
         Fault::Stop => "fault: orderly stop",

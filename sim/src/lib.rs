@@ -46,6 +46,7 @@ pub mod workload;
 
 pub mod faults;
 pub mod liars;
+mod links;
 pub mod mistakes;
 pub mod profile;
 mod restore;

@@ -68,6 +68,8 @@ pub enum Fault {
     OneWay,
     /// Messages over one link take much longer.
     SlowLink,
+    /// Two machines do not reach each other, in one direction or both. The others reach both.
+    BrokenLink,
     /// A node process is killed and started again later.
     Crash,
     /// All node processes are killed at once.
@@ -116,8 +118,8 @@ pub struct Liars {
 type Addition = fn(Profile) -> Profile;
 
 /// Names that [`Profile::named`] knows.
-pub const PROFILES: [&str; 8] =
-    ["none", "network", "disk", "crash", "clock", "liars", "all", "drains"];
+pub const PROFILES: [&str; 9] =
+    ["none", "network", "disk", "crash", "clock", "liars", "all", "drains", "links"];
 
 const HONEST: Liars = Liars {
     relay: Chance::NEVER,
@@ -174,6 +176,7 @@ impl Profile {
             "liars" => none.with_liars(),
             "all" => none.with_network().with_disk().with_crashes().with_clocks().with_liars(),
             "drains" => Self::named("all")?.with_drains(),
+            "links" => Self { faults: vec![(Fault::BrokenLink, 500)], ..none },
             _ => return None,
         };
         name.clone_into(&mut profile.name);

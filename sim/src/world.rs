@@ -206,6 +206,9 @@ impl World {
     /// Handles events that do not belong to a running node process.
     fn handle_outside(&mut self, event: Event) {
         let context = &mut self.context;
+        if let Some(broken) = &mut context.broken_link {
+            broken.progress.arrived(&event);
+        }
         match event {
             Event::Start { node } => self.with_node(node, Node::start),
             Event::End { node, life } => self.with_node(node, |node, context| {
@@ -217,6 +220,7 @@ impl World {
             Event::Fault(index) => self.inject_fault(index),
             Event::FaultEnds(temporary_fault) => self.end_fault(temporary_fault),
             Event::Inspect => self.inspect(),
+            Event::LinkTick => self.tick_links(),
             Event::Answer { to: Place::Relay(relay), call, answer } => {
                 if let Some(relay) = self.relays.get_mut(usize::from(relay)) {
                     relay.answer(call, &answer, context);

@@ -38,6 +38,7 @@
 //! | rights | a reader sees all that concerns it and nothing else; only institutions write |
 //! | bounds | queues, logs and outboxes stay within their limits |
 //! | restart | a process can start from whatever a crash left; it refuses damaged data |
+//! | broken link | while one link is broken, all work goes on and no leader changes |
 //! | liveness | after the faults all is decided and settled, replicas are equal, time advances |
 
 mod accounts;
@@ -45,6 +46,7 @@ mod acknowledged;
 mod agreement;
 mod balances;
 mod bounds;
+pub mod broken_link;
 mod certificates;
 mod channels;
 pub(crate) mod clearing;

@@ -6,6 +6,7 @@ mod charter;
 mod clearing;
 mod digest;
 mod growth;
+mod links;
 mod model;
 mod model_liars;
 mod model_operations;

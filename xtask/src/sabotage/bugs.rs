@@ -20,6 +20,8 @@ pub struct Bug {
     pub needs_sealing: bool,
     /// Whether only runs with a restore can find it.
     pub needs_restore: bool,
+    /// Whether only runs with a broken link can find it.
+    pub needs_links: bool,
     /// Whether only runs with a charter can find it.
     pub needs_charter: bool,
     /// Whether only runs with clearing can find it.
@@ -66,6 +68,7 @@ fn parse(entry: &Value) -> Result<Bug> {
         file: field("file")?,
         needs_growth: entry.get("growth").and_then(Value::as_bool).unwrap_or(false),
         needs_sealing: entry.get("sealing").and_then(Value::as_bool).unwrap_or(false),
+        needs_links: entry.get("links").and_then(Value::as_bool).unwrap_or(false),
         needs_restore: entry.get("restore").and_then(Value::as_bool).unwrap_or(false),
         needs_clearing: entry.get("clearing").and_then(Value::as_bool).unwrap_or(false),
         needs_charter: entry.get("charter").and_then(Value::as_bool).unwrap_or(false),

@@ -91,6 +91,7 @@ fn failure(simulator: &Path, seed: u64, bug: &Bug) -> Result<Option<String>> {
         [format!("--growth={}", bug.needs_growth), format!("--sealing={}", bug.needs_sealing)];
     let mut child = Command::new(simulator)
         .args(["--seed", &seed.to_string()])
+        .args(bug.needs_links.then_some("--faults=links"))
         .args(if bug.needs_restore { vec!["--restores".to_owned()] } else { kinds.into() })
         .args(bug.needs_charter.then_some("--charter"))
         .args(bug.needs_clearing.then_some("--clearing"))
