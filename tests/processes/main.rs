@@ -26,6 +26,7 @@ mod http;
 mod import;
 mod institutions;
 mod kills;
+mod links;
 mod loadtest;
 mod operations;
 mod past;
