@@ -15,7 +15,6 @@ const LOADS: [(&str, &str); 3] = [
 
 pub fn measure(bench: &mut Workbench) -> Result<()> {
     compare(bench, 1, |bench, machines| {
-        machines.site.network.set(DELAYED);
         let figure = |(key, arguments)| {
             let measured = machines.run(bench, &load(bench, key, arguments))?;
             let [p50, p99] =

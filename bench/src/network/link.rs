@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::{ALPHA, BRAVO, DELAYED, Figure, compare, load};
+use super::{ALPHA, BRAVO, Figure, compare, load};
 use crate::load::{Load, Workbench};
 
 const CUT: Duration = Duration::from_secs(8);
@@ -18,7 +18,6 @@ const MARGIN: Duration = Duration::from_secs(3);
 pub fn measure(bench: &mut Workbench) -> Result<()> {
     compare(bench, 3, |bench, machines| {
         let network = &machines.site.network;
-        network.set(DELAYED);
         let load = load(bench, "link", "--rate 2000 --lag-probes 4");
         let load = Load { seconds: (CUT + 2 * MARGIN).as_secs(), ..load };
         let measured = std::thread::scope(|scope| {

@@ -22,17 +22,23 @@ const FILL_SECONDS: u64 = 2;
 const FIRST_BYTES: u64 = 500_000;
 /// A refill is watched for the time of this many loads, and may remain incomplete.
 const WATCHED_LOADS: u64 = 3;
+/// The router's queue must hold all payments that are under way. Its default is for short distances.
+const QUEUE_SETTING: &str = "queue_payments_max = 65536";
 const POLL: Duration = Duration::from_millis(50);
 
 pub fn measure_rate(bench: &mut Workbench) -> Result<()> {
     compare(bench, 1, |bench, machines| {
-        let load = load(bench, "loss.rate", "--max --batch 2048 --in-flight 24");
+        let settings = machines.site.directory(ALPHA).join("router.toml");
+        fs::write(&settings, fs::read_to_string(&settings)? + "\n[limits]\n" + QUEUE_SETTING)?;
+        machines.site.start(ALPHA, "router")?;
+        machines.site.wait_ready()?;
+        let load = load(bench, "loss.rate", "--max --batch 2048 --in-flight 14");
         let mut rate = |conditions| {
             machines.site.network.set(conditions);
             machines.run(bench, &load).map(|it| (it.rate(), it.number("/latency_ms/p50")))
         };
         let ((lossless, _), (value, p50)) = (rate(DELAYED)?, rate(LOSSY)?);
-        let note = format!("p50 {p50:.0} ms; {lossless:.0}/s without loss");
+        let note = format!("p50 {p50:.0} ms; {lossless:.0}/s without loss; {QUEUE_SETTING}");
         Ok(vec![Figure { key: "loss.rate", value, note }])
     })
 }
@@ -40,6 +46,7 @@ pub fn measure_rate(bench: &mut Workbench) -> Result<()> {
 pub fn measure_refill(bench: &mut Workbench) -> Result<()> {
     compare(bench, 1, |bench, machines| {
         machines.site.kill(CHARLIE, NODE)?;
+        machines.site.network.set(Conditions::default());
         let fill = Load { seconds: FILL_SECONDS, ..load(bench, "filling", "--max --keys") };
         let mut keys = 0.0;
         while keys < KEYS {

@@ -32,7 +32,7 @@ struct Figure {
     note: String,
 }
 
-/// A running site with open accounts. It is stopped and removed when dropped.
+/// A running site with open accounts and [`DELAYED`] links. It is stopped and removed when dropped.
 struct Machines {
     site: Site,
     folder: TempDir,
@@ -68,7 +68,7 @@ fn load(bench: &Workbench, title: &str, arguments: &str) -> Load {
 impl Machines {
     fn up(bench: &Workbench, program: &Path, user_chains: u16) -> Result<Self> {
         let folder = TempDir::with_prefix_in(crate::cluster::own_prefix(), bench.scratch())?;
-        let site = Site::up(program, folder.path(), user_chains)?;
+        let site = Site::up_with(program, folder.path(), user_chains, DELAYED)?;
         site.move_leaders_to_preferred()?;
         let mut setup = bench.call(&site.directory(ALPHA), &load(bench, "setup", ""));
         command::run(setup.args(["--setup", "only"]))?;

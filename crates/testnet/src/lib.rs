@@ -14,6 +14,6 @@ mod network;
 mod site;
 mod socket;
 
-pub use link::{Bottleneck, Conditions, Traffic};
+pub use link::{Bottleneck, Conditions, Link, Traffic};
 pub use network::Network;
 pub use site::{MACHINES, ROLES, Site};

@@ -34,7 +34,8 @@ pub struct Traffic {
     pub overflow_bytes: u64,
 }
 
-pub(crate) struct Link {
+/// Tests in simulated time use it without a [`Network`](crate::Network).
+pub struct Link {
     pub conditions: Conditions,
     pub is_cut: bool,
     pub traffic: Traffic,

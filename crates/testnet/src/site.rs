@@ -14,7 +14,7 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use toml::{Table, Value};
 
-use crate::Network;
+use crate::{Conditions, Network};
 
 /// The machines' names, by their numbers.
 pub const MACHINES: [&str; 3] = ["alpha", "bravo", "charlie"];
@@ -42,6 +42,16 @@ impl Site {
     /// Sets up a cluster with the currency GBP and the newest rules of `program`, a `tributary`.
     /// Both paths must be absolute. On return all processes are ready, and the links are perfect.
     pub fn up(program: &Path, folder: &Path, user_chains: u16) -> Result<Self> {
+        Self::up_with(program, folder, user_chains, Conditions::default())
+    }
+
+    /// The same with these links from the start, so that no process remembers a faster network.
+    pub fn up_with(
+        program: &Path,
+        folder: &Path,
+        user_chains: u16,
+        conditions: Conditions,
+    ) -> Result<Self> {
         let mut site = Self {
             network: Network::new(MACHINES.len(), SEED)?,
             program: program.to_owned(),
@@ -49,6 +59,7 @@ impl Site {
             first_ports: free_ports()?,
             running: BTreeMap::new(),
         };
+        site.network.set(conditions);
         fs::create_dir_all(folder.join("logs")).with_context(|| folder.display().to_string())?;
         for (machine, (name, port)) in MACHINES.iter().zip(site.first_ports).enumerate() {
             let options = format!("--address 127.0.0.1 --port {port} --chains {user_chains}");
