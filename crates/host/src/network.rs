@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::pin::Pin;
+use std::time::Duration;
 
 use bytes::Bytes;
 use crossbeam_channel::Sender;
@@ -68,14 +69,15 @@ impl PeerNetwork {
         Some(self.links.borrow().as_ref()?.get(&validator)?.name())
     }
 
-    /// Queues a frame. Returns false if it is lost.
+    /// Queues a frame. An urgent one overtakes the others. Returns false if it is lost.
     #[must_use]
-    pub fn send(&self, to: u16, frame: Vec<u8>) -> bool {
-        self.links
-            .borrow()
-            .as_ref()
-            .and_then(|links| links.get(&to))
-            .is_some_and(|link| link.send(frame).is_ok())
+    pub fn send(&self, to: u16, frame: Vec<u8>, is_urgent: bool) -> bool {
+        self.links.borrow().as_ref().and_then(|links| links.get(&to)).is_some_and(|link| {
+            match is_urgent {
+                true => link.send_urgent(frame).is_ok(),
+                false => link.send(frame).is_ok(),
+            }
+        })
     }
 
     /// Runs a task of this chain.
@@ -88,7 +90,8 @@ impl PeerNetwork {
         &self,
         keeper: u16,
         index: u64,
-    ) -> impl FnMut(u64) -> Pin<Box<dyn Future<Output = PartResult> + Send>> + Send + use<> {
+    ) -> impl Fn(u64) -> Pin<Box<dyn Future<Output = PartResult> + Send>> + Send + Sync + use<>
+    {
         let (chain, links) = (self.chain, self.links.clone());
         move |offset| {
             let link = links.borrow().as_ref().and_then(|links| links.get(&keeper)).cloned();
@@ -139,6 +142,10 @@ impl PeerArchive {
 impl BlockSource for PeerArchive {
     fn name(&self) -> String {
         Self::name(self)
+    }
+
+    fn round_trip(&self) -> Option<Duration> {
+        self.link.round_trip()
     }
 
     async fn blocks(

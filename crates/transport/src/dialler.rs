@@ -16,7 +16,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::{Instant, timeout};
 
 use crate::closed_port::Probe;
-use crate::identity::{Expected, Identity, RoleKind};
+use crate::identity::{Expected, Identity, Role, RoleKind};
 use crate::limits::{
     ACKNOWLEDGE_WAIT, HANDSHAKE_WAIT, LARGE_MESSAGES_IN_FLIGHT_MAX, LINK_BYTES_MAX,
     LINK_MESSAGES_MAX, LINK_REQUESTS_MAX, RECONNECT_DELAY_MAX, RECONNECT_DELAY_MIN,
@@ -29,6 +29,9 @@ use crate::stats::count;
 use crate::stream::{CloseCode, STREAM_OF_MESSAGES, write_frames};
 use crate::trust::{Peer, exchange};
 use crate::unix_sockets::{self, SocketPair};
+
+/// quinn sends the stream with the higher number first. Other streams have 0.
+const URGENT_PRIORITY: i32 = 1;
 
 pub(crate) struct Dialler {
     pub(crate) endpoint: Endpoint,
@@ -210,11 +213,13 @@ impl Dialler {
         };
         let (requests, request_queue) = frame_queue(LINK_REQUESTS_MAX, LINK_BYTES_MAX);
         let (messages, message_queue) = frame_queue(LINK_MESSAGES_MAX, LINK_BYTES_MAX);
+        let (urgent, urgent_queue) = frame_queue(LINK_MESSAGES_MAX, LINK_BYTES_MAX);
         let session = Arc::new(Session {
             connection: connection.clone(),
             is_on_this_machine: streams.are_unix_sockets,
             requests,
             messages,
+            urgent: streams.urgent.is_some().then_some(urgent),
             large: Arc::new(Semaphore::new(LARGE_MESSAGES_IN_FLIGHT_MAX as usize)),
             pending: Mutex::new(Some(HashMap::new())),
             next_number: AtomicU64::new(1),
@@ -226,7 +231,12 @@ impl Dialler {
         // ends.
         let silence_probe = probe.filter(|_| !streams.are_unix_sockets);
         let mut messages_written = pin!(write_frames(message_queue, streams.messages, stats));
+        let urgent_written = async {
+            write_frames(urgent_queue, streams.urgent?, stats).await;
+            Some(())
+        };
         let end = tokio::select! {
+            Some(()) = urgent_written => End::Broken,
             () = write_frames(request_queue, streams.requests, stats) => End::Broken,
             () = &mut messages_written => End::Broken,
             () = session.read_replies(streams.replies, stats) => End::Broken,
@@ -278,16 +288,26 @@ impl Dialler {
                 requests: Outgoing::Unix(requests),
                 replies: Box::new(replies),
                 messages: Outgoing::Unix(messages),
+                urgent: None,
                 are_unix_sockets: true,
             });
         }
         let (requests, replies) = connection.open_bi().await.ok()?;
-        let mut messages = connection.open_uni().await.ok()?;
-        messages.write_u8(STREAM_OF_MESSAGES).await.ok()?;
+        let open_messages = |priority| async move {
+            let mut stream = connection.open_uni().await.ok()?;
+            stream.set_priority(priority).ok()?;
+            stream.write_u8(STREAM_OF_MESSAGES).await.ok()?;
+            Some(Outgoing::Quic(stream))
+        };
         Some(Streams {
             requests: Outgoing::Quic(requests),
             replies: Box::new(replies),
-            messages: Outgoing::Quic(messages),
+            messages: open_messages(0).await?,
+            // Listeners of all releases read a second stream of messages.
+            urgent: match peer.role {
+                Role::Node => Some(open_messages(URGENT_PRIORITY).await?),
+                _ => None,
+            },
             are_unix_sockets: false,
         })
     }
@@ -351,6 +371,7 @@ struct Streams {
     requests: Outgoing,
     replies: Box<dyn AsyncRead + Send + Unpin>,
     messages: Outgoing,
+    urgent: Option<Outgoing>,
     are_unix_sockets: bool,
 }
 

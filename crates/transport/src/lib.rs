@@ -8,6 +8,7 @@
 //! ```text
 //!  PeerLink::request ──▶ Handler::request        many at once, replies in any order
 //!  PeerLink::send ─────▶ Handler::message        one way, in order
+//!  PeerLink::send_urgent ▶ Handler::message      one way, ahead of all else
 //!  PeerLink::send_large ▶ Handler::large_message  one way, a stream of its own
 //! ```
 //!
@@ -31,6 +32,7 @@
 pub mod authority;
 mod backoff;
 mod closed_port;
+mod congestion;
 mod credentials;
 mod detour;
 mod dialler;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::time::Duration;
 
 use bytes::Bytes;
 use quinn::Connection;
@@ -243,6 +244,8 @@ pub(crate) struct Session {
     pub(crate) is_on_this_machine: bool,
     pub(crate) requests: FrameSender,
     pub(crate) messages: FrameSender,
+    /// `None` if urgent messages go with the others.
+    pub(crate) urgent: Option<FrameSender>,
     pub(crate) large: Arc<Semaphore>,
     /// Requests without a reply; `None` once the connection is gone.
     pub(crate) pending: Mutex<Option<HashMap<u64, oneshot::Sender<Frame>>>>,
@@ -272,6 +275,12 @@ impl PeerLink {
     #[must_use]
     pub fn is_connected(&self) -> bool {
         self.session.borrow().is_some()
+    }
+
+    /// The present estimate. `None` without a connection.
+    #[must_use]
+    pub fn round_trip(&self) -> Option<Duration> {
+        self.session.borrow().as_ref().map(|session| session.connection.rtt())
     }
 
     /// Whether the peer's program is of the first release, which knows no later requests. Waits
@@ -354,10 +363,26 @@ impl PeerLink {
     /// # Errors
     /// [`SendError`]. The message is not sent.
     pub fn send(&self, payload: impl Into<Bytes>) -> Result<(), SendError> {
+        self.queue_message(payload.into(), |session| &session.messages)
+    }
+
+    /// The same for a small message to a node. It may overtake those of [`PeerLink::send`].
+    ///
+    /// # Errors
+    /// [`SendError`]. The message is not sent.
+    pub fn send_urgent(&self, payload: impl Into<Bytes>) -> Result<(), SendError> {
+        self.queue_message(payload.into(), |it| it.urgent.as_ref().unwrap_or(&it.messages))
+    }
+
+    fn queue_message(
+        &self,
+        payload: Bytes,
+        queue: fn(&Session) -> &FrameSender,
+    ) -> Result<(), SendError> {
         let session = self.session.borrow().clone();
         let session = session.ok_or(SendError::NotConnected(self.address()))?;
-        let frame = Frame { kind: FrameKind::Message, number: 0, payload: payload.into() };
-        session.messages.try_send(frame).map_err(|error| match error {
+        let frame = Frame { kind: FrameKind::Message, number: 0, payload };
+        queue(&session).try_send(frame).map_err(|error| match error {
             NotQueued::Full => {
                 count(&self.stats.queue_full);
                 SendError::QueueFull(self.address())

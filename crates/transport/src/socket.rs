@@ -8,6 +8,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use thiserror::Error;
 use tokio::time::timeout;
 
+use crate::congestion::LossTolerantFactory;
 use crate::limits::{
     CLOSE_WAIT, CONNECTION_WINDOW_BYTES, IDLE_WAIT, KEEP_ALIVE_INTERVAL,
     LARGE_MESSAGES_IN_FLIGHT_MAX, SOCKET_BUFFER_BYTES, STREAM_WINDOW_BYTES,
@@ -27,8 +28,8 @@ const MTU_BYTES_MAX: u16 = BYTES_PER_CALL_MAX / DATAGRAMS_PER_CALL_MAX;
 const MTU_BYTES_INITIAL: u16 = 1_200;
 /// Bidirectional streams of a connection: one, for requests.
 const REQUEST_STREAMS_MAX: u32 = 1;
-/// One for messages, one for revocations.
-const LASTING_UNI_STREAMS: u32 = 2;
+/// One each for messages, urgent messages and revocations.
+const LASTING_UNI_STREAMS: u32 = 3;
 
 /// Why a socket cannot be opened.
 #[derive(Debug, Error)]
@@ -94,6 +95,7 @@ pub(crate) fn transport_config() -> Arc<TransportConfig> {
         .stream_receive_window(VarInt::from_u32(STREAM_WINDOW_BYTES))
         .receive_window(VarInt::from_u32(CONNECTION_WINDOW_BYTES))
         .send_window(u64::from(CONNECTION_WINDOW_BYTES))
+        .congestion_controller_factory(Arc::new(LossTolerantFactory))
         .initial_mtu(MTU_BYTES_INITIAL)
         .mtu_discovery_config(Some(discovery))
         .datagram_receive_buffer_size(None);

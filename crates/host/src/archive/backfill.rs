@@ -11,7 +11,8 @@
 //! again and are found again.
 //!
 //! After every reply the backfill rests as long as the reply took, at most [`REST_MS_MAX`], since
-//! its peers have payments to execute. A request of a reader ends the rest.
+//! its peers have payments to execute. The network's round trips count as rest. A request of a reader
+//! ends the rest.
 
 use std::ops::RangeInclusive;
 use std::panic::resume_unwind;
@@ -40,6 +41,9 @@ const WINDOW_BLOCKS: u64 = 1 << 16;
 const REPLY_WAIT_MS_MAX: u64 = 10_000;
 /// Longest rest after a reply.
 pub const REST_MS_MAX: u64 = 250;
+/// A request with a lost packet takes two round trips, in which no peer works. They need no rest, and
+/// they replace as much of it.
+const RESTFUL_ROUND_TRIPS: u32 = 4;
 /// Wait after no peer had the missing blocks. It doubles each time, up to [`RETRY_WAIT_MS_MAX`].
 const RETRY_WAIT_MS_MIN: u64 = 100;
 const RETRY_WAIT_MS_MAX: u64 = 10_000;
@@ -48,6 +52,11 @@ const RETRY_WAIT_MS_MAX: u64 = 10_000;
 pub trait BlockSource: Send + Sync {
     /// The name under which refusals are logged.
     fn name(&self) -> String;
+
+    /// Of the network, if it is known.
+    fn round_trip(&self) -> Option<Duration> {
+        None
+    }
 
     /// Its blocks in `within`, from the highest down. It may return only some of them, or none.
     ///
@@ -236,14 +245,16 @@ impl<S: BlockSource> Backfill<S> {
         };
         let peers = (self.context.peers)();
         for _ in 0..peers.len() {
-            if let Some(left) = self.ask(&peers[self.next_peer % peers.len()], gap, top).await? {
+            let peer = &peers[self.next_peer % peers.len()];
+            if let Some(left) = self.ask(peer, gap, top).await? {
                 self.failures = 0;
                 self.retry_wait_ms = RETRY_WAIT_MS_MIN;
                 if let Some(left) = left {
                     self.gaps.push_first(left);
                 }
                 let most = Duration::from_millis(REST_MS_MAX);
-                self.rest(started.elapsed().min(most)).await;
+                let rested = RESTFUL_ROUND_TRIPS * peer.round_trip().unwrap_or_default();
+                self.rest(started.elapsed().saturating_sub(rested).min(most)).await;
                 return Ok(());
             }
             self.next_peer = (self.next_peer + 1) % peers.len();

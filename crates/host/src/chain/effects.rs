@@ -73,7 +73,8 @@ impl ChainDriver {
         match effect {
             Effect::Persist(number, write) => self.persist(number, write),
             Effect::Send { to, message } => {
-                if !self.outputs.network.send(to, self.frame(&message)) {
+                let is_urgent = matches!(&message, PeerMessage::Raft(it) if it.is_urgent());
+                if !self.outputs.network.send(to, self.frame(&message), is_urgent) {
                     self.metrics.peer_queue_full();
                     self.replica.handle_peer_unreachable(to);
                 }

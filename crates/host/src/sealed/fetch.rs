@@ -6,16 +6,22 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::Sender;
+use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 use tributary_ledger::sealed::{SealedInfo, SealedPage};
 use tributary_types::ChainId;
 use tributary_wire::Canonical;
-use tributary_wire::node::{NodeReply, NodeRequest, SealedRecords};
+use tributary_wire::node::{NodeReply, NodeRequest, SEALED_PAGES_PER_REPLY_MAX, SealedRecords};
 
 use crate::chain::Completion;
 use crate::network::PeerArchive;
 use crate::server::refusals::Refusals;
 
+/// Most pages that one fetch asks for at once, in several requests.
+pub(super) const PAGES_IN_FLIGHT_MAX: usize = 4 * SEALED_PAGES_PER_REPLY_MAX;
+/// A peer is asked for as many pages as it serves in this time. So replies are in time on a narrow
+/// link too.
+const REPLY_AIM: Duration = Duration::from_millis(500);
 const REPLY_WAIT: Duration = Duration::from_secs(3);
 /// Wait after no peer had a page. It doubles each time, up to [`RETRY_WAIT_MAX`].
 const RETRY_WAIT_MIN: Duration = Duration::from_millis(50);
@@ -47,6 +53,12 @@ impl PeerSpeeds {
         self.0.insert(peer, (per_page.unwrap_or(Duration::MAX), now));
     }
 
+    /// One if the peer is new or has failed.
+    fn pages_to_ask(&self, peer: &str) -> usize {
+        let pages = REPLY_AIM.as_nanos().checked_div(self.time_per_page(peer).as_nanos());
+        usize::try_from(pages.unwrap_or(1)).unwrap_or(usize::MAX).clamp(1, PAGES_IN_FLIGHT_MAX)
+    }
+
     /// Zero if it is not known.
     fn time_per_page(&self, peer: &str) -> Duration {
         self.0.get(peer).map_or(Duration::ZERO, |(per_page, _)| *per_page)
@@ -73,7 +85,13 @@ impl Fetcher {
             peers.sort_by_cached_key(|peer| self.speeds().time_per_page(&peer.name()));
             for peer in &peers {
                 let asked = Instant::now();
-                let pages = self.ask(peer, wanted).await;
+                let count = self.speeds().pages_to_ask(&peer.name()).min(wanted.len());
+                let requests = wanted[..count].chunks(SEALED_PAGES_PER_REPLY_MAX);
+                let replies = join_all(requests.map(|pages| self.ask(peer, pages))).await;
+                let served = replies.into_iter().flatten().zip(wanted);
+                let pages: Vec<_> = served
+                    .map_while(|(page, wanted)| (page.id == wanted.id).then_some(page))
+                    .collect();
                 self.speeds().note(peer.name(), pages.len(), asked, Instant::now());
                 if !pages.is_empty() {
                     return pages;
@@ -145,6 +163,16 @@ mod tests {
         assert_eq!(first_after("fast", 0, 3_500, 3_501), "slow");
         assert_eq!(first_after("slow", 1, 30_000, 32_900), "slow");
         assert_eq!(first_after("slow", 1, 32_900, 35_800), "fast");
+    }
+
+    #[test]
+    fn a_peer_is_asked_for_what_it_can_serve_in_time() {
+        let (mut speeds, begin) = (PeerSpeeds::default(), Instant::now());
+        assert_eq!(speeds.pages_to_ask("peer"), 1);
+        for (pages, ms, next) in [(1, 25, 20), (20, 60, 32), (8, 2_000, 2), (0, 3_000, 1)] {
+            speeds.note("peer".to_owned(), pages, begin, begin + Duration::from_millis(ms));
+            assert_eq!(speeds.pages_to_ask("peer"), next);
+        }
     }
 
     #[test]

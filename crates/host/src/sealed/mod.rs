@@ -29,7 +29,7 @@ use tributary_wire::node::{NodeError, SEALED_PAGES_PER_REPLY_MAX};
 
 pub use self::jobs::SealedJobs;
 
-use self::fetch::Fetcher;
+use self::fetch::{Fetcher, PAGES_IN_FLIGHT_MAX};
 use crate::archive::backfill::blocking;
 use crate::chain::Completion;
 use crate::measure::SealedMetrics;
@@ -152,7 +152,7 @@ impl ChainPages {
     async fn load(&self, pages: Vec<SealedInfo>) -> Result<Vec<SealedPage>, StorageFault> {
         // After a lost disk, the pages that follow a missing one are missing too.
         let following = |rest: &[SealedInfo]| {
-            rest.iter().skip(1).take(SEALED_PAGES_PER_REPLY_MAX - 1).copied().collect()
+            rest.iter().skip(1).take(PAGES_IN_FLIGHT_MAX - 1).copied().collect()
         };
         let loaded = self.each(pages, SealedPages::load, following, None).await?;
         Ok(loaded.into_iter().flatten().collect())

@@ -1,18 +1,26 @@
 //! Fetches a snapshot from the node that keeps it, part by part, and verifies it on a thread of its
 //! own. After a lost connection or an error it goes on where it was.
+//!
+//! While parts come quickly, several are under way, so that the link does not idle for a round trip
+//! after each. On a narrow link they would only keep other replies waiting.
 
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesOrdered;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
 use tributary_ledger::Page;
 use tributary_replica::{FetchedSnapshot, ReceivedPages, SnapshotFetch};
-use tributary_wire::node::SnapshotPart;
+use tributary_wire::node::{SNAPSHOT_PART_BYTES_MAX, SnapshotPart};
 
 use crate::measure::SnapshotMetrics;
 
 /// The fetch fails if no part comes for this long.
 const STALL_MAX: Duration = Duration::from_secs(30);
+const PARTS_IN_FLIGHT_MAX: usize = 4;
+/// A part that comes within this time of its request allows one more under way, a later one fewer.
+const QUICK_PART: Duration = Duration::from_millis(400);
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// The leader answers a failure with a new checkpoint, so it learns of one only after this pause.
 const FAILURE_DELAY: Duration = Duration::from_secs(2);
@@ -23,7 +31,7 @@ pub type PartResult = Result<Option<SnapshotPart>, String>;
 /// `request` asks the keeper for the part at an offset.
 pub async fn run<F: Future<Output = PartResult>>(
     task: SnapshotFetch,
-    request: impl FnMut(u64) -> F,
+    request: impl Fn(u64) -> F,
 ) -> FetchedSnapshot {
     let (chain, height, began) = (task.header.chain, task.header.height, Instant::now());
     tracing::info!(%chain, %height, "fetching a snapshot");
@@ -48,28 +56,36 @@ pub async fn run<F: Future<Output = PartResult>>(
 }
 
 async fn pages<F: Future<Output = PartResult>>(
-    mut request: impl FnMut(u64) -> F,
+    request: impl Fn(u64) -> F,
     bytes_max: u64,
     stall_max: Duration,
     metrics: &SnapshotMetrics,
 ) -> Result<Vec<Page>, String> {
     let mut received = ReceivedPages::default();
-    loop {
-        let SnapshotPart { total_bytes, bytes } =
-            part(&mut request, received.offset(), stall_max).await?;
+    let request = &request;
+    let ask = |offset| async move { (Instant::now(), part(request, offset, stall_max).await) };
+    let (mut in_flight, mut allowed) = (FuturesOrdered::from_iter([ask(0)]), 1_usize);
+    while let Some((asked, part)) = in_flight.next().await {
+        let SnapshotPart { total_bytes, bytes } = part?;
         received.expect_bytes(total_bytes, bytes_max)?;
         received.push(&bytes)?;
         let missing = total_bytes.saturating_sub(received.offset());
         metrics.fetched(bytes.len(), missing);
-        if missing == 0 {
-            return received.finish();
+        allowed = if asked.elapsed() < QUICK_PART { allowed + 1 } else { allowed - 1 };
+        allowed = allowed.clamp(1, PARTS_IN_FLIGHT_MAX);
+        if bytes.len() != SNAPSHOT_PART_BYTES_MAX {
+            // The parts under way begin at the wrong offsets.
+            (in_flight, allowed) = (FuturesOrdered::new(), 1);
         }
+        let offsets = (received.offset()..total_bytes).step_by(SNAPSHOT_PART_BYTES_MAX);
+        in_flight.extend(offsets.take(allowed).skip(in_flight.len()).map(ask));
     }
+    received.finish()
 }
 
 /// Repeats the request until it brings bytes.
 async fn part<F: Future<Output = PartResult>>(
-    request: &mut impl FnMut(u64) -> F,
+    request: &impl Fn(u64) -> F,
     offset: u64,
     stall_max: Duration,
 ) -> Result<SnapshotPart, String> {
@@ -88,6 +104,8 @@ async fn part<F: Future<Output = PartResult>>(
 
 #[cfg(test)]
 mod tests {
+    use std::cell::RefCell;
+
     use tributary_ledger::PageKey;
     use tributary_types::{ChainId, Encode as _};
 
@@ -102,16 +120,16 @@ mod tests {
         fault: impl Fn(usize) -> Option<PartResult>,
     ) -> (Result<(), String>, Vec<u64>) {
         let page = Page { key: PageKey { section: 2, number: 0 }, bytes: vec![7; 26].into() };
-        let (stream, mut offsets) = (page.to_bytes(), Vec::new());
+        let (stream, offsets) = (page.to_bytes(), RefCell::new(Vec::new()));
         let request = |offset: u64| {
             let bytes = stream.iter().skip(usize::try_from(offset).unwrap()).take(PART_BYTES);
             let part = SnapshotPart { total_bytes: 35, bytes: bytes.copied().collect() };
-            let result = fault(offsets.len()).unwrap_or(Ok(Some(part)));
-            offsets.push(offset);
+            let result = fault(offsets.borrow().len()).unwrap_or(Ok(Some(part)));
+            offsets.borrow_mut().push(offset);
             std::future::ready(result)
         };
         let fetched = pages(request, 100, stall_max, &SnapshotMetrics::new(ChainId::new(1))).await;
-        (fetched.map(|pages| assert_eq!(pages, [page])), offsets)
+        (fetched.map(|pages| assert_eq!(pages, [page])), offsets.take())
     }
 
     fn lost() -> PartResult {
@@ -122,6 +140,23 @@ mod tests {
     async fn a_fetch_goes_on_where_its_connection_was_lost() {
         let fetched = fetch(STALL_MAX, |request| (request == 2).then(lost)).await;
         assert_eq!(fetched, (Ok(()), vec![0, 10, 20, 20, 30]));
+    }
+
+    #[tokio::test]
+    async fn parts_are_joined_in_order_if_one_is_late_or_short() {
+        const FULL: usize = SNAPSHOT_PART_BYTES_MAX;
+        let bytes = (0..251).collect::<Vec<u8>>().repeat(7 * FULL / 251).into();
+        let page = Page { key: PageKey { section: 2, number: 0 }, bytes };
+        let (stream, fault) = (page.to_bytes(), RefCell::new(Some(lost())));
+        let request = |offset: u64| {
+            let begin = usize::try_from(offset).unwrap();
+            let end = stream.len().min(begin + if begin == 3 * FULL { 10 } else { FULL });
+            let (total_bytes, bytes) = (stream.len() as u64, stream[begin..end].to_vec());
+            let fault = fault.borrow_mut().take_if(|_| begin == FULL);
+            std::future::ready(fault.unwrap_or(Ok(Some(SnapshotPart { total_bytes, bytes }))))
+        };
+        let metrics = SnapshotMetrics::new(ChainId::new(1));
+        assert!(pages(request, u64::MAX, STALL_MAX, &metrics).await.unwrap() == [page]);
     }
 
     #[tokio::test]

@@ -34,6 +34,21 @@ impl RaftMessage {
         self.0.entries.iter().map(|entry| entry.data.len()).sum()
     }
 
+    /// Whether it is a heartbeat or belongs to an election. If these wait behind entries, a chain can
+    /// lose its leader.
+    #[must_use]
+    pub const fn is_urgent(&self) -> bool {
+        matches!(
+            self.0.msg_type,
+            MessageType::MsgHeartbeat
+                | MessageType::MsgHeartbeatResponse
+                | MessageType::MsgRequestPreVote
+                | MessageType::MsgRequestPreVoteResponse
+                | MessageType::MsgRequestVote
+                | MessageType::MsgRequestVoteResponse
+        )
+    }
+
     #[cfg(test)]
     pub(crate) fn sample_heartbeat() -> Self {
         let msg_type = MessageType::MsgHeartbeat;

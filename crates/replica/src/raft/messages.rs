@@ -17,6 +17,10 @@ use crate::effect::PeerError;
 use crate::engine::{LogPosition, Outgoing};
 use crate::peer::PeerMessage;
 
+/// raft sends one more append for each answered heartbeat, in case the earlier ones are lost. On a
+/// narrow link they are only late, and full appends would pile up. A single entry may be larger.
+const EXTRA_APPEND_BYTES_MAX: u64 = 16 << 10;
+
 impl Engine {
     /// Takes a message that the validator `from` sent to this node.
     ///
@@ -117,7 +121,12 @@ impl Engine {
             return Ok(());
         }
         let (from, reported) = (message.from, LeaderCommit::in_message(&message));
+        let append_bytes_max = self.raw.raft.max_msg_size;
+        if message.msg_type == MessageType::MsgHeartbeatResponse {
+            self.raw.raft.max_msg_size = EXTRA_APPEND_BYTES_MAX;
+        }
         let result = self.step_with_snapshot_for_learner(message);
+        self.raw.raft.max_msg_size = append_bytes_max;
         self.pin_election_timeout();
         self.note_leader_commit(from, reported);
         match result {

@@ -5,6 +5,7 @@
 mod detour;
 mod full_window;
 mod harness;
+mod narrow_link;
 mod renewal;
 mod restart;
 mod revocation;
