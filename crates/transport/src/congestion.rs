@@ -37,7 +37,7 @@ const GROWTH_DIVISOR: u64 = 16;
 const HEADROOM: u64 = 8;
 /// Shorter delays come from the scheduler as often as from a queue.
 const JITTER: Duration = Duration::from_millis(5);
-/// A base round trip within one machine or data centre.
+/// A round trip within one machine or data centre.
 const NEARBY: Duration = Duration::from_millis(2);
 /// Shortest time between two renewals of [`BaseRoundTrip`].
 const BASE_PERIOD: Duration = Duration::from_secs(1);
@@ -46,8 +46,10 @@ pub(crate) struct LossTolerantFactory;
 
 #[derive(Debug, Clone)]
 struct LossTolerant {
-    /// It gets all events, because the path can change.
+    /// It gets all events, because a path can prove short at any time.
     nearby: Cubic,
+    /// It stays set, because a busy CPU can delay all packets for seconds.
+    is_nearby: bool,
     window: u64,
     slow_start_threshold: u64,
     datagram_bytes: u64,
@@ -115,6 +117,7 @@ impl LossTolerant {
         let datagram_bytes = mtu.into();
         Self {
             nearby: Cubic::new(Arc::default(), now, mtu),
+            is_nearby: false,
             window: WINDOW_BYTES_INITIAL,
             slow_start_threshold: WINDOW_BYTES_MAX,
             datagram_bytes,
@@ -128,6 +131,7 @@ impl LossTolerant {
     }
 
     fn note_round_trip(&mut self, now: Instant, sent: Instant, round_trip: Duration) {
+        self.is_nearby |= round_trip < NEARBY;
         let base = self.base.update(now, sent, round_trip);
         let shortest = self.interval.shortest_round_trip.min(round_trip);
         self.interval.shortest_round_trip = shortest;
@@ -221,7 +225,7 @@ impl Controller for LossTolerant {
     }
 
     fn window(&self) -> u64 {
-        if self.base.value < NEARBY { self.nearby.window() } else { self.window }
+        if self.is_nearby { self.nearby.window() } else { self.window }
     }
 
     fn clone_box(&self) -> Box<dyn Controller> {

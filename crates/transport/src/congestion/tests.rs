@@ -78,7 +78,7 @@ fn a_longer_route_is_learned_and_the_own_queue_is_not() {
     let sees_queue = |in_flight| {
         let begin = Instant::now();
         let mut sender = LossTolerant::new(begin, DATAGRAM);
-        sender.note_round_trip(begin + STEP, begin, STEP);
+        sender.note_round_trip(begin + NEARBY, begin, NEARBY);
         for sent in (1..150).map(|round| begin + round * ROUND_TRIP) {
             sender.note_round_trip(sent + ROUND_TRIP, sent, ROUND_TRIP);
             sender.on_end_acks(sent + ROUND_TRIP, in_flight, false, None);
