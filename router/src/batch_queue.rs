@@ -9,8 +9,8 @@
 //! Batches are then larger, and half as many. After a batch with a single request there is no
 //! pause. A part that follows its moved account ends the pause, because it needs several batches.
 //!
-//! If the chain is far away, the queue does not wait for replies. It sends at the interval of its
-//! [`Pace`], and each batch names those that must execute before it.
+//! If the chain is far away, the queue does not wait for replies. It sends several batches in the
+//! time that one takes, and each names those that must execute before it.
 //!
 //! A part is never split, and parts keep their order: see [`RequestPart`].
 
@@ -34,7 +34,6 @@ use crate::batch_builder::{BatchBuilder, QueuedPart, distribute};
 use crate::chain_client::ChainClient;
 use crate::earlier_batches::EarlierBatches;
 use crate::metric;
-use crate::pace::Pace;
 use crate::part_outcomes::PartOutcomes;
 
 /// How long a front-end should wait before it retries after a queue was full: about the duration of
@@ -43,8 +42,12 @@ pub const OVERLOADED_RETRY_MS: u64 = 50;
 
 /// Longest pause after a batch. If a batch took longer, there may have been an election.
 const PAUSE_MAX: Duration = Duration::from_millis(20);
-/// Batches that are not full go at least 4 ms apart, with up to eight in the time of one.
-const BATCH_PACE: Pace = Pace::new(Duration::from_millis(4), 8);
+/// Between two batches under way that are not full.
+const INTERVAL_MIN: Duration = Duration::from_millis(4);
+/// Most batches under way on average.
+const DEPTH_MAX: u32 = 8;
+/// Slow replies stretch the interval at most so many times. Slower ones come from an outage.
+const STRETCH_MAX: u32 = 4;
 
 /// The outcomes of a part, or the reason why there are none.
 pub type PartResult = Result<PartOutcomes, RouterError>;
@@ -89,7 +92,8 @@ pub struct BatchSender {
     takes_key_aliases: bool,
     under_way: JoinSet<FinishedBatch>,
     earlier: EarlierBatches,
-    pace: Pace,
+    /// Of the last batch that was executed.
+    last_took: Duration,
     last_sent: Instant,
     /// When the pause after the last result ends.
     pause_end: Instant,
@@ -149,7 +153,7 @@ impl BatchQueue {
             takes_key_aliases: false,
             under_way: JoinSet::new(),
             earlier: EarlierBatches::default(),
-            pace: BATCH_PACE,
+            last_took: Duration::ZERO,
             last_sent: Instant::now(),
             pause_end: Instant::now(),
         };
@@ -211,13 +215,9 @@ impl BatchSender {
     /// Waits until another batch may be under way. Returns until when it should gather parts.
     async fn wait_for_turn(&mut self) -> Instant {
         self.collect_results(EARLIER_BATCHES_MAX).await;
-        match self.pace.interval() {
-            Some(interval)
-                if self.chain.leader().is_some_and(|it| self.chain.orders_batches(it)) =>
-            {
-                self.last_sent + interval
-            }
-            _ => {
+        match self.chain.network_time().and_then(|network| interval(network, self.last_took)) {
+            Some(interval) => self.last_sent + interval,
+            None => {
                 self.collect_results(0).await;
                 self.pause_end
             }
@@ -242,7 +242,7 @@ impl BatchSender {
     fn learn_from(&mut self, batch: &FinishedBatch) {
         self.pause_end = batch.pause_end;
         if batch.is_executed {
-            self.pace.record(batch.took);
+            self.last_took = batch.took;
             self.takes_terms |= batch.has_terms;
             self.has_version_8 |= batch.needs_version_8;
         } else {
@@ -305,6 +305,13 @@ impl BatchSender {
         }
         None
     }
+}
+
+/// The time between two batches if the last one `took` so long, and the `network` has this share of
+/// it. `None` for a chain nearby.
+fn interval(network: Duration, took: Duration) -> Option<Duration> {
+    let depth = (2..=DEPTH_MAX).rfind(|depth| INTERVAL_MIN * *depth <= network)?;
+    Some(took.clamp(network, network * STRETCH_MAX) / depth)
 }
 
 /// How long the queue pauses after a batch that joined `request_count` requests and took `took`.
@@ -416,6 +423,16 @@ mod tests {
         assert!(builder.has_room_for(&small, small.bytes()));
         builder.bytes += small.bytes();
         assert!(!builder.has_room_for(&large, large.bytes()), "{} bytes", large.bytes());
+    }
+
+    #[test]
+    fn only_distance_puts_several_batches_under_way_and_load_spaces_them() {
+        let ms = Duration::from_millis;
+        assert_eq!(interval(ms(7), ms(100)), None);
+        assert_eq!(interval(ms(20), ms(0)), Some(ms(4)));
+        assert_eq!(interval(ms(40), ms(40)), Some(ms(5)));
+        assert_eq!(interval(ms(40), ms(80)), Some(ms(10)));
+        assert_eq!(interval(ms(40), LONG), Some(ms(20)));
     }
 
     #[test]

@@ -131,8 +131,17 @@ impl ChainClient {
         self.execute(&Request::Batch(&batch, earlier), count).await
     }
 
+    /// About how long a batch is on the network: to the leader, and from there to a quorum. `None` if
+    /// the leader takes only one batch at a time.
+    pub(crate) fn network_time(&self) -> Option<Duration> {
+        let leader = self.leader().filter(|it| self.orders_batches(*it))?;
+        let replicas = self.replicas.borrow();
+        let to_quorum = PeerLink::round_trip_of(replicas.len() / 2 + 1, replicas.values());
+        Some(replicas.get(&leader)?.round_trip()? + to_quorum)
+    }
+
     /// Whether this validator can keep several batches of a queue in order.
-    pub(crate) fn orders_batches(&self, validator: u16) -> bool {
+    fn orders_batches(&self, validator: u16) -> bool {
         self.connected_link(validator).is_some_and(|link| link.is_after_second_release())
     }
 

@@ -73,8 +73,6 @@ pub mod settings;
 
 mod batch_builder;
 mod earlier_batches;
-#[path = "../../crates/replica/src/pace.rs"]
-mod pace;
 mod rate;
 mod signing_key;
 mod status;

@@ -4,6 +4,7 @@
 //! survive.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use tributary_ledger::Genesis;
 use tributary_replica::store::Checkpoint;
@@ -380,6 +381,9 @@ impl Node {
             hosted.told_at_us.is_some_and(|told| context.now_us < told + CLOCK_AGE_US_MAX);
         if !is_fresh {
             hosted.told_at_us = Some(context.now_us);
+            // In every other second a leader has several small blocks in flight.
+            let is_distant = (context.now_us / 1_000_000).is_multiple_of(2);
+            hosted.replica.handle_round_trip(Duration::from_millis(if is_distant { 8 } else { 0 }));
             hosted.replica.handle_tick(now);
             self.carry_out_effects(chain, context);
         }

@@ -65,6 +65,11 @@ impl PeerNetwork {
         self.links.borrow().as_ref().is_some_and(|links| !links.contains_key(&validator))
     }
 
+    /// The round trip within which so many other validators answer.
+    pub fn round_trip_of(&self, count: usize) -> Duration {
+        PeerLink::round_trip_of(count, self.links.borrow().iter().flat_map(BTreeMap::values))
+    }
+
     pub fn name_of(&self, validator: u16) -> Option<String> {
         Some(self.links.borrow().as_ref()?.get(&validator)?.name())
     }

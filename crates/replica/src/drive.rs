@@ -182,7 +182,6 @@ impl Replica {
                     self.unfinished_work.waiting = Some((entry, None));
                     return Ok(());
                 }
-                self.pace.record(self.time_since(own.proposed_ms));
                 self.execute(bytes, &own.body, &own.requests, true)?;
             }
             (Some(bytes), None) => {

@@ -1,8 +1,8 @@
 //! The leader's side: accepts requests, and decides when to propose what.
 //!
 //! - If no block is in flight, the leader proposes at once what waits. Otherwise it gathers
-//!   requests until they fill a whole block. If its followers are far away, it gathers only for the
-//!   interval of its [`Pace`]. Several blocks may be in flight. There are no empty blocks.
+//!   requests until they fill a whole block. If its followers are far away, it gathers only for a
+//!   part of their round trip. Several blocks may be in flight. There are no empty blocks.
 //! - A batch can demand to execute after others ([`crate::batch_order`]).
 //! - A body with clock reports alone is proposed in these cases:
 //!   - the ledger has work that is due by block time (a settlement);
@@ -30,7 +30,6 @@ use crate::batch_order::EarlyBatch;
 use crate::effect::{Reply, RequestId};
 use crate::engine::ENTRY_BYTES_MAX;
 use crate::membership::Duty;
-use crate::pace::Pace;
 use crate::pending::{Gathered, InFlight, Item};
 use crate::reads::Reads;
 use crate::replica::Replica;
@@ -39,8 +38,9 @@ use crate::replica::Replica;
 pub const RETRY_AFTER_MS: u64 = 100;
 /// Most bytes of one batch or delivery, so that a block with it alone fits a log entry.
 pub const ITEM_BYTES_MAX: usize = ENTRY_BYTES_MAX - (64 << 10);
-/// Small blocks follow each other at least 2 ms apart, with up to eight in a round trip.
-pub(crate) const BLOCK_PACE: Pace = Pace::new(Duration::from_millis(2), 8);
+/// Between two blocks in flight that are not full. Each costs CPU, whatever its size.
+const BLOCK_INTERVAL_MIN: Duration = Duration::from_millis(2);
+const BLOCKS_PER_ROUND_TRIP_MAX: u32 = 8;
 
 impl Replica {
     /// A batch whose signatures the host has verified. It gets one [`Reply`].
@@ -73,11 +73,14 @@ impl Replica {
     #[must_use]
     pub fn next_block_in(&self) -> Option<Duration> {
         let last = self.in_flight.back().filter(|_| !self.pending.is_queue_empty())?;
-        Some(self.pace.interval()?.saturating_sub(self.time_since(last.proposed_ms)))
+        let interval = BLOCK_INTERVAL_MIN.max(self.round_trip / BLOCKS_PER_ROUND_TRIP_MAX);
+        let waited = Duration::from_millis(self.now_ms().saturating_sub(last.proposed_ms));
+        (self.round_trip >= 2 * interval).then(|| interval.saturating_sub(waited))
     }
 
-    pub(crate) fn time_since(&self, then_ms: u64) -> Duration {
-        Duration::from_millis(self.now_ms().saturating_sub(then_ms))
+    /// The network's round trip to as many other validators as a commit needs.
+    pub const fn handle_round_trip(&mut self, round_trip: Duration) {
+        self.round_trip = round_trip;
     }
 
     fn queue_batch(&mut self, request: RequestId, batch: Batch) {

@@ -31,6 +31,7 @@
 //! handle_peer_unreachable(peer: u16)            messages to it are lost
 //! handle_peer_ended(peer: u16)                  its process has ended
 //! handle_archive_state(lacks_blocks: bool)      no validator leaves while others lack blocks
+//! handle_round_trip(Duration)                   to the followers that a commit needs
 //! handle_lead_policy(LeadPolicy)                drain, and leaders that spread
 //! handle_resign()                               orderly stop
 //! handle_checkpoint_wanted()                    orderly stop
@@ -55,7 +56,6 @@ mod lead;
 mod leave;
 mod membership;
 
-mod pace;
 mod pending;
 mod reads;
 mod recovery;

@@ -36,6 +36,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tributary_ledger::{Genesis, Ledger};
 use tributary_types::{BlockHeight, Hash, TimeMs};
@@ -49,9 +50,7 @@ use crate::effect::{Effect, Fatality, Now, ReplicaStatus, Reply, RequestId};
 use crate::engine::{Engine, LogPosition, Tail};
 use crate::external_key::ExternalKey;
 use crate::handover::Handover;
-use crate::lead::BLOCK_PACE;
 use crate::membership::Membership;
-use crate::pace::Pace;
 use crate::pending::{InFlight, Pending};
 use crate::reads::Reads;
 use crate::recovery::{check_bodies, check_replay, recover_ledger};
@@ -82,7 +81,7 @@ pub struct Replica {
     pub(crate) pending: Pending,
     pub(crate) in_flight: VecDeque<InFlight>,
     pub(crate) batch_order: BatchOrder,
-    pub(crate) pace: Pace,
+    pub(crate) round_trip: Duration,
     pub(crate) reads: Reads,
     pub(crate) checkpoints: Checkpoints,
     /// A verified state. The engine may install it when it receives its announcement.
@@ -167,7 +166,7 @@ impl Replica {
             pending: Pending::new(config.limits),
             in_flight: VecDeque::new(),
             batch_order: BatchOrder::default(),
-            pace: BLOCK_PACE,
+            round_trip: Duration::ZERO,
             reads: Reads::default(),
             checkpoints: Checkpoints::new(config.limits, offset, saved),
             verified_snapshot: None,

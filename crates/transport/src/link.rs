@@ -292,6 +292,20 @@ impl PeerLink {
         Ok(!crate::trust::exchange::is_supported(&self.connected().await?.connection))
     }
 
+    /// QUIC's estimate, or zero by UNIX sockets. `None` without a connection.
+    #[must_use]
+    pub fn round_trip(&self) -> Option<Duration> {
+        let session = self.session.borrow().clone()?;
+        Some(if session.is_on_this_machine { Duration::ZERO } else { session.connection.rtt() })
+    }
+
+    /// The round trip within which `count` of these peers answer. Zero if fewer are connected.
+    pub fn round_trip_of<'a>(count: usize, links: impl Iterator<Item = &'a Self>) -> Duration {
+        let mut all: Vec<_> = links.filter_map(Self::round_trip).collect();
+        all.sort_unstable();
+        all.get(..count).and_then(<[_]>::last).copied().unwrap_or_default()
+    }
+
     /// Whether the peer is connected, and its program is newer than release 0.2. Only an endpoint
     /// [with typed errors](Endpoint::with_typed_errors) learns that.
     #[must_use]

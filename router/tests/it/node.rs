@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::Semaphore;
@@ -57,8 +56,6 @@ impl Received {
 pub struct ScriptedChain {
     /// The validator that leads.
     pub leader: Option<u16>,
-    /// How long a batch takes to arrive.
-    pub delay: Duration,
     /// Faults of the next batches.
     pub faults: VecDeque<Fault>,
     /// All received batches, also those that failed.
@@ -138,10 +135,6 @@ pub struct Node {
 impl Node {
     async fn submit(&self, batch: Batch, after: Vec<Signature>) -> NodeReply {
         let chain = batch.chain;
-        let delay = self.world.with(chain, |state| state.delay);
-        if !delay.is_zero() {
-            tokio::time::sleep(delay).await;
-        }
         let received = Received { validator: self.validator, batch, after };
         let fault = self.world.with(chain, |state| {
             state.received.push(received.clone());

@@ -7,6 +7,7 @@ use tributary_chain::batch::OwnerSignature;
 use tributary_chain::record::DocumentFingerprint;
 use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_router::RouterLimits;
+use tributary_testnet::{Conditions, Network};
 use tributary_types::Signature;
 use tributary_wire::Canonical;
 use tributary_wire::node::NodeError;
@@ -102,12 +103,10 @@ async fn payments_of_one_payer_stay_in_order_and_execute_once_despite_faults() {
 
 #[tokio::test]
 async fn a_distant_chain_gets_several_batches_at_once_and_faults_keep_their_order() {
-    let cluster = Cluster::start(RouterLimits::default()).await;
-    cluster.world.with(CHAIN, |chain| chain.delay = Duration::from_millis(10));
+    let network = Network::new(2, 1).unwrap();
+    network.set(Conditions { round_trip: Duration::from_millis(20), loss: 0.0, bottleneck: None });
+    let cluster = Cluster::start_behind(Some(&network), RouterLimits::default()).await;
     let front_end = cluster.front_end("a");
-    for number in 0..10 {
-        assert!(front_end.pay_one(payment(number)).await.is_ok());
-    }
     let faults = [
         Fault::Hold,
         Fault::Error(NodeError::Overloaded { retry_after_ms: 1 }),
@@ -122,7 +121,7 @@ async fn a_distant_chain_gets_several_batches_at_once_and_faults_keep_their_orde
             .with(CHAIN, |chain| chain.received.iter().find(|it| it.ids() == [id(number)]).cloned())
     };
     let (mut asked, mut earlier) = (Vec::new(), Vec::new());
-    for number in 10..15 {
+    for number in 0..5 {
         asked.push(cluster.begin_payment(&front_end, payment(number)).await);
         eventually(|| first_attempt(number).is_some()).await;
         let received = first_attempt(number).unwrap();
@@ -134,7 +133,7 @@ async fn a_distant_chain_gets_several_batches_at_once_and_faults_keep_their_orde
         assert!(asked.await.unwrap().unwrap().receipt.code.is_committed());
     }
     cluster.world.with(CHAIN, |chain| {
-        assert_eq!(chain.executed, (0..15).map(id).collect::<Vec<_>>());
+        assert_eq!(chain.executed, (0..5).map(id).collect::<Vec<_>>());
         assert!(chain.faults.is_empty());
     });
 }

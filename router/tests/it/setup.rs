@@ -10,6 +10,7 @@ use tributary_router::{LoadedConfig, Router, RouterLimits};
 use tributary_routing::RouteTable;
 use tributary_service::Supervisor;
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology};
+use tributary_testnet::Network;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{
     Credentials, Endpoint, Expected, Identity, Listener, PeerLink, Role, RoleKind, UnixSockets,
@@ -49,6 +50,11 @@ pub struct Cluster {
 impl Cluster {
     /// Starts the cluster and waits until the router knows all leaders.
     pub async fn start(limits: RouterLimits) -> Self {
+        Self::start_behind(None, limits).await
+    }
+
+    /// The router is on the network's first machine, and the nodes are on its second.
+    pub async fn start_behind(network: Option<&Network>, limits: RouterLimits) -> Self {
         let authority = CertificateAuthority::create("test", 1).unwrap();
         let key = SigningKey::from_seed([7; 32]);
         let genesis = genesis(&key);
@@ -58,8 +64,10 @@ impl Cluster {
             let name = format!("node-{validator}");
             let credentials = issue(&authority, Role::Node, &name);
             let node = Arc::new(Node { validator, world: Arc::clone(&world) });
-            let listener = Listener::bind(loopback(), &credentials, UnixSockets::On, node).unwrap();
+            let sockets = if network.is_some() { UnixSockets::Off } else { UnixSockets::On };
+            let listener = Listener::bind(loopback(), &credentials, sockets, node).unwrap();
             let address = listener.local_addr().unwrap();
+            let address = network.map_or(address, |it| it.proxy(0, 1, address).unwrap());
             let place = |spec: &ChainSpec| ReplicaPlace { chain: spec.id, validator };
             let replicas = genesis.chains.iter().map(place).collect();
             let role = NodeRole::ShardNode;

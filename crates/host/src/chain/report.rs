@@ -41,6 +41,8 @@ impl ChainDriver {
     pub(super) fn inspect(&mut self, now: Instant) {
         self.replica.handle_lead_policy(self.outputs.drain.policy());
         self.replica.handle_key_state(self.outputs.key.is_usable());
+        let followers = self.replica.ledger().validator_set().quorum().saturating_sub(1);
+        self.replica.handle_round_trip(self.outputs.network.round_trip_of(followers));
         self.metrics.measure(&self.replica, &self.queues);
         self.outputs.published.take_pulse(self.replica.health(), self.replica.status().commit, now);
         self.outputs.published.set_waiting_inputs(self.queues.requests.len());

@@ -1,5 +1,7 @@
 //! Several batches and blocks under way, and their order.
 
+use std::time::Duration;
+
 use tributary_replica::{Now, Reply, RequestId};
 
 use crate::cluster::{Cluster, Network};
@@ -73,6 +75,7 @@ fn with_distant_followers_a_batch_waits_for_no_earlier_block() {
     let mut cluster = Cluster::new(3, 1);
     cluster.network = Network { delay_ms_min: 20, delay_ms_max: 20, loss_permille: 0 };
     let leader = cluster.await_leader().unwrap();
+    cluster.act(leader, |replica| replica.handle_round_trip(Duration::from_millis(40)));
     let (mut requests, mut deepest) = (Vec::new(), 0);
     for ms in 0..1_500 {
         let now = Now { wall: cluster.wall(), monotonic_ms: cluster.now_ms };
