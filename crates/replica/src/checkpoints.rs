@@ -8,7 +8,7 @@
 
 use tributary_types::ChainId;
 
-use crate::config::Limits;
+use crate::config::{Limits, ReplicaConfig};
 use crate::engine::Tail;
 
 /// Number of chains with different offsets. Chains whose numbers are equal modulo this have the
@@ -42,6 +42,13 @@ pub(crate) struct Checkpoints {
 }
 
 impl Checkpoints {
+    /// For one of so many `validators`, which save their checkpoints at different times.
+    pub(crate) fn in_turn(config: &ReplicaConfig, validators: usize, saved: Option<u64>) -> Self {
+        let interval = config.limits.checkpoint_after_bytes;
+        let offset = first_offset(interval, config.chain, config.validator, validators);
+        Self::new(config.limits, offset, saved)
+    }
+
     /// The first checkpoint comes as early as if `bytes` had been executed already. `restored` is
     /// the index of the restored checkpoint, if there was one.
     pub fn new(limits: Limits, bytes: usize, restored: Option<u64>) -> Self {
@@ -138,12 +145,7 @@ impl Checkpoints {
 }
 
 /// How many bytes before the end of the first `interval` this replica saves its first checkpoint.
-pub(crate) fn first_offset(
-    interval: usize,
-    chain: ChainId,
-    validator: u16,
-    validators: usize,
-) -> usize {
+fn first_offset(interval: usize, chain: ChainId, validator: u16, validators: usize) -> usize {
     let turns = CHAINS_IN_TURN * validators.max(1);
     let turn = usize::from(chain.get()) % CHAINS_IN_TURN * validators
         + usize::from(validator) % validators.max(1);

@@ -42,7 +42,7 @@ use tributary_ledger::{Genesis, Ledger};
 use tributary_types::{BlockHeight, Hash, TimeMs};
 
 use crate::batch_order::BatchOrder;
-use crate::checkpoints::{Checkpoints, first_offset};
+use crate::checkpoints::Checkpoints;
 use crate::clock::Clocks;
 use crate::config::{ReplicaConfig, Restored, StartError};
 use crate::drive::UnfinishedWork;
@@ -130,12 +130,11 @@ impl Replica {
         restored: Restored,
     ) -> Result<Self, StartError> {
         config.check()?;
-        let executed = restored.checkpoint.as_ref().map_or(LogPosition::default(), |checkpoint| {
-            LogPosition { index: checkpoint.index, term: checkpoint.term }
-        });
-        let saved = restored.checkpoint.as_ref().map(|checkpoint| checkpoint.index);
-        let index_key = config.index_key();
-        let ledger = recover_ledger(genesis, config.chain, restored.checkpoint, index_key)?;
+        let saved =
+            restored.checkpoint.as_ref().map(|it| LogPosition { index: it.index, term: it.term });
+        let (executed, saved) = (saved.unwrap_or_default(), saved.map(|position| position.index));
+        let ledger =
+            recover_ledger(genesis, config.chain, restored.checkpoint, config.index_key())?;
         let validators = ledger.validators();
         config.check_identity(validators, restored.recovering_lost_disk)?;
         let certified = restored.certified.as_ref().map(|(header, _)| header);
@@ -150,8 +149,7 @@ impl Replica {
         let (key, height) = (config.own_key(), ledger.header().height);
         let votes =
             Votes::new(validators.clone(), config.validator, key, height, restored.certified);
-        let (interval, count) = (config.limits.checkpoint_after_bytes, validators.numbers.len());
-        let offset = first_offset(interval, config.chain, config.validator, count);
+        let checkpoints = Checkpoints::in_turn(&config, validators.numbers.len(), saved);
         let membership = Membership::at(validators.revision);
         let mut replica = Self {
             genesis: Arc::new(genesis.clone()),
@@ -168,7 +166,7 @@ impl Replica {
             batch_order: BatchOrder::default(),
             round_trip: Duration::ZERO,
             reads: Reads::default(),
-            checkpoints: Checkpoints::new(config.limits, offset, saved),
+            checkpoints,
             verified_snapshot: None,
             snapshot_queue: SnapshotQueue::default(),
             streams: Streams::default(),

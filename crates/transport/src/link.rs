@@ -277,12 +277,6 @@ impl PeerLink {
         self.session.borrow().is_some()
     }
 
-    /// The present estimate. `None` without a connection.
-    #[must_use]
-    pub fn round_trip(&self) -> Option<Duration> {
-        self.session.borrow().as_ref().map(|session| session.connection.rtt())
-    }
-
     /// Whether the peer's program is of the first release, which knows no later requests. Waits
     /// for a connection at most [`CONNECT_WAIT`].
     ///
