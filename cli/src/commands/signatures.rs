@@ -236,7 +236,10 @@ impl SignatureFile {
             Purpose::Hold { duration_ms } => {
                 (format!("Hold for {}", period_text(*duration_ms)), &[][..])
             }
-            Purpose::Refund(_) | Purpose::Capture(_) | Purpose::Void(_) => {
+            Purpose::Refund(_)
+            | Purpose::Capture(_)
+            | Purpose::SplitCapture(_)
+            | Purpose::Void(_) => {
                 bail!("a refund, capture or void needs no signature")
             }
         };

@@ -3,7 +3,9 @@
 //! Terms travel beside the payment's record, as owner signatures do. So a payment without terms
 //! costs nothing more, and histories and proofs have the same records for all payments.
 
-use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list};
+mod encoding;
+
+use tributary_types::codec::{Decode, Encode};
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, Domain, Hash, Link, PaymentId, PaymentRecord, Receipt, canonical,
@@ -69,6 +71,16 @@ pub enum Purpose {
     Void(PaymentId),
     /// The payer also pays these merchants, all or none.
     Split(Vec<Leg>),
+    /// A capture that also pays further merchants, all or none, from version 8 of the rules on.
+    SplitCapture(Box<SplitCapture>),
+}
+
+/// The payment's record pays the hold's merchant. All amounts together come out of the hold.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SplitCapture {
+    pub hold: PaymentId,
+    /// To other merchants of the same institution as the hold's.
+    pub legs: Vec<Leg>,
 }
 
 /// A further leg of a split. It becomes a payment with the id [`PaymentId::leg`].
@@ -135,6 +147,47 @@ impl CallerKey {
     }
 }
 
+impl Purpose {
+    /// A capture of this hold, with further legs or without.
+    #[must_use]
+    pub fn capture(hold: PaymentId, legs: Vec<Leg>) -> Self {
+        if legs.is_empty() {
+            Self::Capture(hold)
+        } else {
+            Self::SplitCapture(Box::new(SplitCapture { hold, legs }))
+        }
+    }
+
+    /// The legs besides the payment's own.
+    #[must_use]
+    pub fn legs(&self) -> &[Leg] {
+        match self {
+            Self::Split(legs) => legs,
+            Self::SplitCapture(capture) => &capture.legs,
+            Self::Plain
+            | Self::Refund(_)
+            | Self::Hold { .. }
+            | Self::Capture(_)
+            | Self::Void(_) => &[],
+        }
+    }
+
+    /// The hold that it captures or voids.
+    #[must_use]
+    pub const fn named_hold(&self) -> Option<PaymentId> {
+        match self {
+            Self::Capture(hold) | Self::Void(hold) => Some(*hold),
+            Self::SplitCapture(capture) => Some(capture.hold),
+            Self::Plain | Self::Refund(_) | Self::Hold { .. } | Self::Split(_) => None,
+        }
+    }
+
+    #[must_use]
+    pub const fn is_split_capture(&self) -> bool {
+        matches!(self, Self::SplitCapture(_))
+    }
+}
+
 impl Terms {
     /// Terms with nothing but a key and a purpose.
     #[must_use]
@@ -145,18 +198,14 @@ impl Terms {
     /// Whether older rules and programs must refuse them. The alias of a key can be removed instead.
     #[must_use]
     pub const fn need_version_8(&self) -> bool {
-        self.document.is_some() || self.joint_signature.is_some()
+        self.document.is_some() || self.joint_signature.is_some() || self.purpose.is_split_capture()
     }
 
     /// The legs besides the payment's own. Each counts as a payment in the limits of requests,
     /// batches and blocks.
     #[must_use]
     pub fn further_legs(&self) -> usize {
-        match &self.purpose {
-            Purpose::Split(legs) => legs.len(),
-            Purpose::Plain | Purpose::Refund(_) => 0,
-            Purpose::Hold { .. } | Purpose::Capture(_) | Purpose::Void(_) => 0,
-        }
+        self.purpose.legs().len()
     }
 
     #[must_use]
@@ -183,6 +232,7 @@ impl Terms {
             })
             + match &self.purpose {
                 Purpose::Split(legs) => legs.len() * Leg::BYTES_MIN,
+                Purpose::SplitCapture(it) => u32::BYTES_MIN + it.legs.len() * Leg::BYTES_MIN,
                 Purpose::Refund(refund) => refund.to_bytes().len(),
                 Purpose::Plain | Purpose::Hold { .. } | Purpose::Capture(_) | Purpose::Void(_) => 0,
             }
@@ -197,6 +247,7 @@ impl Terms {
                 PaymentId::from_bytes(*refund.original.record.id_bytes()).ok().map(Link::RefundOf)
             }
             Purpose::Capture(hold) => Some(Link::CaptureOf(*hold)),
+            Purpose::SplitCapture(capture) => Some(Link::CaptureOf(capture.hold)),
             Purpose::Split(_) => Some(Link::LegOf(id)),
         }
     }
@@ -214,7 +265,7 @@ impl Terms {
         let mut bytes = record.to_bytes();
         key_hash.encode(&mut bytes);
         if let Purpose::Refund(refund) = &self.purpose {
-            bytes.push(REFUND);
+            bytes.push(encoding::REFUND);
             (refund.refunded_before, refund.original.record).encode(&mut bytes);
         } else {
             self.purpose.encode(&mut bytes);
@@ -275,104 +326,4 @@ pub fn is_in_order(list: &[PaymentTerms], payments: usize) -> bool {
 pub fn find(list: &[PaymentTerms], index: u32) -> Option<&Terms> {
     let place = list.binary_search_by_key(&index, |entry| entry.payment).ok()?;
     Some(&list[place].terms)
-}
-
-const NO_KEY: u8 = 0;
-const KEY: u8 = 1;
-const KEY_AND_ALIAS: u8 = 2;
-/// A bit beside the form of the key: a fingerprint follows the purpose.
-const WITH_DOCUMENT: u8 = 4;
-/// A joint signature comes last.
-const WITH_JOINT_SIGNATURE: u8 = 8;
-
-impl Encode for Terms {
-    fn encode(&self, out: &mut Vec<u8>) {
-        let flags = if self.document.is_some() { WITH_DOCUMENT } else { 0 }
-            | if self.joint_signature.is_some() { WITH_JOINT_SIGNATURE } else { 0 };
-        match self.key {
-            None => out.push(NO_KEY | flags),
-            Some(key @ CallerKey { alias: None, .. }) => (KEY | flags, key).encode(out),
-            Some(key @ CallerKey { alias: Some(alias), .. }) => {
-                ((KEY_AND_ALIAS | flags, key), alias).encode(out);
-            }
-        }
-        self.purpose.encode(out);
-        self.document.inspect(|document| document.encode(out));
-        self.joint_signature.as_ref().inspect(|joint| joint.encode(out));
-    }
-}
-
-impl Decode for Terms {
-    const BYTES_MIN: usize = 1 + Purpose::BYTES_MIN;
-
-    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let form = u8::decode(reader)?;
-        let key = match form & !(WITH_DOCUMENT | WITH_JOINT_SIGNATURE) {
-            NO_KEY => None,
-            KEY => Some(CallerKey::decode(reader)?),
-            KEY_AND_ALIAS => {
-                let key = CallerKey::decode(reader)?;
-                Some(CallerKey { alias: Some(u128::decode(reader)?), ..key })
-            }
-            _ => return Err(DecodeError::Invalid { what: "form of key", value: form.into() }),
-        };
-        let purpose = Purpose::decode(reader)?;
-        let document = (form & WITH_DOCUMENT != 0).then(|| Decode::decode(reader)).transpose()?;
-        let joint_signature =
-            (form & WITH_JOINT_SIGNATURE != 0).then(|| Decode::decode(reader)).transpose()?;
-        Ok(Self { key, purpose, document, joint_signature })
-    }
-}
-
-/// Without the alias, which [`Terms`] encodes after it.
-impl Encode for CallerKey {
-    fn encode(&self, out: &mut Vec<u8>) {
-        (self.hash, self.keep_ms).encode(out);
-    }
-}
-
-impl Decode for CallerKey {
-    const BYTES_MIN: usize = u128::BYTES_MIN + u64::BYTES_MIN;
-
-    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(Self { hash: u128::decode(reader)?, keep_ms: u64::decode(reader)?, alias: None })
-    }
-}
-
-const PLAIN: u8 = 0;
-const REFUND: u8 = 1;
-const HOLD: u8 = 2;
-const CAPTURE: u8 = 3;
-const VOID: u8 = 4;
-const SPLIT: u8 = 5;
-
-impl Encode for Purpose {
-    fn encode(&self, out: &mut Vec<u8>) {
-        let (tag, value): (u8, &dyn Encode) = match self {
-            Self::Plain => return out.push(PLAIN),
-            Self::Refund(refund) => (REFUND, refund),
-            Self::Hold { duration_ms } => (HOLD, duration_ms),
-            Self::Capture(hold) => (CAPTURE, hold),
-            Self::Void(hold) => (VOID, hold),
-            Self::Split(legs) => (SPLIT, legs),
-        };
-        out.push(tag);
-        value.encode(out);
-    }
-}
-
-impl Decode for Purpose {
-    const BYTES_MIN: usize = 1;
-
-    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        Ok(match u8::decode(reader)? {
-            PLAIN => Self::Plain,
-            REFUND => Self::Refund(Box::decode(reader)?),
-            HOLD => Self::Hold { duration_ms: u64::decode(reader)? },
-            CAPTURE => Self::Capture(PaymentId::decode(reader)?),
-            VOID => Self::Void(PaymentId::decode(reader)?),
-            SPLIT => Self::Split(decode_list(reader, "further legs", SPLIT_LEGS_MAX - 1)?),
-            other => return Err(DecodeError::Invalid { what: "purpose", value: other.into() }),
-        })
-    }
 }

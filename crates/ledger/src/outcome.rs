@@ -10,7 +10,7 @@
 
 use tributary_chain::merkle::TreeCommitment;
 use tributary_chain::record::DocumentFingerprint;
-use tributary_chain::terms::{Purpose, legs};
+use tributary_chain::terms::legs;
 use tributary_chain::{Body, DenseTree, Operation};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::payment::Payment;
@@ -70,10 +70,7 @@ impl BlockOutcomes {
                     && !(receipt.replay || receipt.code.is_refused())
                     && let Some(Ok(first)) = batch.payments.get(index).map(PaymentRecord::parse)
                 {
-                    let further = match &entry.terms.purpose {
-                        Purpose::Split(further) => &further[..],
-                        _ => &[],
-                    };
+                    let further = entry.terms.purpose.legs();
                     found.extend(legs(&first, further).map(|leg| (leg, document)));
                 }
             }

@@ -61,6 +61,8 @@ pub(crate) struct RulesVersion {
     pub(crate) has_key_aliases: bool,
     /// Payments and records can have the fingerprints of documents.
     pub(crate) has_documents: bool,
+    /// A capture can pay further merchants.
+    pub(crate) has_split_captures: bool,
     /// A user cannot be closed while a refund or payout to it waits for the merchant's money.
     pub(crate) keeps_refunded_users_open: bool,
     /// Accounts can have several signers, and their keys can change.
@@ -92,6 +94,7 @@ impl RulesVersion {
             has_shape: version >= 7,
             has_key_aliases: version >= RULES_WITH_KEY_ALIASES,
             has_documents: version >= 8,
+            has_split_captures: version >= 8,
             keeps_refunded_users_open: version >= 8,
             has_signers: version >= 8,
             has_clearing: version >= RULES_WITH_CLEARING,

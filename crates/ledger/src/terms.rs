@@ -48,6 +48,7 @@ impl Ledger {
             || terms.has_key_alias() && !version.has_key_aliases
             || terms.document.is_some() && !version.has_documents
             || terms.joint_signature.is_some() && !version.has_signers
+            || terms.purpose.is_split_capture() && !version.has_split_captures
         {
             return Err(OutcomeCode::Malformed.into());
         }
@@ -113,8 +114,9 @@ impl Ledger {
         match purpose {
             Purpose::Plain => {}
             // The money of an open hold is set aside, so its end waits for no other payment.
-            Purpose::Capture(hold) | Purpose::Void(hold)
-                if core.open_hold(block, context, *hold).is_ok() => {}
+            _ if purpose
+                .named_hold()
+                .is_some_and(|it| core.open_hold(block, context, it).is_ok()) => {}
             _ => core.check_turn(context)?,
         }
         match (purpose, &mut self.chain_state) {
@@ -127,7 +129,10 @@ impl Ledger {
                 user.hold(core, block, context, *duration_ms)
             }
             (Purpose::Capture(hold), ChainState::User(user)) => {
-                user.capture(core, block, context, *hold)
+                user.capture(core, block, context, (*hold, &[]), fingerprint)
+            }
+            (Purpose::SplitCapture(it), ChainState::User(user)) => {
+                user.capture(core, block, context, (it.hold, &it.legs), fingerprint)
             }
             (Purpose::Void(hold), ChainState::User(_)) => core.void(block, context, *hold),
             (Purpose::Split(legs), ChainState::User(user)) => {
@@ -148,7 +153,9 @@ impl Ledger {
             Purpose::Plain => return Ok(()),
             Purpose::Refund(_) => (PaymentKind::Refund, payment.debit),
             Purpose::Hold { .. } | Purpose::Split(_) => (PaymentKind::Payment, payment.debit),
-            Purpose::Capture(_) | Purpose::Void(_) => (PaymentKind::Payment, payment.credit),
+            Purpose::Capture(_) | Purpose::SplitCapture(_) | Purpose::Void(_) => {
+                (PaymentKind::Payment, payment.credit)
+            }
         };
         match (Movement::of(payment)?, &self.chain_state) {
             _ if payment.kind != kind => return Err(OutcomeCode::KindMismatch.into()),

@@ -20,7 +20,8 @@ pub enum Link {
     RefundOf(PaymentId),
     /// It takes money of this hold.
     CaptureOf(PaymentId),
-    /// It is a leg of this split. The split has the id of its first leg.
+    /// It is a leg of this split. The split has the id of its first leg. The further legs of a
+    /// capture name that capture.
     LegOf(PaymentId),
 }
 

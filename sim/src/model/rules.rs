@@ -53,6 +53,7 @@ pub struct Version {
     pub(super) has_aliases: bool,
     /// A payment can carry the fingerprint of a document.
     pub(super) has_documents: bool,
+    pub(super) has_split_captures: bool,
     /// A user to whom a refund waits cannot be closed.
     pub(super) closing_awaits_refunds: bool,
     /// The chain takes ballots.
@@ -77,6 +78,7 @@ impl Version {
             has_sealed_pages: number >= 8,
             has_aliases: number >= 8,
             has_documents: number >= 8,
+            has_split_captures: number >= 8,
             closing_awaits_refunds: number >= 8,
             has_charters: number >= 8,
             has_signers: number >= 8,

@@ -117,6 +117,7 @@ impl Chain {
             || has_alias && !self.version().has_aliases
             || terms.document.is_some() && !self.version().has_documents
             || terms.joint_signature.is_some() && !self.version().has_signers
+            || terms.purpose.is_split_capture() && !self.version().has_split_captures
         {
             return Err(OutcomeCode::Malformed.into());
         }
@@ -169,7 +170,9 @@ impl Chain {
     ) -> Result<Receipt, Refused> {
         if *purpose != Purpose::Plain {
             self.check_purpose(signed, purpose)?;
-            let ends_open_hold = matches!(purpose, Purpose::Capture(id) | Purpose::Void(id) if self.hold_between(&signed.payment, *id).is_ok());
+            let ends_open_hold = purpose
+                .named_hold()
+                .is_some_and(|id| self.hold_between(&signed.payment, id).is_ok());
             if !ends_open_hold {
                 self.check_turn(&signed.payment)?;
             }
@@ -178,7 +181,8 @@ impl Chain {
             Purpose::Plain => self.pay(signed),
             Purpose::Refund(refund) => self.refund(signed, refund),
             Purpose::Hold { duration_ms } => self.hold(signed, *duration_ms),
-            Purpose::Capture(hold) => self.capture(&signed.payment, *hold),
+            Purpose::Capture(hold) => self.capture(&signed.payment, *hold, &[]),
+            Purpose::SplitCapture(it) => self.capture(&signed.payment, it.hold, &it.legs),
             Purpose::Void(hold) => self.void(&signed.payment, *hold),
             Purpose::Split(legs) => self.split(signed, legs),
         }
@@ -198,7 +202,7 @@ impl Chain {
             _ if payment.kind != kind => return Err(OutcomeCode::KindMismatch.into()),
             shape => shape?,
         }
-        let ends_hold = matches!(purpose, Purpose::Capture(_) | Purpose::Void(_));
+        let ends_hold = purpose.named_hold().is_some();
         self.check_order(signed, if ends_hold { payment.credit } else { payment.debit })
     }
 

@@ -129,7 +129,25 @@ impl Workload {
     fn capture(&mut self, context: &mut Context) -> Option<Order> {
         let hold = self.some_hold(context)?;
         let payment = Payment { id: self.id(context), amount: self.part_of(hold.amount), ..hold };
-        Some(self.order_for(context, &payment, Purpose::Capture(hold.id)))
+        let purpose = Purpose::capture(hold.id, self.legs_of_capture(context, &payment));
+        Some(self.order_for(context, &payment, purpose))
+    }
+
+    /// Half of the captures have legs, once their chain takes them. Some of those go to any institution.
+    fn legs_of_capture(&self, context: &Context, capture: &Payment) -> Vec<Leg> {
+        let [_, kind, pence, ..] = *Domain::Order.hash_value(&capture.id).as_bytes();
+        if kind % 2 == 1 || context.archive.version(self.chain_of(context, capture)) < 8 {
+            return Vec::new();
+        }
+        let amount = Amount::new(u128::from(pence % 4 + 1));
+        let mut legs = Vec::new();
+        for (merchant, _) in self.directory.merchants() {
+            let fits = merchant != capture.credit && asset_of(merchant) == capture.asset;
+            if fits && (merchant.has_sponsor_of(capture.credit) || kind.is_multiple_of(8)) {
+                legs.push(Leg { merchant, amount });
+            }
+        }
+        legs
     }
 
     fn void(&mut self, context: &mut Context) -> Option<Order> {
@@ -197,7 +215,9 @@ impl Workload {
     pub(super) fn order_with(&self, context: &Context, payment: &Payment, terms: Terms) -> Order {
         let record = PaymentRecord::from(payment);
         let (sponsored, owner) = match terms.purpose {
-            Purpose::Capture(_) | Purpose::Void(_) => (payment.credit, None),
+            Purpose::Capture(_) | Purpose::SplitCapture(_) | Purpose::Void(_) => {
+                (payment.credit, None)
+            }
             _ => (payment.debit, self.directory.owner(payment.debit)),
         };
         let message = || owner_message(&context.cluster.hash, &record, Some(&terms));

@@ -135,7 +135,12 @@ fn terms() -> BoxedStrategy<Terms> {
         any::<u64>().prop_map(|duration_ms| Purpose::Hold { duration_ms }),
         payment_id().prop_map(Purpose::Capture),
         payment_id().prop_map(Purpose::Void),
-        prop::collection::vec(leg, 0..3).prop_map(Purpose::Split)
+        (prop::option::of(payment_id()), prop::collection::vec(leg, 0..3)).prop_map(
+            |(hold, legs)| match hold {
+                Some(hold) => Purpose::capture(hold, legs),
+                None => Purpose::Split(legs),
+            }
+        )
     ];
     let signed =
         (public_key(), signature()).prop_map(|(key, signature)| KeySignature { key, signature });

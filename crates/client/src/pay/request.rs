@@ -49,7 +49,16 @@ impl Request {
     /// Pays `amount` out of a hold. `hold` is the [`payment`](Self::payment) of the hold's
     /// request. Only the merchant's institution may capture.
     pub fn capture(hold: &Payment, amount: Amount) -> Self {
-        Self::new(Payment { id: new_payment_id(), amount, ..*hold }, Purpose::Capture(hold.id))
+        Self::capture_with_legs(hold, amount, Vec::new())
+    }
+
+    /// Pays `amount` to the hold's merchant, and the further legs to other merchants of its
+    /// institution. All comes out of the hold, or nothing. Legs need version 8 of the rules.
+    pub fn capture_with_legs(hold: &Payment, amount: Amount, further: Vec<Leg>) -> Self {
+        Self::new(
+            Payment { id: new_payment_id(), amount, ..*hold },
+            Purpose::capture(hold.id, further),
+        )
     }
 
     /// Releases the rest of a hold. Only the merchant's institution may do so.
@@ -188,13 +197,9 @@ impl Request {
         self.legs().map(|leg| Balance::from(leg.amount)).sum()
     }
 
-    /// Its payment, then the further legs if it is a split. A refund names one of these.
+    /// Its payment, then the further legs of a split or capture. A refund names one of these.
     pub fn legs(&self) -> impl Iterator<Item = Payment> {
-        let further = match &self.terms.purpose {
-            Purpose::Split(further) => &further[..],
-            _ => &[],
-        };
-        tributary_chain::terms::legs(&self.payment, further)
+        tributary_chain::terms::legs(&self.payment, self.terms.purpose.legs())
     }
 }
 

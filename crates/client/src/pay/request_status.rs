@@ -119,7 +119,9 @@ impl Client {
         Ok(match terms.purpose {
             Purpose::Hold { .. } => receipt.code == OutcomeCode::Held,
             Purpose::Void(_) => receipt.code == OutcomeCode::Voided,
-            Purpose::Split(_) => self.has_exactly_its_legs(chain, request).await?,
+            Purpose::Split(_) | Purpose::Capture(_) | Purpose::SplitCapture(_) => {
+                self.has_exactly_its_legs(chain, request).await?
+            }
             _ => !receipt.code.is_hold_or_void(),
         })
     }

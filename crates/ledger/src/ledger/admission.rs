@@ -50,6 +50,8 @@ pub enum AdmissionError {
     NoSigners,
     #[error("the rules know no clearing until an operator runs `tributary rules upgrade`")]
     NoClearing,
+    #[error("a capture has no legs until an operator runs `tributary rules upgrade`")]
+    NoSplitCaptures,
 }
 
 impl Ledger {
@@ -128,6 +130,11 @@ impl Ledger {
             && batch.terms.iter().any(|it| it.terms.document.is_some())
         {
             return Err(AdmissionError::NoDocuments);
+        }
+        if !self.core.rules.version.has_split_captures
+            && batch.terms.iter().any(|it| it.terms.purpose.is_split_capture())
+        {
+            return Err(AdmissionError::NoSplitCaptures);
         }
         if !terms::is_in_order(&batch.terms, batch.payments.len()) {
             return Err(AdmissionError::Terms);

@@ -8,11 +8,13 @@ mod moving;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use tributary_chain::terms::Leg;
 use tributary_types::{
     AccountId, Amount, AssetId, InstitutionId, Link, OutcomeCode, PaymentId, Receipt, TimeMs,
     canonical,
 };
 
+use super::splits::{legs_of, total_of};
 use crate::balance::Balance;
 use crate::collections::expiring::{Entry, ExpiringTable};
 use crate::execute::block::Block;
@@ -21,6 +23,7 @@ use crate::ledger::Ledger;
 use crate::limits::{HOLDS_MAX, HOLDS_OF_CHAIN_MAX, HOLDS_RELEASED_PER_BLOCK_MAX};
 use crate::refusal::Refusal;
 use crate::state::Core;
+use crate::state::id_window::Fingerprint;
 use crate::user::UserChain;
 
 /// An open hold.
@@ -160,21 +163,27 @@ impl UserChain {
     pub(super) fn capture(
         &mut self,
         core: &mut Core,
-        block: &Block,
+        block: &mut Block,
         context: &PaymentContext<'_>,
-        id: PaymentId,
+        (id, further): (PaymentId, &[Leg]),
+        fingerprint: Fingerprint,
     ) -> Result<Receipt, Refusal> {
-        let (hold, amount) = (core.open_hold(block, context, id)?, context.payment.amount);
+        let hold = core.open_hold(block, context, id)?;
+        let legs = legs_of(core, context.payment, further)?;
+        // The payer has trusted only this institution, and only a flow to it has headroom reserved.
+        if !legs.iter().all(|leg| leg.credit.has_sponsor_of(hold.merchant)) {
+            return Err(OutcomeCode::Unauthorized.into());
+        }
+        let amount = total_of(&legs);
         if amount > hold.remaining {
             return Err(Refusal { code: OutcomeCode::CaptureExceedsHold, detail: hold.remaining });
         }
-        let (payer, proxy) =
-            core.find_parties(context.payment, context.row_hints, &core.accounts, &self.proxies)?;
-        let debits = core.accounts.row(payer).debits_after(amount)?;
-        let counters = self.proxies.row(proxy).after_payment(amount)?;
+        let (payer, credits) = self.credits_of(core, context, &legs)?;
+        let debit = (payer, core.accounts.row(payer).debits_after(amount)?);
         core.release(hold, amount);
-        core.count(context.payment);
-        let receipt = self.book(core, block, (payer, debits), (proxy, counters), context.position);
+        legs.iter().for_each(|leg| core.count(leg));
+        let receipt = self.book(core, block, debit, credits[0], context.position);
+        self.book_further_legs(core, block, debit, (&legs, &credits), fingerprint);
         Ok(Receipt { detail: Link::CaptureOf(id).to_detail(), ..receipt })
     }
 }

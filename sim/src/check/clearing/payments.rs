@@ -87,17 +87,19 @@ impl Payments {
                 );
             }
             (Some(Purpose::Void(id)), OutcomeCode::Voided) => _ = self.open.remove(&(user, *id)),
-            (Some(Purpose::Capture(id)), OutcomeCode::Committed) => {
-                self.open.entry((user, *id)).and_modify(|it| it.rest = it.rest.minus(amount));
+            (Some(capture), OutcomeCode::Committed) if let Some(id) = capture.named_hold() => {
+                let amount =
+                    amount.plus(capture.legs().iter().map(|it| Balance::from(it.amount)).sum());
+                self.open.entry((user, id)).and_modify(|it| it.rest = it.rest.minus(amount));
             }
-            (Some(Purpose::Capture(id)), OutcomeCode::NoHeadroom) => {
+            (Some(capture), OutcomeCode::NoHeadroom) if let Some(id) = capture.named_hold() => {
                 let fits = |it: &&Open| {
                     it.until.is_some()
                         && it.chain == chain
                         && !it.rest.is_zero()
                         && (it.payment.credit, it.payment.asset) == (payment.credit, payment.asset)
                 };
-                if let Some(hold) = self.open.get(&(user, *id)).filter(fits) {
+                if let Some(hold) = self.open.get(&(user, id)).filter(fits) {
                     return Err(format!("a capture of {hold:?} is refused for headroom"));
                 }
             }

@@ -50,13 +50,14 @@ impl Holds {
                 self.0.insert((payer, payment.id), hold);
                 "hold: made"
             }
-            (Some(Purpose::Capture(id)), OutcomeCode::Committed) => {
-                let hold = self.take(*id, outcome, &[])?;
+            (Some(capture), OutcomeCode::Committed) if let Some(id) = capture.named_hold() => {
+                let amount = amount + capture.legs().iter().map(|it| it.amount.get()).sum::<u128>();
+                let hold = self.take(id, outcome, &[])?;
                 match hold.rest.checked_sub(amount) {
                     None => return Err(format!("{amount} captured of {hold:?}")),
                     Some(0) => "hold: captured to the end",
                     Some(rest) => {
-                        self.0.insert((hold.payer, *id), OpenHold { rest, ..hold });
+                        self.0.insert((hold.payer, id), OpenHold { rest, ..hold });
                         "hold: captured in part"
                     }
                 }

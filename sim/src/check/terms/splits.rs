@@ -33,6 +33,15 @@ impl Splits {
                     });
                     ordered.extend(legs.iter().map(|it| (payment.debit, it.merchant, it.amount)));
                 }
+                Some(Purpose::SplitCapture(capture)) if outcome.is_paid() => {
+                    tally.count("hold: captured with legs");
+                    if capture.legs.iter().any(|it| !it.merchant.has_sponsor_of(payment.credit)) {
+                        return Err(format!("{capture:?} has paid another institution"));
+                    }
+                    ordered.extend(
+                        capture.legs.iter().map(|it| (payment.debit, it.merchant, it.amount)),
+                    );
+                }
                 Some(Purpose::Split(_)) => tally.count("split: refused"),
                 _ => {}
             }

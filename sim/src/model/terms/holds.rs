@@ -1,5 +1,6 @@
 //! Holds, captures and voids.
 
+use tributary_chain::terms::Leg;
 use tributary_types::payment::Payment;
 use tributary_types::{
     AccountId, Amount, Link, OutcomeCode, PaymentId, Receipt, SlotRange, TimeMs,
@@ -64,19 +65,25 @@ impl Chain {
         Ok(Receipt::refused(OutcomeCode::Held, Amount::new(until.get().into())))
     }
 
-    pub(super) fn capture(&mut self, payment: &Payment, id: PaymentId) -> Result<Receipt, Refused> {
-        let (hold, amount) = (self.hold_between(payment, id)?, payment.amount.get());
+    pub(super) fn capture(
+        &mut self,
+        payment: &Payment,
+        id: PaymentId,
+        further: &[Leg],
+    ) -> Result<Receipt, Refused> {
+        let (hold, legs) = (self.hold_between(payment, id)?, self.checked_legs(*payment, further)?);
+        if further.iter().any(|leg| leg.merchant.institution() != payment.credit.institution()) {
+            return Err(OutcomeCode::Unauthorized.into());
+        }
+        let amount = legs.iter().map(|leg| leg.amount.get()).sum();
         let exceeds = Refused { code: OutcomeCode::CaptureExceedsHold, detail: hold.rest };
         let rest = hold.rest.checked_sub(amount).ok_or(exceeds)?;
-        let (_, merchant) = self.parties(payment)?;
-        if merchant.room < amount {
-            return Err(OutcomeCode::AmountOverflow.into());
-        }
+        self.check_payees(&legs)?;
         self.terms.holds.remove(&(payment.debit, id));
         if rest > 0 {
             self.keep_hold(Hold { rest, ..hold });
         }
-        Ok(linked(self.move_money(payment, self.block.position()), Link::CaptureOf(id)))
+        Ok(linked(self.pay_legs(&legs), Link::CaptureOf(id)))
     }
 
     /// A void repeats the amount of its hold.

@@ -15,32 +15,48 @@ impl Chain {
         signed: SignedPayment<'_>,
         further: &[Leg],
     ) -> Result<Receipt, Refused> {
-        let first = signed.payment;
+        let legs = self.checked_legs(signed.payment, further)?;
+        let (payer, _) = self.parties(&legs[0])?;
+        self.check_payees(&legs)?;
+        self.check_owner(&payer, signed)?;
+        check_available(&payer, legs.iter().map(|leg| leg.amount.get()).sum())?;
+        self.check_headroom(&legs, "clearing: no headroom, split")?;
+        Ok(linked(self.pay_legs(&legs), Link::LegOf(legs[0].id)))
+    }
+
+    pub(super) fn checked_legs(
+        &self,
+        first: Payment,
+        further: &[Leg],
+    ) -> Result<Vec<Payment>, Refused> {
         let mut legs = vec![first];
         for (number, &Leg { merchant, amount }) in (1..).zip(further) {
             let leg = Payment { id: first.id.leg(number), credit: merchant, amount, ..first };
             self.check_leg(&leg, &legs)?;
             legs.push(leg);
         }
-        let (payer, _) = self.parties(&first)?;
-        for leg in &legs {
+        Ok(legs)
+    }
+
+    pub(super) fn check_payees(&mut self, legs: &[Payment]) -> Result<(), Refused> {
+        for leg in legs {
             if self.parties(leg)?.1.room < leg.amount.get() {
                 return Err(OutcomeCode::AmountOverflow.into());
             }
         }
-        self.check_owner(&payer, signed)?;
-        check_available(&payer, legs.iter().map(|leg| leg.amount.get()).sum())?;
-        self.check_headroom(&legs, "clearing: no headroom, split")?;
+        Ok(())
+    }
 
-        let link = Link::LegOf(first.id);
-        let receipt = linked(self.move_money(&first, self.block.position()), link);
+    /// Returns the receipt of the first leg, without a link.
+    pub(super) fn pay_legs(&mut self, legs: &[Payment]) -> Receipt {
+        let receipt = self.move_money(&legs[0], self.block.position());
         for leg in &legs[1..] {
             let position = self.block.late_position();
-            let paid = linked(self.move_money(leg, position), link);
+            let paid = linked(self.move_money(leg, position), Link::LegOf(legs[0].id));
             self.ids.remember(leg.id, Content::Leg, paid.code, position);
             self.block.late.push((PaymentRecord::from(leg), paid));
         }
-        Ok(receipt)
+        receipt
     }
 
     fn check_leg(&self, leg: &Payment, earlier: &[Payment]) -> Result<(), OutcomeCode> {

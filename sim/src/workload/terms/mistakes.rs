@@ -131,6 +131,7 @@ impl Workload {
             Purpose::Refund(refund) => refund.refunded_before = Some(Amount::new(1)),
             Purpose::Hold { duration_ms } => *duration_ms ^= 1,
             Purpose::Capture(hold) => *purpose = Purpose::Void(*hold),
+            Purpose::SplitCapture(it) => *purpose = Purpose::Capture(it.hold),
             Purpose::Void(hold) => *purpose = Purpose::Capture(*hold),
             Purpose::Split(legs) => {
                 let (merchant, _) = self.directory.some_merchant(&mut self.prng)?;

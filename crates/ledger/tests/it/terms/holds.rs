@@ -3,6 +3,7 @@
 use tributary_chain::batch::OwnerSignature;
 use tributary_chain::operation::OpenMerchant;
 use tributary_chain::terms::owner_message;
+use tributary_ledger::AdmissionError;
 use tributary_ledger::limits::HOLDS_RELEASED_PER_BLOCK_MAX;
 use tributary_types::{AccountClass, PaymentId};
 
@@ -17,6 +18,15 @@ impl Scene {
         let until = Detail::HeldUntil(self.world.now.plus_ms(HOUR_MS));
         assert_eq!(self.submit(hold, terms(FOR_AN_HOUR)).detail(), until);
         hold.id
+    }
+
+    fn open_foreign_merchant(&mut self) -> AccountId {
+        let (name, slot) = ("foreign".parse().unwrap(), self.shop.slot().unwrap());
+        let account = AccountId::named(AccountClass::Hf, OTHER, &name, slot);
+        let open = OpenMerchant { account, name, asset: GBP, float: float(0, 0) };
+        self.world.act_as(HF, OTHER, Action::OpenMerchant(open));
+        self.world.relay();
+        account
     }
 
     fn held(&self) -> u128 {
@@ -67,11 +77,7 @@ fn a_hold_is_captured_in_parts_and_its_rest_is_voided() {
 #[test]
 fn the_owner_signs_the_hold_and_the_merchants_institution_ends_it() {
     let (mut scene, owner) = (Scene::new(), owner_key(3));
-    let (name, slot) = ("foreign".parse().unwrap(), scene.shop.slot().unwrap());
-    let account = AccountId::named(AccountClass::Hf, OTHER, &name, slot);
-    let open = OpenMerchant { account, name, asset: GBP, float: float(0, 0) };
-    scene.world.act_as(HF, OTHER, Action::OpenMerchant(open));
-    scene.world.relay();
+    let account = scene.open_foreign_merchant();
     (scene.shop, scene.ann) =
         (account, scene.world.open_owned("eve", ONE, 9, Some(owner.public())));
     let (hold, cluster) = (scene.payment(9), scene.world.genesis.hash());
@@ -108,4 +114,48 @@ fn an_idle_chain_releases_holds_block_by_block_and_none_is_captured_late() {
     assert_eq!((scene.held(), scene.world.ledger(ONE).next_due()), (7, Some(end)));
     scene.pass(1);
     assert_eq!((scene.held(), scene.world.ledger(ONE).next_due()), (0, None));
+}
+
+fn with_leg(hold: PaymentId, merchant: AccountId, minor: u128) -> Terms {
+    terms(Purpose::capture(hold, vec![Leg { merchant, amount: amount(minor) }]))
+}
+
+#[test]
+fn a_capture_pays_its_legs_out_of_the_hold_once() {
+    let mut scene = Scene::new();
+    let (fee, hold) = (scene.world.open_merchant("fee", float(0, 0)), scene.hold(1_000));
+    let early = scene.payment(540);
+    let batch = scene.batch(BANK, &[(early, with_leg(hold, fee, 60))]);
+    assert_eq!(scene.world.ledger(ONE).admit_batch(&batch), Err(AdmissionError::NoSplitCaptures));
+    assert_eq!(scene.submit(early, with_leg(hold, fee, 60)).code, Malformed);
+
+    scene.upgrade_to(8);
+    let capture = scene.payment(540);
+    assert_eq!(scene.submit(capture, with_leg(hold, fee, 60)).link(), Some(Link::CaptureOf(hold)));
+    assert_eq!(scene.proof(1).receipt.link(), Some(Link::LegOf(capture.id)));
+    assert!(scene.submit(capture, with_leg(hold, fee, 60)).replay);
+    assert_eq!(scene.submit(capture, terms(Purpose::Capture(hold))).code, IdReused);
+    assert_eq!((&*scene.balance(), scene.held()), ("400", 400));
+    scene.world.settle();
+    assert_eq!([scene.shop, fee].map(|merchant| scene.world.available(merchant)), [540, 60]);
+}
+
+#[test]
+fn the_legs_of_a_capture_stay_within_the_hold_and_its_merchants_institution() {
+    let mut scene = Scene::new();
+    scene.upgrade_to(8);
+    let (fee, hold) = (scene.world.open_merchant("fee", float(0, 0)), scene.hold(500));
+    for (merchant, minor, code) in [
+        (fee, 101, CaptureExceedsHold),
+        (fee, 0, AmountZero),
+        (fee, u128::MAX, AmountOverflow),
+        (scene.open_foreign_merchant(), 1, Unauthorized),
+        (scene.shop, 1, SameAccount),
+        (scene.ann, 1, KindMismatch),
+    ] {
+        assert_eq!(scene.pay(400, with_leg(hold, merchant, minor)).code, code);
+        assert_eq!((&*scene.balance(), scene.held()), ("1000", 500));
+    }
+    assert_eq!(scene.pay(400, with_leg(hold, fee, 100)).code, Committed);
+    assert_eq!(scene.world.ledger(ONE).hold(scene.ann, hold), None);
 }

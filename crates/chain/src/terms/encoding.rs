@@ -1,0 +1,119 @@
+//! The canonical bytes of terms.
+
+use tributary_types::PaymentId;
+use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list};
+
+use super::{CallerKey, Leg, Purpose, SPLIT_LEGS_MAX, SplitCapture, Terms};
+
+const NO_KEY: u8 = 0;
+const KEY: u8 = 1;
+const KEY_AND_ALIAS: u8 = 2;
+/// A bit beside the form of the key: a fingerprint follows the purpose.
+const WITH_DOCUMENT: u8 = 4;
+/// A joint signature comes last.
+const WITH_JOINT_SIGNATURE: u8 = 8;
+
+impl Encode for Terms {
+    fn encode(&self, out: &mut Vec<u8>) {
+        let flags = if self.document.is_some() { WITH_DOCUMENT } else { 0 }
+            | if self.joint_signature.is_some() { WITH_JOINT_SIGNATURE } else { 0 };
+        match self.key {
+            None => out.push(NO_KEY | flags),
+            Some(key @ CallerKey { alias: None, .. }) => (KEY | flags, key).encode(out),
+            Some(key @ CallerKey { alias: Some(alias), .. }) => {
+                ((KEY_AND_ALIAS | flags, key), alias).encode(out);
+            }
+        }
+        self.purpose.encode(out);
+        self.document.inspect(|document| document.encode(out));
+        self.joint_signature.as_ref().inspect(|joint| joint.encode(out));
+    }
+}
+
+impl Decode for Terms {
+    const BYTES_MIN: usize = 1 + Purpose::BYTES_MIN;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let form = u8::decode(reader)?;
+        let key = match form & !(WITH_DOCUMENT | WITH_JOINT_SIGNATURE) {
+            NO_KEY => None,
+            KEY => Some(CallerKey::decode(reader)?),
+            KEY_AND_ALIAS => {
+                let key = CallerKey::decode(reader)?;
+                Some(CallerKey { alias: Some(u128::decode(reader)?), ..key })
+            }
+            _ => return Err(DecodeError::Invalid { what: "form of key", value: form.into() }),
+        };
+        let purpose = Purpose::decode(reader)?;
+        let document = (form & WITH_DOCUMENT != 0).then(|| Decode::decode(reader)).transpose()?;
+        let joint_signature =
+            (form & WITH_JOINT_SIGNATURE != 0).then(|| Decode::decode(reader)).transpose()?;
+        Ok(Self { key, purpose, document, joint_signature })
+    }
+}
+
+/// Without the alias, which [`Terms`] encodes after it.
+impl Encode for CallerKey {
+    fn encode(&self, out: &mut Vec<u8>) {
+        (self.hash, self.keep_ms).encode(out);
+    }
+}
+
+impl Decode for CallerKey {
+    const BYTES_MIN: usize = u128::BYTES_MIN + u64::BYTES_MIN;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { hash: u128::decode(reader)?, keep_ms: u64::decode(reader)?, alias: None })
+    }
+}
+
+const PLAIN: u8 = 0;
+pub(super) const REFUND: u8 = 1;
+const HOLD: u8 = 2;
+const CAPTURE: u8 = 3;
+const VOID: u8 = 4;
+const SPLIT: u8 = 5;
+const SPLIT_CAPTURE: u8 = 6;
+
+impl Encode for Purpose {
+    fn encode(&self, out: &mut Vec<u8>) {
+        let (tag, value): (u8, &dyn Encode) = match self {
+            Self::Plain => return out.push(PLAIN),
+            Self::Refund(refund) => (REFUND, refund),
+            Self::Hold { duration_ms } => (HOLD, duration_ms),
+            Self::Capture(hold) => (CAPTURE, hold),
+            Self::Void(hold) => (VOID, hold),
+            Self::Split(legs) => (SPLIT, legs),
+            Self::SplitCapture(capture) => {
+                (SPLIT_CAPTURE, capture.hold).encode(out);
+                return capture.legs.encode(out);
+            }
+        };
+        out.push(tag);
+        value.encode(out);
+    }
+}
+
+impl Decode for Purpose {
+    const BYTES_MIN: usize = 1;
+
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(match u8::decode(reader)? {
+            PLAIN => Self::Plain,
+            REFUND => Self::Refund(Box::decode(reader)?),
+            HOLD => Self::Hold { duration_ms: u64::decode(reader)? },
+            CAPTURE => Self::Capture(PaymentId::decode(reader)?),
+            VOID => Self::Void(PaymentId::decode(reader)?),
+            SPLIT => Self::Split(decode_legs(reader)?),
+            SPLIT_CAPTURE => {
+                let hold = PaymentId::decode(reader)?;
+                Self::SplitCapture(Box::new(SplitCapture { hold, legs: decode_legs(reader)? }))
+            }
+            other => return Err(DecodeError::Invalid { what: "purpose", value: other.into() }),
+        })
+    }
+}
+
+fn decode_legs(reader: &mut Reader<'_>) -> Result<Vec<Leg>, DecodeError> {
+    decode_list(reader, "further legs", SPLIT_LEGS_MAX - 1)
+}
