@@ -141,7 +141,9 @@ fn missing_components() -> Vec<&'static str> {
 
 fn is_program(name: &str) -> bool {
     let path = env::var_os("PATH").unwrap_or_default();
-    env::split_paths(&path).any(|folder| folder.join(name).is_file())
+    // Debian keeps the programs of PostgreSQL's server out of the path.
+    let postgres = children(Path::new("/usr/lib/postgresql")).into_iter().map(|it| it.join("bin"));
+    env::split_paths(&path).chain(postgres).any(|folder| folder.join(name).is_file())
 }
 
 /// Searches for libclang like bindgen does. It also needs the compiler's own headers (`stddef.h`)

@@ -8,12 +8,16 @@
 //!
 //! Like Ethernet, it drops packets above 1,500 bytes. Like a strict firewall, it passes no ICMP.
 //! Probes and metrics use TCP, and go around it.
+//!
+//! [`Postgres`] is a private database server for the same tests and benchmarks.
 
 mod link;
 mod network;
+mod postgres;
 mod site;
 mod socket;
 
 pub use link::{Bottleneck, Conditions, Link, Traffic};
 pub use network::Network;
+pub use postgres::Postgres;
 pub use site::{MACHINES, ROLES, Site};

@@ -63,12 +63,16 @@ const RUSTDOC_FLAGS: &str = "-D warnings -A rustdoc::private_intra_doc_links";
 fn install_tools() -> Result<()> {
     setup::install_program("openssl", "openssl")?;
     chaos::install_tools()?;
-    let tools =
-        [("xmllint", "libxml2-utils"), ("promtool", "prometheus"), ("softhsm2-util", "softhsm2")];
+    let tools = [
+        ("xmllint", "libxml2-utils"),
+        ("promtool", "prometheus"),
+        ("softhsm2-util", "softhsm2"),
+        ("initdb", "postgresql"),
+    ];
     match setup::install_tools(&tools) {
         Err(error) if !setup::can_install() => {
             println!(
-                "some tests of statements, alert rules and key devices are skipped: {error:#}"
+                "some tests of statements, alert rules, key devices and PostgreSQL are skipped: {error:#}"
             );
             Ok(())
         }
