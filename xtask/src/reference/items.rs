@@ -57,6 +57,7 @@ impl<'a> Scope<'a> {
                 Ok((number(&it.left)? * number(&it.right)?).to_string())
             }
             Expr::Path(it) => self.constant(&it.path),
+            Expr::MethodCall(it) if it.method == "into" => self.value(&it.receiver),
             // `other.field`, where `other` is the default of another struct.
             Expr::Field(it) => {
                 let Member::Named(field) = &it.member else { bail!("a field has no name") };

@@ -11,12 +11,13 @@ use super::{head, table};
 use crate::repository::Repository;
 
 /// Heading, crate root and struct of each configuration file.
-const FILES: [(&str, &str, &str); 7] = [
+const FILES: [(&str, &str, &str); 8] = [
     ("Node", "crates/host/src/lib.rs", "NodeConfig"),
     ("Router", "router/src/lib.rs", "RouterSettings"),
     ("Relay", "relay/src/lib.rs", "RelayConfig"),
     ("Gateway", "gateway/src/lib.rs", "GatewaySettings"),
     ("Client", "crates/client/src/lib.rs", "ClientFile"),
+    ("Database", "crates/database/src/lib.rs", "DatabaseFile"),
     ("Topology", "crates/service/src/lib.rs", "Topology"),
     ("Genesis", "crates/ledger/src/lib.rs", "Genesis"),
 ];

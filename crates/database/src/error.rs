@@ -1,0 +1,37 @@
+//! Why the database has not answered.
+
+use std::fmt::Display;
+use std::path::Path;
+use std::time::Duration;
+
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// After any of these, a write may or may not have happened.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    #[error("the database has failed: {0}")]
+    Failed(String),
+    #[error("the database has not answered within {0:?}")]
+    Late(Duration),
+    #[error("the database has a damaged row: {0}")]
+    Damaged(String),
+    /// Only an operator can mend this.
+    #[error("the database cannot be used: {0}")]
+    Unusable(String),
+}
+
+impl From<sqlx::Error> for Error {
+    fn from(error: sqlx::Error) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+/// For an error of a file.
+pub(crate) fn at<E: Display>(path: &Path) -> impl FnOnce(E) -> Error {
+    move |error| Error::Unusable(format!("{}: {error}", path.display()))
+}
+
+pub(crate) async fn within<T>(limit: Duration, work: impl Future<Output = T>) -> Result<T> {
+    tokio::time::timeout(limit, work).await.map_err(|_| Error::Late(limit))
+}
