@@ -15,23 +15,30 @@ use crate::charter::voting::{BallotArguments, ProposalsCommand, ProposeArguments
 use crate::clearing::ClearingArguments;
 use crate::clearing::reserves::ReservesArguments;
 use crate::cluster::arguments::ClusterCommand;
+use crate::commands::database::DatabaseCommand;
 use crate::commands::merchants::MerchantsCommand;
 use crate::commands::pay::PayArguments;
 use crate::commands::pay::hold::HoldCommand;
 use crate::commands::pay::refund::RefundArguments;
+use crate::commands::pay::split::SplitCommand;
+use crate::commands::pay::withdrawal::WithdrawalCommand;
 use crate::commands::payment::PaymentArguments;
 use crate::commands::registry::{AssetsCommand, InstitutionsCommand};
 use crate::commands::rules::RulesCommand;
 use crate::commands::shape::ShapeCommand;
 use crate::commands::signatures::SignArguments;
+use crate::commands::texts::EraseArguments;
 use crate::commands::users::AccountsCommand;
 use crate::commands::verify::ProofsCommand;
 use crate::deploy::DeployCommand;
 use crate::import::ImportArguments;
+use crate::index::IndexCommand;
+use crate::index::list::ListArguments;
 use crate::keys::KeysCommand;
 use crate::names::display::NamesCommand;
 use crate::node::NodeCommand;
 use crate::output::Format;
+use crate::people::PeopleCommand;
 use crate::records::RecordsCommand;
 use crate::run::Role;
 use crate::status::StatusArguments;
@@ -117,7 +124,13 @@ pub enum UserCommand {
     /// Reserve a customer's money for a merchant, then capture or release it.
     #[command(subcommand)]
     Holds(HoldCommand),
-    /// Find out what became of a payment.
+    /// Show or refund all legs of a split or capture.
+    #[command(subcommand)]
+    Splits(SplitCommand),
+    /// Money that leaves for a bank: request it, mark it as sent, or return it.
+    #[command(subcommand)]
+    Withdrawals(WithdrawalCommand),
+    /// List payments, find out what became of one, or erase its texts.
     #[command(subcommand)]
     Payments(PaymentsCommand),
     /// Import a file of payments. A repeated import never pays twice.
@@ -164,6 +177,15 @@ pub enum UserCommand {
     /// Serve the HTTP API, and manage its keys.
     #[command(subcommand)]
     Api(ApiCommand),
+    /// Invite the people who use the pages, set their roles, and read the log of their acts.
+    #[command(subcommand)]
+    People(PeopleCommand),
+    /// Show the institution's database, back it up, or move it to PostgreSQL.
+    #[command(subcommand)]
+    Database(DatabaseCommand),
+    /// Show, update or rebuild the index behind `payments list`.
+    #[command(subcommand)]
+    Index(IndexCommand),
     /// Show every process and chain, and what is wrong. It takes two seconds at most.
     ///
     /// --cluster is /etc/tributary by default. Exit code 0: there are at most warnings. 1: a chain
@@ -245,6 +267,10 @@ pub enum UserCommand {
 pub enum PaymentsCommand {
     /// Show the status of a payment: committed, refused, pending, never executed or not seen.
     Show(PaymentArguments),
+    /// List payments and holds of all accounts from the index, newest first.
+    List(Box<ListArguments>),
+    /// Erase for good the texts of a payment, or of all payments of a customer.
+    Erase(EraseArguments),
 }
 
 #[cfg(test)]

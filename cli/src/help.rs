@@ -3,11 +3,18 @@
 use clap::Command;
 
 /// Every listed command is in one group.
-pub const GROUPS: [(&str, &[&str]); 10] = [
-    ("Payments", &["pay", "refund", "holds", "sign", "payments", "import"]),
+pub const GROUPS: [(&str, &[&str]); 11] = [
+    (
+        "Payments",
+        &["pay", "refund", "holds", "splits", "withdrawals", "sign", "payments", "import"],
+    ),
     ("Accounts", &["accounts", "merchants", "names"]),
     ("Audit", &["books", "records", "proofs"]),
-    ("Institutions and access", &["institutions", "keys", "assets", "certificates", "api"]),
+    (
+        "Institutions and access",
+        &["institutions", "keys", "assets", "certificates", "api", "people"],
+    ),
+    ("Beside the ledger", &["database", "index"]),
     ("Run a cluster", &["status", "top", "cluster", "deploy", "run", "node", "backup"]),
     ("Change a cluster", &["chain", "validator", "placement", "operations", "rules"]),
     ("Settle between institutions", &["clearing", "reserves"]),

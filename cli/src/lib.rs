@@ -4,7 +4,9 @@
 //! Results go to stdout, logs to stderr. Exit code 0: done. 1: refused or failed. 2: wrong usage.
 //! 3: the outcome is unknown.
 
+mod amount_limits;
 mod api;
+mod api_keys;
 mod arguments;
 mod backup;
 mod certificates;
@@ -15,6 +17,7 @@ mod commands;
 mod confirm;
 mod connect;
 mod currencies;
+mod database;
 mod demo;
 mod deploy;
 mod directory;
@@ -22,6 +25,7 @@ mod documents;
 mod exit;
 mod help;
 mod import;
+mod index;
 mod keys;
 mod names;
 mod node;
@@ -29,6 +33,7 @@ mod old_forms;
 mod old_names;
 mod output;
 mod owner;
+mod people;
 mod records;
 mod reference;
 mod run;
@@ -140,8 +145,10 @@ async fn execute(
         UserCommand::Node(it) => node::run(&deploy::layout(cluster), &it, format).await?,
         UserCommand::Backup(it) => backup::run(deploy::layout(cluster), it, format).await?,
         UserCommand::Certificates(it) => certificates::run(&root(), it, format).await?,
-        UserCommand::Api(ApiCommand::Keys(it)) => api::keys(&root(), it, format).await?,
+        UserCommand::Api(ApiCommand::Keys(it)) => api_keys::run(&root(), it, format).await?,
         UserCommand::Api(_) => output::write(&tributary_gateway::openapi())?,
+        UserCommand::Database(it) => commands::database::run(&root(), it, format).await?,
+        UserCommand::People(it) => people::run(&root(), it, format).await?,
         UserCommand::Import(it) => return import::command(root, &it, format).await,
         UserCommand::Names(it) => names::display::run(&root(), it, format).await?,
         UserCommand::Merchants(it) => merchants::run(&client().await?, &root(), it, format).await?,
@@ -150,9 +157,18 @@ async fn execute(
         UserCommand::Sign(it) => commands::signatures::sign(&it).await?,
         UserCommand::Refund(it) => return pay::refund::run(&root(), &it, format).await,
         UserCommand::Holds(it) => return pay::hold::run(&root(), &it, format).await,
+        UserCommand::Splits(it) => return pay::split::run(&root(), &it, format).await,
+        UserCommand::Withdrawals(it) => return pay::withdrawal::run(&root(), &it, format).await,
         UserCommand::Payments(PaymentsCommand::Show(it)) => {
             return payment::run(&root(), &it, format).await;
         }
+        UserCommand::Payments(PaymentsCommand::List(it)) => {
+            index::list::run(&root(), &it, format).await?
+        }
+        UserCommand::Payments(PaymentsCommand::Erase(it)) => {
+            commands::texts::erase(&root(), &it, format).await?
+        }
+        UserCommand::Index(it) => index::run(&root(), it, format).await?,
         UserCommand::Clearing(it) => clearing::run(&root(), it, format).await?,
         UserCommand::Reserves(it) => clearing::reserves::run(&root(), &it, format).await?,
         UserCommand::Records(it) => records::run(root, it, format).await?,
@@ -167,28 +183,26 @@ async fn execute(
         UserCommand::Shape(it) => shape::run(&client().await?, &root(), it, format).await?,
         UserCommand::Top { once } => top::run(&root(), once).await?,
         UserCommand::Books => commands::books::run(&client().await?, format).await?,
-        UserCommand::Proofs(ProofsCommand::Verify { proof, genesis, epochs, document }) => {
-            let (genesis, document) = (genesis_file(genesis, cluster), document.fingerprint()?);
-            print_line!(
-                "{}",
-                commands::verify::run(&proof, &genesis, epochs.as_deref(), document)?
-            )?;
-        }
-        UserCommand::Proofs(ProofsCommand::Epochs { record }) => {
-            commands::epochs::run(&client().await?, record.as_deref(), format).await?;
-        }
+        UserCommand::Proofs(it) => proofs(cluster, it, format).await?,
         UserCommand::Sample { payments, seed } => print_sample(payments, seed)?,
         UserCommand::Demo { once } => demo::run(once).await?,
         UserCommand::Completions { shell } => print_completions(shell)?,
-        UserCommand::Manual { directory: Some(directory), .. } => {
-            let pages = clap_mangen::generate_to(Arguments::program(), &directory);
-            pages.with_context(|| format!("cannot write to {}", directory.display()))?;
-        }
-        UserCommand::Manual { directory: None, .. } => {
-            output::write(&reference::markdown(Arguments::program()))?;
-        }
+        UserCommand::Manual { directory, .. } => write_manual(directory)?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn proofs(cluster: Option<PathBuf>, command: ProofsCommand, format: Format) -> Result<()> {
+    match command {
+        ProofsCommand::Verify { proof, genesis, epochs, document } => {
+            let (genesis, document) = (genesis_file(genesis, cluster), document.fingerprint()?);
+            print_line!("{}", commands::verify::run(&proof, &genesis, epochs.as_deref(), document)?)
+        }
+        ProofsCommand::Epochs { record } => {
+            commands::epochs::run(&connect(&required(cluster)).await?, record.as_deref(), format)
+                .await
+        }
+    }
 }
 
 async fn propose(root: PathBuf, arguments: &ProposeArguments, format: Format) -> Result<()> {
@@ -230,6 +244,14 @@ fn genesis_file(genesis: Option<PathBuf>, cluster: Option<PathBuf>) -> PathBuf {
         (None, Some(root)) => cluster::layout::Layout::new(&root).genesis(),
         (None, None) => misused("against which genesis? Give --genesis or --cluster"),
     }
+}
+
+fn write_manual(directory: Option<PathBuf>) -> Result<()> {
+    let Some(directory) = directory else {
+        return output::write(&reference::markdown(Arguments::program()));
+    };
+    let pages = clap_mangen::generate_to(Arguments::program(), &directory);
+    pages.with_context(|| format!("cannot write to {}", directory.display()))
 }
 
 fn print_completions(shell: clap_complete::Shell) -> Result<()> {

@@ -461,3 +461,43 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryWiresAwaited",alertstate="firing"})
         eval_time: 2m
         exp_samples: [{labels: '{currency="EUR",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_gateway_database_up{instance="ill"}', values: "0x2"}
+      - {series: 'tributary_gateway_database_up{instance="well"}', values: "1x1 0"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryDatabaseDown",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{instance="ill",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_gateway_api_keys_age_seconds{instance="ill"}', values: "90x2"}
+      - {series: 'tributary_gateway_api_keys_age_seconds{instance="well"}', values: "1x1 90"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryApiKeysStale",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{instance="ill",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_gateway_index_lag_seconds{instance="ill"}', values: "90x11"}
+      - {series: 'tributary_gateway_index_lag_seconds{instance="well"}', values: "1x10 90"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryIndexLags",alertstate="firing"})
+        eval_time: 11m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_gateway_waiting_references_bytes{instance="ill"}', values: "300000000x2"}
+      - {series: 'tributary_gateway_waiting_references_bytes{instance="well"}', values: "1x1 300000000"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryReferencesWait",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_gateway_lost_references_total{instance="ill"}', values: "0 5 5"}
+      - {series: 'tributary_gateway_lost_references_total{instance="well"}', values: "5 5 5"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryReferencesLost",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]

@@ -313,6 +313,46 @@ groups:
         annotations:
           summary: "The institution of {{ $labels.instance }} has less than a third of its {{ $labels.currency }} cover left."
           description: "Wire the agent more cover, or settle a window. Without headroom, payments to other institutions are refused."
+      - alert: TributaryDatabaseDown
+        expr: >-
+          tributary_gateway_database_up == 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The gateway {{ $labels.instance }} cannot use its database."
+          description: "Payments with texts fail, and API keys are accepted only for a set time. Its log has the reason."
+      - alert: TributaryApiKeysStale
+        expr: >-
+          tributary_gateway_api_keys_age_seconds > 30
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The gateway {{ $labels.instance }} cannot check its API keys."
+          description: "It can miss revocations, and refuses keys after api_key_grace_seconds. Its log has the reason."
+      - alert: TributaryIndexLags
+        expr: >-
+          tributary_gateway_index_lag_seconds > 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The index of {{ $labels.instance }} is behind the ledger."
+          description: "Lists lack the newest payments. See `tributary index status`, and check the database's disk."
+      - alert: TributaryReferencesWait
+        expr: >-
+          tributary_gateway_waiting_references_bytes > 268435456
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Many texts of references wait at {{ $labels.instance }} for the database."
+          description: "Beyond 1 GiB, new ones are lost. Bring the database back, or give it a faster disk."
+      - alert: TributaryReferencesLost
+        expr: >-
+          increase(tributary_gateway_lost_references_total[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The gateway {{ $labels.instance }} has lost texts of references."
+          description: "Their payments show a hash instead. Check the database and the gateway's disk."
       - alert: TributaryWiresAwaited
         expr: >-
           tributary_clearing_awaits_wires == 1

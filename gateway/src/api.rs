@@ -3,27 +3,28 @@
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
-use axum::http::HeaderMap;
 use tokio::sync::{Semaphore, watch};
 use tributary_client::Client;
+use tributary_database::Database;
+use tributary_reports::NameBook;
 
-use crate::api_keys::{ApiKeys, UsedKey};
-use crate::catalogue::Code;
+use crate::access::Access;
+use crate::api_keys::ApiKeys;
 use crate::chain_watch::ChainWatch;
 use crate::event::Newest;
 use crate::join::Joiner;
 use crate::limits::HTTP2_REQUESTS_MAX;
 use crate::names::Names;
-use crate::problem::Problem;
 use crate::room::Room;
 use crate::sessions::Sessions;
-use crate::settings::GatewaySettings;
+use crate::settings::{GatewaySettings, IndexSettings};
+use crate::texts::TextStore;
 use crate::webhooks::Webhooks;
 
 pub struct Api {
     pub client: Client,
+    pub database: Database,
     pub keys: ApiKeys,
     pub sessions: Sessions,
     pub(crate) names: Arc<Names>,
@@ -37,14 +38,27 @@ pub struct Api {
     pub(crate) chains: ChainWatch,
     pub(crate) has_schemes: AtomicBool,
     pub(crate) webhooks: Option<Arc<Webhooks>>,
+    pub name_book: NameBook,
+    pub(crate) access: Access,
+    pub(crate) index_settings: IndexSettings,
+    pub(crate) texts: TextStore,
     pub(crate) is_stopping: watch::Sender<bool>,
 }
 
 impl Api {
     pub(crate) fn new(client: Client, settings: &GatewaySettings) -> anyhow::Result<Arc<Self>> {
         let (names, running, plain, keyed, newest, is_stopping) = Default::default();
+        let database = crate::database::open(&client, settings)?;
         Ok(Arc::new(Self {
-            client,
+            texts: TextStore::new(&database),
+            index_settings: settings.index,
+            access: Access::new(&database, settings),
+            name_book: NameBook::of_gateway(
+                database.clone(),
+                client.institution(),
+                settings.customer_names.clone(),
+                settings.display_names.clone(),
+            ),
             keys: ApiKeys::new(&settings.api_keys),
             sessions: Sessions::new(settings.https.is_some()),
             names,
@@ -56,27 +70,15 @@ impl Api {
             newest,
             chains: ChainWatch::default(),
             has_schemes: false.into(),
-            webhooks: settings.webhooks.as_ref().map(Webhooks::open).transpose()?,
+            webhooks: settings
+                .webhooks
+                .as_ref()
+                .map(|it| Webhooks::open(it, &database))
+                .transpose()?,
             is_stopping,
+            client,
+            database,
         }))
-    }
-
-    /// Opens a session for an API key, in place of the request's. Returns the value of `Set-Cookie`.
-    pub fn sign_in(&self, key: &str, request: &HeaderMap) -> Result<String, Problem> {
-        let used = self.used_key(key)?;
-        self.sessions.close(request);
-        Ok(self.sessions.open(used, request, Instant::now()))
-    }
-
-    pub(crate) fn used_key(&self, text: &str) -> Result<Arc<UsedKey>, Problem> {
-        match self.keys.find(text.trim()) {
-            Ok(Some(key)) => Ok(key),
-            Ok(None) => Err(Code::Unauthenticated.because("the API key is wrong or revoked")),
-            Err(error) => {
-                tracing::error!("{error:#}");
-                Err(Code::Unavailable.because("the gateway cannot read its API keys"))
-            }
-        }
     }
 
     /// Whether an asset had an agent or one issuer a few seconds ago.

@@ -47,7 +47,9 @@ codes! {
     UnknownPayment "unknown_payment" 400 NotAccepted "the id is not that of a payment or hold which allows this";
     ClusterRefused "cluster_refused" 400 NotAccepted "the cluster does not take this request";
     Unauthenticated "unauthenticated" 401 NotAccepted "the API key is missing, wrong or revoked";
+    ReturnPeriodOver "return_period_over" 402 Refused "the withdrawal is too old to be returned or booked again";
     Forbidden "forbidden" 403 NotAccepted "the key or its institution lacks the right";
+    AmountOverLimit "amount_over_limit" 403 NotAccepted "the amount is over the limit of the key or person";
     NotFound "not_found" 404 NotAccepted "there is nothing at this address";
     NotSeen "not_seen" 404 Unknown "no chain knows it yet, and it can still execute";
     MethodNotAllowed "method_not_allowed" 405 NotAccepted "the address does not take this method";
@@ -56,6 +58,7 @@ codes! {
     NeverExecuted "never_executed" 410 Refused "it was never executed, and its id has expired";
     TooLarge "too_large" 413 NotAccepted "the body or batch is too large";
     NotJson "not_json" 415 NotAccepted "the body must be JSON";
+    WrongState "wrong_state" 422 NotAccepted "its present state does not allow this";
     Overloaded "overloaded" 429 NotAccepted "there is no room for it now";
     Unavailable "unavailable" 503 Unknown "the cluster cannot be used now";
     NoAnswer "no_answer" 504 Unknown "the cluster did not answer in time";

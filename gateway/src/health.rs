@@ -76,8 +76,7 @@ fn add_limits(status: &mut ProcessStatus, api: &Api, connections: &Semaphore) {
     add(Limit::GATEWAY_CONNECTIONS, open, CONNECTIONS_MAX);
     let requests = HTTP2_REQUESTS_MAX - api.http2_requests.available_permits();
     add(Limit::GATEWAY_HTTP2_REQUESTS, requests, HTTP2_REQUESTS_MAX);
-    // The task that delivers logs why the directory cannot be read.
-    if let Some(Ok(all)) = api.webhooks.as_ref().map(|it| it.store.all()) {
-        add(Limit::GATEWAY_WEBHOOKS, all.len(), WEBHOOKS_MAX);
+    if let Some(webhooks) = &api.webhooks {
+        add(Limit::GATEWAY_WEBHOOKS, webhooks.count(), WEBHOOKS_MAX);
     }
 }

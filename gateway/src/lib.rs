@@ -12,20 +12,28 @@
 //! 6. `server` discards the body of a request that was refused before it was read.
 //!
 //! The gateway decides nothing about money and remembers no payment. Any number of gateways may
-//! run, and a request may be repeated at another one. Only `webhooks` keeps state, in files.
+//! run, and a request may be repeated at another one. Its state is in the institution's `database`.
 
 pub mod api_keys;
 pub mod clearing;
+pub mod index;
 pub mod limits;
+pub mod money;
+pub mod onboarding;
+pub mod party_names;
+pub mod people;
 pub mod program;
 pub mod sessions;
 pub mod settings;
+pub mod webhooks;
 
 mod chain_watch;
+mod database;
 mod health;
 mod server;
 mod tls;
 
+mod access;
 mod api;
 mod caller;
 mod headers;
@@ -42,16 +50,19 @@ mod parties;
 mod routes;
 mod stream_start;
 mod submit;
+mod texts;
 
 mod catalogue;
 mod event;
+mod event_types;
 mod feed;
+mod feed_cursor;
+mod hold;
 mod payment;
 mod problem;
 pub mod record;
 
 mod openapi;
-mod webhooks;
 
 /// What the fuzz targets use. It may change at any time.
 #[doc(hidden)]
@@ -59,8 +70,11 @@ pub mod fuzzing {
     pub use axum::http::{HeaderMap, HeaderName, HeaderValue};
 
     pub use crate::clearing::cursor::JournalCursor;
+    pub use crate::event_types::EventTypes;
     pub use crate::headers::{preferred_wait, retry_after};
     pub use crate::stream_start::StreamStart;
+    pub use tributary_reports::index::ListCursor;
+    pub use tributary_reports::withdrawals::WithdrawalId;
 }
 
 pub use accounts::Account;

@@ -29,6 +29,17 @@ const METRICS: &[(&str, &str)] = &[
     ("tributary_gateway_connections_total", "Connections of callers, by protocol."),
     ("tributary_gateway_http2_resets_total", "HTTP/2 requests without a whole reply, by reason."),
     ("tributary_gateway_webhook_attempts_total", "Attempts to deliver a webhook."),
+    ("tributary_gateway_database_up", "1 if the institution's database took the last test write."),
+    ("tributary_gateway_database_failures_total", "Requests that the database has failed."),
+    ("tributary_gateway_api_keys_age_seconds", "Since the database last confirmed the API keys."),
+    ("tributary_gateway_sign_ins_total", "People's attempts to sign in, by outcome."),
+    ("tributary_gateway_index_lag_seconds", "How far the index of payments is behind."),
+    ("tributary_gateway_index_events_total", "Events that this gateway has added to the index."),
+    (
+        "tributary_gateway_waiting_references_bytes",
+        "Texts of references that wait in files for the database. The limit is 1 GiB.",
+    ),
+    ("tributary_gateway_lost_references_total", "Texts of references for which there was no room."),
     ("tributary_clearing_cover", "The institution's cover, in units of the currency."),
     ("tributary_clearing_position", "What the others owe it. A debt is negative."),
     ("tributary_clearing_headroom", "What it can still pay to other institutions."),
@@ -56,6 +67,7 @@ fn main(load: impl Fn() -> Result<GatewaySettings>, pages: Pages, only_check: bo
         settings.validate()?;
         let config = ClientConfig::load(&settings.client)?;
         let tls = settings.https.clone().map(Tls::load).transpose()?;
+        crate::database::location(&settings)?;
         if only_check {
             return Ok(());
         }

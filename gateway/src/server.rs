@@ -5,18 +5,20 @@ mod http1;
 mod http2;
 mod unread;
 
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use axum::http::{HeaderValue, header};
+use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::{Semaphore, watch};
-use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::task::{JoinError, JoinSet};
+use tokio::time::{timeout, timeout_at};
 use tributary_client::Client;
 use tributary_service::settings::Settings as _;
 
@@ -33,6 +35,8 @@ use crate::webhooks;
 const BACKLOG: u32 = 4_096;
 /// After an error such as "too many open files".
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
+/// For background tasks at a stop. systemd kills the process after 30 s.
+const FINISH_WAIT_MAX: Duration = Duration::from_secs(20);
 
 /// By status.
 static TIMES: [OnceLock<metrics::Histogram>; 1_000] = [const { OnceLock::new() }; 1_000];
@@ -98,11 +102,11 @@ impl Gateway {
 
     async fn serve_until(self, mut stop: LocalBoxFuture<'_, ()>) {
         let (stopping, _) = watch::channel(());
-        let api = Arc::clone(&self.api);
-        let watch = tokio::spawn(async move { api.chains.run(&api.client).await });
-        let gauges = tokio::spawn(clearing::watch::run(Arc::clone(&self.api)));
-        let deliver = |all| tokio::spawn(webhooks::run(Arc::clone(&self.api), all));
-        let deliveries = self.api.webhooks.clone().map(deliver);
+        let mut tasks = background_tasks(&self.api);
+        // These end by themselves, once they have recorded their work and ended their leases.
+        let mut finishing = JoinSet::new();
+        finishing.spawn(webhooks::run(Arc::clone(&self.api)));
+        finishing.spawn(crate::index::run(Arc::clone(&self.api)));
         loop {
             let next = async {
                 // The place is taken only for a connection, so that places count connections.
@@ -110,7 +114,13 @@ impl Gateway {
                 let accepted = self.listener.accept().await;
                 (Arc::clone(&self.connections).acquire_owned().await, accepted)
             };
-            match tokio::select! { next = next => next, () = &mut stop => break } {
+            let next = tokio::select! {
+                next = next => next,
+                () = &mut stop => break,
+                never = pass_on_panic(&mut tasks) => match never {},
+                never = pass_on_panic(&mut finishing) => match never {},
+            };
+            match next {
                 (place, Ok((stream, peer))) => {
                     let tls = self.tls.as_deref().map(Tls::acceptor);
                     let served = connection::serve(
@@ -133,15 +143,40 @@ impl Gateway {
             }
         }
         drop(self.listener);
-        watch.abort();
-        gauges.abort();
-        deliveries.inspect(JoinHandle::abort);
+
         self.api.is_stopping.send_replace(true);
         stopping.send_replace(());
+        let deadline = tokio::time::Instant::now() + FINISH_WAIT_MAX;
         if timeout(STOP_WAIT_MAX, stopping.closed()).await.is_err() {
             tracing::warn!("{} connections end without a reply", stopping.receiver_count());
         }
+        if timeout_at(deadline, finishing.join_all()).await.is_err() {
+            tracing::warn!("webhooks or the index have not finished: their leases will run out");
+        }
+        drop(tasks);
     }
+}
+
+/// They end when the set is dropped. Requests need them until then.
+fn background_tasks(api: &Arc<Api>) -> JoinSet<()> {
+    let (mut tasks, own) = (JoinSet::new(), Arc::clone(api));
+    tasks.spawn(async move { own.chains.run(&own.client).map(drop).await });
+    tasks.spawn(clearing::watch::run(Arc::clone(api)).map(drop));
+    tasks.spawn(crate::database::run(Arc::clone(api)));
+    tasks.spawn(crate::party_names::run(Arc::clone(api)));
+    tasks.spawn(crate::access::run(Arc::clone(api)));
+    tasks.spawn(crate::texts::run(Arc::clone(api)));
+    tasks
+}
+
+/// A gateway must not go on without one of its tasks, such as the one that learns of revoked keys.
+async fn pass_on_panic(tasks: &mut JoinSet<()>) -> Infallible {
+    while let Some(ended) = tasks.join_next().await {
+        if let Err(Ok(panic)) = ended.map_err(JoinError::try_into_panic) {
+            std::panic::resume_unwind(panic);
+        }
+    }
+    std::future::pending().await
 }
 
 fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {

@@ -19,7 +19,15 @@ use std::path::{Path, PathBuf};
 
 pub use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
+use tributary_database::index::Retention;
 use tributary_service::settings::{Settings, SettingsError, resolve, resolve_key};
+
+// The page of settings is generated from numbers in this crate.
+const INDEX_DAYS: u32 = 400;
+const INDEX_EVENTS_MAX: u64 = 100_000_000;
+const _: () = assert!(
+    INDEX_DAYS == Retention::DEFAULT.days && INDEX_EVENTS_MAX == Retention::DEFAULT.events_max
+);
 
 /// The file of a gateway, such as `/etc/tributary/gateway.toml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,10 +46,11 @@ pub struct GatewaySettings {
     /// their metrics.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topology: Option<PathBuf>,
-    /// A file with one customer's name on each line. With it, pages show names instead of ids.
+    /// The `customer-names.txt` of earlier releases, which the gateway takes into the database. If
+    /// it is not set, it is looked for beside `client`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub customer_names: Option<PathBuf>,
-    /// The directory with the display names of `tributary names`, for the pages.
+    /// The directory with the `display-names.tsv` of earlier releases, which is treated alike.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub display_names: Option<PathBuf>,
     /// The governing key of the gateway's institution. With it, API keys with the scope `govern`
@@ -49,23 +58,61 @@ pub struct GatewaySettings {
     /// PKCS#11 URI.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub governing_key: Option<PathBuf>,
+    /// How long known API keys and sessions are accepted while the database is down. If it is not
+    /// set, it is 3,600. The least is 5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub api_key_grace_seconds: Option<u32>,
+    /// How long the log of acts is kept. If it is not set, it is 400.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub acts_retention_days: Option<u32>,
     /// The certificate for HTTPS. It is needed unless `listen` is a loopback address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub https: Option<HttpsFiles>,
     /// Switches webhooks on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub webhooks: Option<WebhookSettings>,
+    /// The index of payments.
+    #[serde(default, skip_serializing_if = "IndexSettings::is_default")]
+    pub index: IndexSettings,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct IndexSettings {
+    /// With `false`, the gateway neither writes nor reads the index.
+    pub enabled: bool,
+    /// The index keeps payments for this many days.
+    pub retention_days: u32,
+    /// Beyond this many events, the index drops the oldest.
+    pub events_max: u64,
+}
+
+impl Default for IndexSettings {
+    fn default() -> Self {
+        Self { enabled: true, retention_days: INDEX_DAYS, events_max: INDEX_EVENTS_MAX }
+    }
+}
+
+impl IndexSettings {
+    fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WebhookSettings {
-    /// The directory of the webhooks, their secrets and their progress. Gateways that share it
-    /// share the work.
+    /// The directory through which gateways on SQLite share the webhooks. With PostgreSQL, webhooks
+    /// in it are taken over, and it need not exist.
+    #[serde(default = "default_webhooks")]
     pub directory: PathBuf,
     /// Networks that webhooks may reach beside the public addresses, also by plain HTTP.
     #[serde(default)]
     pub allow: Vec<IpNet>,
+}
+
+fn default_webhooks() -> PathBuf {
+    "webhooks".into()
 }
 
 /// PEM files, from any authority that the callers trust.
@@ -97,6 +144,17 @@ impl Settings for GatewaySettings {
     }
 
     fn validate(&self) -> Result<(), SettingsError> {
+        for (key, value, least) in [
+            ("index.retention_days", Some(self.index.retention_days.into()), 1),
+            ("index.events_max", Some(self.index.events_max), 1),
+            ("api_key_grace_seconds", self.api_key_grace_seconds.map(u64::from), 5),
+            ("acts_retention_days", self.acts_retention_days.map(u64::from), 1),
+        ] {
+            if value.is_some_and(|it: u64| it < least) {
+                let reason = format!("it must be at least {least}");
+                return Err(SettingsError::Invalid { key: key.to_owned(), reason });
+            }
+        }
         if self.https.is_some() || self.listen.ip().is_loopback() {
             return Ok(());
         }

@@ -11,8 +11,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 use tributary_client::{Client, ClientConfig, wall_clock};
+use tributary_database::Location;
 use tributary_service::Topology;
 use tributary_testing::needs;
+use tributary_testnet::Postgres;
 
 /// Options of a cluster that starts quickly.
 pub const SMALL: &[&str] = &["--chains", "2", "--replicas", "1", "--relays", "1"];
@@ -103,6 +105,15 @@ impl Cluster {
             ("NO_FAKE_STAT", "1".to_owned()),
         ]);
         true
+    }
+
+    /// Gives the cluster an empty PostgreSQL, before any gateway starts.
+    #[must_use]
+    pub fn use_postgres(&self) -> Option<Postgres> {
+        let postgres = postgres()?;
+        let location = Location::new(&self.path, Some(&postgres.url()));
+        location.and_then(|it| it.save()).expect("database.toml is written");
+        Some(postgres)
     }
 
     /// `cluster up` on this directory.
@@ -289,6 +300,15 @@ impl Drop for Cluster {
             }
         }
     }
+}
+
+/// Where PostgreSQL is not installed, the test counts as skipped.
+pub fn postgres() -> Option<Postgres> {
+    let postgres = Postgres::for_test();
+    if postgres.is_none() {
+        needs::skip("PostgreSQL is not installed");
+    }
+    postgres
 }
 
 /// Bytes as text.

@@ -4,12 +4,19 @@
 
 mod access;
 mod clearing;
+mod database;
 mod events;
 mod faults;
 mod http2;
+mod index;
 mod input;
+mod keys;
+mod legs;
+mod marketplace;
 mod money;
+mod onboarding;
 mod outage;
+mod people;
 mod records;
 mod refusals;
 mod replies;
@@ -17,7 +24,9 @@ mod service;
 mod signers;
 mod spellings;
 mod statements;
+mod texts;
 mod webhooks;
+mod withdrawals;
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};

@@ -31,7 +31,7 @@ const UNIT: &str = "tributary@.service";
 /// The pages of `deploy`. Messages of the program refer to the first one.
 const GUIDES: [&str; 4] = ["README.md", "BACKUP.md", "MONITORING.md", "SIZING.md"];
 /// What an operator needs of `docs`.
-const PAGES: [&str; 2] = ["UPGRADING.md", "reference"];
+const PAGES: [&str; 3] = ["DATABASE.md", "UPGRADING.md", "reference"];
 const SCRIPTS: [&str; 2] = ["postinst", "postrm"];
 /// Programs of the scripts and the unit that a minimal Debian lacks, with their packages.
 const NEEDED: [(&str, &str); 2] = [("useradd", "passwd"), ("kill", "procps")];

@@ -6,6 +6,7 @@
 //! D/topology.toml           addresses of all processes; the last file to be written
 //! D/client.toml             the command line's configuration
 //! D/api-keys/               hashes of the keys of the HTTP API
+//! D/database/               the institution's SQLite, unless D/database.toml names PostgreSQL
 //! D/drains.json             the chains that an operator has begun to drain
 //! D/ca/                     the development CA; copies of its certificates in issued/
 //! D/keys/                   validators' and institutions' signing keys

@@ -2,6 +2,7 @@
 
 pub mod books;
 pub mod chains;
+pub mod database;
 pub mod epochs;
 pub mod manage;
 pub mod merchant;
@@ -15,6 +16,7 @@ pub mod shape;
 pub mod signatures;
 mod signers;
 pub mod statement;
+pub mod texts;
 pub mod users;
 pub mod verify;
 

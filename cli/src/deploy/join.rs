@@ -4,7 +4,6 @@
 //! node's data are created just before its configuration, so never for a node that has run: a lost disk
 //! is not mistaken for a new one.
 
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -23,7 +22,7 @@ use super::files::{
     BIRTH, Bundle, CA, Holder, INSTITUTION_SEED, MACHINE, Request, read_json, seed_file, write_json,
 };
 use super::renew;
-use crate::cluster::files::{PRIVATE_MODE, PUBLIC_MODE, read, replace};
+use crate::cluster::files::{PUBLIC_MODE, read, replace};
 use crate::cluster::layout::{Layout, processes};
 use crate::connect::CLOCK_OFFSET_MAX;
 use crate::directory;
@@ -249,17 +248,13 @@ impl<'a> Newcomer<'a> {
     }
 }
 
-/// A gateway runs as the user of the router, and reads the command line's key and names. The files
-/// of names are created now, because they keep their owner.
+/// A gateway runs as the user of the router, and reads the command line's key, and the files of names
+/// that earlier releases have left.
 fn prepare_gateway(layout: &Layout) -> Result<()> {
     let root = layout.root();
     let owner = Owner::of(&root.join(Holder::Router.key()));
     let Some(owner) = owner.filter(|_| root.join(MACHINE).exists()) else { return Ok(()) };
     for names in [layout.customer_names(), root.join(display_names::FILE)] {
-        match tributary_files::create(&names, "", PRIVATE_MODE) {
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-            created => created.with_context(|| format!("cannot write {}", names.display()))?,
-        }
         owner.give_if_roots(&names)?;
     }
     owner.give_if_roots(&root.join(Holder::FrontEnd.key()))

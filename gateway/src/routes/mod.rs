@@ -8,8 +8,10 @@ mod holds;
 mod refunds;
 pub mod signers;
 mod splits;
+mod withdrawals;
 
 mod first_uses;
+mod hold_lists;
 mod lists;
 mod statements;
 mod status;
@@ -21,6 +23,8 @@ mod webhooks;
 
 mod clearing;
 mod customers;
+mod erasures;
+mod keys;
 mod merchants;
 mod records;
 mod registry;
@@ -56,29 +60,31 @@ pub fn described() -> OpenApiRouter<Arc<Api>> {
         .routes(routes!(dry_runs::dry_run))
         .routes(routes!(dry_runs::dry_run_split))
         .routes(routes!(refunds::create_refund))
+        .routes(routes!(status::list_refunds))
         .routes(routes!(splits::create_split))
-        .routes(routes!(holds::create_hold))
+        .routes(routes!(splits::get_split))
+        .routes(routes!(splits::refund_split))
+        .routes(routes!(holds::create_hold, hold_lists::list_holds))
         .routes(routes!(dry_runs::dry_run_hold))
         .routes(routes!(holds::get_hold))
         .routes(routes!(holds::capture_hold))
         .routes(routes!(holds::void_hold))
-        .routes(routes!(customers::create_customer))
-        .routes(routes!(customers::get_customer))
+        .merge(withdrawals::described())
+        .merge(customers::described())
         .routes(routes!(signers::get_signers, signers::change_signers))
         .routes(routes!(signers::dry_run_signers))
-        .routes(routes!(merchants::create_merchant, merchants::list_merchants))
-        .routes(routes!(merchants::get_merchant))
+        .merge(merchants::described())
+        .merge(keys::described())
         .routes(routes!(statements::get_statement))
+        .routes(routes!(statements::get_customer_statement))
+        .merge(erasures::described())
         .routes(routes!(records::add_document, records::list_records))
         .routes(routes!(records::get_record))
         .routes(routes!(records::get_record_proof))
         .routes(routes!(records::confirm_document))
         .routes(routes!(records::withdraw_document))
         .routes(routes!(events::list_events))
-        .routes(routes!(webhooks::create_webhook, webhooks::list_webhooks))
-        .routes(routes!(webhooks::get_webhook, webhooks::delete_webhook))
-        .routes(routes!(webhooks::list_deliveries))
-        .routes(routes!(webhooks::replay_webhook))
+        .merge(webhooks::described())
         .merge(clearing::described())
         .routes(routes!(registry::list_assets))
         .routes(routes!(registry::list_institutions))

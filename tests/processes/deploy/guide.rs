@@ -143,6 +143,14 @@ fn serve(site: &Path, bravo: &mut Namespace) -> String {
     );
     bravo.wait_for("its gateway serves", &read);
 
+    bravo.says("sudo -u tributary tributary database status", 0, "/var/lib/tributary/database/");
+    assert_eq!(bravo.run("find /var/lib/tributary/database ! -user tributary").trim(), "");
+    for line in lines("docs/DATABASE.md", "## Back up\n") {
+        bravo.says(&line, 0, "The backup is in");
+    }
+
+    // As on a machine that an earlier release has set up.
+    bravo.run(&format!("umask 077; touch {GATEWAY_FILES}; chown tributary: {GATEWAY_FILES}"));
     let reads_files = format!("sudo -u tributary cat {GATEWAY_FILES}");
     bravo.says("sudo tributary accounts open bob --currency GBP", 0, "");
     bravo.says("sudo tributary names set bob Robert", 0, "");

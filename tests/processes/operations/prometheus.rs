@@ -113,9 +113,10 @@ impl Prometheus {
         }
         let rules = fs::read_to_string(file("alerts.yml")).expect("read");
         let words = rules.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
-        // The tests of devices and of clearing by HTTP check these.
+        // The tests of devices, of clearing by HTTP and of the database check these.
         let words = words.filter(|it| !it.starts_with(crate::devices::METRICS));
         let words = words.filter(|it| !it.starts_with("tributary_clearing_"));
+        let words = words.filter(|it| !it.starts_with("tributary_gateway_"));
         for metric in words.filter(|it| it.starts_with("tributary_") || it.starts_with("process_"))
         {
             self.wait_for(metric);

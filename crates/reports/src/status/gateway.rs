@@ -9,9 +9,33 @@ use super::findings::{Finding, Level, of_certificate, of_process_limits};
 use super::{ANSWER_WAIT, http_get_within};
 
 const NAME: &str = "this machine's gateway";
+/// As in the alert `TributaryIndexLags`.
+const INDEX_LAG_SECONDS_MAX: f64 = 60.0;
 
 /// All findings are warnings, because the cluster works without its gateways.
 pub async fn findings(http: SocketAddr) -> Vec<Finding> {
+    let (mut findings, metrics) =
+        tokio::join!(of_status(http), http_get_within(http, "metrics", ANSWER_WAIT));
+    // A gateway that does not answer has its finding already.
+    findings.extend(metrics.ok().and_then(|(_, text)| of_database(&text)));
+    findings
+}
+
+fn of_database(metrics: &str) -> Option<Finding> {
+    let gauge = |name: &str| {
+        metrics.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(' ')?.parse::<f64>().ok())
+    };
+    let text = if gauge("tributary_gateway_database_up")? < 1.0 {
+        format!("{NAME} cannot use its database: see its log, or `tributary database status`.")
+    } else {
+        let lag = gauge("tributary_gateway_index_lag_seconds")
+            .filter(|it| *it > INDEX_LAG_SECONDS_MAX)?;
+        format!("the index of {NAME} is {lag:.0} s behind the ledger.")
+    };
+    Some(Finding::warning("database", text))
+}
+
+async fn of_status(http: SocketAddr) -> Vec<Finding> {
     let warning = |text| Finding::warning("state gateway", text);
     let status = match http_get_within(http, "status", ANSWER_WAIT).await {
         Ok((_, body)) => serde_json::from_str::<ProcessStatus>(&body)
