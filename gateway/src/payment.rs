@@ -3,13 +3,15 @@
 use serde::{Deserialize, Serialize};
 use tributary_client::{
     AccountId, Amount, AssetCode, Detail, HoldReport, Link, MovementKind, OutcomeCode, PaymentId,
-    PaymentKind, Receipt, TimeMs,
+    PaymentKind, Receipt, Reference, TimeMs,
 };
+use tributary_database::texts::{Description, Metadata, Subject, Texts, inline_text};
 use tributary_reports::movement_word;
 use tributary_reports::times::iso;
 use utoipa::ToSchema;
 
 use crate::parties::AccountType;
+use crate::party_names::PartyDetails;
 
 /// Only `committed` means that the money has moved. Only `pending` can still change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -64,6 +66,35 @@ pub struct Payment {
     pub currency: AssetCode,
     /// As it was sent if it is ASCII of at most 16 characters, and otherwise 32 hexadecimal digits.
     pub reference: String,
+    #[serde(skip)]
+    pub reference_bytes: Reference,
+    /// The reference as it was sent. Absent if there is none, or only its hash is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reference_text: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub description: Option<Description>,
+    /// A merchant sees it only where the institution allows that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    pub metadata: Option<Metadata>,
+    /// `true` if texts of it were erased.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub texts_erased: Option<bool>,
+    /// `true` if the database has not answered. The payment may have further texts: read it again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub texts_missing: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub payer_details: Option<Box<PartyDetails>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub payee_details: Option<Box<PartyDetails>>,
+    /// When one committed payment to a merchant is read: the sum of its committed and waiting refunds.
+    /// Absent after the refund period.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    pub amount_refunded: Option<Amount>,
     /// In the reply to a submission: an earlier one made the payment, and this one paid nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replayed: Option<bool>,
@@ -88,6 +119,13 @@ pub struct Payment {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
     pub released: Option<Amount>,
+    /// For `held`: `open`, `captured`, `voided` or `expired`. Not in events.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<&'static str>,
+    /// With `state`: what its captures have paid, with all legs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    pub captured: Option<Amount>,
     /// For `held`: whether something can still be captured now. Not in events.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub is_open: Option<bool>,
@@ -99,7 +137,8 @@ pub struct Payment {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
     pub until: Option<String>,
-    /// In the reply to a refund of one leg of a split: the legs that it does not give back.
+    /// In the reply to a refund of one leg of a split: the legs that it does not give back. In the reply
+    /// to a capture: its further legs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub other_legs: Option<Vec<OtherLeg>>,
     /// For `pending`: tells what becomes of it.
@@ -138,6 +177,15 @@ impl Payment {
             amount: payment.amount,
             currency,
             reference: payment.reference.to_string(),
+            reference_bytes: payment.reference,
+            reference_text: inline_text(&payment.reference).map(str::to_owned),
+            description: None,
+            metadata: None,
+            texts_erased: None,
+            texts_missing: None,
+            payer_details: None,
+            payee_details: None,
+            amount_refunded: None,
             replayed: None,
             time: None,
             refund_of: None,
@@ -145,6 +193,8 @@ impl Payment {
             leg_of: None,
             void_of: None,
             released: None,
+            state: None,
+            captured: None,
             is_open: None,
             remaining: None,
             until: None,
@@ -174,6 +224,19 @@ impl Payment {
             _ => {}
         }
         Self { time: Some(iso(time)), ..shown }
+    }
+
+    pub const fn subject(&self) -> Subject {
+        let Self { id, payer, payee, amount, reference_bytes: reference, .. } = *self;
+        Subject { id, payer, payee, amount, reference }
+    }
+
+    pub fn set_texts(&mut self, texts: Texts) {
+        self.reference_text = texts.reference_text;
+        self.description = texts.description;
+        self.metadata = texts.metadata;
+        self.texts_erased = texts.is_erased.then_some(true);
+        self.texts_missing = texts.is_missing.then_some(true);
     }
 
     /// A hold stays `held` for ever. This adds what has become of it.

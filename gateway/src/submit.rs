@@ -1,14 +1,18 @@
 //! Submits payments, alone, joined or as a batch.
 
 mod reply;
+mod texts;
 
+use std::slice::from_ref;
 use std::sync::PoisonError;
 
 use futures_util::{StreamExt as _, stream};
+use tokio::time::Instant;
 use tributary_client::{
     AssetCode, DocumentFingerprint, ItemResult, Outcome, PaymentId, Purpose, Request, Submittable,
     Terms,
 };
+use tributary_reports::texts::SentTexts;
 use tributary_types::Signature;
 
 use crate::api::Api;
@@ -30,6 +34,8 @@ pub struct Submission {
     request: Request,
     currency: AssetCode,
     identity: Identity,
+    /// `None` if the block has all that the caller has sent.
+    texts: Option<Box<SentTexts>>,
 }
 
 impl Identity {
@@ -41,6 +47,11 @@ impl Identity {
             ));
         }
         Ok(Self { id, key })
+    }
+
+    /// For a request that has a derived key.
+    pub const fn derived(id: Option<PaymentId>) -> Self {
+        Self { id, key: None }
     }
 }
 
@@ -54,7 +65,7 @@ impl Submission {
         if let Some(key) = &identity.key {
             request = request.with_key(key.to_key());
         }
-        Self { request, currency, identity }
+        Self { request, currency, identity, texts: None }
     }
 
     pub fn with_document(self, document: Option<DocumentFingerprint>) -> Self {
@@ -64,7 +75,7 @@ impl Submission {
 
     pub fn signed_jointly(self, given: Option<&PaymentSignatures>) -> Result<Self, Problem> {
         let Some(given) = given else { return Ok(self) };
-        if self.identity.key.is_none() {
+        if self.request.terms().key.is_none() {
             return Err(Code::IdempotencyMissing
                 .because("signers sign a payment under its idempotency key"));
         }
@@ -92,8 +103,18 @@ impl Submission {
         &self.request.terms().purpose
     }
 
+    pub fn check_rights(&self, caller: &Caller) -> Result<(), Problem> {
+        caller.may_send(&self.request, self.currency)
+    }
+
     pub async fn send(self, caller: &Caller) -> Result<Payment, Problem> {
+        self.check_rights(caller)?;
         let (api, running) = (&caller.api, Running::begin(&caller.api, &self)?);
+        if self.texts.is_some() {
+            Box::pin(texts::store(from_ref(&self), caller))
+                .await
+                .map_err(|it| self.with_url(it))?;
+        }
         let (client, deadline) = (caller.client(), caller.deadline());
         // An older router or chain would refuse all joined payments because of one such term.
         let may_join = matches!(
@@ -104,30 +125,52 @@ impl Submission {
             let joiner = if self.request.has_terms() { &api.keyed } else { &api.plain };
             joiner.submit(&client, self.request.clone(), running.count).await
         } else {
-            Box::pin(client.submit(std::slice::from_ref(&self))).await.remove(0)
+            Box::pin(client.submit(from_ref(&self))).await.remove(0)
         };
-        match paid_now(&result) {
+        match self.simply_paid(&result) {
             Some(outcome) => Ok(self.shown(self.payment().id, outcome)),
-            None => Box::pin(self.conclude(caller, result, deadline)).await,
+            None => Box::pin(self.finish(caller, result, deadline)).await,
         }
     }
 
+    async fn finish(
+        &self,
+        caller: &Caller,
+        result: ItemResult,
+        deadline: Instant,
+    ) -> Result<Payment, Problem> {
+        let mut end = self.conclude(0, caller, result, deadline).await;
+        texts::finish(from_ref(self), std::slice::from_mut(&mut end), caller).await;
+        end.result
+    }
+
     /// The payments of one payer execute in order, if all have terms or none. Returns the results of
-    /// those that were not simply paid now, each with its index, ascending.
-    pub async fn send_all(all: &[Self], caller: &Caller) -> Vec<(usize, Result<Payment, Problem>)> {
+    /// those that were not simply paid now, each with its index, ascending. It checks no rights.
+    pub async fn send_all(
+        all: &[Self],
+        caller: &Caller,
+    ) -> Result<Vec<(usize, Result<Payment, Problem>)>, Problem> {
+        if all.iter().any(|it| it.texts.is_some()) {
+            texts::store(all, caller).await?;
+        }
         let (client, deadline) = (caller.client(), caller.deadline());
         let mut open = Vec::new();
         for (index, (submission, result)) in all.iter().zip(client.submit(all).await).enumerate() {
-            if paid_now(&result).is_none() {
-                open.push(
-                    async move { (index, submission.conclude(caller, result, deadline).await) },
-                );
+            if submission.simply_paid(&result).is_none() {
+                open.push(submission.conclude(index, caller, result, deadline));
             }
         }
         let mut others: Vec<_> =
             stream::iter(open).buffer_unordered(READS_AT_ONCE_MAX).collect().await;
-        others.sort_unstable_by_key(|(index, _)| *index);
-        others
+        others.sort_unstable_by_key(|it| it.index);
+        texts::finish(all, &mut others, caller).await;
+        Ok(others.into_iter().map(|it| (it.index, it.result)).collect())
+    }
+
+    /// The usual result, which needs no further read or write.
+    fn simply_paid<'a>(&self, result: &'a ItemResult) -> Option<&'a Outcome> {
+        let is_simple = matches!(self.purpose(), Purpose::Plain) && self.attachment().is_none();
+        paid_now(result).filter(|_| is_simple)
     }
 }
 
@@ -137,7 +180,6 @@ impl Submittable for Submission {
     }
 }
 
-/// The usual result, which needs no further read.
 fn paid_now(result: &ItemResult) -> Option<&Outcome> {
     result.as_ref().ok().filter(|it| it.receipt.code.is_committed() && !it.receipt.replay)
 }

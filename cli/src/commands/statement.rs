@@ -6,9 +6,10 @@ use std::path::Path;
 use anyhow::{Result, bail};
 use clap::Args;
 use tributary_client::Client;
-use tributary_reports::statement::{self, StatementFile};
+use tributary_reports::statement::{self, StatementFile, TextSource};
 
-use crate::exit::WrongUsage;
+use super::texts;
+use crate::exit::{WrongUsage, tell};
 use crate::names::{Name, find_merchant, labels};
 use crate::output::{Format, stdout_error};
 use crate::times::Period;
@@ -41,9 +42,25 @@ pub async fn run(
     };
     let (merchant, period) =
         (find_merchant(client, root, name).await?.id, (period.from, period.to));
-    let mut file = StatementFile::open(labels(client, root), merchant, period, format).await?;
+    let source = match crate::database::open(root) {
+        Ok(database) => Some(TextSource {
+            is_behind: texts::catch_up(&database).await,
+            database,
+            with_metadata: true,
+        }),
+        Err(error) => {
+            tell(&format!("warning: texts are missing: {error:#}"));
+            None
+        }
+    };
+    let mut file =
+        StatementFile::open_with_texts(labels(client, root), merchant, period, format, source)
+            .await?;
     while let Some(part) = file.next_part().await? {
         io::stdout().write_all(&part).map_err(stdout_error)?;
+    }
+    if file.lacks_texts() {
+        tell(texts::MISSING);
     }
     io::stdout().flush().map_err(stdout_error)
 }

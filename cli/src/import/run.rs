@@ -12,9 +12,9 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::signal::unix::{SignalKind, signal};
 use tributary_client::{AskError, Client};
+use tributary_database::names::NewName;
 use tributary_import::source::Form;
 use tributary_import::{Import, Opening, Settings, journal, map, rows};
-use tributary_reports::display_names;
 
 use super::arguments::{ImportArguments, default_opening, is_from_before_keys};
 use super::report::{Report, Times};
@@ -27,6 +27,8 @@ use crate::output::{self, Format};
 const ANSWER_WAIT: Duration = Duration::from_secs(120);
 /// In the error. The report has all.
 const BAD_ROWS_SHOWN_MAX: usize = 10;
+/// So many texts are in memory, and sorted, before they are stored.
+const REFERENCES_AT_ONCE: usize = 200_000;
 
 /// What is known before the cluster is asked.
 struct Input<'a> {
@@ -94,7 +96,7 @@ impl<'a> Input<'a> {
                     rows::write_bad(path, &mut self.file, &self.form, import.bad_rows())?;
                 }
                 self.has_begun.store(true, Ordering::Relaxed);
-                execute(&mut import, root, &mut times).await
+                execute(client, &mut import, root, &mut times).await
             }
         };
         let report = Report::new(client, &import, arguments, times);
@@ -136,12 +138,26 @@ impl<'a> Input<'a> {
     }
 }
 
-async fn execute(import: &mut Import, root: &Path, times: &mut Times) -> Result<()> {
+async fn execute(
+    client: &Client,
+    import: &mut Import,
+    root: &Path,
+    times: &mut Times,
+) -> Result<()> {
     let start = Instant::now();
-    customers::remember(root, import.parties().filter(|it| !it.is_merchant).map(|it| it.name));
-    let named = import.parties().filter_map(|it| Some((it.name, it.display_name.as_deref()?)));
-    display_names::add(root, &mut { named }).context("cannot store the display names")?;
+    let names = import.parties().map(|it| NewName {
+        is_merchant: it.is_merchant,
+        name: it.name,
+        display_name: it.display_name.as_deref().map(str::to_owned),
+    });
+    customers::remember(client, root, names.collect()).await;
     import.set_up().await?;
+    if let Err(error) = store_references(import, root).await {
+        tell(&format!(
+            "warning: statements will show long references as hashes: {error:#}. To add their \
+             texts, repeat the import when the database is back."
+        ));
+    }
     times.setup = start.elapsed();
 
     let template = "{bar:40} {pos}/{len} payments, {per_sec}, {eta} left";
@@ -151,6 +167,17 @@ async fn execute(import: &mut Import, root: &Path, times: &mut Times) -> Result<
     times.rows = start.elapsed();
     progress.finish_and_clear();
     paid
+}
+
+async fn store_references(import: &Import, root: &Path) -> Result<()> {
+    let mut texts = import.long_references().peekable();
+    if texts.peek().is_some() {
+        let database = crate::database::open(root)?;
+        while texts.peek().is_some() {
+            database.store_references(texts.by_ref().take(REFERENCES_AT_ONCE).collect()).await?;
+        }
+    }
+    Ok(())
 }
 
 /// With a wrong clock, the chains would refuse every payment.

@@ -10,7 +10,8 @@ use anyhow::{Context as _, Result, bail, ensure};
 use futures_util::future::LocalBoxFuture;
 use indicatif::ProgressBar;
 use tokio::sync::Mutex;
-use tributary_client::{Client, OutcomeCode};
+use tributary_client::{Client, OutcomeCode, TimeMs, wall_clock};
+use tributary_database::texts::ReferenceText;
 
 use crate::accounts::{self, Account};
 use crate::earlier::{Earlier, read_journal};
@@ -122,6 +123,26 @@ impl Import {
     /// The parties of valid rows.
     pub fn parties(&self) -> impl Iterator<Item = &Party> {
         self.rows.parties.iter().zip(&self.accounts).filter(|it| it.1.is_used).map(|it| it.0)
+    }
+
+    /// Of the rows whose payment does not have the reference itself. Call it after [`Import::set_up`].
+    pub fn long_references(&self) -> impl Iterator<Item = ReferenceText> {
+        let now = wall_clock();
+        self.rows.rows.iter().zip(&self.states).filter_map(move |(row, state)| {
+            let sent = match state {
+                State::Unpaid => now,
+                // Any erasure of its customer's texts may have come after it.
+                State::PaidBefore => TimeMs::default(),
+                _ => return None,
+            };
+            let sides = (self.accounts[row.payer()].id, self.accounts[row.payee()].id);
+            ReferenceText::of(
+                sides,
+                self.rows.payment_reference(row),
+                self.rows.reference(row),
+                sent,
+            )
+        })
     }
 
     /// Whether the cluster kept any keys when the import began.

@@ -1,4 +1,4 @@
-//! A merchant's opening balance, movements and closing balance for a period, as a file.
+//! An account's opening balance, movements and closing balance for a period, as a file.
 //!
 //! The file comes in parts, so a statement can have any length. Its end is written only if the
 //! movements lead from the opening to the closing balance.
@@ -6,21 +6,27 @@
 mod camt;
 mod parquet;
 mod plain;
+mod source;
 
 use std::io::{self, Write};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::BoxFuture;
+use serde_json::json;
 use thiserror::Error;
 use tributary_client::{
-    AccountId, AccountStatement, AskError, AssetEntry, Balance, BlockHeight, ChainId, Epochs,
+    AccountClass, AccountId, AskError, AssetEntry, Balance, BlockHeight, ChainId, Epochs,
     MerchantTotals, Money, MovementSums, StatementError, TimeMs, wall_clock,
 };
 
+use self::source::Source;
+pub use self::source::TextSource;
 use crate::{Cell, Labels, Line};
 
-/// A part ends with the movement that brings it to this size.
+/// At the end of a format that has no field for it.
+const TEXTS_MISSING: &str = "texts are missing, because the database did not answer";
+/// A part ends with the page of movements that brings it to this size.
 const PART_BYTES: usize = 64 << 10;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,6 +45,8 @@ pub enum Format {
 pub enum WriteError {
     #[error(transparent)]
     Read(#[from] StatementError),
+    #[error("there is no customer {0}")]
+    UnknownCustomer(AccountId),
     /// The format cannot express this statement.
     #[error("{0}: use CSV")]
     Unfit(String),
@@ -49,9 +57,9 @@ pub enum WriteError {
 }
 
 pub struct StatementFile {
-    movements: AccountStatement,
+    source: Source,
     summary: Summary,
-    labels: Labels,
+    has_ids_for_customers: bool,
     /// `None` after the end.
     writer: Option<Box<dyn Writer + Send>>,
     written: Buffer,
@@ -63,15 +71,22 @@ struct Summary {
     account: AccountId,
     asset: AssetEntry,
     period: Range<TimeMs>,
-    /// The block of the HF chain from which the balances are computed.
+    /// The block from which the balances are computed.
     chain: ChainId,
     height: BlockHeight,
     opening: Balance,
     closing: Balance,
-    sums: MovementSums,
+    sums: Sums,
     count: u64,
     /// Only for a format with bank references.
     epochs: Option<Arc<Epochs>>,
+    /// Of the movements so far.
+    lacks_texts: bool,
+}
+
+enum Sums {
+    Merchant(Box<MovementSums>),
+    Customer { credits: Balance, debits: Balance },
 }
 
 /// One format of a statement.
@@ -88,43 +103,58 @@ struct Buffer(Arc<Mutex<Vec<u8>>>);
 
 // The futures are boxed so that they are compiled here, optimized, and not again by each caller.
 impl StatementFile {
-    /// Reads the balances. Without `from`, the period begins with the cluster. It ends now at the
-    /// latest, so the next statement can start where this one ends.
+    /// As [`StatementFile::open_with_texts`], with only the texts that the blocks have.
     pub fn open(
-        mut labels: Labels,
-        merchant: AccountId,
+        labels: Labels,
+        account: AccountId,
+        period: (Option<TimeMs>, Option<TimeMs>),
+        format: Format,
+    ) -> BoxFuture<'static, Result<Self, WriteError>> {
+        Self::open_with_texts(labels, account, period, format, None)
+    }
+
+    /// Reads the balances of a merchant or customer. Without `from`, the period begins with the
+    /// cluster. It ends now at the latest, so the next statement can start where this one ends.
+    pub fn open_with_texts(
+        labels: Labels,
+        account: AccountId,
         (from, before): (Option<TimeMs>, Option<TimeMs>),
         format: Format,
+        texts: Option<TextSource>,
     ) -> BoxFuture<'static, Result<Self, WriteError>> {
         Box::pin(async move {
             let client = labels.client().clone();
             let end = before.map_or_else(wall_clock, |it| it.min(wall_clock()));
             let epochs = match format {
-                Format::Camt053 => Some(client.epochs(client.genesis().hf_chain()).await?),
+                Format::Camt053 => Some(client.epochs(client.chain_of(account)).await?),
                 _ => None,
             };
-            let movements =
-                client.statement(merchant, from.unwrap_or_default().min(end)..end).await?;
-            let view = &movements.merchant;
-            let asset = client.find_asset_by_id(view.value.asset).await?.cloned();
-            let summary = Summary {
-                name: labels.of_merchant(merchant, view.value.name).await,
-                account: merchant,
-                asset: asset.ok_or(AskError::OtherAnswer { asked: "the assets" })?,
-                period: from.unwrap_or(client.genesis().created).min(end)..end,
-                chain: view.chain,
-                height: view.height,
-                opening: movements.opening,
-                closing: movements.closing,
-                sums: movements.sums,
-                count: movements.count,
-                epochs,
-            };
+            let period = from.unwrap_or_default().min(end)..end;
+            let (source, summary) = Source::open(labels, account, period, texts).await?;
+            let period = from.unwrap_or(client.genesis().created).min(end)..end;
+            let summary = Summary { period, epochs, ..summary };
             let written = Buffer::default();
             let mut writer = writer(format, written.clone(), &summary)?;
             writer.begin(&summary)?;
-            Ok(Self { movements, summary, labels, writer: Some(writer), written })
+            Ok(Self {
+                source,
+                summary,
+                has_ids_for_customers: false,
+                writer: Some(writer),
+                written,
+            })
         })
+    }
+
+    /// `counterparty` is then a customer's id, as programs of the HTTP API expect.
+    #[must_use]
+    pub fn with_ids_for_customers(self) -> Self {
+        Self { has_ids_for_customers: true, ..self }
+    }
+
+    /// Whether a part so far says that texts are missing.
+    pub const fn lacks_texts(&self) -> bool {
+        self.summary.lacks_texts
     }
 
     /// The next bytes; `None` after the last. After an error the file stays without its end.
@@ -132,17 +162,24 @@ impl StatementFile {
         Box::pin(async move {
             let Some(mut writer) = self.writer.take() else { return Ok(None) };
             while self.written.bytes().len() < PART_BYTES {
-                let Some((movement, balance)) = self.movements.next().await? else {
+                let page = self.source.next_page().await?;
+                if page.is_empty() {
                     if let Some(before) = &self.summary.epochs
-                        && self.labels.client().epochs(self.summary.chain).await? != *before
+                        && self.source.labels.client().epochs(self.summary.chain).await? != *before
                     {
                         return Err(WriteError::Restored);
                     }
                     writer.end(&self.summary)?;
                     return Ok(Some(std::mem::take(&mut *self.written.bytes())));
-                };
-                let line = Line::of(&mut self.labels, movement).await?;
-                writer.movement(&self.summary, &line, balance)?;
+                }
+                for (mut line, balance) in page {
+                    let party = line.movement.counterparty;
+                    if self.has_ids_for_customers && party.class() == AccountClass::User {
+                        line.counterparty = party.to_string();
+                    }
+                    self.summary.lacks_texts |= line.texts.is_missing;
+                    writer.movement(&self.summary, &line, balance)?;
+                }
             }
             self.writer = Some(writer);
             Ok(Some(std::mem::take(&mut *self.written.bytes())))
@@ -169,8 +206,14 @@ impl Summary {
 
     /// No movement is larger than its total.
     fn check_digits(&self, format: &str, digits_max: usize) -> Result<(), WriteError> {
-        let MerchantTotals { received, refunded, paid_out, paid_in, .. } = self.sums.totals();
-        let amounts = [received, refunded, paid_out, paid_in, self.opening, self.closing];
+        let mut amounts = vec![self.opening, self.closing];
+        match &self.sums {
+            Sums::Merchant(sums) => {
+                let MerchantTotals { received, refunded, paid_out, paid_in, .. } = sums.totals();
+                amounts.extend([received, refunded, paid_out, paid_in]);
+            }
+            Sums::Customer { credits, debits } => amounts.extend([credits, debits]),
+        }
         if amounts.iter().all(|amount| amount.to_string().len() <= digits_max) {
             return Ok(());
         }
@@ -178,8 +221,7 @@ impl Summary {
     }
 
     fn json(&self) -> serde_json::Value {
-        serde_json::json!({
-            "merchant": self.name,
+        let mut object = json!({
             "account": self.account,
             "currency": self.asset.code,
             "from": crate::times::iso(self.period.start),
@@ -188,10 +230,20 @@ impl Summary {
             "height": self.height,
             "opening_balance": self.opening,
             "closing_balance": self.closing,
-            "totals": self.sums.totals(),
-            "sums": self.sums,
             "count": self.count,
-        })
+        });
+        let (owner, totals) = match &self.sums {
+            Sums::Merchant(sums) => {
+                object["sums"] = json!(sums);
+                ("merchant", json!(sums.totals()))
+            }
+            Sums::Customer { credits, debits } => {
+                ("customer", json!({ "paid_in": credits, "paid_out": debits }))
+            }
+        };
+        object[owner] = json!(self.name);
+        object["totals"] = totals;
+        object
     }
 }
 

@@ -23,7 +23,7 @@ use crate::submit::Submission;
 
 /// A larger batch gets all its memory at once, which saves copies.
 const SMALL_BATCH: usize = 1_024;
-const RESULT_BYTES_USUAL: usize = 400;
+const RESULT_BYTES_USUAL: usize = 448;
 
 #[derive(ToSchema)]
 #[expect(dead_code, reason = "it only describes the reply")]
@@ -65,7 +65,7 @@ pub async fn create(caller: Caller, key: KeyHeader, body: JsonBody) -> Result<Re
         return Err(Code::InvalidRequest.because(rule).at(format!("[{index}].document")));
     }
     let (submissions, problems) = prepare(payments, &caller).await?;
-    let others = Submission::send_all(&submissions, &caller).await;
+    let others = Submission::send_all(&submissions, &caller).await?;
     let reply = Reply { json: results(&submissions, others, problems), _room: caller.room };
     let headers = [(header::CONTENT_TYPE, "application/json")];
     Ok((StatusCode::MULTI_STATUS, headers, Bytes::from_owner(reply)).into_response())
@@ -124,8 +124,11 @@ async fn prepare(
     caller: &Caller,
 ) -> Result<(Vec<Submission>, Indexed<Problem>), Problem> {
     let (mut submissions, mut problems) = (Vec::with_capacity(payments.len()), Vec::new());
-    let mut add = |result| match result {
-        Ok(submission) => submissions.push(submission),
+    let mut add = |result: Result<Submission, Problem>| match result {
+        Ok(submission) => match submission.check_rights(caller) {
+            Ok(()) => submissions.push(submission),
+            Err(problem) => problems.push((submissions.len() + problems.len(), problem)),
+        },
         Err(problem) => problems.push((submissions.len() + problems.len(), problem)),
     };
     // Mostly the gateway knows all names, and then nothing needs to wait.

@@ -110,7 +110,11 @@ pub async fn dry_run_split(
     check(&caller, &request.prepare(&caller, key).await?).await
 }
 
-async fn check(caller: &Caller, submission: &Submission) -> Result<Json<DryRun>, Problem> {
+pub(super) async fn check(
+    caller: &Caller,
+    submission: &Submission,
+) -> Result<Json<DryRun>, Problem> {
+    submission.check_rights(caller)?;
     let (client, legs) = (caller.client(), submission.request().legs().collect::<Vec<_>>());
     let Payment { id, debit: payer, credit: payee, .. } = *submission.payment();
     let (mut is_covered, mut refusal) = (None, None);

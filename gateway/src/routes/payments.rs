@@ -10,6 +10,7 @@ use tributary_client::{
     AccountId, AccountName, Amount, AssetCode, AssetId, DocumentFingerprint, PaymentDraft,
     PaymentId, Reference, new_payment_id, reference_of,
 };
+use tributary_database::texts::{Description, Metadata};
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
 
@@ -49,9 +50,16 @@ pub struct NewPayment {
     amount: Amount,
     #[schema(value_type = String)]
     pub currency: AssetCode,
-    /// Stored in 16 bytes: a longer one as its hash. Lists can be searched for both.
+    /// Such as your order's number. A block has up to 16 bytes, and of a longer one the hash. It comes
+    /// back as `reference_text`.
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
+    /// What it is for. It enters no block, and a repetition does not change it.
+    #[schema(value_type = Option<String>, min_length = 1, max_length = 1000)]
+    description: Option<Description>,
+    /// Up to 50 keys of 40 characters, with values of 500. It is kept like `description`.
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    metadata: Option<Metadata>,
     /// The SHA-256 hash of a document, such as an invoice. A repetition must have the same one.
     #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
     pub document: Option<Box<DocumentFingerprint>>,
@@ -116,7 +124,7 @@ pub async fn create_directly(
     request: Request<impl HttpBody<Data = Bytes> + Unpin>,
 ) -> Response {
     let created = async {
-        let caller = Caller::of_api_key(request.headers(), api)?;
+        let caller = Caller::of_api_key(request.headers(), api).await?;
         let key = KeyHeader::of(request.headers())?;
         let body = JsonBody::read(request).await?;
         create_payment(caller, Query(Nothing {}), key, body).await
@@ -158,6 +166,10 @@ impl NewPayment {
             reference: reference(self.reference.as_ref()),
         });
         let mut submission = Submission::new(draft, self.currency, identity);
+        if self.reference.is_some() || self.description.is_some() || self.metadata.is_some() {
+            let (description, metadata) = (self.description.as_ref(), self.metadata.as_ref());
+            submission = submission.with_texts(self.reference.as_ref(), description, metadata);
+        }
         if let Some(document) = &self.document {
             submission = submission.with_document(Some(**document));
         }

@@ -1,19 +1,18 @@
-//! `GET /v1/merchants/M/statement`: the files of `tributary merchants statement`.
-
-use std::collections::BTreeSet;
+//! The statements of merchants and customers, in the files of `tributary merchants statement`.
 
 use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::stream;
 use serde::Deserialize;
-use tributary_client::{StatementError, TimeMs};
+use tributary_client::{AccountId, StatementError, TimeMs};
 use tributary_reports::Labels;
 use tributary_reports::statement::{self, StatementFile, WriteError};
 use tributary_reports::times::{parse_end, parse_start};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::accounts::{Account, in_path, no_such_account};
+use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
 use crate::input::{Query, Segment};
@@ -60,6 +59,34 @@ pub async fn get_statement(
     Query(query): Query<StatementQuery>,
 ) -> Result<Response, Problem> {
     let merchant = caller.readable_merchant(merchant).await.map_err(in_path)?;
+    download(&caller, merchant, query).await
+}
+
+/// Download a customer's statement
+///
+/// Opening balance, movements and closing balance. Held money is part of the balance. Scope `read`.
+#[utoipa::path(get, path = "/v1/customers/{customer}/statement", tag = "accounts", params(
+    ("customer" = String, Path, description = "A name or an id.", example = "c1"), StatementQuery,
+), responses(
+    (status = 200, description = "The file.", content(
+        (Object = "application/json"), (String = "text/csv"), (String = "application/xml"), (String = "application/vnd.apache.parquet"),
+    )),
+))]
+pub async fn get_customer_statement(
+    caller: Caller,
+    Segment(customer): Segment<Account>,
+    Query(query): Query<StatementQuery>,
+) -> Result<Response, Problem> {
+    caller.require(Scope::Read)?;
+    let customer = caller.customer(customer).await.map_err(in_path)?;
+    download(&caller, customer, query).await
+}
+
+async fn download(
+    caller: &Caller,
+    account: AccountId,
+    query: StatementQuery,
+) -> Result<Response, Problem> {
     let (from, to) = (time(query.from, "from", parse_start)?, time(query.to, "to", parse_end)?);
     if from.zip(to).is_some_and(|(from, to)| from >= to) {
         return Err(Code::InvalidRequest.because("the period is empty").at("to"));
@@ -73,8 +100,14 @@ pub async fn get_statement(
         }
     };
     let place = caller.long_reply()?;
-    let labels = Labels::new(caller.client(), Box::new(BTreeSet::new));
-    let file = StatementFile::open(labels, merchant, (from, to), format).await.map_err(problem)?;
+    let (mut labels, texts) =
+        (Labels::without_customers(caller.client()), caller.text_source().await);
+    // One permission covers metadata and customers' names.
+    if texts.with_metadata {
+        labels = labels.with_names(caller.api.name_book.clone());
+    }
+    let file = StatementFile::open_with_texts(labels, account, (from, to), format, Some(texts));
+    let file = file.await.map_err(problem)?.with_ids_for_customers();
     let parts = stream::try_unfold((file, place), async |(mut file, place)| {
         let part = file.next_part().await;
         let part = part.inspect_err(|error| tracing::warn!("a statement breaks off: {error}"))?;
@@ -99,7 +132,9 @@ fn time(
 fn problem(error: WriteError) -> Problem {
     match error {
         WriteError::Read(StatementError::Ask(error)) => error.into(),
-        WriteError::Read(StatementError::UnknownMerchant(_)) => no_such_account(),
+        WriteError::Read(StatementError::UnknownMerchant(_)) | WriteError::UnknownCustomer(_) => {
+            no_such_account()
+        }
         WriteError::Read(StatementError::Unsettled(_)) => unanswered(Code::NoAnswer, &error),
         WriteError::Unfit(_) => Code::InvalidRequest.because(error).at("format"),
         _ => {

@@ -16,10 +16,13 @@ use tributary_client::{
     Client, Done, ItemError, ItemResult, LookupError, MovementKind, Outcome, OutcomeCode, PayError,
     PaymentId, Purpose, Reference,
 };
+use tributary_database::texts::{Execution, inline_text};
 use tributary_reports::movement_word;
+use tributary_reports::texts::execution_of;
 use uuid::Uuid;
 
-use super::Submission;
+use super::texts::Concluded;
+use super::{Submission, paid_now};
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
@@ -29,11 +32,11 @@ use crate::payment::{Payment, Status, url_of};
 use crate::problem::{Problem, unanswered, unsigned};
 
 /// Enough for a usual payment.
-const PAYMENT_JSON_BYTES: usize = 448;
+const PAYMENT_JSON_BYTES: usize = 512;
 
 impl Submission {
-    /// Appends the [`Payment`] of a new, committed payment that belongs to no other. It is the
-    /// usual result in a batch, and this saves building and escaping it.
+    /// Appends the [`Payment`] of a new, committed payment that belongs to no other and has no
+    /// description or metadata. It is the usual result in a batch, and this saves building it.
     pub fn write_paid(&self, out: &mut Vec<u8>) {
         let tributary_client::Payment { id, kind, debit, credit, amount, reference, .. } =
             self.payment();
@@ -59,27 +62,49 @@ impl Submission {
         if *reference == Reference::default() {
             out.extend_from_slice(br#""""#);
         } else {
-            serde_json::to_writer(&mut *out, &reference.to_string())
-                .expect("memory can be written");
+            self.write_reference(out);
         }
         out.push(b'}');
     }
 
+    fn write_reference(&self, out: &mut Vec<u8>) {
+        let write = |out: &mut Vec<u8>, text: &str| {
+            serde_json::to_writer(out, text).expect("memory can be written");
+        };
+        let reference = &self.payment().reference;
+        let inline = inline_text(reference);
+        match inline.filter(|it| it.is_ascii()) {
+            Some(text) => write(out, text),
+            None => write(out, &hex::encode(reference.0)),
+        }
+        if let Some(text) = self.texts.as_ref().and_then(|it| it.reference.as_deref()).or(inline) {
+            out.extend_from_slice(br#","reference_text":"#);
+            write(out, text);
+        }
+    }
+
     pub(super) async fn conclude(
         &self,
+        index: usize,
         caller: &Caller,
         result: ItemResult,
         deadline: Instant,
-    ) -> Result<Payment, Problem> {
+    ) -> Concluded {
+        let own = self.payment().id;
+        if let Some(outcome) = paid_now(&result) {
+            let result = Ok(self.shown(own, outcome));
+            return Concluded { index, execution: Some(Execution::Executed), result };
+        }
         if let Err(error @ ItemError::Unanswered { may_have_executed: false, last, .. }) = &result {
-            if error.is_unsigned() {
-                return Err(self.with_url(unsigned()));
-            }
             let code = if error.is_overloaded() { Code::Overloaded } else { Code::Unavailable };
-            return Err(self.with_url(unanswered(code, last)));
+            let problem = if error.is_unsigned() { unsigned() } else { unanswered(code, last) };
+            let result = Err(self.with_url(problem));
+            return Concluded { index, execution: Some(Execution::NotExecuted), result };
         }
         let client = caller.client();
-        match Box::pin(client.conclude(&self.request, result, deadline)).await {
+        let result = Box::pin(client.conclude(&self.request, result, deadline)).await;
+        let execution = execution_of(own, &result);
+        let result = match result {
             Ok(Done { id, outcome, .. }) | Err(PayError::Pending { id, outcome, .. }) => {
                 // The request has been carried out. No failure of a read may suggest otherwise.
                 let shown = Box::pin(self.with_effect(&client, id, &outcome)).await;
@@ -87,7 +112,8 @@ impl Submission {
             }
             Err(error) if caller.require(Scope::Read).is_ok() => Err(self.problem(error)),
             Err(error) => Err(self.problem(error.without_balance(self.payment().debit))),
-        }
+        };
+        Concluded { index, execution, result }
     }
 
     /// The payment, with what a hold has left or a void has released.
@@ -148,8 +174,14 @@ impl Submission {
     pub(super) fn shown(&self, id: PaymentId, outcome: &Outcome) -> Payment {
         let link = self.request.terms().link(id);
         let payment = tributary_client::Payment { id, ..*self.payment() };
-        let shown = Payment::new(&payment, self.currency, outcome.receipt.code, link);
-        Payment { replayed: Some(outcome.receipt.replay), ..shown }
+        let mut shown = Payment::new(&payment, self.currency, outcome.receipt.code, link);
+        shown.replayed = Some(outcome.receipt.replay);
+        if let Some(texts) = &self.texts {
+            shown.reference_text = texts.reference.clone().or(shown.reference_text);
+            (shown.description, shown.metadata) =
+                (texts.description.clone(), texts.metadata.clone());
+        }
+        shown
     }
 
     /// With a key, the id of this submission tells nothing about an earlier one.

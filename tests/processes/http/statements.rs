@@ -17,7 +17,8 @@ fn a_merchant_downloads_its_statement_in_every_format() {
     let (mut served, mut printed) = (api.get(path).json, cluster.json(&["statement", "shop"]));
     assert_eq!(served["summary"]["closing_balance"], "2000");
     for movement in printed["movements"].as_array_mut().unwrap() {
-        // Only the command line's directory has the names of customers.
+        // A merchant's key does not see the names of customers.
+        assert_eq!(movement["counterparty_name"].take(), "ann");
         movement["counterparty"] = movement["counterparty_account"].clone();
     }
     assert_eq!(served["movements"].take(), printed["movements"]);

@@ -3,14 +3,16 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use clap::Args;
 use tributary_client::{
-    AccountId, Amount, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Reference, Request,
+    AccountId, Amount, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Request, reference_of,
 };
+use tributary_reports::texts::SentTexts;
 
 use super::related::Leg;
 use crate::commands::signatures::SignatureOptions;
+use crate::commands::texts::{TextOptions, parse_reference};
 use crate::documents::DocumentOptions;
 use crate::names::{HurriedLabels, Name, find_customer};
 use crate::output::Format;
@@ -18,9 +20,11 @@ use crate::times::{parse_key_period, parse_timeout};
 
 #[derive(Debug, Args)]
 pub struct SubmitOptions {
-    /// Your own reference, at most 16 bytes.
-    #[arg(long)]
+    /// Your own reference, of up to 255 characters. Above 16 bytes, the block has only its hash.
+    #[arg(long, value_parser = parse_reference)]
     reference: Option<String>,
+    #[command(flatten)]
+    texts: TextOptions,
     #[command(flatten)]
     pub document: DocumentOptions,
     /// Payment id (UUIDv7) to use; the same id never pays twice.
@@ -87,8 +91,8 @@ pub struct Submission<'a> {
     pub root: &'a Path,
     pub options: &'a SubmitOptions,
     pub format: Format,
-    /// Whether the id follows from an order, and so from the accounts.
-    pub is_order: bool,
+    /// The order's number. The id then follows from it and from the accounts.
+    pub order: Option<&'a str>,
     /// Payer and payee as typed, if the command names them.
     pub typed: (String, String),
 }
@@ -105,12 +109,16 @@ pub struct Prepared {
 
 impl<'a> Submission<'a> {
     pub fn new(root: &'a Path, options: &'a SubmitOptions, format: Format) -> Self {
-        Self { root, options, format, is_order: false, typed: Default::default() }
+        Self { root, options, format, order: None, typed: Default::default() }
+    }
+
+    pub fn texts(&self) -> Result<SentTexts> {
+        self.options.texts.sent(self.options.reference.as_deref().or(self.order))
     }
 
     /// Whether the same command is always the same payment.
     pub const fn is_repeatable(&self) -> bool {
-        self.is_order || self.options.id.is_some() || self.options.key.is_some()
+        self.order.is_some() || self.options.id.is_some() || self.options.key.is_some()
     }
 }
 
@@ -124,32 +132,20 @@ impl SubmitOptions {
         rest: Amount,
         whole: Amount,
     ) -> Result<Amount> {
-        let kept = match self.key {
-            Some(key) => client.kept_key(key, payer, payee).await?,
-            None => None,
-        };
-        if let Some(id) = kept.map(|kept| kept.id).or(self.id)
-            && let Some(first) = client.payment(id).await?.payment
-            && (first.debit, first.credit) == (payer, payee)
-        {
-            return Ok(first.amount);
-        }
+        let first = client.first_amount((payer, payee), self.key, self.id).await?;
         // With the whole amount the chain says that nothing is left, not that the amount is zero.
-        Ok(if rest.is_zero() { whole } else { rest })
+        Ok(first.unwrap_or(if rest.is_zero() { whole } else { rest }))
     }
 
-    pub fn apply(&self, request: Request, id: Option<PaymentId>) -> Result<Request> {
+    pub fn apply(&self, request: Request, id: Option<PaymentId>) -> Request {
         let first = *request.payment();
         let id = id.unwrap_or(first.id);
-        let reference = match &self.reference {
-            Some(text) => Reference::from_text(text).context("the reference is over 16 bytes")?,
-            None => first.reference,
-        };
+        let reference = self.reference.as_deref().map_or(first.reference, reference_of);
         let request = request.with_id(id).with_reference(reference);
-        Ok(match self.key {
+        match self.key {
             Some(key) => request.with_key(key.kept_for(self.keep_key.unwrap_or(KEY_KEPT_MIN))),
             None => request,
-        })
+        }
     }
 }
 

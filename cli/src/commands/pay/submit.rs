@@ -10,6 +10,7 @@ use tributary_service::with_causes;
 
 use super::report::Report;
 use super::submission::{Prepared, Submission};
+use crate::commands::texts::{self, NotStored};
 use crate::connect::connect_within;
 use crate::exit::is_unanswered;
 use crate::signals::stop_signal;
@@ -20,27 +21,30 @@ impl Submission<'_> {
         self,
         prepare: impl AsyncFnOnce(&Client) -> Result<Prepared>,
     ) -> Result<ExitCode> {
-        let document = self.options.document.fingerprint()?;
+        let (document, sent) = (self.options.document.fingerprint()?, self.texts()?);
         let timeout = self.options.timeout;
         let deadline = Instant::now() + timeout;
         let stopped = stop_signal()?;
         tokio::pin!(stopped);
-        let id = (!self.is_order).then(|| self.options.id.unwrap_or_else(new_payment_id));
+        let id = self.order.is_none().then(|| self.options.id.unwrap_or_else(new_payment_id));
         let preparing = async {
             // A little less than all the time, so that a cluster that is down is named as the cause.
             let client = connect_within(self.root, timeout * 9 / 10).await?.with_deadline(timeout);
             let prepared = prepare(&client).await?;
-            let mut request = self.options.apply(prepared.request, id)?;
+            let mut request = self.options.apply(prepared.request, id);
             if let Some(document) = document {
                 request = request.with_document(document);
             }
 
             let request = self.options.signatures.sign_request(&client, request).await?;
+            Box::pin(texts::store(&client, self.root, &sent, &request)).await?;
             anyhow::Ok((client, Prepared { request, ..prepared }))
         };
         let prepared = tokio::select! {
             prepared = timeout_at(deadline, preparing) => match prepared {
-                Ok(Err(error)) if is_unanswered(&error) => Err(with_causes(error.as_ref())),
+                Ok(Err(error)) if is_unanswered(&error) || error.is::<NotStored>() => {
+                    Err(with_causes(error.as_ref()))
+                }
                 Ok(prepared) => Ok(prepared?),
                 Err(_) => Err("no answer in time: see `tributary status`".to_owned()),
             },
@@ -58,11 +62,15 @@ impl Submission<'_> {
                         return Ok(Report::unknown(&client, &prepared, "interrupted".to_owned()).finish(&self));
                     }
                 };
-                let mut report = Report::of(&client, &prepared, result);
-                // The outcome stands, whatever becomes of this read.
+                let mut report = Report::of(&client, &prepared, result.clone());
+                let rest = async {
+                    report.read_hold(&client, &prepared).await;
+                    texts::finish(self.root, &sent, &prepared.request, &result).await;
+                };
+                // The outcome stands, whatever becomes of the rest.
                 tokio::select! {
                     biased;
-                    () = report.read_hold(&client, &prepared) => {}
+                    () = rest => {}
                     () = sleep_until(deadline) => {}
                     () = stopped => {}
                 }

@@ -13,6 +13,8 @@
 //! read twice: backwards, keeping only where each page starts, and then page by page forwards. Memory
 //! holds two pages for each chain, however long the statement is.
 
+pub(crate) mod customer;
+
 use std::ops::Range;
 
 use thiserror::Error;
@@ -25,7 +27,7 @@ use crate::errors::{AskError, ChannelWaitError};
 use crate::read::history::HistoryPages;
 use crate::read::totals::{MerchantTotals, MovementSums};
 
-/// A payment to or from a merchant.
+/// A payment to or from an account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Movement {
@@ -33,7 +35,7 @@ pub struct Movement {
     pub chain: ChainId,
     /// The payment, with its position and time.
     pub entry: HistoryEntry,
-    /// The amount, negative if the merchant paid.
+    /// The amount, negative if the account paid.
     pub change: Balance,
     /// The account at the other end.
     pub counterparty: AccountId,
@@ -53,6 +55,11 @@ pub struct AccountStatement {
     pub sums: MovementSums,
     /// The number of movements.
     pub count: u64,
+    unread: Unread,
+}
+
+/// The movements that a statement has not returned yet, and the balance before them.
+struct Unread {
     client: Client,
     histories: Vec<History>,
     balance: Balance,
@@ -152,9 +159,7 @@ impl Client {
             totals: MerchantTotals::default(),
             sums: MovementSums::default(),
             count: 0,
-            client: self.clone(),
-            histories: Vec::new(),
-            balance: Balance::ZERO,
+            unread: Unread { client: self.clone(), histories: Vec::new(), balance: Balance::ZERO },
         };
         let mut has_earlier = false;
         let period = period.start..period.end.max(period.start);
@@ -163,7 +168,7 @@ impl Client {
         }
         statement.totals = statement.sums.totals();
         statement.opening = statement.closing.minus(statement.totals.sum());
-        statement.balance = statement.opening;
+        statement.unread.balance = statement.opening;
         if !has_earlier && !statement.opening.is_zero() {
             return Err(StatementError::Inconsistent(statement.opening));
         }
@@ -177,21 +182,7 @@ impl AccountStatement {
     /// # Errors
     /// [`StatementError`]. If a chain did not answer, the next call continues at the same place.
     pub async fn next(&mut self) -> Result<Option<(Movement, Balance)>, StatementError> {
-        let merchant = self.merchant.value.account;
-        for history in &mut self.histories {
-            history.fill(&self.client, merchant).await?;
-        }
-        let unfinished = self.histories.iter_mut().filter(|history| !history.page.is_empty());
-        let oldest = unfinished.min_by_key(|history| history.page.last().map(|entry| entry.time));
-        match oldest.and_then(|history| Some((history.chain, history.page.pop()?))) {
-            Some((chain, entry)) => {
-                let movement = Movement::of(merchant, chain, entry);
-                self.balance = self.balance.plus(movement.change);
-                Ok(Some((movement, self.balance)))
-            }
-            None if self.balance == self.closing => Ok(None),
-            None => Err(StatementError::Inconsistent(self.closing.minus(self.balance))),
-        }
+        self.unread.next(self.merchant.value.account, self.closing).await
     }
 
     /// Adds one chain to the sums, and takes its movements after the period out of the closing
@@ -202,8 +193,9 @@ impl AccountStatement {
         period: &Range<TimeMs>,
     ) -> Result<bool, StatementError> {
         let (merchant, ends) = (self.merchant.value.account, [period.start, period.end]);
-        let mut history = History::new(&settled, period);
-        let totals = self.client.totals_up_to(settled.chain, merchant, &ends, settled.height);
+        let mut history = History::new(settled.chain, settled.height, period);
+        let totals =
+            self.unread.client.totals_up_to(settled.chain, merchant, &ends, settled.height);
         let has_earlier = if let Some(AsOf { value: totals, .. }) = totals.await? {
             let within = totals[1].without(&totals[0]);
             let within = within.ok_or(AskError::OtherAnswer { asked: "totals that grow" })?;
@@ -218,7 +210,7 @@ impl AccountStatement {
             totals[0].entry_count > 0
         } else {
             let since = period.start..TimeMs::new(u64::MAX);
-            let pages = self.client.history(settled.chain, merchant).within(&since);
+            let pages = self.unread.client.history(settled.chain, merchant).within(&since);
             let count = |entry: &HistoryEntry| {
                 if entry.time < period.end {
                     self.sums.add(merchant, entry);
@@ -230,8 +222,31 @@ impl AccountStatement {
             };
             history.read_backwards(pages, count).await?
         };
-        self.histories.push(history);
+        self.unread.histories.push(history);
         Ok(has_earlier)
+    }
+}
+
+impl Unread {
+    async fn next(
+        &mut self,
+        account: AccountId,
+        closing: Balance,
+    ) -> Result<Option<(Movement, Balance)>, StatementError> {
+        for history in &mut self.histories {
+            history.fill(&self.client, account).await?;
+        }
+        let unfinished = self.histories.iter_mut().filter(|history| !history.page.is_empty());
+        let oldest = unfinished.min_by_key(|history| history.page.last().map(|entry| entry.time));
+        match oldest.and_then(|history| Some((history.chain, history.page.pop()?))) {
+            Some((chain, entry)) => {
+                let movement = Movement::of(account, chain, entry);
+                self.balance = self.balance.plus(movement.change);
+                Ok(Some((movement, self.balance)))
+            }
+            None if self.balance == closing => Ok(None),
+            None => Err(StatementError::Inconsistent(closing.minus(self.balance))),
+        }
     }
 }
 
@@ -251,8 +266,8 @@ impl Settled {
 }
 
 impl History {
-    fn new(settled: &Settled, period: &Range<TimeMs>) -> Self {
-        let (chain, settled, period) = (settled.chain, settled.height, period.clone());
+    fn new(chain: ChainId, settled: BlockHeight, period: &Range<TimeMs>) -> Self {
+        let period = period.clone();
         let (is_unread, page, later_pages, newest_page) = Default::default();
         Self { chain, settled, period, is_unread, page, later_pages, newest_page }
     }
@@ -312,9 +327,11 @@ impl History {
 }
 
 impl Movement {
-    fn of(merchant: AccountId, chain: ChainId, entry: HistoryEntry) -> Self {
+    fn of(account: AccountId, chain: ChainId, entry: HistoryEntry) -> Self {
         let amount = Balance::from(entry.payment.amount);
-        let (change, counterparty) = match entry.payment.debit == merchant {
+        let (change, counterparty) = match entry.payment.debit == account {
+            // A refused transfer comes back.
+            true if entry.receipt.code.is_refused() => (amount, entry.payment.credit),
             true => (amount.negated(), entry.payment.credit),
             false => (amount, entry.payment.debit),
         };

@@ -7,13 +7,17 @@ use std::io::{self, Write};
 
 use tributary_client::{AccountId, Balance, PaymentId, TimeMs, new_payment_id, wall_clock};
 
-use super::{Line, Summary, WriteError, Writer};
+use super::{Line, Summary, TEXTS_MISSING, WriteError, Writer};
+use crate::texts::printable;
 use crate::times::iso;
 use crate::xml::{DIGITS_MAX, Xml, check_currency};
 
 const NAMESPACE: &str = "urn:iso:std:iso:20022:tech:xsd:camt.053.001.08";
 /// Of an epoch's id in a bank reference, which has at most 35 characters.
 const EPOCH_DIGITS: usize = 8;
+/// The schema's limits for one line of remittance information, and for additional information.
+const LINE_CHARACTERS_MAX: usize = 140;
+const INFORMATION_CHARACTERS_MAX: usize = 500;
 
 pub struct Camt<W: Write>(Xml<W>);
 
@@ -36,6 +40,19 @@ impl<W: Write> Camt<W> {
         self.amount(of, minor)?;
         self.0.text("Dt/DtTm", &iso(at))?;
         self.0.close("Bal")
+    }
+
+    fn texts(&mut self, line: &Line) -> io::Result<()> {
+        if let Some(text) = &line.texts.reference_text {
+            self.0.open("RmtInf")?;
+            for part in Vec::from_iter(printable(text).chars()).chunks(LINE_CHARACTERS_MAX) {
+                self.0.text("Ustrd", &String::from_iter(part))?;
+            }
+            self.0.close("RmtInf")?;
+        }
+        let Some(description) = &line.texts.description else { return Ok(()) };
+        let text: String = description.as_str().chars().take(INFORMATION_CHARACTERS_MAX).collect();
+        self.0.text("AddtlTxInf", &printable(&text))
     }
 }
 
@@ -91,12 +108,15 @@ impl<W: Write> Writer for Camt<W> {
         self.0.open("RltdPties")?;
         self.0.text(&format!("{party}/Pty/Nm"), &line.counterparty)?;
         self.0.text(&format!("{party}Acct/Id/Othr/Id"), &account_id(movement.counterparty))?;
-        self.0.close("Ntry/NtryDtls/TxDtls/RltdPties")
+        self.0.close("RltdPties")?;
+        self.texts(line)?;
+        self.0.close("Ntry/NtryDtls/TxDtls")
     }
 
     fn end(&mut self, summary: &Summary) -> io::Result<()> {
         let as_of = format!("as of block {} of chain {}", summary.height, summary.chain);
-        self.0.text("AddtlStmtInf", &as_of)?;
+        let remark = if summary.lacks_texts { format!("{as_of}; {TEXTS_MISSING}") } else { as_of };
+        self.0.text("AddtlStmtInf", &remark)?;
         self.0.close("BkToCstmrStmt/Stmt")?;
         self.0.end()
     }

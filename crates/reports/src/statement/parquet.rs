@@ -17,14 +17,16 @@ use tributary_client::Balance;
 
 use super::{Line, Summary, WriteError, Writer};
 
-/// Rows are kept in memory until they are so many.
+/// Rows are kept in memory until they are so many, or so large.
 const GROUP_ROWS: usize = 16_384;
+const GROUP_BYTES: usize = 8 << 20;
 /// Sixteen bytes hold 38 digits. A balance on the way is a sum of up to five checked amounts.
 const DIGITS_MAX: usize = 37;
-const COLUMNS: [&str; 14] = {
-    let mut all = ["balance"; 14];
+const COLUMNS: [&str; 14 + Line::TEXT_COLUMNS.len()] = {
+    let mut all = ["balance"; _];
     all[13] = "movement";
     all.split_at_mut(12).0.copy_from_slice(Line::COLUMNS);
+    all.split_at_mut(14).1.copy_from_slice(&Line::TEXT_COLUMNS);
     all
 };
 
@@ -32,6 +34,7 @@ pub struct Parquet<W: Write + Send> {
     file: SerializedFileWriter<W>,
     columns: [Column; COLUMNS.len()],
     rows: usize,
+    bytes: usize,
 }
 
 enum Column {
@@ -61,13 +64,14 @@ impl<W: Write + Send> Parquet<W> {
         let file = parse_message_type(&schema).and_then(|schema| {
             SerializedFileWriter::new(out, Arc::new(schema), Arc::new(properties.build()))
         });
-        Ok(Self { file: file.map_err(io::Error::from)?, columns, rows: 0 })
+        Ok(Self { file: file.map_err(io::Error::from)?, columns, rows: 0, bytes: 0 })
     }
 
     fn write_group(&mut self) -> Result<()> {
         if std::mem::take(&mut self.rows) == 0 {
             return Ok(());
         }
+        self.bytes = 0;
         let mut group = self.file.next_row_group()?;
         for column in &mut self.columns {
             match column {
@@ -97,7 +101,9 @@ impl<W: Write + Send> Writer for Parquet<W> {
     fn movement(&mut self, _: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
         let cells = line.cells().into_iter().map(crate::Cell::into_plain);
         let cells = cells.chain([balance.to_string(), line.words.movement.to_owned()]);
+        let cells = cells.chain(line.text_cells().into_iter().map(crate::Cell::into_plain));
         for (column, text) in self.columns.iter_mut().zip(cells) {
+            self.bytes += text.len();
             match column {
                 Column::Time(values) => values.push(line.movement.entry.time.get().cast_signed()),
                 Column::Amount(values) => {
@@ -108,7 +114,7 @@ impl<W: Write + Send> Writer for Parquet<W> {
             }
         }
         self.rows += 1;
-        if self.rows == GROUP_ROWS {
+        if self.rows == GROUP_ROWS || self.bytes >= GROUP_BYTES {
             self.write_group()?;
         }
         Ok(())

@@ -5,7 +5,8 @@ use std::io::{self, Write};
 use serde_json::json;
 use tributary_client::{Balance, TimeMs};
 
-use super::{Line, Summary, Writer};
+use super::{Line, Summary, Sums, TEXTS_MISSING, Writer};
+use crate::texts::{printable, shown_reference};
 use crate::times::iso;
 use crate::{Cell, Term, cells, sum_lines};
 
@@ -18,7 +19,7 @@ impl<W: Write> Table<W> {
         [time, kind, amount, balance, reference, other]: [&str; 6],
     ) -> io::Result<()> {
         let row =
-            format!(" {time:<24}  {kind:<10} {amount:>17} {balance:>18}  {reference:<16}  {other}");
+            format!(" {time:<24}  {kind:<10} {amount:>17} {balance:>18}  {reference:<24}  {other}");
         writeln!(self.0, "{}", row.trim_end())
     }
 }
@@ -39,17 +40,31 @@ impl<W: Write> Writer for Table<W> {
             line.words.shown,
             &line.amount.to_string(),
             &summary.money(balance).to_string(),
-            &entry.payment.reference.to_string(),
+            &shown_reference(&entry.payment, &line.texts),
             &line.counterparty,
-        ])
+        ])?;
+        let Some(description) = &line.texts.description else { return Ok(()) };
+        self.row(["", "", "", "", &printable(description.as_str()), ""])
     }
 
     fn end(&mut self, summary: &Summary) -> io::Result<()> {
         let as_of = format!("as of block {} of chain {}", summary.height, summary.chain);
         let mut lines = vec![("  opening balance", summary.money(summary.opening), "")];
-        lines.extend(Term::of_movements(&summary.sums).map(|it| it.line(|sum| summary.money(sum))));
+        let money = |sum| summary.money(sum);
+        match &summary.sums {
+            Sums::Merchant(sums) => lines.extend(Term::of_movements(sums).map(|it| it.line(money))),
+            Sums::Customer { credits, debits } => {
+                lines.extend([
+                    ("+ paid in", money(*credits), ""),
+                    ("- paid out", money(*debits), ""),
+                ]);
+            }
+        }
         lines.push(("= closing balance", summary.money(summary.closing), &as_of));
         write!(self.0, "\n{}", sum_lines(&lines))?;
+        if summary.lacks_texts {
+            writeln!(self.0, "\nSome {TEXTS_MISSING}.")?;
+        }
         self.0.flush()
     }
 }
@@ -81,19 +96,22 @@ impl<W: Write> Csv<W> {
             "chain" => of.chain.to_string(),
             _ => String::new(),
         });
-        self.row(cells.map(Cell::from), cells![of.money(minor), of.height.to_string(), ""])
+        let cells = cells.map(Cell::from).chain(cells![of.money(minor), of.height.to_string(), ""]);
+        self.row(cells, Line::TEXT_COLUMNS.map(|_| Cell::from("")).into())
     }
 }
 
 impl<W: Write> Writer for Csv<W> {
     fn begin(&mut self, summary: &Summary) -> io::Result<()> {
         let header = Line::COLUMNS.iter().copied().map(Cell::from);
-        self.row(header, cells!["balance", "as_of_height", "movement"])?;
+        let header = header.chain(cells!["balance", "as_of_height", "movement"]);
+        self.row(header, Line::TEXT_COLUMNS.map(Cell::from).into())?;
         self.balance(summary, "opening_balance", summary.period.start, summary.opening)
     }
 
     fn movement(&mut self, summary: &Summary, line: &Line, balance: Balance) -> io::Result<()> {
-        self.row(line.cells().into_iter(), cells![summary.money(balance), "", line.words.movement])
+        let more = cells![summary.money(balance), "", line.words.movement];
+        self.row(line.cells().into_iter().chain(more), line.text_cells())
     }
 
     fn end(&mut self, summary: &Summary) -> io::Result<()> {

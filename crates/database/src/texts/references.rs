@@ -1,0 +1,151 @@
+//! The texts of references that a block has only as a hash.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tributary_types::{AccountClass, AccountId, Reference, TimeMs};
+
+use super::{LOCK, STATEMENT_ROWS_MAX, Subject, Texts, among};
+use crate::connection::Transaction;
+use crate::sql::{Row, Sql, sql};
+use crate::{Database, Result};
+
+/// Other writers wait for one transaction.
+const TRANSACTION_ROWS_MAX: usize = 10_000;
+pub(super) const INSERT: &str =
+    "INSERT INTO reference_texts (account, reference, other, original, is_erased) VALUES";
+
+/// All payments with the same key share one text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ReferenceKey {
+    pub(super) account: AccountId,
+    pub(super) reference: [u8; 16],
+    pub(super) other: AccountId,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReferenceText {
+    pub key: ReferenceKey,
+    pub text: String,
+    /// It is not stored if its customer's texts were erased after this time.
+    pub sent: TimeMs,
+}
+
+/// The text that the 16 bytes spell, if they spell one.
+#[inline]
+pub fn inline_text(reference: &Reference) -> Option<&str> {
+    let zeros = u128::from_be_bytes(reference.0).trailing_zeros() as usize / 8;
+    let text = str::from_utf8(&reference.0[..16 - zeros]).ok()?;
+    (!text.is_empty() && !text.contains(char::is_control)).then_some(text)
+}
+
+impl ReferenceText {
+    /// `None` if the block has the text itself. `sides` are the payer and the payee.
+    pub fn of(
+        sides: (AccountId, AccountId),
+        reference: Reference,
+        text: &str,
+        sent: TimeMs,
+    ) -> Option<Self> {
+        let is_inline = inline_text(&reference).unwrap_or_default() == text;
+        (!is_inline).then(|| Self {
+            key: ReferenceKey::new(sides, reference),
+            text: text.to_owned(),
+            sent,
+        })
+    }
+}
+
+impl ReferenceKey {
+    pub(super) fn new((payer, payee): (AccountId, AccountId), reference: Reference) -> Self {
+        let (account, other) = match (payer.class(), payee.class()) {
+            (AccountClass::User, AccountClass::User) => (payer, payee),
+            (_, AccountClass::User) | (AccountClass::Issuer, _) => (payee, payee),
+            _ => (payer, payer),
+        };
+        Self { account, reference: reference.0, other }
+    }
+
+    /// A few hashes in a million spell a text by chance. So only a short text is beyond doubt.
+    pub(super) fn may_have_text(&self) -> bool {
+        let is_short = self.reference.ends_with(&[0; 3]);
+        self.reference != [0; 16]
+            && !(is_short && inline_text(&Reference(self.reference)).is_some())
+    }
+
+    /// Of a row that begins with `account`, `reference` and `other`.
+    pub(super) fn read(row: &Row) -> Result<Self> {
+        Ok(Self { account: row.get(0)?, reference: row.get::<Reference>(1)?.0, other: row.get(2)? })
+    }
+
+    /// One row for [`INSERT`]. Without a text it is an erased one.
+    pub(super) fn values(&self, text: Option<&str>) -> Sql {
+        let (reference, bytes) = (Reference(self.reference), text.map(|it| it.as_bytes().to_vec()));
+        sql!("(?, ?, ?, ?, ?)", self.account, reference, self.other, bytes, text.is_none())
+    }
+}
+
+impl Database {
+    /// It changes no text that is stored or erased.
+    pub async fn store_references(&self, mut all: Vec<ReferenceText>) -> Result<()> {
+        // In this order a transaction touches the fewest pages.
+        all.sort_by_key(|it| it.key);
+        for some in all.chunks(TRANSACTION_ROWS_MAX) {
+            let mut transaction = self.begin().await?;
+            transaction.lock(LOCK).await?;
+            insert(&mut transaction, some).await?;
+            transaction.commit().await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn read_references(&self, of: &[Subject], texts: &mut [Texts]) -> Result<()> {
+        let keys: BTreeSet<_> =
+            of.iter().map(Subject::reference_key).filter(ReferenceKey::may_have_text).collect();
+        if keys.is_empty() {
+            return Ok(());
+        }
+        let query = sql!("SELECT account, reference, other, original FROM (VALUES")
+            .and_list(
+                keys.iter()
+                    .map(|it| sql!("(?, ?, ?)", it.account, Reference(it.reference), it.other)),
+            )
+            .and(sql!(
+                ") AS wanted CROSS JOIN reference_texts \
+                 WHERE account = column1 AND reference = column2 AND other = column3"
+            ));
+        let mut found = BTreeMap::new();
+        for row in self.rows(query).await? {
+            found.insert(ReferenceKey::read(&row)?, row.optional::<Vec<u8>>(3)?);
+        }
+        for (subject, texts) in of.iter().zip(texts) {
+            match found.get(&subject.reference_key()) {
+                Some(Some(text)) => {
+                    texts.reference_text = Some(String::from_utf8_lossy(text).into())
+                }
+                Some(None) => texts.is_erased = texts.reference_text.is_none(),
+                None => {}
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) async fn insert(transaction: &mut Transaction, all: &[ReferenceText]) -> Result<()> {
+    for some in all.chunks(STATEMENT_ROWS_MAX) {
+        let mut accounts: Vec<_> =
+            some.iter().flat_map(|it| [it.key.account, it.key.other]).collect();
+        accounts.dedup();
+        let query = among("SELECT account, erased_at FROM text_erasures WHERE account", &accounts);
+        let mut erasures = BTreeMap::<AccountId, TimeMs>::new();
+        for row in transaction.rows(query.and(sql!("ORDER BY erased_at"))).await? {
+            erasures.insert(row.get(0)?, row.get(1)?);
+        }
+        let statement =
+            sql!(INSERT).and_list(some.iter().map(|ReferenceText { key, text, sent }| {
+                let erased = erasures.get(&key.account).max(erasures.get(&key.other));
+                key.values(erased.is_none_or(|erased| erased < sent).then_some(text.as_str()))
+            }));
+        transaction.execute(statement.and(sql!("ON CONFLICT DO NOTHING"))).await?;
+    }
+    Ok(())
+}

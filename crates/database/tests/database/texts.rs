@@ -1,0 +1,170 @@
+//! Which texts count, and that erased ones stay erased.
+
+use std::io::Write as _;
+
+use tributary_database::Database;
+use tributary_database::texts::Execution::{Executed, NotExecuted, Repeated};
+use tributary_database::texts::{
+    Attachment, Execution, Metadata, ReferenceText, Spool, Subject, TextChanges, Texts,
+};
+use tributary_types::{
+    AccountClass, AccountId, Amount, InstitutionId, PaymentId, Reference, Slot, TimeMs,
+};
+
+const DAY_MS: u64 = 24 * 3_600_000;
+
+fn account(name: &str) -> AccountId {
+    let class = if name == "shop" { AccountClass::Hf } else { AccountClass::User };
+    AccountId::named(class, InstitutionId::new(1), &name.parse().unwrap(), Slot::new(1).unwrap())
+}
+
+fn id(time: u64) -> PaymentId {
+    PaymentId::new(TimeMs::new(time), rand::random())
+}
+
+fn subject(payer: &str, payee: &str) -> Subject {
+    let mut reference = Reference(rand::random());
+    reference.0[15] = 0xff;
+    Subject {
+        id: id(DAY_MS),
+        payer: account(payer),
+        payee: account(payee),
+        amount: Amount::new(1),
+        reference,
+    }
+}
+
+fn long(of: &Subject, sent: u64) -> ReferenceText {
+    ReferenceText::of((of.payer, of.payee), of.reference, "long\0text", TimeMs::new(sent)).unwrap()
+}
+
+async fn attach(db: &Database, subject: Subject, text: &str) -> (PaymentId, PaymentId) {
+    let submission = id(0);
+    let attachments = vec![Attachment {
+        submission,
+        subject,
+        first_leg: subject.id,
+        key: Some(vec![1]),
+        description: Some(text.parse().unwrap()),
+        metadata: Some(Metadata::of_pairs([("k".to_owned(), text.to_owned())]).unwrap()),
+    }];
+    db.write_texts(&TextChanges { attachments, ..TextChanges::default() }).await.unwrap();
+    (subject.id, submission)
+}
+
+async fn report(db: &Database, (id, submission): (PaymentId, PaymentId), execution: Execution) {
+    let executions = vec![(id, submission, execution)];
+    db.write_texts(&TextChanges { executions, ..TextChanges::default() }).await.unwrap();
+}
+
+async fn read(db: &Database, subject: Subject) -> Texts {
+    db.texts(&[subject]).await.unwrap().remove(0)
+}
+
+async fn described(db: &Database, subject: Subject) -> String {
+    read(db, subject).await.description.map_or_else(String::new, |it| it.as_str().to_owned())
+}
+
+async fn found(db: &Database, text: &str) -> usize {
+    db.payments_with_metadata("k", text, None, 10).await.unwrap().len()
+}
+
+#[test]
+fn the_right_texts_count_and_erased_ones_stay_erased() {
+    crate::on_both(async |db: Database| {
+        rivals_under_one_id(&db).await;
+        erasure_of_a_payment(&db).await;
+        erasure_of_a_customer(&db).await;
+        files_of_a_killed_process(&db).await;
+    });
+}
+
+async fn rivals_under_one_id(db: &Database) {
+    let cases = [
+        ([None, None], "second"),
+        ([Some(Executed), None], "first"),
+        ([None, Some(Repeated)], "first"),
+        ([None, Some(NotExecuted)], "first"),
+        ([Some(Repeated), Some(Repeated)], "first"),
+        ([Some(Repeated), Some(Executed)], "second"),
+        ([Some(NotExecuted), Some(Repeated)], "second"),
+        ([Some(NotExecuted), Some(NotExecuted)], ""),
+    ];
+    for (executions, expected) in cases {
+        let it = subject("ann", "shop");
+        let both = [attach(db, it, "first").await, attach(db, it, "second").await];
+        for (submission, execution) in both.into_iter().zip(executions) {
+            if let Some(execution) = execution {
+                report(db, submission, execution).await;
+            }
+        }
+        assert_eq!(described(db, it).await, expected, "{executions:?}");
+        assert_eq!(described(db, Subject { amount: Amount::new(2), ..it }).await, "");
+    }
+    assert_eq!((found(db, "first").await, found(db, "second").await), (5, 3));
+
+    let it = subject("ann", "shop");
+    report(db, attach(db, it, "executed").await, Executed).await;
+    attach(db, it, "late").await;
+    assert_eq!(described(db, it).await, "executed");
+    let open = db.open_submissions(id(2 * DAY_MS)).await.unwrap();
+    let own = open.iter().filter(|open| open.id == it.id);
+    assert_eq!(own.map(|open| open.counts_for(&it)).collect::<Vec<_>>(), [false]);
+}
+
+async fn erasure_of_a_payment(db: &Database) {
+    let it = subject("ann", "shop");
+    let after = |time| Subject { id: id(DAY_MS + time), ..it };
+    report(db, attach(db, it, "secret").await, Executed).await;
+    attach(db, after(1), "secret").await;
+    assert!(db.erase_payment_texts(it.id, &[]).await.unwrap());
+    assert!(!db.erase_payment_texts(id(5), &[]).await.unwrap());
+    report(db, attach(db, it, "secret").await, Executed).await;
+    attach(db, after(DAY_MS - 1), "secret").await;
+    db.store_references(vec![long(&it, 9)]).await.unwrap();
+    assert_eq!(read(db, it).await, Texts { is_erased: true, ..Texts::default() });
+    assert_eq!(found(db, "secret").await, 0);
+    // Once the key has expired, the same request is a new payment.
+    let new = after(DAY_MS + 1);
+    attach(db, new, "new").await;
+    assert_eq!(described(db, new).await, "new");
+}
+
+async fn erasure_of_a_customer(db: &Database) {
+    let sides = [("bob", "shop"), ("shop", "bob"), ("bob", "ann"), ("ann", "bob"), ("ann", "cy")];
+    let mut all = Vec::from(sides.map(|(payer, payee)| subject(payer, payee)));
+    for it in &all {
+        attach(db, *it, "of bob").await;
+    }
+    all.extend((0..2_100).map(|_| subject("bob", "shop")));
+    db.store_references(all.iter().map(|it| long(it, 1)).collect()).await.unwrap();
+    db.erase_customer_texts(account("bob"), TimeMs::new(5)).await.unwrap();
+    let (delayed, new) = (subject("ann", "bob"), subject("bob", "shop"));
+    db.store_references(vec![long(&delayed, 4), long(&new, 6), long(&all[0], 6)]).await.unwrap();
+    all.extend([delayed, new]);
+    for (it, texts) in all.iter().zip(db.texts(&all).await.unwrap()) {
+        if *it == new || it.payee == account("cy") {
+            assert_eq!(texts.reference_text.as_deref(), Some("long\0text"));
+        } else {
+            assert_eq!(texts, Texts { is_erased: true, ..Texts::default() });
+        }
+    }
+    assert_eq!(found(db, "of bob").await, 1);
+}
+
+async fn files_of_a_killed_process(db: &Database) {
+    let (it, killed, next) = (subject("ann", "cy"), Spool::new(db.clone()), Spool::new(db.clone()));
+    killed.append(&[long(&it, 1)]).unwrap();
+    next.drain().await.unwrap();
+    assert_eq!(read(db, it).await, Texts::default(), "its writer still has the file");
+    drop(killed);
+    let mut files = std::fs::read_dir(db.folder()).unwrap().map(|it| it.unwrap().path());
+    let path = files.find(|it| it.extension().is_some_and(|it| it == "references")).unwrap();
+    let mut file = std::fs::File::options().append(true).open(&path).unwrap();
+    // A child that another test is starting can share the lock for a moment.
+    file.lock_shared().unwrap();
+    file.write_all(b"[\"cut o").unwrap();
+    next.drain().await.unwrap();
+    assert_eq!(read(db, it).await.reference_text.as_deref(), Some("long\0text"));
+    assert_eq!((path.exists(), next.bytes()), (false, 0));
+}

@@ -1,0 +1,61 @@
+//! Erases the texts of one payment, or of all payments of a customer.
+
+use std::sync::Arc;
+
+use axum::http::StatusCode;
+use tributary_client::PaymentId;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use crate::accounts::{Account, in_path};
+use crate::api::Api;
+use crate::api_keys::Scope;
+use crate::caller::Caller;
+use crate::catalogue::Code;
+use crate::input::{Nothing, Query, Segment};
+use crate::problem::Problem;
+
+pub fn described() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::new()
+        .routes(routes!(erase_payment_texts))
+        .routes(routes!(erase_customer_payment_texts))
+}
+
+/// Erase a payment's texts
+///
+/// Its description, its metadata and the text of a long reference are gone for good, also from the
+/// other legs of a split. Scope `admin`.
+#[utoipa::path(delete, path = "/v1/payments/{id}/texts", tag = "payments", params(("id" = String, Path, format = "uuid")), responses(
+    (status = 204, description = "They are erased. The payment stays."),
+))]
+async fn erase_payment_texts(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    _: Query<Nothing>,
+) -> Result<StatusCode, Problem> {
+    caller.require(Scope::Admin)?;
+    caller.log_act("erase the texts of a payment", &id.to_string()).await?;
+    match crate::texts::erase_payment(&caller, id).await? {
+        true => Ok(StatusCode::NO_CONTENT),
+        false => Err(Code::NotFound.because("no payment and no text has this id")),
+    }
+}
+
+/// Erase the texts of all payments of a customer
+///
+/// It includes requests that never executed. The customer keeps its name. Scope `admin`.
+#[utoipa::path(delete, path = "/v1/customers/{customer}/payment-texts", tag = "accounts", params(
+    ("customer" = String, Path, description = "A name or an id.", example = "c1"),
+), responses(
+    (status = 204, description = "They are erased. The payments stay."),
+))]
+async fn erase_customer_payment_texts(
+    caller: Caller,
+    Segment(customer): Segment<Account>,
+    _: Query<Nothing>,
+) -> Result<StatusCode, Problem> {
+    caller.require(Scope::Admin)?;
+    let customer = caller.customer(customer).await.map_err(in_path)?;
+    caller.log_act("erase the texts of a customer's payments", &customer.to_string()).await?;
+    caller.api.erase_texts_of_customer(customer).await.map(|()| StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,68 @@
+//! The texts of payments in a gateway.
+//!
+//! `writer` stores descriptions and metadata before their payments are sent. `references` keeps long
+//! references without a wait for the database. `read` adds both, and names, to what the API shows.
+
+mod read;
+mod references;
+mod writer;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tributary_client::{AccountId, PaymentId};
+use tributary_database::Database;
+use tributary_reports::texts::{self, TextError};
+
+use self::references::References;
+use self::writer::Writer;
+use crate::api::Api;
+use crate::caller::Caller;
+use crate::problem::Problem;
+
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+
+pub struct TextStore {
+    pub writer: Writer,
+    pub references: References,
+}
+
+impl TextStore {
+    pub fn new(database: &Database) -> Self {
+        Self { writer: Writer::new(), references: References::new(database) }
+    }
+}
+
+pub async fn run(api: Arc<Api>) {
+    let sweep = async {
+        loop {
+            if let Err(error) = Box::pin(texts::sweep(&api.client, &api.database)).await {
+                tracing::warn!(%error, "the texts of submissions that never executed stay for now");
+            }
+            tokio::time::sleep(SWEEP_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        () = api.texts.writer.run(&api.database) => {}
+        () = api.texts.references.run() => {}
+        () = sweep => {}
+    }
+}
+
+impl Api {
+    /// Of all payments from and to the customer. It checks no rights.
+    pub async fn erase_texts_of_customer(&self, customer: AccountId) -> Result<(), Problem> {
+        Box::pin(self.texts.references.store()).await?;
+        Ok(Box::pin(texts::erase_customer(&self.database, customer)).await?)
+    }
+}
+
+/// Returns whether the id is known.
+pub async fn erase_payment(caller: &Caller, id: PaymentId) -> Result<bool, Problem> {
+    Box::pin(caller.api.texts.references.store()).await?;
+    let erased = Box::pin(texts::erase_payment(&caller.client(), &caller.api.database, id)).await;
+    erased.map_err(|error| match error {
+        TextError::Ask(error) => error.into(),
+        TextError::Database(error) => error.into(),
+    })
+}
