@@ -1,54 +1,32 @@
-//! API keys: one file for each, in one directory. A file has the hash of the key, never the key.
+//! API keys. Only the hash of a key is stored, never the key.
 //!
-//! A key's file never changes, and revoking deletes it. Every request looks whether the file is
-//! still there, so a revocation needs no message and holds at once.
+//! The database has all keys. With SQLite a key has a file too, and is valid only while that exists,
+//! so gateways that share the directory agree, older ones too. With PostgreSQL a key needs no file.
+//! With both, a new file is taken over, and deleting a file revokes its key for good.
 
-use std::collections::BTreeSet;
-use std::fmt;
-use std::fs;
-use std::io::{self, ErrorKind};
+mod files;
+mod rights;
+mod store;
+
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, ensure};
 use dashmap::DashMap;
 use serde::{Deserialize, Serialize};
-use tributary_client::{AccountId, TimeMs, wall_clock};
-use tributary_files::{PUBLIC_MODE, sync_directory};
+use tributary_client::{TimeMs, wall_clock};
 
+use self::files::KeyFiles;
+pub use self::rights::{AmountLimits, Rights, Scope};
+pub use self::store::KeyStore;
 use crate::room::{Counts, Room};
 
 /// Lets scanners of secrets recognise a key.
 const PREFIX: &str = "trb_";
 const ID_BYTES: usize = 6;
 
-/// A right of an institution's key. None includes another.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Scope {
-    /// Takes money from customers: payments, transfers, splits, holds.
-    Pay,
-    /// Takes money from merchants: refunds, payouts.
-    Refund,
-    Read,
-    /// Opens accounts, and lets money enter and leave.
-    Admin,
-    /// Proposes and votes on the pages of a gateway that has a governing key.
-    Govern,
-    /// Gives the orders of a settlement agent: wires, closings and releases.
-    Settle,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Rights {
-    Scopes(BTreeSet<Scope>),
-    /// Reads this merchant and its payments.
-    Merchant(AccountId),
-}
-
-/// The content of a key's file.
+/// The content of a key's row, and of its file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApiKey {
@@ -57,25 +35,41 @@ pub struct ApiKey {
     /// What it is for, in the operator's words.
     pub name: String,
     pub rights: Rights,
+    #[serde(default, skip_serializing_if = "AmountLimits::is_empty")]
+    pub limits: AmountLimits,
     pub created: TimeMs,
-    hash: String,
+    pub(crate) hash: String,
 }
 
+/// The keys of a directory. [`KeyStore`] also has those that are only in the database.
 #[derive(Debug)]
 pub struct ApiKeys {
-    directory: PathBuf,
-    known: DashMap<blake3::Hash, Arc<UsedKey>>,
+    pub(crate) files: KeyFiles,
+    /// By the hash of their text.
+    pub(crate) used: DashMap<blake3::Hash, Arc<UsedKey>>,
 }
 
-/// A key that a request has shown.
+/// A key that a request has shown, or the rights of a person's session.
 #[derive(Debug)]
 pub(crate) struct UsedKey {
     pub key: ApiKey,
     pub room: Room,
-    path: PathBuf,
+    /// If there is one, the key is valid only while it exists.
+    pub file: Option<PathBuf>,
+    /// Each answer of the database moves it on.
+    valid_until_ms: AtomicU64,
 }
 
 impl ApiKey {
+    /// A new key that is not stored yet, and its text.
+    #[must_use]
+    pub fn generate(name: &str, rights: Rights, limits: AmountLimits) -> (Self, String) {
+        let id = hex::encode(rand::random::<[u8; ID_BYTES]>());
+        let text = format!("{PREFIX}{id}_{}", new_secret());
+        let hash = blake3::hash(text.as_bytes()).to_string();
+        (Self { id, name: name.to_owned(), rights, limits, created: wall_clock(), hash }, text)
+    }
+
     /// Whether `text` is this key. Hashes are compared in constant time.
     #[must_use]
     pub fn has_text(&self, text: &str) -> bool {
@@ -84,15 +78,25 @@ impl ApiKey {
 }
 
 impl UsedKey {
+    pub fn new(key: ApiKey, room: Room, file: Option<PathBuf>, until: TimeMs) -> Arc<Self> {
+        Arc::new(Self { key, room, file, valid_until_ms: until.get().into() })
+    }
+
     pub fn is_valid(&self) -> bool {
-        self.path.exists()
+        wall_clock().get() < self.valid_until_ms.load(Ordering::Relaxed)
+            && self.file.as_deref().is_none_or(Path::exists)
+    }
+
+    /// `None` ends it.
+    pub fn set_valid_until(&self, until: Option<TimeMs>) {
+        self.valid_until_ms.store(until.map_or(0, TimeMs::get), Ordering::Relaxed);
     }
 }
 
 impl ApiKeys {
     #[must_use]
     pub fn new(directory: &Path) -> Self {
-        Self { directory: directory.to_owned(), known: DashMap::new() }
+        Self { files: KeyFiles { directory: directory.to_owned() }, used: DashMap::new() }
     }
 
     /// Returns the key's text too, which is stored nowhere.
@@ -100,17 +104,8 @@ impl ApiKeys {
     /// # Errors
     /// If its file cannot be written.
     pub fn create(&self, name: &str, rights: Rights) -> Result<(ApiKey, String)> {
-        let id = hex::encode(rand::random::<[u8; ID_BYTES]>());
-        let text = format!("{PREFIX}{id}_{}", hex::encode(rand::random::<[u8; 32]>()));
-        let hash = blake3::hash(text.as_bytes()).to_string();
-        let key = ApiKey { id, name: name.to_owned(), rights, created: wall_clock(), hash };
-        let write = || -> io::Result<()> {
-            tributary_files::create_directory(&self.directory)?;
-            let content = serde_json::to_vec_pretty(&key)?;
-            // A gateway often runs as another user. A hash of 256 random bits is no secret.
-            tributary_files::create(&self.path(&key.id), content, PUBLIC_MODE)
-        };
-        write().with_context(|| format!("cannot write to {}", self.directory.display()))?;
+        let (key, text) = ApiKey::generate(name, rights, AmountLimits::new());
+        self.files.write(&key)?;
         Ok((key, text))
     }
 
@@ -119,15 +114,8 @@ impl ApiKeys {
     /// # Errors
     /// If there is no such key, or its file cannot be deleted.
     pub fn revoke<'a>(&self, key: &'a str) -> Result<&'a str> {
-        let Some(id) = id_in(key).or(Some(key).filter(|id| is_id(id))) else {
-            bail!("that is neither an API key nor its id, which has 12 hexadecimal digits");
-        };
-        match fs::remove_file(self.path(id)).and_then(|()| sync_directory(&self.directory)) {
-            Err(error) if error.kind() == ErrorKind::NotFound => {
-                bail!("{} has no key {id}", self.directory.display())
-            }
-            removed => removed.with_context(|| format!("cannot revoke key {id}"))?,
-        }
+        let id = id_of(key)?;
+        ensure!(self.files.delete(id)?, "{} has no key {id}", self.files.directory.display());
         Ok(id)
     }
 
@@ -136,97 +124,41 @@ impl ApiKeys {
     /// # Errors
     /// If a file cannot be read.
     pub fn list(&self) -> Result<Vec<ApiKey>> {
-        let entries = match fs::read_dir(&self.directory) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
-            found => found.with_context(|| format!("cannot read {}", self.directory.display()))?,
-        };
-        let mut keys = Vec::new();
-        for entry in entries {
-            let path = entry?.path();
-            if path.extension().is_some_and(|it| it == "json") {
-                keys.extend(read(&path)?);
-            }
-        }
-        keys.sort_by_key(|key| key.created);
-        Ok(keys)
+        self.files.read_all()
     }
 
     /// What the requests of a key take now: bytes, and streams or statements.
     #[must_use]
     pub fn in_use(&self, id: &str) -> (usize, usize) {
-        let used = self.known.iter().find(|it| it.key.id == id).map(|it| it.room.used());
+        let used = self.used.iter().find(|it| it.key.id == id).map(|it| it.room.used());
         used.map_or((0, 0), |it| (it.bytes, it.long_replies))
     }
 
     /// The most that any one key takes of each part of its room.
     pub(crate) fn most_used(&self) -> Counts {
-        self.known.iter().map(|it| it.room.used()).fold(Counts::default(), Counts::max_of_each)
-    }
-
-    /// `None` if `text` is no key, or a revoked one.
-    pub(crate) fn find(&self, text: &str) -> Result<Option<Arc<UsedKey>>> {
-        let hash = blake3::hash(text.as_bytes());
-        if let Some(known) = self.known.get(&hash)
-            && known.is_valid()
-        {
-            return Ok(Some(Arc::clone(&known)));
-        }
-        self.known.remove(&hash);
-        let Some(path) = id_in(text).map(|id| self.path(id)) else { return Ok(None) };
-        let found = read(&path)?.filter(|key| key.has_text(text));
-        let used = found.map(|key| Arc::new(UsedKey { key, room: Room::of_key(), path }));
-        Ok(used.map(|used| Arc::clone(&self.known.entry(hash).or_insert(used))))
-    }
-
-    fn path(&self, id: &str) -> PathBuf {
-        self.directory.join(format!("{id}.json"))
+        self.used.iter().map(|it| it.room.used()).fold(Counts::default(), Counts::max_of_each)
     }
 }
 
-fn id_in(key: &str) -> Option<&str> {
+/// `key` is an id, or a whole key.
+///
+/// # Errors
+/// If it is neither.
+pub fn id_of(key: &str) -> Result<&str> {
+    let id = id_in(key).or(Some(key).filter(|id| is_id(id)));
+    id.context("that is neither an API key nor its id, which has 12 hexadecimal digits")
+}
+
+pub(crate) fn id_in(key: &str) -> Option<&str> {
     Some(key.strip_prefix(PREFIX)?.split_once('_')?.0).filter(|id| is_id(id))
 }
 
-fn is_id(text: &str) -> bool {
+pub(crate) fn is_id(text: &str) -> bool {
     text.len() == 2 * ID_BYTES && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-fn read(path: &Path) -> Result<Option<ApiKey>> {
-    let key = match fs::read(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        bytes => bytes.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),
-    };
-    key.map(Some).with_context(|| format!("cannot read {}", path.display()))
-}
-
-impl Scope {
-    /// Those of payments and accounts, so without [`Self::Govern`] and [`Self::Settle`].
-    pub const ALL: [Self; 4] = [Self::Pay, Self::Refund, Self::Read, Self::Admin];
-}
-
-impl fmt::Display for Scope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Pay => "pay",
-            Self::Refund => "refund",
-            Self::Read => "read",
-            Self::Admin => "admin",
-            Self::Govern => "govern",
-            Self::Settle => "settle",
-        })
-    }
-}
-
-impl FromStr for Scope {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let found = Self::ALL
-            .into_iter()
-            .chain([Self::Govern, Self::Settle])
-            .find(|scope| scope.to_string() == text);
-        found.ok_or("the scopes are pay, refund, read, admin, govern and settle")
-    }
+pub(crate) fn new_secret() -> String {
+    hex::encode(rand::random::<[u8; 32]>())
 }
 
 #[cfg(test)]
@@ -234,20 +166,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_found_by_its_whole_text_until_another_process_revokes_it() {
+    fn a_file_matches_only_the_whole_key_until_it_is_revoked() {
         let directory = tempfile::tempdir().unwrap();
-        let [operator, gateway] = [(); 2].map(|()| ApiKeys::new(&directory.path().join("keys")));
-        assert_eq!(operator.list().unwrap(), []);
-        let (key, text) = operator.create("till", Rights::Scopes([Scope::Pay].into())).unwrap();
+        let keys = ApiKeys::new(&directory.path().join("keys"));
+        assert_eq!(keys.list().unwrap(), []);
+        let (key, text) = keys.create("till", Rights::Scopes([Scope::Pay].into())).unwrap();
+        let (read, path) = keys.files.read(&key.id).unwrap().unwrap();
         let secret = text.rsplit('_').next().unwrap();
-        assert!(!fs::read_to_string(operator.path(&key.id)).unwrap().contains(secret));
-        for wrong in ["", &text[..text.len() - 1], &key.hash, "trb_../../x_y"] {
-            assert!(gateway.find(wrong).unwrap().is_none(), "{wrong}");
+        assert!(!std::fs::read_to_string(path).unwrap().contains(secret));
+        for wrong in ["", &text[..text.len() - 1], &key.hash] {
+            assert!(!read.has_text(wrong), "{wrong}");
         }
-        assert_eq!(gateway.find(&text).unwrap().unwrap().key, key);
-        assert_eq!(operator.list().unwrap(), std::slice::from_ref(&key));
-        assert_eq!(operator.revoke(&text).unwrap(), key.id);
-        assert!(gateway.find(&text).unwrap().is_none());
-        assert!(operator.revoke(&key.id).unwrap_err().to_string().contains("has no key"));
+        assert!(read.has_text(&text) && id_of("trb_../../x_y").is_err());
+        assert_eq!(keys.list().unwrap(), std::slice::from_ref(&key));
+        assert_eq!(keys.revoke(&text).unwrap(), key.id);
+        assert!(keys.revoke(&key.id).unwrap_err().to_string().contains("has no key"));
     }
 }

@@ -1,5 +1,7 @@
 //! A request's caller: its key, what it may do, and how long it waits.
 
+mod rights;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,10 +9,10 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Method, header};
 use tokio::time::Instant;
-use tributary_client::{AccountId, Client};
+use tributary_client::Client;
 
 use crate::api::Api;
-use crate::api_keys::{ApiKey, Rights, Scope, UsedKey};
+use crate::api_keys::{ApiKey, UsedKey};
 use crate::catalogue::Code;
 use crate::headers::preferred_wait;
 use crate::limits::{
@@ -36,17 +38,33 @@ impl FromRequestParts<Arc<Api>> for Caller {
     async fn from_request_parts(parts: &mut Parts, api: &Arc<Api>) -> Result<Self, Problem> {
         if parts.method == Method::GET
             && !parts.headers.contains_key(header::AUTHORIZATION)
-            && let Some(caller) = Self::of_session(&parts.headers, api)?
+            && let Some(caller) = Self::of_browser(&parts.headers, api).await?
         {
             return Ok(caller);
         }
-        Self::of_api_key(&parts.headers, api)
+        Self::of_api_key(&parts.headers, api).await
     }
 }
 
 impl Caller {
-    pub(crate) fn of_api_key(headers: &HeaderMap, api: &Arc<Api>) -> Result<Self, Problem> {
-        Self::new(api_key(headers, api)?, None, headers, api)
+    pub(crate) async fn of_api_key(headers: &HeaderMap, api: &Arc<Api>) -> Result<Self, Problem> {
+        let text = bearer(headers)?;
+        let used = match api.key_in_use(text) {
+            Some(used) => used,
+            None => Box::pin(api.find_key(text)).await?,
+        };
+        Self::new(used, None, headers, api)
+    }
+
+    /// As [`Self::of_session`], but it also finds a person who has signed in a moment ago.
+    pub async fn of_browser(headers: &HeaderMap, api: &Arc<Api>) -> Result<Option<Self>, Problem> {
+        match Self::of_session(headers, api)? {
+            None if api.sessions.claims_person(headers) => {
+                api.access.sessions.next().await;
+                Self::of_session(headers, api)
+            }
+            found => Ok(found),
+        }
     }
 
     /// `None` without an open session. Check a form's token before you change anything for it.
@@ -68,6 +86,7 @@ impl Caller {
         Ok(Self { api: Arc::clone(api), used, session, wait: wait(headers), room })
     }
 
+    /// For a person it has the rights of the role.
     pub fn key(&self) -> &ApiKey {
         &self.used.key
     }
@@ -100,42 +119,31 @@ impl Caller {
             && self.session.as_ref().is_none_or(|it| it.is_open(Instant::now().into_std()))
     }
 
-    pub fn require(&self, scope: Scope) -> Result<(), Problem> {
-        match &self.used.key.rights {
-            Rights::Scopes(scopes) if scopes.contains(&scope) => Ok(()),
-            Rights::Scopes(_) => {
-                Err(Code::Forbidden.because(format!("this needs a key with the scope {scope}")))
-            }
-            Rights::Merchant(_) => Err(not_its_merchant()),
-        }
-    }
-
-    /// For a merchant's key, the only account that it may read. Other keys need the scope `read`.
-    pub fn only_merchant(&self) -> Result<Option<AccountId>, Problem> {
-        match self.used.key.rights {
-            Rights::Merchant(merchant) => Ok(Some(merchant)),
-            Rights::Scopes(_) => self.require(Scope::Read).map(|()| None),
-        }
+    /// The name, if a person has signed in.
+    pub fn person(&self) -> Option<&str> {
+        self.session.as_ref().filter(|it| it.is_of_person).map(|_| self.key().name.as_str())
     }
 }
 
 pub fn not_its_merchant() -> Problem {
-    Code::Forbidden.because("a merchant's key reads that merchant and its payments, and no more")
+    Code::Forbidden.because("a merchant's key reads that merchant and its payments, and refunds them only if it was created for that")
 }
 
 /// Room for a request's head, from the share of its API key. `None` also without a valid key.
 pub fn room_for_head(headers: &HeaderMap, api: &Api) -> Option<Place> {
-    room::take(&api_key(headers, api).ok()?.room.bytes, &api.room.bytes, HEAD_BYTES_MAX)
+    let text = bearer(headers).ok()?;
+    let used = api.key_in_use(text).or_else(|| api.key_in_snapshot(text).ok()?)?;
+    room::take(&used.room.bytes, &api.room.bytes, HEAD_BYTES_MAX)
 }
 
-fn api_key(headers: &HeaderMap, api: &Api) -> Result<Arc<UsedKey>, Problem> {
+fn bearer(headers: &HeaderMap) -> Result<&str, Problem> {
     let value = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let bearer =
         value.and_then(|it| it.split_once(' ')).filter(|it| it.0.eq_ignore_ascii_case("bearer"));
     let Some((_, text)) = bearer else {
         return Err(Code::Unauthenticated.because("send the header `Authorization: Bearer KEY`"));
     };
-    api.used_key(text)
+    Ok(text.trim())
 }
 
 pub fn declared_length(headers: &HeaderMap) -> Option<usize> {

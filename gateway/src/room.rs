@@ -7,7 +7,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::limits::{BYTES_UNDER_WAY_MAX, KEY_SHARE_DIVISOR, LONG_REPLIES_MAX, PAGES_MAX};
 
-#[derive(Debug)]
+/// A clone shares its places.
+#[derive(Debug, Clone)]
 pub struct Room {
     pub size: Counts,
     pub bytes: Arc<Semaphore>,

@@ -1,6 +1,9 @@
-//! Sessions of browsers. A session stands for an API key, so that the browser need not keep the key.
+//! Sessions of browsers. A session stands for a person, or for an API key that the browser need not keep.
 //!
-//! With its cookie alone, a request can only read. Sessions are in memory: they end with the gateway.
+//! With its cookie alone, a request can only read. The session of a key is in memory, and ends with
+//! the gateway. That of a person holds at every gateway of the database.
+
+mod people;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,14 +12,18 @@ use std::time::Instant;
 
 use axum::http::{HeaderMap, header};
 
-use crate::api_keys::UsedKey;
+use self::people::PeopleSessions;
+use crate::api_keys::{UsedKey, new_secret};
 use crate::limits::{SESSION_AGE_MAX, SESSION_IDLE_MAX, SESSIONS_OF_KEY_MAX};
 
 /// Browsers accept this name only by HTTPS, and from no other host.
 const SECURE_NAME: &str = "__Host-tributary";
 const LOOPBACK_NAME: &str = "tributary";
+/// The cookie of a person begins with it.
+pub(crate) const PERSON_PREFIX: &str = "p";
 
 pub struct Sessions {
+    pub(crate) people: PeopleSessions,
     is_https: bool,
     /// By the hash of the cookie, with the time of the last request.
     open: Mutex<HashMap<blake3::Hash, (Arc<Session>, Instant)>>,
@@ -26,18 +33,18 @@ pub struct Session {
     pub(crate) used: Arc<UsedKey>,
     /// Every form has it, and no other site can know it.
     pub form_token: String,
+    pub(crate) is_of_person: bool,
     started: Instant,
     is_closed: AtomicBool,
 }
 
 impl Sessions {
     pub(crate) fn new(is_https: bool) -> Self {
-        Self { is_https, open: Mutex::default() }
+        Self { people: PeopleSessions::default(), is_https, open: Mutex::default() }
     }
 
     /// Returns the value of `Set-Cookie`. `request` tells whether a proxy in front speaks HTTPS.
     pub(crate) fn open(&self, used: Arc<UsedKey>, request: &HeaderMap, now: Instant) -> String {
-        let secret = || hex::encode(rand::random::<[u8; 32]>());
         let mut open = self.lock();
         open.retain(|_, (session, seen)| session.is_open(now) && now - *seen < SESSION_IDLE_MAX);
         let of_key = open.iter().filter(|(_, (it, _))| it.used.key.id == used.key.id);
@@ -46,15 +53,23 @@ impl Sessions {
         {
             open.remove(&idlest).inspect(|(session, _)| session.close());
         }
-        let cookie = secret();
-        let session = Session { used, form_token: secret(), started: now, is_closed: false.into() };
+        let cookie = new_secret();
+        let session = Session {
+            used,
+            form_token: new_secret(),
+            is_of_person: false,
+            started: now,
+            is_closed: false.into(),
+        };
         open.insert(blake3::hash(cookie.as_bytes()), (Arc::new(session), now));
         self.set_cookie(request, &cookie)
     }
 
     pub(crate) fn find(&self, request: &HeaderMap, now: Instant) -> Option<Arc<Session>> {
-        let loopback = || cookie(request, LOOPBACK_NAME).filter(|_| !self.is_https);
-        let value = cookie(request, SECURE_NAME).or_else(loopback)?;
+        let value = self.cookie_of(request)?;
+        if value.starts_with(PERSON_PREFIX) {
+            return self.people.find(&blake3::hash(value.as_bytes()).to_hex());
+        }
         let mut open = self.lock();
         let (session, seen) = open.get_mut(&blake3::hash(value.as_bytes()))?;
         if !session.is_open(now) || now - *seen >= SESSION_IDLE_MAX {
@@ -70,7 +85,16 @@ impl Sessions {
         self.set_cookie(request, "") + "; Max-Age=0"
     }
 
-    fn set_cookie(&self, request: &HeaderMap, value: &str) -> String {
+    pub(crate) fn claims_person(&self, request: &HeaderMap) -> bool {
+        self.cookie_of(request).is_some_and(|it| it.starts_with(PERSON_PREFIX))
+    }
+
+    fn cookie_of<'a>(&self, request: &'a HeaderMap) -> Option<&'a str> {
+        let loopback = || cookie(request, LOOPBACK_NAME).filter(|_| !self.is_https);
+        cookie(request, SECURE_NAME).or_else(loopback)
+    }
+
+    pub(crate) fn set_cookie(&self, request: &HeaderMap, value: &str) -> String {
         let origin = request.get(header::ORIGIN);
         match self.is_https || origin.is_some_and(|it| it.as_bytes().starts_with(b"https:")) {
             true => format!("{SECURE_NAME}={value}; Path=/; HttpOnly; SameSite=Lax; Secure"),
@@ -112,8 +136,11 @@ pub fn cookie<'a>(request: &'a HeaderMap, name: &str) -> Option<&'a str> {
 
 #[cfg(test)]
 mod tests {
+    use tributary_client::TimeMs;
+
     use super::*;
     use crate::api_keys::{ApiKeys, Rights, Scope};
+    use crate::room::Room;
 
     fn with_cookie(set: &str) -> HeaderMap {
         let line = format!("other=é; {}", set.split(';').next().unwrap());
@@ -124,8 +151,10 @@ mod tests {
     fn a_session_ends_when_it_is_idle_old_closed_displaced_or_revoked() {
         let directory = tempfile::tempdir().unwrap();
         let (keys, sessions) = (ApiKeys::new(directory.path()), Sessions::new(true));
-        let (_, key) = keys.create("desk", Rights::Scopes([Scope::Read].into())).unwrap();
-        let (start, used) = (Instant::now(), keys.find(&key).unwrap().unwrap());
+        let (stored, key) = keys.create("desk", Rights::Scopes([Scope::Read].into())).unwrap();
+        let file = keys.files.read(&stored.id).unwrap().map(|it| it.1);
+        let used = UsedKey::new(stored, Room::of_key(), file, TimeMs::new(u64::MAX));
+        let start = Instant::now();
         let set = |at| sessions.open(Arc::clone(&used), &HeaderMap::new(), at);
         let is_open = |request: &HeaderMap, at| sessions.find(request, at).is_some();
 

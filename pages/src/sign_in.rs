@@ -7,7 +7,8 @@ use axum::body::{Bytes, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
-use maud::html;
+use maud::{Markup, html};
+use tributary_gateway::Problem;
 use tributary_gateway::api_keys::Scope;
 
 use crate::frame;
@@ -26,21 +27,38 @@ pub async fn home(visit: Visit) -> Redirect {
 }
 
 pub async fn form(uri: Uri) -> Response {
-    page(StatusCode::OK, &destination(uri.query().unwrap_or_default().as_bytes()), None)
+    page(StatusCode::OK, &destination(uri.query().unwrap_or_default().as_bytes()), None, None)
 }
 
 pub async fn sign_in(State(site): State<Arc<Site>>, request: Request) -> Outcome {
     let (headers, form) = read_form(request).await?;
     let next = destination(&form);
-    Ok(match site.api.sign_in(&field(&form, "key").unwrap_or_default(), &headers) {
+    let (api, name) = (&site.api, field(&form, "name"));
+    let [key, password, code] =
+        ["key", "password", "code"].map(|it| field(&form, it).unwrap_or_default());
+    let signed_in = match &name {
+        Some(name) => api.sign_in_person(name, &password, &code, &headers).await,
+        None => api.learn_key(&key).await.and_then(|()| api.sign_in(&key, &headers)),
+    };
+    Ok(match signed_in {
         Ok(cookie) => ([(header::SET_COOKIE, cookie)], Redirect::to(&next)).into_response(),
-        Err(problem) => page(StatusCode::FORBIDDEN, &next, Some(sentence(&problem.0.detail))),
+        Err(Problem(problem)) => {
+            let (status, text) = match problem.kind.status {
+                429 => (StatusCode::TOO_MANY_REQUESTS, problem.detail.as_str()),
+                503 => (
+                    StatusCode::SERVICE_UNAVAILABLE,
+                    "the gateway cannot check this just now: try again in a moment",
+                ),
+                _ => (StatusCode::FORBIDDEN, problem.detail.as_str()),
+            };
+            page(status, &next, name.as_deref(), Some(sentence(text)))
+        }
     })
 }
 
 pub async fn sign_out(visit: Visit, request: Request) -> Outcome {
     let (headers, _) = checked_form(&visit, request).await?;
-    let cookie = [(header::SET_COOKIE, visit.site.api.sessions.close(&headers))];
+    let cookie = [(header::SET_COOKIE, visit.caller.sign_out(&headers).await)];
     Ok((cookie, Redirect::to("/app/sign-in")).into_response())
 }
 
@@ -54,7 +72,27 @@ pub async fn checked_form(visit: &Visit, request: Request) -> Outcome<(HeaderMap
     }
 }
 
-async fn read_form(request: Request) -> Outcome<(HeaderMap, Bytes)> {
+/// The field of a weighty form, which [`confirm`] checks.
+pub fn confirmation(visit: &Visit) -> Markup {
+    html! {
+        label for="confirm" { "Your " @if visit.caller.person().is_some() { "password" } @else { "API key" } ", once more" }
+        input #confirm type="password" name="key" required autocomplete="current-password";
+    }
+}
+
+pub async fn confirm(visit: &Visit, form: &[u8]) -> Result<(), Problem> {
+    visit.caller.confirm(&field(form, "key").unwrap_or_default()).await
+}
+
+pub fn code_input() -> Markup {
+    html! {
+        label for="code" { "Code from your authenticator app" }
+        input #code name="code" required inputmode="numeric" maxlength="7" autocomplete="one-time-code";
+    }
+}
+
+/// A form that needs no session.
+pub async fn read_form(request: Request) -> Outcome<(HeaderMap, Bytes)> {
     let (parts, body) = request.into_parts();
     if !is_from_here(&parts.headers) {
         return Err(refused("The form came from another site."));
@@ -89,20 +127,34 @@ fn refused(text: &str) -> Failure {
     Failure::Shown(StatusCode::FORBIDDEN, text.to_owned())
 }
 
-fn page(status: StatusCode, next: &str, error: Option<String>) -> Response {
+/// `name` is that of a person who was refused.
+fn page(status: StatusCode, next: &str, name: Option<&str>, error: Option<String>) -> Response {
+    let (of_person, of_key) = if name.is_some() { (error, None) } else { (None, error) };
     let content = html! {
         h1 { "Sign in" }
         form.stack method="post" action="/app/sign-in" {
             input type="hidden" name="next" value=(next);
-            label for="key" { "API key" }
-            input #key type="password" name="key" required autofocus autocomplete="current-password"
-                aria-describedby="about-key" aria-invalid=[error.as_ref().map(|_| "true")];
-            @if let Some(error) = &error { p.bad role="alert" { (error) } }
-            button.primary { "Sign in" }
+            label for="name" { "Name" }
+            input #name name="name" value=[name] required autocomplete="username" autocapitalize="none";
+            label for="password" { "Password" }
+            input #password type="password" name="password" required autocomplete="current-password";
+            (code_input())
+            @if let Some(error) = &of_person { p.bad role="alert" { (error) } }
+            button.primary { "Continue" }
         }
-        p.quiet #about-key {
-            "A merchant’s key shows that merchant. Your provider makes it with "
-            code { "tributary api keys create" } "."
+        section {
+            form.stack method="post" action="/app/sign-in" {
+                input type="hidden" name="next" value=(next);
+                label for="key" { "Or use an API key" }
+                input #key type="password" name="key" required autocomplete="off" autofocus[of_key.is_some()]
+                    aria-describedby="about-key" aria-invalid=[of_key.as_ref().map(|_| "true")];
+                @if let Some(error) = &of_key { p.bad role="alert" { (error) } }
+                button { "Sign in with the key" }
+            }
+            p.quiet #about-key {
+                "Your provider invites you with " code { "tributary people invite" }
+                ", or makes a key with " code { "tributary api keys create" } "."
+            }
         }
     };
     frame::plain(status, "Sign in", None, &content)

@@ -1,7 +1,7 @@
 //! The only place where pages use a governing key.
 //!
-//! A signature needs the gateway's setting, an API key with the scope `govern`, a form of this session,
-//! and that API key typed again, so that a stolen session cannot vote. The governing key is opened for
+//! A signature needs the gateway's setting, the scope `govern`, a form of this session, and its API key
+//! or password typed again, so that a stolen session cannot vote. The governing key is opened for
 //! each signature. A gateway therefore starts, and takes payments, without it.
 
 use std::path::Path;
@@ -20,8 +20,8 @@ use tributary_service::with_causes;
 
 use super::{failure, patient_client, proposal_url};
 use crate::cell;
-use crate::sign_in::checked_form;
-use crate::visit::{Failure, Outcome, Visit, field};
+use crate::sign_in::{checked_form, confirm, confirmation};
+use crate::visit::{Failure, Outcome, Visit, field, sentence};
 
 /// A request that has shown its right to vote.
 pub struct Voter<'a> {
@@ -44,8 +44,7 @@ pub fn form(visit: &Visit, resolution: &Resolution, approves: bool, command: &st
         input type="hidden" name="drafted" value=(resolution.drafted.get());
         input type="hidden" name="expires" value=(resolution.expires.get());
         input type="hidden" name="nonce" value=(resolution.nonce);
-        label for="confirm" { "Your API key, once more" }
-        input #confirm type="password" name="key" required autocomplete="current-password";
+        (confirmation(visit))
         button.primary { @if approves { "Sign the approval" } @else { "Sign the objection" } }
     } }
 }
@@ -54,12 +53,9 @@ impl<'a> Voter<'a> {
     pub async fn of(visit: &'a Visit, request: Request) -> Outcome<Self> {
         visit.require(Scope::Govern)?;
         let (_, form) = checked_form(visit, request).await?;
-        if !visit.caller.key().has_text(&field(&form, "key").unwrap_or_default()) {
-            return Err(unsigned(
-                StatusCode::FORBIDDEN,
-                "That is not the API key with which you signed in.",
-            ));
-        }
+        confirm(visit, &form)
+            .await
+            .map_err(|it| unsigned(StatusCode::FORBIDDEN, &sentence(&it.0.detail)))?;
         Ok(Self { visit, form })
     }
 
@@ -96,6 +92,8 @@ impl<'a> Voter<'a> {
                 "This gateway has another member’s governing key.",
             ));
         }
+        let action = if approves { "approve a proposal" } else { "object to a proposal" };
+        visit.caller.log_act(action, &id).await?;
         tracing::info!(
             key = visit.caller.key().id,
             proposal = id,
@@ -124,9 +122,10 @@ fn key_for<'a>(
     let path = visit.site.governing_key.as_deref();
     let path =
         path.ok_or("This gateway signs nothing, because its setting governing_key is not set.")?;
-    visit
-        .require(Scope::Govern)
-        .map_err(|_| "Only an API key with the scope govern signs here.")?;
+    visit.require(Scope::Govern).map_err(|_| match visit.caller.person() {
+        Some(_) => "Only a person with the role governor signs here.",
+        None => "Only an API key with the scope govern signs here.",
+    })?;
     Ok(path)
 }
 

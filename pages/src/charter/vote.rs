@@ -59,6 +59,7 @@ pub async fn enact(visit: Visit, request: Request) -> Outcome {
     checked_form(&visit, request).await?;
     let chains = read_chains(&visit).await?;
     let resolution = in_address(&visit, &chains)?;
+    visit.caller.log_act("carry out a proposal", &resolution.id()).await?;
     tracing::info!(key = visit.caller.key().id, proposal = resolution.id(), "a page enacts");
     ballots::enact(&patient_client(&visit), resolution).await.map_err(failure)?;
     Ok(Redirect::to(&proposal_url(&resolution.id())).into_response())

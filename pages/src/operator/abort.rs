@@ -103,6 +103,7 @@ pub async fn abort(visit: Visit, request: Request) -> Outcome {
         field(&form, "number").and_then(|it| it.parse().ok()).ok_or_else(incomplete)?;
     let (client, kind) =
         (visit.client.with_deadline(WAIT_DEFAULT), field(&form, "kind").unwrap_or_default());
+    visit.caller.log_act("abort an operation", &format!("{kind} {number}")).await?;
     let ordered = match kind.as_str() {
         "join" => client.admin().change_shape(ShapeChange::CancelChain(chain(number)?)).await,
         "move" => client.admin().change_shape(ShapeChange::AbortMove(number)).await,

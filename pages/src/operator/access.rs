@@ -2,8 +2,7 @@
 
 use maud::html;
 use tributary_client::InstitutionEntry;
-use tributary_gateway::Code;
-use tributary_gateway::api_keys::{ApiKey, Rights, Scope};
+use tributary_gateway::api_keys::{AmountLimits, ApiKey, Rights, Scope};
 use tributary_gateway::limits::{BYTES_UNDER_WAY_MAX, KEY_SHARE_DIVISOR, LONG_REPLIES_MAX};
 use tributary_reports::status::values::bytes;
 
@@ -14,6 +13,7 @@ use crate::table::Table;
 use crate::visit::{Outcome, Visit};
 
 const URL: &str = "/app/cluster/access";
+const KEYS_SHOWN_MAX: usize = 500;
 
 pub async fn page(visit: Visit) -> Outcome {
     let is_admin = visit.require(Scope::Admin).is_ok();
@@ -34,7 +34,8 @@ pub async fn page(visit: Visit) -> Outcome {
             Cell::new(text, html! { span.prose { @for key in &keys { (key) " " } } }),
         ]);
     }
-    let keys = if is_admin { Some(keys(&visit).await?) } else { None };
+    let known = if is_admin { list(&visit)? } else { Vec::new() };
+    let keys = if is_admin { Some(keys(&visit, &known).await) } else { None };
     let content = html! {
         section { h2 { "Institutions" } (institutions) }
         section { h2 { "Quotas" } (quotas(&sample, &all).or("The topology names no router.")) }
@@ -42,6 +43,9 @@ pub async fn page(visit: Visit) -> Outcome {
             h2 { "API keys of this gateway" }
             @if let Some(keys) = &keys {
                 (keys)
+                @if known.len() > KEYS_SHOWN_MAX {
+                    p.quiet { "These are the oldest " (KEYS_SHOWN_MAX) ". For all: " (cell::command("tributary api keys list")) }
+                }
                 p.quiet {
                     "Each key may have " (bytes((BYTES_UNDER_WAY_MAX / KEY_SHARE_DIVISOR) as u64)) " of requests and "
                     (cell::count((LONG_REPLIES_MAX / KEY_SHARE_DIVISOR) as u64, "stream")) " under way. To end one at once, with its sessions: "
@@ -79,17 +83,23 @@ fn quotas(sample: &Sample, institutions: &[InstitutionEntry]) -> Table {
     table
 }
 
-async fn keys(visit: &Visit) -> Outcome<Table> {
+async fn keys(visit: &Visit, all: &[ApiKey]) -> Table {
     let mut table =
         Table::new("API keys", &["Name", "~Id", "Rights", "~Created", "~>Under way", "~>Streams"]);
-    for key in list(visit)? {
+    for key in all.iter().take(KEYS_SHOWN_MAX) {
+        let limits = limits_text(visit, &key.limits);
         let rights = match &key.rights {
-            Rights::Scopes(scopes) => {
-                cell::text(scopes.iter().map(Scope::to_string).collect::<Vec<_>>().join(", "))
-            }
-            Rights::Merchant(merchant) => {
+            Rights::Scopes(scopes) => cell::prose(
+                &(scopes.iter().map(Scope::to_string).collect::<Vec<_>>().join(", ") + &limits),
+            ),
+            Rights::Merchant(merchant) | Rights::RefundingMerchant(merchant) => {
+                let verb =
+                    if matches!(key.rights, Rights::Merchant(_)) { "reads" } else { "refunds for" };
                 let merchant = visit.account(*merchant).await;
-                Cell::new(format!("reads {}", merchant.text), html! { "reads " (merchant) })
+                Cell::new(
+                    format!("{verb} {}{limits}", merchant.text),
+                    html! { span.prose { (verb) " " (merchant) (limits) } },
+                )
             }
         };
         let (taken, streams) = visit.site.api.keys.in_use(&key.id);
@@ -103,14 +113,19 @@ async fn keys(visit: &Visit) -> Outcome<Table> {
             streams,
         ]);
     }
-    Ok(table)
+    table
 }
 
 fn list(visit: &Visit) -> Outcome<Vec<ApiKey>> {
-    visit.site.api.keys.list().map_err(|error| {
-        tracing::error!("{error:#}");
-        Code::Unavailable.because("the gateway cannot read its API keys").into()
-    })
+    Ok(visit.site.api.known_keys()?)
+}
+
+/// Such as `, up to 50.00 GBP`.
+pub fn limits_text(visit: &Visit, limits: &AmountLimits) -> String {
+    limits
+        .iter()
+        .map(|(currency, limit)| format!(", up to {}", visit.caller.amount_text(*limit, *currency)))
+        .collect()
 }
 
 /// The processes, institutions and keys that a search in small letters names: name, kind, address.
