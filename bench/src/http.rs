@@ -4,8 +4,10 @@
 //! Single payments by HTTP are also sent with idempotency keys.
 
 mod h2load;
+pub mod index;
 pub mod keyed;
 mod new_bodies;
+pub mod webhooks;
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -113,10 +115,17 @@ fn load(bench: &Workbench, (size, at_once): Work, connections: usize, title: &st
 
 impl Gateway {
     fn start(prepared: &Prepared) -> Result<Self> {
-        let create = ["api", "keys", "create", "bench", "--scopes", "pay"];
+        Self::with(prepared, "pay", &[])
+    }
+
+    fn with(prepared: &Prepared, scopes: &str, options: &[&str]) -> Result<Self> {
+        let create = ["api", "keys", "create", "bench", "--scopes", scopes];
         let key = command::read(prepared.cluster.tributary().args(create))?.trim().to_owned();
         let mut serve = prepared.cluster.tributary();
-        serve.args(["api", "serve", "--listen", "127.0.0.1:0"]).stderr(Stdio::piped());
+        serve
+            .args(["api", "serve", "--listen", "127.0.0.1:0"])
+            .args(options)
+            .stderr(Stdio::piped());
         let mut gateway = Self { process: serve.spawn()?, url: String::new(), key };
         let log = gateway.process.stderr.take().context("the gateway has no log")?;
         let mut log = BufReader::new(log).lines().map_while(Result::ok);

@@ -13,7 +13,7 @@ use crate::feed::Cursor;
 use crate::input::Parsed;
 use crate::problem::Problem;
 use crate::stream_start::StreamStart;
-use crate::webhooks::store::Progress;
+use crate::webhooks::model::Progress;
 
 /// `None` is now.
 pub enum WebhookStart {
@@ -49,9 +49,9 @@ impl WebhookStart {
             Self::Payments(start) => {
                 let cursor = match start {
                     Some(start) => start.cursor(&client, filter.chain).await?,
-                    None => client.event_cursor(filter.chain, None).await?,
+                    None => client.event_cursor(filter.chain, None).await?.into(),
                 };
-                crate::event::page(&client, filter, &cursor, 1).await?;
+                Box::pin(client.events(filter, &cursor.chains, 1)).await?;
                 cursor.to_string()
             }
             Self::Clearing(Some(start)) => {

@@ -1,235 +1,181 @@
-//! Sends the events of one webhook. The next is sent only after the last was taken.
+//! Sends the events of one webhook. The next request is sent only after the last was taken and recorded.
 //!
 //! After a restore from a backup it goes on from the cut, and sends a notice between the two sides.
 
-use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use anyhow::{Result, ensure};
 use tokio::time::sleep;
-use tributary_client::{AskError, TimeMs, wall_clock};
-use tributary_reports::times::iso;
+use tributary_client::{AskError, wall_clock};
 
-use super::Webhooks;
-use super::store::{Delivery, Lock, Progress, Webhook};
+use super::attempt::{asked_pause, attempt, pause};
+use super::batch::Payload;
+use super::claim::Claim;
+use super::model::{Definition, Delivery, Progress};
+use super::{ERROR_PAUSE, Webhooks, blocking};
 use crate::api::Api;
-use crate::feed::{Cursor, Feed, Message, News};
-use crate::limits::{
-    WAIT_DEFAULT, WEBHOOK_LOOK_INTERVAL, WEBHOOK_PAUSE_MAX, WEBHOOK_PAUSE_MIN,
-    WEBHOOK_RETRY_AFTER_MAX,
-};
-use crate::restore::RestoreNotice;
+use crate::feed::{Cursor, Feed};
+use crate::feed_cursor::FeedCursor;
+use crate::limits::{WAIT_DEFAULT, WEBHOOK_LOOK_INTERVAL};
 
 /// A cursor that has passed only other events is saved this often.
 const SAVE_INTERVAL: Duration = Duration::from_secs(60);
-/// After files or the cluster have failed.
-const ERROR_PAUSE: Duration = Duration::from_secs(2);
-const GONE: u16 = 410;
-/// A receiver that answers a notice so may not know its type. It must still get its payments.
-const NOT_UNDERSTOOD: [u16; 4] = [400, 404, 422, 500];
-const NOTICE_ATTEMPTS_MIN: u32 = 3;
+/// Events that have waited longer are read again, because their texts may have been erased.
+const PAGE_AGE_MAX: Duration = Duration::from_secs(60);
 
-struct Deliverer {
-    api: Arc<Api>,
-    webhooks: Arc<Webhooks>,
-    lock: Arc<Lock>,
-    webhook: Arc<Webhook>,
+struct Deliverer<'a> {
+    api: &'a Api,
+    webhooks: &'a Webhooks,
+    id: &'a str,
+    claim: &'a mut Claim,
     progress: Progress,
+    confirmed: Instant,
+    saved: Instant,
 }
 
-/// Ends when the webhook is deleted.
-pub async fn run(api: Arc<Api>, webhooks: Arc<Webhooks>, lock: Lock) {
-    let lock = Arc::new(lock);
-    loop {
-        let delivered = async {
-            let own = Arc::clone(&lock);
-            let read = webhooks.with(move |_| Ok((own.files.webhook()?, own.take_progress()?)));
-            let (webhook, progress) = read.await?;
-            let (api, webhooks, lock) = (api.clone(), webhooks.clone(), lock.clone());
-            Deliverer { api, webhooks, lock, webhook: webhook.into(), progress }.until_order().await
-        };
-        match delivered.await {
-            Ok(()) => {}
-            Err(_) if !lock.files.exists() => return,
-            Err(error) => {
-                tracing::error!("webhook {} stands: {error}", lock.files.id);
-                sleep(ERROR_PAUSE).await;
+/// Ends when the webhook is deleted, another gateway delivers, or this one stops.
+pub async fn run(api: Arc<Api>, webhooks: Arc<Webhooks>, id: String) {
+    let claim = tokio::select! {
+        claim = Claim::new(&webhooks.store, &id, &webhooks.holder) => claim,
+        () = api.stopped() => return,
+    };
+    let mut claim = match claim {
+        Ok(Some(claim)) => claim,
+        Ok(None) => return,
+        Err(error) => return stand(&id, error).await,
+    };
+    while !is_stopping(&api) {
+        let delivered = match claim.take_progress().await {
+            Ok(None) => break,
+            Ok(Some(progress)) => {
+                let (api, webhooks, id, claim) = (&*api, &*webhooks, &*id, &mut claim);
+                let (confirmed, saved) = (Instant::now(), Instant::now());
+                Deliverer { api, webhooks, id, claim, progress, confirmed, saved }.run().await
             }
+            Err(error) => Err(error),
+        };
+        if let Err(error) = delivered {
+            stand(&id, error).await;
         }
+    }
+    if let Err(error) = claim.end().await {
+        tracing::warn!("webhook {id} waits until its lease ends: {error:#}");
     }
 }
 
-impl Deliverer {
-    async fn until_order(mut self) -> io::Result<()> {
-        let after: Cursor = self.progress.cursor.parse().map_err(io::Error::other)?;
-        let (client, filter) = (self.api.client.with_deadline(WAIT_DEFAULT), self.webhook.filter);
-        let (mut feed, mut saved) = (Feed::new(filter, after), Instant::now());
-        while !self.lock.files.has_order() {
-            if self.progress.is_disabled {
-                sleep(WEBHOOK_LOOK_INTERVAL).await;
-            } else if feed.may_have_news(&self.api, &client).await {
-                let news = match feed.read(&client).await {
-                    Err(AskError::LostCursor(lost)) => {
-                        tracing::warn!("webhook {} goes back: {lost}", self.lock.files.id);
-                        feed = Feed::new(filter, Cursor::Payments(lost.resume));
-                        self.progress.cursor = feed.after.to_string();
-                        self.progress.failures = 0;
-                        continue;
-                    }
-                    news => news.map_err(io::Error::other)?,
-                };
-                for (message, is_notice) in self.messages(news, &feed.after) {
-                    if !self.deliver(&message, is_notice).await? {
-                        return Ok(());
-                    }
+async fn stand(id: &str, error: anyhow::Error) {
+    tracing::error!("webhook {id} stands: {error:#}");
+    sleep(ERROR_PAUSE).await;
+}
+
+fn is_stopping(api: &Api) -> bool {
+    *api.is_stopping.borrow()
+}
+
+impl Deliverer<'_> {
+    /// Returns when the progress must be taken again.
+    async fn run(mut self) -> Result<()> {
+        let Some(webhook) = self.claim.confirm().await? else { return Ok(()) };
+        let (mut feed, api) = (webhook.feed(&self.progress.cursor)?, self.api);
+        // An earlier gateway may have been asked for a pause.
+        while self.wait(asked_pause(&self.progress, wall_clock())).await? {
+            let payloads = tokio::select! {
+                read = self.read(&webhook, &mut feed) => read?,
+                () = api.stopped() => break,
+            };
+            let read = Instant::now();
+            for payload in payloads {
+                if !self.deliver(payload.into(), read).await? {
+                    return Ok(());
                 }
-                self.progress.cursor = feed.after.to_string();
-                if saved.elapsed() >= SAVE_INTERVAL {
-                    self.save_after(self.save().await).await?;
-                    saved = Instant::now();
-                }
+            }
+            self.progress.cursor = feed.after.to_string();
+            if self.saved.elapsed() >= SAVE_INTERVAL {
+                self.save(None).await;
             }
         }
         Ok(())
     }
 
-    /// Each with whether it is a notice.
-    fn messages(&self, news: News, next: &Cursor) -> Vec<(Message, bool)> {
-        let restores = news.restores.iter().filter(|_| self.webhook.takes_notices);
-        let notices = restores.map(|epoch| {
-            let notice = RestoreNotice::new(epoch, next);
-            (Message::new(&notice.id, &notice.cursor, &notice), true)
-        });
-        news.events.into_iter().map(|event| (event, false)).chain(notices).collect()
+    async fn read(&mut self, webhook: &Definition, feed: &mut Feed) -> Result<Vec<Payload>> {
+        let client = self.api.client.with_deadline(WAIT_DEFAULT);
+        if !feed.may_have_news(self.api, &client).await {
+            return Ok(Vec::new());
+        }
+        match Box::pin(feed.read(self.api, &client)).await {
+            Err(AskError::LostCursor(lost)) => {
+                tracing::warn!("webhook {} goes back: {lost}", self.id);
+                let mut resume = FeedCursor::from(lost.resume);
+                // The expiries can be behind the cut, although the blocks have passed it.
+                if let Cursor::Payments(FeedCursor { expiries: Some(own), .. }) = feed.after {
+                    let at_cut = resume.expiry_place(&client).await?;
+                    resume.expiries = Some(std::cmp::min_by_key(own, at_cut, |it| it.0));
+                }
+                *feed = webhook.feed(&resume.to_string())?;
+                self.progress.failures = 0;
+                Ok(Vec::new())
+            }
+            news => {
+                let news = news?;
+                // A webhook in the database waits for that anyway.
+                let needs_texts = self.api.database.is_postgres();
+                ensure!(!(needs_texts && news.lacks_texts), "the texts of its events are missing");
+                Ok(webhook.payloads(news, &feed.after))
+            }
+        }
     }
 
-    /// `false` if an order came first, or the receiver wants no more.
-    async fn deliver(&mut self, event: &Message, is_notice: bool) -> io::Result<bool> {
-        // An earlier gateway may have been asked for a pause.
-        self.wait(asked_pause(&self.progress, wall_clock())).await;
-        while !self.progress.is_disabled && !self.lock.files.has_order() {
-            let (lock, webhook) = (Arc::clone(&self.lock), Arc::clone(&self.webhook));
-            let (event, progress) = (event.clone(), self.progress.clone());
-            let attempt =
-                move |it: &Webhooks| Ok(attempt(it, &lock, &webhook, &event, is_notice, progress));
-            let recorded;
-            (self.progress, recorded) = self.webhooks.with(attempt).await?;
-            self.save_after(recorded).await?;
+    /// `false` if the progress must be taken again first.
+    async fn deliver(&mut self, payload: Arc<Payload>, read: Instant) -> Result<bool> {
+        while read.elapsed() < PAGE_AGE_MAX
+            && let Some(webhook) = self.confirm().await?
+        {
+            let (sender, payload) = (Arc::clone(&self.webhooks.sender), Arc::clone(&payload));
+            let before = self.progress.clone();
+            let sent = blocking(move || Ok(attempt(&sender, &webhook, &payload, before)));
+            let (progress, delivery) = sent.await?;
+            self.progress = progress;
+            self.save(Some(delivery)).await;
             if self.progress.failures == 0 {
                 return Ok(true);
             }
             let asked = asked_pause(&self.progress, wall_clock());
-            self.wait(pause(self.progress.failures).max(asked)).await;
+            if !self.wait(pause(self.progress.failures).max(asked)).await? {
+                break;
+            }
         }
         Ok(false)
     }
 
-    /// An order ends it early.
-    async fn wait(&self, pause: Duration) {
+    /// A disabled webhook waits for a replay. `false` if the progress must be taken again.
+    async fn wait(&mut self, pause: Duration) -> Result<bool> {
         let end = Instant::now() + pause;
-        while Instant::now() < end && !self.lock.files.has_order() {
-            sleep(WEBHOOK_LOOK_INTERVAL.min(end - Instant::now())).await;
+        while self.confirmed.elapsed() < WEBHOOK_LOOK_INTERVAL || self.confirm().await?.is_some() {
+            let is_recovering = self.webhooks.is_recovering.load(Ordering::Relaxed);
+            match end.saturating_duration_since(Instant::now()) {
+                _ if self.progress.is_disabled || is_recovering => {
+                    sleep(WEBHOOK_LOOK_INTERVAL).await
+                }
+                Duration::ZERO => return Ok(true),
+                left => sleep(left.min(WEBHOOK_LOOK_INTERVAL)).await,
+            }
         }
+        Ok(false)
     }
 
-    /// Waits while the disk fails. To start again from the file would repeat the last event.
-    async fn save_after(&self, mut recorded: io::Result<()>) -> io::Result<()> {
-        while let Err(error) = &recorded
-            && self.lock.files.exists()
-        {
-            tracing::error!("webhook {} stands: cannot record: {error}", self.lock.files.id);
-            sleep(ERROR_PAUSE).await;
-            recorded = self.save().await;
-        }
-        recorded
+    async fn confirm(&mut self) -> Result<Option<Definition>> {
+        let webhook = self.claim.confirm().await?;
+        self.confirmed = Instant::now();
+        Ok(webhook.filter(|_| !is_stopping(self.api)))
     }
 
-    async fn save(&self) -> io::Result<()> {
-        let (lock, progress) = (Arc::clone(&self.lock), self.progress.clone());
-        self.webhooks.with(move |_| lock.save(&progress)).await
-    }
-}
-
-/// One function, because a stopping gateway lets it end: what was delivered is then also recorded.
-fn attempt(
-    webhooks: &Webhooks,
-    lock: &Lock,
-    webhook: &Webhook,
-    event: &Message,
-    is_notice: bool,
-    before: Progress,
-) -> (Progress, io::Result<()>) {
-    let (time, begin) = (iso(wall_clock()), Instant::now());
-    let reply = webhooks.sender.post(&webhook.url, &webhook.secret, &event.id, &event.body);
-    let status = reply.ok().map(|it| it.status);
-    let attempt = before.failures.saturating_add(1);
-    let delivery = Delivery {
-        time,
-        event: event.id.clone(),
-        attempt,
-        status,
-        error: reply.err().map(str::to_owned),
-        milliseconds: u32::try_from(begin.elapsed().as_millis()).unwrap_or(u32::MAX),
-        before: before.cursor.clone(),
-        cursor: event.cursor.clone(),
-    };
-    let passed = || Progress { cursor: event.cursor.clone(), ..Progress::default() };
-    let may_be_left_out = is_notice && attempt >= NOTICE_ATTEMPTS_MIN;
-    let (progress, result) = match status {
-        Some(200..300) => (passed(), "taken"),
-        Some(status) if may_be_left_out && NOT_UNDERSTOOD.contains(&status) => (passed(), "failed"),
-        _ => {
-            let asked = reply.ok().and_then(|it| it.retry_after);
-            let paused_until = asked.map(|it| end_of_pause(it, wall_clock()));
-            let is_disabled = status == Some(GONE);
-            (Progress { failures: attempt, is_disabled, paused_until, ..before }, "failed")
+    /// Waits while the store fails. To start again from the store would repeat the last event.
+    async fn save(&mut self, delivery: Option<Delivery>) {
+        while let Err(error) = self.claim.save(self.progress.clone(), delivery.clone()).await {
+            stand(self.id, error.context("cannot record")).await;
         }
-    };
-    metrics::counter!("tributary_gateway_webhook_attempts_total", "result" => result).increment(1);
-    let recorded = lock.save(&progress).and_then(|()| lock.log(&delivery));
-    (progress, recorded)
-}
-
-/// Rounded up, because `now` is rounded down.
-fn end_of_pause(asked: Duration, now: TimeMs) -> TimeMs {
-    let milliseconds = asked.min(WEBHOOK_RETRY_AFTER_MAX).as_millis() + 1;
-    now.plus_ms(u64::try_from(milliseconds).unwrap_or(u64::MAX))
-}
-
-/// What is left of the pause that the receiver has asked for. The limit holds after a clock was set
-/// back too.
-fn asked_pause(progress: &Progress, now: TimeMs) -> Duration {
-    let left_ms = progress.paused_until.map_or(0, |end| end.get().saturating_sub(now.get()));
-    Duration::from_millis(left_ms).min(WEBHOOK_RETRY_AFTER_MAX)
-}
-
-/// It doubles. Chance takes off up to a quarter, so that webhooks do not come back together.
-fn pause(failures: u32) -> Duration {
-    let doubled = WEBHOOK_PAUSE_MIN.saturating_mul(2_u32.saturating_pow(failures - 1));
-    doubled.min(WEBHOOK_PAUSE_MAX).mul_f64(rand::random_range(0.75..=1.0))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_receiver_gets_the_pause_that_it_asks_for_up_to_a_day() {
-        let now = TimeMs::new(9_000);
-        for (asked, later_ms, left) in
-            [(7, 0, 7), (7, 2_000, 5), (7, 8_000, 0), (u64::MAX, 0, 86_400)]
-        {
-            let paused_until = Some(end_of_pause(Duration::from_secs(asked), now));
-            let progress = Progress { paused_until, ..Progress::default() };
-            assert_eq!(asked_pause(&progress, now.plus_ms(later_ms)).as_secs(), left, "{asked}");
-        }
-    }
-
-    #[test]
-    fn pauses_double_up_to_an_hour() {
-        for (failures, seconds) in [(1, 1), (4, 8), (13, 3_600), (u32::MAX, 3_600)] {
-            let longest = Duration::from_secs(seconds);
-            assert!((longest * 3 / 4..=longest).contains(&pause(failures)), "{failures}");
-        }
+        self.saved = Instant::now();
     }
 }

@@ -84,12 +84,14 @@ impl Sender {
     pub fn post(
         &self,
         url: &str,
-        secret: &str,
+        secrets: &[&str],
         id: &str,
         body: &str,
     ) -> Result<Reply, &'static str> {
         let seconds = (wall_clock().get() / 1_000).to_string();
-        let signature = signature(secret, id, &seconds, body).ok_or("the secret is damaged")?;
+        let signatures: Option<Vec<_>> =
+            secrets.iter().map(|secret| signature(secret, id, &seconds, body)).collect();
+        let signature = signatures.ok_or("the secret is damaged")?.join(" ");
         let request = self.agent.post(url).content_type("application/json");
         let request = request.header("webhook-id", id).header("webhook-timestamp", seconds);
         let mut reply =

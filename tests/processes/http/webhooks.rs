@@ -1,5 +1,7 @@
 //! Webhooks to a receiver of the test's own, on loopback.
 
+mod database;
+mod options;
 mod restore;
 mod shared;
 
@@ -13,7 +15,7 @@ use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
 use super::{Api, market, payment, with};
-use crate::cluster::{Cluster, wait_until};
+use crate::cluster::{Cluster, text, wait_until};
 
 const WAIT: Duration = Duration::from_secs(120);
 pub const LOOPBACK: &[&str] = &["--allow-webhooks", "127.0.0.1/32"];
@@ -31,6 +33,8 @@ struct Seen {
     retry_after: Option<String>,
     paths: Vec<String>,
     taken: Vec<Value>,
+    /// Of the last request: the signed text, and its signatures.
+    signed: (String, String),
 }
 
 impl Receiver {
@@ -40,7 +44,7 @@ impl Receiver {
         let seen = Arc::<Mutex<Seen>>::default();
         let shared = Arc::clone(&seen);
         std::thread::spawn(move || {
-            listener.incoming().for_each(|it| answer(&it.unwrap(), &shared))
+            listener.incoming().for_each(|it| _ = answer(&it.unwrap(), &shared))
         });
         Self { url, seen }
     }
@@ -55,23 +59,26 @@ impl Receiver {
     }
 }
 
-fn answer(mut stream: &TcpStream, seen: &Mutex<Seen>) {
+/// `None` if the gateway was killed meanwhile.
+fn answer(mut stream: &TcpStream, seen: &Mutex<Seen>) -> Option<()> {
     let mut reader = BufReader::new(stream);
     let head: Vec<_> =
-        (&mut reader).lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect();
+        (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
     let headers: BTreeMap<_, _> = head.iter().filter_map(|line| line.split_once(": ")).collect();
-    let mut body = vec![0; headers["content-length"].parse().unwrap()];
-    reader.read_exact(&mut body).unwrap();
+    let mut body = vec![0; headers.get("content-length")?.parse().unwrap()];
+    reader.read_exact(&mut body).ok()?;
     let event: Value = serde_json::from_slice(&body).unwrap();
     assert_eq!(event["id"], headers["webhook-id"]);
     let mut seen = seen.lock().unwrap();
     let status = seen.replies.pop_front().unwrap_or(200);
+    let signed = [headers["webhook-id"], headers["webhook-timestamp"], &text(&body)].join(".");
+    seen.signed = (signed, headers["webhook-signature"].to_owned());
     seen.paths.push(head[0].clone());
     seen.taken.extend((status == 200).then_some(event));
     let headers = "location: /elsewhere\r\ncontent-length: 0\r\nconnection: close";
     let pause =
         seen.retry_after.as_ref().map_or_else(String::new, |it| format!("Retry-After: {it}\r\n"));
-    write!(stream, "HTTP/1.1 {status} X\r\n{pause}{headers}\r\n\r\n").unwrap();
+    write!(stream, "HTTP/1.1 {status} X\r\n{pause}{headers}\r\n\r\n").ok()
 }
 
 fn amounts(events: &[Value]) -> Vec<u64> {

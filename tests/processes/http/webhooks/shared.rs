@@ -112,4 +112,13 @@ fn a_released_gateway_and_this_one_deliver_each_event_once_and_take_over_from_ea
     let new = Api::start(&cluster, LOOPBACK);
     pay(&new, 5);
     assert_eq!(create(&new, 1), ids[1]);
+
+    // The released gateway has both locks. It gives up a webhook that it cannot sign for.
+    let rotate = |api: &Api, id| api.post(&format!("{WEBHOOKS}/{id}/rotations"), "", &json!({}));
+    let secret = rotate(&new, &ids[0]).is(201, &json!({})).field("secret");
+    let batches = json!({"url": receivers[0].url, "merchant": "platform", "batch_size": 2});
+    new.post(WEBHOOKS, "", &batches).is(201, &json!({}));
+    pay(&new, 6);
+    assert!(receivers[0].is_signed_by(&secret));
+    assert_eq!(old.get(WEBHOOKS).json["data"].as_array().unwrap().len(), 1);
 }
