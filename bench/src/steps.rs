@@ -83,6 +83,9 @@ const STEPS: &[Step] = &[
     named(&["delay.idle", "delay.single", "delay.busy"], network::delay::measure),
     named(&["loss.refill", "loss.share"], network::loss::measure_refill),
     named(&["loss.rate"], network::loss::measure_rate),
+    named(&["webhooks"], http::webhooks::measure),
+    named(&["index.lag", "index.burst", "index.catchup"], http::index::measure),
+    named(&["index.large", "index.large.fill"], large::index::measure),
 ];
 
 /// Payments per request when latency is measured.

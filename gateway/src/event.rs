@@ -1,30 +1,41 @@
 //! An event as the API shows it, and the wait for new ones. Pages, streams and webhooks share both.
+//!
+//! The events of payments come from the blocks. The expiries of holds come from the index, and never
+//! hold the others back.
 
-use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
 
 use serde::Serialize;
 use tokio::sync::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use tributary_client::{
-    AskError, ChainId, Client, Epoch, EventCursor, EventFilter, HistoryEntry, PaymentId, Position,
+    AccountId, AskError, AssetCode, ChainId, Client, Epoch, Epochs, EventCursor, EventFilter,
+    HistoryEntry, TimeMs,
 };
+use tributary_database::index::{Coverage, Entry, ExpiryPlace};
+use tributary_reports::index::{IndexError, entries_of};
 use tributary_reports::times::iso;
-use tributary_reports::word;
 use utoipa::ToSchema;
 
 use crate::accounts::currency;
-use crate::limits::{EVENT_INTERVAL, WAIT_MIN};
-use crate::payment::{Payment, may_be_void};
+use crate::api::Api;
+use crate::event_types::EventTypes;
+use crate::feed_cursor::FeedCursor;
+use crate::index;
+use crate::limits::{EVENT_INTERVAL, PAGE_ENTRIES_MAX, WAIT_MIN};
+use crate::payment::Payment;
 use crate::restore::Restore;
+
+const INDEX_WAIT_MAX: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Clone, Serialize, ToSchema)]
 pub struct Event {
     /// The same whenever and wherever it is read.
     pub id: String,
-    /// `payment.` and the payment's status.
+    /// `payment.` and the payment's status, or `hold.expired`.
     #[schema(example = "payment.committed")]
     pub r#type: String,
-    /// The time of its block.
+    /// The time of its block, or the end of the hold.
     #[schema(format = DateTime)]
     timestamp: String,
     #[schema(value_type = u32)]
@@ -38,12 +49,23 @@ pub struct Event {
     restore: Option<Restore>,
 }
 
+/// Which events a reader gets.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Selection {
+    pub filter: EventFilter,
+    pub types: EventTypes,
+    /// The reader is this merchant, and sees only the texts that it may.
+    pub viewer: Option<AccountId>,
+}
+
 pub struct Page {
     pub events: Vec<Event>,
-    pub next: EventCursor,
+    pub next: FeedCursor,
     pub has_more: bool,
     /// Those between this page and the next.
     pub restores: Vec<Epoch>,
+    /// `None` unless expiries are asked for. After an error, a later page has them.
+    pub index: Option<Result<Coverage, IndexError>>,
 }
 
 /// The cursor after the newest events. All that wait share one read of it.
@@ -51,53 +73,108 @@ pub struct Page {
 pub struct Newest(Mutex<Option<(Instant, Option<EventCursor>)>>);
 
 pub async fn page(
+    api: &Api,
     client: &Client,
-    filter: EventFilter,
-    after: &EventCursor,
+    selection: Selection,
+    after: &FeedCursor,
     count: usize,
 ) -> Result<Page, AskError> {
-    let page = Box::pin(client.events(filter, after, count)).await?;
-    let (mut events, mut cursor) = (Vec::with_capacity(page.entries.len()), after.clone());
-    let holds = Box::pin(voided_holds(client, &page.entries)).await?;
-    for (chain, entry) in &page.entries {
-        cursor.pass(*chain, entry);
-        let HistoryEntry { position, time, payment, receipt } = entry;
-        let mut data =
-            Payment::recorded(payment, currency(client, payment.asset).await?, receipt, *time);
-        data.void_of = holds.get(&(*chain, *position)).copied();
-        // A restore uses the positions of the lost events again.
-        let epoch = page.epochs.at(*chain, position.height());
-        let suffix = epoch.map(|epoch| format!("_{}", epoch.id())).unwrap_or_default();
-        events.push(Event {
-            id: format!("evt_{chain}_{}_{}{suffix}", position.height(), position.index()),
-            r#type: format!("payment.{}", word(data.status)),
-            timestamp: iso(*time),
-            chain: *chain,
-            cursor: cursor.to_string(),
-            data,
-            restore: epoch.map(|epoch| Restore::of(epoch, Some(*chain))),
-        });
+    let Selection { filter, types, viewer } = selection;
+    let read_count = if types == EventTypes::default() { count } else { PAGE_ENTRIES_MAX };
+    let (mut next, mut expired, mut index) = (after.clone(), Vec::new(), None);
+    // They are read first, so that the blocks have all earlier events of their holds.
+    if types.has_expiries() {
+        let place = *next.expiries.insert(after.expiry_place(client).await?);
+        index = Some(expired_holds(api, place).await.map(|(holds, coverage)| {
+            expired = holds;
+            coverage
+        }));
     }
-    Ok(Page { events, next: page.next, has_more: page.has_more, restores: page.restores })
+    let blocks = Box::pin(client.events(filter, &after.chains, read_count)).await?;
+    let has_more = blocks.has_more || expired.len() == PAGE_ENTRIES_MAX;
+    let payments = entries_of(client, &blocks.entries).await?;
+    let mut entries = merged(payments, expired, blocks.has_more).into_iter();
+    let mut events = Vec::new();
+    while events.len() < count
+        && let Some(entry) = entries.next()
+    {
+        let Entry { chain, position, time, payment, receipt, .. } = entry;
+        match entry.expiry() {
+            None => next.chains.pass(chain, &HistoryEntry { position, time, payment, receipt }),
+            place => next.expiries = place,
+        }
+        let is_party = |account: AccountId| account == payment.debit || account == payment.credit;
+        let is_wanted =
+            filter.account.is_none_or(is_party) && filter.chain.is_none_or(|it| it == chain);
+        if let Some(name) = types.name_of(&entry).filter(|_| is_wanted) {
+            let currency = currency(client, payment.asset).await?;
+            events.push(Event::new(name, &entry, currency, &next, &blocks.epochs));
+        }
+    }
+    if !events.is_empty() {
+        let payments = events.iter_mut().map(|it| &mut it.data).collect();
+        Box::pin(api.fill(payments, viewer)).await;
+    }
+    if entries.next().is_some() {
+        return Ok(Page { events, next, has_more: true, restores: Vec::new(), index });
+    }
+    next.chains = blocks.next;
+    Ok(Page { events, next, has_more, restores: blocks.restores, index })
 }
 
-/// The hold of each void among the events. It takes one read for each chain that has a void.
-async fn voided_holds(
-    client: &Client,
-    events: &[(ChainId, HistoryEntry)],
-) -> Result<HashMap<(ChainId, Position), PaymentId>, AskError> {
-    let mut voids = BTreeMap::<_, Vec<_>>::new();
-    for (chain, event) in events.iter().filter(|(_, it)| may_be_void(it.receipt.code)) {
-        voids.entry(*chain).or_default().push(event.position);
+async fn expired_holds(
+    api: &Api,
+    after: ExpiryPlace,
+) -> Result<(Vec<Entry>, Coverage), IndexError> {
+    let read =
+        timeout(INDEX_WAIT_MAX, Box::pin(api.index().expired_holds(after, PAGE_ENTRIES_MAX))).await;
+    read.map_err(|_| tributary_database::Error::Late(INDEX_WAIT_MAX))?
+}
+
+/// By time, each in its own order. An expiry waits while the blocks can have earlier events.
+fn merged(payments: Vec<Entry>, expired: Vec<Entry>, has_more_payments: bool) -> Vec<Entry> {
+    let (mut all, mut expired) =
+        (Vec::with_capacity(payments.len()), expired.into_iter().peekable());
+    for payment in payments {
+        all.extend(std::iter::from_fn(|| expired.next_if(|it| time_of(it) <= payment.time)));
+        all.push(payment);
     }
-    let mut holds = HashMap::new();
-    for (chain, positions) in voids {
-        let found = client.voided_holds(chain, &positions).await?;
-        holds.extend(
-            positions.into_iter().zip(found).filter_map(|(at, it)| Some(((chain, at), it?))),
-        );
+    all.extend(expired.filter(|_| !has_more_payments));
+    all
+}
+
+fn time_of(event: &Entry) -> TimeMs {
+    event.expiry().and(event.held_until()).unwrap_or(event.time)
+}
+
+impl Event {
+    fn new(
+        name: &str,
+        entry: &Entry,
+        currency: AssetCode,
+        cursor: &FeedCursor,
+        epochs: &Epochs,
+    ) -> Self {
+        let Entry { chain, position, .. } = *entry;
+        // A restore uses the positions of the lost events again.
+        let epoch = epochs.at(chain, position.height());
+        let suffix = epoch.map(|epoch| format!("_{}", epoch.id())).unwrap_or_default();
+        let id = format!("evt_{chain}_{}_{}{suffix}", position.height(), position.index());
+        let (id, data) = match entry.expiry().and(entry.hold_status()) {
+            // If a restore loses a capture, the hold expires again, with another amount.
+            Some(hold) => {
+                (format!("{id}_expired_{}", hold.released.get()), index::shown(entry, currency))
+            }
+            None => (id, index::recorded(entry, currency)),
+        };
+        let (timestamp, cursor) = (iso(time_of(entry)), cursor.to_string());
+        let restore = epoch.map(|epoch| Restore::of(epoch, Some(chain)));
+        Self { id, r#type: name.to_owned(), timestamp, chain, cursor, data, restore }
     }
-    Ok(holds)
+
+    pub fn lacks_texts(&self) -> bool {
+        self.data.texts_missing == Some(true)
+    }
 }
 
 impl Newest {

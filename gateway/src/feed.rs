@@ -2,25 +2,34 @@
 
 use std::fmt;
 use std::str::FromStr;
+use std::time::{Duration, Instant};
 
-use serde::Serialize;
-use tributary_client::{AskError, Client, Epoch, EventCursor, EventFilter, InvalidCursor};
+use serde::{Deserialize, Serialize};
+use tributary_client::{AccountId, AskError, Client, Epoch, EventFilter, InvalidCursor};
 
 use crate::api::Api;
+use crate::clearing;
 use crate::clearing::cursor::JournalCursor;
+use crate::event::{self, Event, Selection};
+use crate::event_types::EventTypes;
+use crate::feed_cursor::FeedCursor;
 use crate::limits::{JOURNAL_READ_INTERVAL, STREAM_PAGE_EVENTS};
-use crate::{clearing, event};
+
+/// How often a feed looks for expiries while no block is new.
+const EXPIRY_READ_INTERVAL: Duration = Duration::from_secs(1);
 
 pub struct Feed {
     /// It has no meaning for clearing.
-    filter: EventFilter,
+    selection: Selection,
+    page_events: usize,
     pub after: Cursor,
     has_more: bool,
+    last_read: Instant,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Cursor {
-    Payments(EventCursor),
+    Payments(FeedCursor),
     Clearing(JournalCursor),
 }
 
@@ -28,19 +37,45 @@ pub struct News {
     pub events: Vec<Message>,
     /// Those between these events and the next ones.
     pub restores: Vec<Epoch>,
+    /// The database has not given the texts of some events.
+    pub lacks_texts: bool,
 }
 
 /// An event as JSON.
 #[derive(Clone)]
 pub struct Message {
     pub id: String,
+    pub r#type: String,
     pub cursor: String,
     pub body: String,
 }
 
 impl Feed {
-    pub const fn new(filter: EventFilter, after: Cursor) -> Self {
-        Self { filter, after, has_more: true }
+    pub fn new(filter: EventFilter, after: Cursor) -> Self {
+        let selection = Selection { filter, ..Selection::default() };
+        Self {
+            selection,
+            page_events: STREAM_PAGE_EVENTS,
+            after,
+            has_more: true,
+            last_read: Instant::now(),
+        }
+    }
+
+    pub const fn with_types(mut self, types: EventTypes) -> Self {
+        self.selection.types = types;
+        self
+    }
+
+    pub const fn with_page_events(mut self, count: usize) -> Self {
+        self.page_events = count;
+        self
+    }
+
+    /// The events have only the texts that this merchant may see.
+    pub const fn for_merchant(mut self, merchant: Option<AccountId>) -> Self {
+        self.selection.viewer = merchant;
+        self
     }
 
     /// After the newest event or an error, it first waits a moment.
@@ -48,7 +83,9 @@ impl Feed {
         match &self.after {
             _ if self.has_more => true,
             Cursor::Payments(after) => {
-                api.newest.may_be_after(client, after, self.filter.chain).await
+                let Selection { filter, types, .. } = self.selection;
+                api.newest.may_be_after(client, &after.chains, filter.chain).await
+                    || types.has_expiries() && self.last_read.elapsed() >= EXPIRY_READ_INTERVAL
             }
             Cursor::Clearing(_) => {
                 tokio::time::sleep(JOURNAL_READ_INTERVAL).await;
@@ -58,21 +95,31 @@ impl Feed {
     }
 
     /// Reads one page, and moves the cursor past it.
-    pub async fn read(&mut self, client: &Client) -> Result<News, AskError> {
-        self.has_more = false;
+    pub async fn read(&mut self, api: &Api, client: &Client) -> Result<News, AskError> {
+        (self.has_more, self.last_read) = (false, Instant::now());
         Ok(match &mut self.after {
             Cursor::Payments(after) => {
-                let page = event::page(client, self.filter, after, STREAM_PAGE_EVENTS).await?;
+                let page =
+                    Box::pin(event::page(api, client, self.selection, after, self.page_events))
+                        .await?;
                 (*after, self.has_more) = (page.next, page.has_more);
-                let events = page.events.iter().map(|it| Message::new(&it.id, &it.cursor, it));
-                News { events: events.collect(), restores: page.restores }
+                if let Some(Err(error)) = page.index {
+                    tracing::debug!("the expiries of holds come later: {error}");
+                }
+                let lacks_texts = page.events.iter().any(Event::lacks_texts);
+                let events = page.events.into_iter().map(Message::from).collect();
+                News { events, restores: page.restores, lacks_texts }
             }
             Cursor::Clearing(after) => {
                 let page =
-                    Box::pin(clearing::events::page(client, *after, STREAM_PAGE_EVENTS)).await?;
+                    Box::pin(clearing::events::page(client, *after, self.page_events)).await?;
                 (*after, self.has_more) = (page.next, page.has_more);
                 let events = page.events.iter().map(|it| Message::new(&it.id, &it.cursor, it));
-                News { events: events.collect(), restores: Vec::from_iter(page.restore) }
+                News {
+                    events: events.collect(),
+                    restores: Vec::from_iter(page.restore),
+                    lacks_texts: false,
+                }
             }
         })
     }
@@ -80,8 +127,20 @@ impl Feed {
 
 impl Message {
     pub fn new(id: &str, cursor: &str, event: &impl Serialize) -> Self {
+        #[derive(Deserialize)]
+        struct Typed {
+            r#type: String,
+        }
         let body = serde_json::to_string(event).expect("an event is JSON");
-        Self { id: id.to_owned(), cursor: cursor.to_owned(), body }
+        let Typed { r#type } = serde_json::from_str(&body).expect("an event has a type");
+        Self { id: id.to_owned(), r#type, cursor: cursor.to_owned(), body }
+    }
+}
+
+impl From<Event> for Message {
+    fn from(event: Event) -> Self {
+        let body = serde_json::to_string(&event).expect("an event is JSON");
+        Self { id: event.id, r#type: event.r#type, cursor: event.cursor, body }
     }
 }
 

@@ -7,22 +7,23 @@ use futures_util::future::join_all;
 use tributary_client::{AskError, ChainId, Client, EventCursor, InvalidCursor, TimeMs, wall_clock};
 
 use crate::chain_watch::ChainWatch;
+use crate::feed_cursor::FeedCursor;
 
 /// Its text is the `id` of a stream's first frame: the cursor's, then `~` and the time if it has one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StreamStart {
-    cursor: EventCursor,
+    cursor: FeedCursor,
     /// The block time at which the chains begin that the cursor leaves out.
     others_from: Option<TimeMs>,
 }
 
 impl StreamStart {
-    pub(crate) fn after(cursor: EventCursor) -> Self {
+    pub(crate) fn after(cursor: FeedCursor) -> Self {
         Self { cursor, others_from: None }
     }
 
     pub(crate) fn from_time(time: TimeMs) -> Self {
-        Self { cursor: EventCursor::default(), others_from: Some(time) }
+        Self { cursor: FeedCursor::default(), others_from: Some(time) }
     }
 
     /// Before every event that is still to come, on this chain or on all.
@@ -42,7 +43,7 @@ impl StreamStart {
         let mut start = Self::default();
         for cursor in newest {
             match cursor {
-                Some(cursor) => start.cursor.update(&cursor),
+                Some(cursor) => start.cursor.chains.update(&cursor),
                 None => start.others_from = Some(time),
             }
         }
@@ -53,13 +54,13 @@ impl StreamStart {
         &self,
         client: &Client,
         only: Option<ChainId>,
-    ) -> Result<EventCursor, AskError> {
-        let mut cursor = match self.others_from {
+    ) -> Result<FeedCursor, AskError> {
+        let mut chains = match self.others_from {
             Some(time) => Box::pin(client.event_cursor(only, Some(time))).await?,
             None => EventCursor::default(),
         };
-        cursor.update(&self.cursor);
-        Ok(cursor)
+        chains.update(&self.cursor.chains);
+        Ok(FeedCursor { chains, expiries: self.cursor.expiries })
     }
 }
 

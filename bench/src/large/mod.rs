@@ -1,9 +1,10 @@
 //! Rows with a large state: many keys, many accounts, and a replica that must fetch gigabytes.
 //!
 //! Each has a cluster with one user chain. Its state comes from real loads, so the blocks of these
-//! loads are on the disk too.
+//! loads are on the disk too. Only the large index needs no cluster.
 
 pub mod accounts;
+pub mod index;
 pub mod keys;
 pub mod lost_disk;
 
@@ -27,7 +28,7 @@ const HAND_OVER_WAIT: Duration = Duration::from_secs(180);
 const HAND_OVER_POLL: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone, Copy, Default, Args)]
-#[command(next_help_heading = "Sizes of the rows keys, accounts and lost")]
+#[command(next_help_heading = "Sizes of the rows keys, accounts, lost and index")]
 pub struct Sizes {
     /// Keys that the chain keeps in row keys
     #[arg(long, default_value_t = 100_000_000, value_name = "COUNT")]
@@ -41,14 +42,22 @@ pub struct Sizes {
     #[arg(long, default_value_t = 600, value_name = "SECONDS")]
     #[arg(value_parser = value_parser!(u64).range(1..))]
     steady_seconds: u64,
-    /// Payments per second in rows accounts and lost
+    /// Payments per second in rows accounts, lost and index.lag
     #[arg(long, default_value_t = 20_000, value_name = "RATE")]
     #[arg(value_parser = value_parser!(u64).range(1..))]
-    steady_rate: u64,
+    pub steady_rate: u64,
     /// Keys in the state of row lost. Each has 70 bytes, so the default is above 4 GiB
     #[arg(long, default_value_t = 62_000_000, value_name = "COUNT")]
     #[arg(value_parser = value_parser!(u64).range(1..))]
     lost_keys: u64,
+    /// Duration of the steady load of row index.lag. The burst has a twentieth of it
+    #[arg(long, default_value_t = 60, value_name = "SECONDS")]
+    #[arg(value_parser = value_parser!(u64).range(1..))]
+    pub index_seconds: u64,
+    /// Payments in row index.large
+    #[arg(long, default_value_t = 50_000_000, value_name = "COUNT")]
+    #[arg(value_parser = value_parser!(u64).range(10_000..=100_000_000))]
+    indexed_payments: u64,
 }
 
 /// A load in which every payment has a key.

@@ -8,7 +8,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, Uri};
 use axum::response::{IntoResponse as _, Response};
 use serde::{Deserialize, Serialize};
-use tributary_client::{ChainId, EventCursor, EventFilter, InvalidCursor, TimeMs};
+use tributary_client::{ChainId, EventFilter, InvalidCursor, TimeMs};
 use tributary_reports::times::parse_start;
 use utoipa::{IntoParams, ToSchema};
 
@@ -19,7 +19,10 @@ use crate::api::Api;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
-use crate::event::{self, Event};
+use crate::event::{self, Event, Selection};
+use crate::event_types::EventTypes;
+use crate::feed_cursor::FeedCursor;
+use crate::index::IndexCoverage;
 use crate::input::{Parsed, Query};
 use crate::problem::Problem;
 use crate::stream_start::StreamStart;
@@ -39,7 +42,7 @@ pub struct EventQuery {
     pub chain: Option<ChainId>,
     /// The `cursor` of an event or a page.
     #[param(value_type = Option<String>, nullable = false)]
-    after: Option<Parsed<EventCursor>>,
+    after: Option<Parsed<FeedCursor>>,
     /// In place of `after`: a day, a time, or `now`. By default pages begin with the first event,
     /// and a stream begins now.
     #[param(value_type = Option<String>, nullable = false)]
@@ -47,6 +50,9 @@ pub struct EventQuery {
     /// Of a page. The default is 100.
     #[param(minimum = 1, maximum = 1000, nullable = false)]
     limit: Option<usize>,
+    /// With commas between them, such as `payment.committed,hold.expired`. The default is `payment.*`.
+    #[param(value_type = Option<String>, nullable = false)]
+    types: Option<Parsed<EventTypes>>,
 }
 
 /// `None` is now.
@@ -62,6 +68,10 @@ pub struct EventList {
     cursor: String,
     /// The address of the next page.
     next: String,
+    /// With the type `hold.expired`, whose events come from the index.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    index: Option<IndexCoverage>,
 }
 
 /// Read events
@@ -93,16 +103,18 @@ pub async fn list_events(
         return opened.or_else(|problem| streams::end_at_once(&headers, problem, &resumption));
     }
     let caller = caller?;
-    let (filter, client) = (query.filter(&caller).await?, caller.client());
+    let (selection, client) = (query.selection(&caller).await?, caller.client());
     let after = match start {
-        Some(start) => start.cursor(&client, filter.chain).await?,
-        None if query.from.is_some() => client.event_cursor(filter.chain, None).await?,
-        None => EventCursor::default(),
+        Some(start) => start.cursor(&client, query.chain).await?,
+        None if query.from.is_some() => client.event_cursor(query.chain, None).await?.into(),
+        None => FeedCursor::default(),
     };
-    let page = event::page(&client, filter, &after, limit).await?;
+    let page = Box::pin(event::page(&api, &client, selection, &after, limit)).await?;
+    let index = page.index.transpose()?.map(IndexCoverage::from);
     let cursor = page.next.to_string();
     let next = next_page(&uri, &cursor);
-    Ok(Json(EventList { data: page.events, has_more: page.has_more, cursor, next }).into_response())
+    Ok(Json(EventList { data: page.events, has_more: page.has_more, cursor, next, index })
+        .into_response())
 }
 
 /// The same request, after this cursor.
@@ -157,7 +169,7 @@ pub async fn filter(
 
 /// `None` is now.
 pub fn start(
-    after: Option<&Parsed<EventCursor>>,
+    after: Option<&Parsed<FeedCursor>>,
     from: Option<&Parsed<Start>>,
 ) -> Result<Option<StreamStart>, Problem> {
     match (after, from) {
@@ -168,8 +180,12 @@ pub fn start(
 }
 
 impl EventQuery {
-    pub async fn filter(&self, caller: &Caller) -> Result<EventFilter, Problem> {
-        filter(caller, self.customer.clone(), self.merchant.clone(), self.chain).await
+    pub async fn selection(&self, caller: &Caller) -> Result<Selection, Problem> {
+        let filter =
+            filter(caller, self.customer.clone(), self.merchant.clone(), self.chain).await?;
+        let types = self.types.as_ref().map(|it| it.0).unwrap_or_default();
+        caller.api.check_types(types)?;
+        Ok(Selection { filter, types, viewer: caller.only_merchant()? })
     }
 
     /// `None` if the request names no place, or now.

@@ -1,4 +1,6 @@
-//! `GET /v1/payments`: the payments of one customer or merchant, as JSON or CSV.
+//! `GET /v1/payments`: lists, as JSON or CSV.
+//!
+//! The ledger answers what the history of one account has. The index answers all other requests.
 
 use std::str::FromStr;
 
@@ -7,20 +9,23 @@ use axum::http::{Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, HistoryEntry, PaymentCursor, Receipt, TimeMs, csv_cell, reference_of,
+    AccountId, HistoryEntry, InvalidCursor, PaymentCursor, PaymentKind, Receipt, TimeMs, csv_cell,
 };
+use tributary_database::index::{Filter, Status};
+use tributary_database::texts::Texts;
+use tributary_reports::index::{ListPage, references_of};
 use tributary_reports::times::parse_time;
-use tributary_reports::{PresentPayment, word};
+use tributary_reports::{PresentPayment, texts};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::accounts::Account;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
+use crate::index::{self, IndexCoverage};
 use crate::input::{Parsed, Query, Text};
 use crate::limits::{PAGE_ENTRIES_DEFAULT, PAGE_ENTRIES_MAX};
-use crate::parties::AccountType;
-use crate::payment::{Payment, Status};
+use crate::payment::Payment;
 use crate::problem::Problem;
 
 const COLUMNS: [&str; 12] = [
@@ -41,8 +46,8 @@ const COLUMNS: [&str; 12] = [
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub struct Filter {
-    /// A name or an id. Give this or `merchant`.
+pub struct PaymentQuery {
+    /// A name or an id. Without it and `merchant`: all accounts of your institution.
     #[param(value_type = Option<String>, nullable = false)]
     customer: Option<Parsed<Account>>,
     /// A name or an id.
@@ -54,8 +59,8 @@ pub struct Filter {
     /// Before this block time.
     #[param(value_type = Option<String>, format = DateTime, nullable = false)]
     before: Option<Parsed<Time>>,
-    /// `committed` or `pending`. Only the events have what is refused, held or voided.
-    #[param(inline, nullable = false)]
+    /// `committed`, `pending`, `refused`, `held`, `voided` or `all`. By default the first two.
+    #[param(value_type = Option<String>, pattern = "^(committed|pending|refused|held|voided|all)$", nullable = false)]
     status: Option<Status>,
     /// As it was sent, or as it is shown.
     #[param(value_type = Option<String>, min_length = 1, max_length = 255, nullable = false)]
@@ -64,10 +69,16 @@ pub struct Filter {
     #[param(minimum = 1, maximum = 1000, nullable = false)]
     limit: Option<usize>,
     /// It comes in `next`.
-    #[param(value_type = Option<String>, nullable = false)]
-    cursor: Option<Parsed<PaymentCursor>>,
+    #[param(nullable = false)]
+    cursor: Option<String>,
     #[param(inline, nullable = false)]
     format: Option<Format>,
+    /// `payment`, `refund`, `payout`, `transfer`, `issue` or `redeem`.
+    #[param(value_type = Option<String>, pattern = "^(payment|refund|payout|transfer|issue|redeem)$", nullable = false)]
+    kind: Option<PaymentKind>,
+    /// A key and its value, such as `order:1007`.
+    #[param(value_type = Option<String>, pattern = "^[^:]+:", nullable = false)]
+    metadata: Option<Parsed<Pair>>,
 }
 
 #[derive(Clone, Copy, Deserialize, ToSchema)]
@@ -77,7 +88,10 @@ enum Format {
     Csv,
 }
 
-struct Time(TimeMs);
+pub struct Time(TimeMs);
+
+/// A key of metadata, and its value.
+pub struct Pair(String, String);
 
 #[derive(Serialize, ToSchema)]
 pub struct PaymentList {
@@ -85,80 +99,151 @@ pub struct PaymentList {
     /// The address of the next page, which can follow an empty one. Also in the header `Link`.
     #[serde(skip_serializing_if = "Option::is_none")]
     next: Option<String>,
+    /// Absent if the ledger has answered. Also in the headers `Index-Since` and `Index-Until`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    index: Option<IndexCoverage>,
 }
 
-/// List the payments of a customer or merchant
+/// List payments
 ///
-/// Newest first. Payments that come after the first page change no later page. Holds, voids and
-/// payments that are refused at once moved nothing, and are only in the events. Scope `read`, or the merchant's key.
-#[utoipa::path(get, path = "/v1/payments", tag = "payments", params(Filter), responses(
+/// Newest first. Payments that come after the first page change no later page. The ledger lists what
+/// has moved the money of one customer or merchant. All other lists come from the index, which is a
+/// moment behind. Scope `read`, or the merchant's key.
+#[utoipa::path(get, path = "/v1/payments", tag = "payments", params(PaymentQuery), responses(
     (status = 200, description = "One page.", content((PaymentList = "application/json"), (String = "text/csv"))),
 ))]
 pub async fn list_payments(
     caller: Caller,
     uri: Uri,
-    Query(filter): Query<Filter>,
+    Query(query): Query<PaymentQuery>,
 ) -> Result<Response, Problem> {
-    let account = match (filter.customer, filter.merchant) {
-        (None, Some(it)) => caller.readable_merchant(it.0).await.map_err(|it| it.at("merchant"))?,
-        (Some(it), None) => {
-            caller.require(Scope::Read)?;
-            caller.customer(it.0).await.map_err(|it| it.at("customer"))?
+    let filter = Filter { kind: query.kind, status: query.status, ..Filter::default() };
+    let filter = with_details(filter, query.from, query.before, query.reference);
+    let filter = with_accounts(filter, &caller, query.customer, query.merchant).await?;
+    let limit = page_limit(query.limit)?;
+    let (mut data, next, index) = match history_with(&filter).filter(|_| query.metadata.is_none()) {
+        Some(account) => {
+            let (data, next) =
+                Box::pin(from_ledger(&caller, account, &filter, query.cursor, limit)).await?;
+            (data, next.map(|it| it.to_string()), None)
         }
-        _ => return Err(Code::InvalidRequest.because("give either `customer` or `merchant`")),
+        None => {
+            let page = from_index(&caller, &filter, query.metadata, query.cursor, limit).await?;
+            let mut data = Vec::with_capacity(page.entries.len());
+            for entry in &page.entries {
+                data.push(index::shown(entry, caller.currency(entry.payment.asset).await?));
+            }
+            (data, page.next.map(|it| it.to_string()), Some(IndexCoverage::from(page.coverage)))
+        }
     };
-    let limit = page_limit(filter.limit)?;
-    check_status(filter.status, account)?;
-    let time =
-        |given: Option<Parsed<Time>>, otherwise| given.map_or(TimeMs::new(otherwise), |it| it.0.0);
-    let period = time(filter.from, 0)..time(filter.before, u64::MAX);
-    let reference = filter.reference.map(|Text(text)| (reference_of(&text), text));
+    caller.fill(data.iter_mut().collect()).await;
+    let next = next.map(|cursor| with_cursor(&uri, &cursor));
+    let link = next.as_ref().map(|url| [(header::LINK, format!("<{url}>; rel=\"next\""))]);
+    let period = index.clone().map(|it| [("index-since", it.since), ("index-until", it.until)]);
+    Ok(match query.format {
+        Some(Format::Csv) => {
+            (link, period, [(header::CONTENT_TYPE, "text/csv; charset=utf-8")], as_csv(&data))
+                .into_response()
+        }
+        _ => (link, period, Json(PaymentList { data, next, index })).into_response(),
+    })
+}
+
+pub fn with_details(
+    filter: Filter,
+    from: Option<Parsed<Time>>,
+    before: Option<Parsed<Time>>,
+    reference: Option<Text>,
+) -> Filter {
+    let [from, before] = [from, before].map(|time| time.map(|it| it.0.0));
+    let references = reference.map(|it| references_of(&it.0)).unwrap_or_default();
+    Filter { from, before, references, ..filter }
+}
+
+/// Checks the caller's right to them. A merchant's key gets its merchant.
+pub async fn with_accounts(
+    mut filter: Filter,
+    caller: &Caller,
+    customer: Option<Parsed<Account>>,
+    merchant: Option<Parsed<Account>>,
+) -> Result<Filter, Problem> {
+    if let Some(Parsed(merchant)) = merchant {
+        filter.merchant =
+            Some(caller.readable_merchant(merchant).await.map_err(|it| it.at("merchant"))?);
+    }
+    if let Some(Parsed(customer)) = customer {
+        caller.require(Scope::Read)?;
+        filter.customer = Some(caller.customer(customer).await.map_err(|it| it.at("customer"))?);
+    }
+    let own = caller.only_merchant()?;
+    Ok(Filter { merchant: own.or(filter.merchant), is_for_merchant: own.is_some(), ..filter })
+}
+
+/// The account whose history has all that the filter asks for.
+const fn history_with(filter: &Filter) -> Option<AccountId> {
+    match (filter.customer, filter.merchant, filter.kind, filter.status) {
+        // A pending transfer has left its payer. A refund that waits has moved nothing.
+        (Some(account), None, None, None | Some(Status::Committed | Status::Pending))
+        | (None, Some(account), None, None | Some(Status::Committed)) => Some(account),
+        _ => None,
+    }
+}
+
+async fn from_ledger(
+    caller: &Caller,
+    account: AccountId,
+    filter: &Filter,
+    cursor: Option<String>,
+    limit: usize,
+) -> Result<(Vec<Payment>, Option<PaymentCursor>), Problem> {
+    let period = filter.from.unwrap_or_default()..filter.before.unwrap_or(TimeMs::new(u64::MAX));
+    let has_status = |code| filter.status.is_none_or(|status| status == Status::of(code));
     let is_wanted = |entry: &HistoryEntry| {
-        let own = entry.payment.reference;
         let code = entry.receipt.code;
         // A refusal in a history returns the money of a transfer, which has an entry of its own.
         !code.is_refused()
-            && (code.is_pending() || filter.status.is_none_or(|status| status == code.into()))
-            && reference
-                .as_ref()
-                .is_none_or(|(sent, shown)| own == *sent || own.to_string() == *shown)
+            && (code.is_pending() || has_status(code))
+            && (filter.references.is_empty()
+                || filter.references.contains(&entry.payment.reference))
     };
-    let (client, cursor) = (caller.client(), filter.cursor.as_ref().map(|it| &it.0));
-    let page = client.payment_page(account, cursor, &period, limit, &is_wanted).await?;
+    let (client, cursor) = (caller.client(), parse_cursor::<PaymentCursor>(cursor)?);
+    let page = client.payment_page(account, cursor.as_ref(), &period, limit, &is_wanted).await?;
+    let mut rows = Box::pin(PresentPayment::list(&client, page.entries)).await?;
+    rows.retain(|row| has_status(row.outcome));
     let mut data = Vec::new();
-    for row in Box::pin(PresentPayment::list(&client, page.entries)).await? {
+    for row in rows {
         let HistoryEntry { payment, receipt, time, .. } = row.entry;
         let receipt = Receipt { code: row.outcome, ..receipt };
         let currency = caller.currency(payment.asset).await?;
         data.push(Payment::recorded(&payment, currency, &receipt, time));
     }
-    data.retain(|it| filter.status.is_none_or(|status| status == it.status));
-    let next = page.next.map(|cursor| with_cursor(&uri, &cursor.to_string()));
-    let link = next.as_ref().map(|url| [(header::LINK, format!("<{url}>; rel=\"next\""))]);
-    Ok(match filter.format {
-        Some(Format::Csv) => {
-            (link, [(header::CONTENT_TYPE, "text/csv; charset=utf-8")], as_csv(&data))
-                .into_response()
-        }
-        _ => (link, Json(PaymentList { data, next })).into_response(),
-    })
+    Ok((data, page.next))
 }
 
-/// An empty list would say that there are no such payments.
-fn check_status(status: Option<Status>, account: AccountId) -> Result<(), Problem> {
-    let whose = AccountType::of(account);
-    let status = match status {
-        None | Some(Status::Committed) => return Ok(()),
-        // A transfer has left its payer. A refund that waits has moved nothing.
-        Some(Status::Pending) if whose == AccountType::Customer => return Ok(()),
-        Some(status) => word(status),
-    };
-    let whose = whose.as_str();
-    let rule = format!(
-        "a list has only what moved money: read the events of type `payment.{status}` at \
-         /v1/events?{whose}={account}"
-    );
-    Err(Code::InvalidRequest.because(rule).at("status"))
+pub async fn from_index(
+    caller: &Caller,
+    filter: &Filter,
+    metadata: Option<Parsed<Pair>>,
+    cursor: Option<String>,
+    limit: usize,
+) -> Result<ListPage, Problem> {
+    let (metadata, cursor) =
+        (metadata.map(|Parsed(Pair(key, value))| (key, value)), parse_cursor(cursor)?);
+    if metadata.is_some() && !caller.api.sees_customers(caller.only_merchant()?).await? {
+        return Err(Code::Forbidden
+            .because("the institution shows this merchant no metadata")
+            .at("metadata"));
+    }
+    Ok(Box::pin(caller.api.index().list(filter, metadata.as_slice(), cursor, limit)).await?)
+}
+
+fn parse_cursor<T: FromStr<Err = InvalidCursor>>(
+    text: Option<String>,
+) -> Result<Option<T>, Problem> {
+    text.map(|it| it.parse::<T>())
+        .transpose()
+        .map_err(|error| Code::InvalidRequest.because(error).at("cursor"))
 }
 
 pub fn page_limit(given: Option<usize>) -> Result<usize, Problem> {
@@ -182,18 +267,38 @@ fn as_csv(payments: &[Payment]) -> Vec<u8> {
     let write = || -> csv::Result<Vec<u8>> {
         let mut bytes = Vec::new();
         let mut writer = csv::WriterBuilder::new().has_headers(false).from_writer(&mut bytes);
-        writer.write_record(COLUMNS)?;
+        writer.write_record(COLUMNS.iter().chain(&texts::COLUMNS))?;
         for it in payments {
             let (reference, links) =
                 (csv_cell(&it.reference), (it.refund_of, it.capture_of, it.leg_of));
             let what = (it.id, &it.time, it.status, it.kind, it.payer, it.payee);
-            writer.serialize((what, it.amount, it.currency, reference, links))?;
+            writer.serialize((what, it.amount, it.currency, reference, links, text_cells(it)))?;
         }
         writer.flush()?;
         drop(writer);
         Ok(bytes)
     };
     write().expect("rows of equal length are written to memory")
+}
+
+fn text_cells(payment: &Payment) -> Vec<String> {
+    let texts = Texts {
+        reference_text: payment.reference_text.clone(),
+        description: payment.description.clone(),
+        metadata: payment.metadata.clone(),
+        is_erased: payment.texts_erased == Some(true),
+        is_missing: payment.texts_missing == Some(true),
+    };
+    texts::named_cells(&texts).map(|(_, cell)| cell.in_csv()).collect()
+}
+
+impl FromStr for Pair {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, &'static str> {
+        let pair = text.split_once(':').filter(|(key, _)| !key.is_empty());
+        pair.map(|(key, value)| Self(key.into(), value.into())).ok_or("write it as KEY:VALUE")
+    }
 }
 
 impl FromStr for Time {

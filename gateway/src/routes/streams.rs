@@ -18,6 +18,7 @@ use super::events::EventQuery;
 use crate::caller::Caller;
 use crate::clearing;
 use crate::clearing::cursor::JournalCursor;
+use crate::event::Selection;
 use crate::feed::{Cursor, Feed, Message, News};
 use crate::limits::{HEARTBEAT_INTERVAL, RECONNECT_DELAY, STREAM_OPEN_TIME_MAX};
 use crate::problem::Problem;
@@ -132,19 +133,20 @@ impl Stream {
     /// Checks the request, and reads the first page.
     async fn begin(&mut self) -> Result<Frames, Problem> {
         let client = self.caller.client();
-        let (filter, after) = match &self.request {
+        let mut feed = match &self.request {
             StreamRequest::Payments(query, start) => {
-                let filter = query.filter(&self.caller).await?;
-                (filter, Cursor::Payments(start.cursor(&client, filter.chain).await?))
+                let Selection { filter, types, viewer } = query.selection(&self.caller).await?;
+                let after = Cursor::Payments(start.cursor(&client, filter.chain).await?);
+                Feed::new(filter, after).with_types(types).for_merchant(viewer)
             }
             StreamRequest::Clearing(start) => {
                 let empty = Box::pin(clearing::events::page(&client, *start, 0))
                     .await?
                     .unless_restored()?;
-                (EventFilter::default(), Cursor::Clearing(empty.next))
+                Feed::new(EventFilter::default(), Cursor::Clearing(empty.next))
             }
         };
-        let (opening, mut feed) = (opening(&after), Feed::new(filter, after));
+        let opening = opening(&feed.after);
         let first = read(&mut feed, &self.caller).await?;
         self.feed = Some(feed);
         Ok([opening].into_iter().chain(first).collect())
@@ -187,7 +189,7 @@ async fn read_news(feed: &mut Feed, caller: &Caller) -> Result<Option<Frames>, A
 }
 
 async fn read(feed: &mut Feed, caller: &Caller) -> Result<Frames, AskError> {
-    let News { events, restores } = feed.read(&caller.client()).await?;
+    let News { events, restores, .. } = feed.read(&caller.api, &caller.client()).await?;
     // Only the events of payments tell of a restore themselves.
     if !restores.is_empty() && matches!(feed.after, Cursor::Clearing(_)) {
         return Err(AskError::Refused("the cluster was restored".to_owned()));

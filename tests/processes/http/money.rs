@@ -209,7 +209,10 @@ fn pages_have_each_payment_once_while_new_ones_come_and_the_payer_moves() {
     assert_eq!(listed(&api, &before, || ()), [2, 1]);
     assert!(listed(&api, "merchant=shop&from=2999-01-01T00:00:00Z", || ()).is_empty());
     let csv = api.get("/v1/payments?merchant=shop&format=csv").text;
-    assert!(csv.starts_with("id,time,status,") && csv.ends_with(",1,GBP,'=1+1,,,\n"), "{csv}");
+    assert!(
+        csv.starts_with("id,time,status,") && csv.ends_with(",1,GBP,'=1+1,,,,'=1+1,,,\n"),
+        "{csv}"
+    );
 
     let foreign =
         api.get("/v1/payments?merchant=shop&limit=1").field("next").replace("shop", "platform");

@@ -95,6 +95,20 @@ impl EventCursor {
         wanted.any(|(id, place)| self.of(*id).at < place.at || self.of(*id).epoch != place.epoch)
     }
 
+    /// The first position that it has not passed, for each chain that it names.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn positions(&self) -> BTreeMap<ChainId, Position> {
+        self.0.iter().map(|(chain, place)| (*chain, place.at)).collect()
+    }
+
+    /// Its part for one chain.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn only(&self, chain: ChainId) -> Self {
+        Self([(chain, self.of(chain))].into())
+    }
+
     pub(super) fn of(&self, chain: ChainId) -> Place {
         self.0.get(&chain).copied().unwrap_or_default()
     }

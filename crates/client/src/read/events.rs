@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use tributary_chain::epoch::{Epoch, Epochs};
+use tributary_types::payment::Payment;
 use tributary_types::{AccountId, ChainId, TimeMs};
 use tributary_wire::query::{
     AnswerValue, Events, EventsFrom, HistoryEntry, PAGE_ENTRIES_MAX, Query,
@@ -100,6 +101,20 @@ impl Client {
                 Ok(cursor)
             };
             client.within_epochs(chains[0], read).await
+        })
+        .await
+    }
+
+    /// The block time of the chain that has a hold's payer now. Once it has reached the hold's end,
+    /// all captures and voids of that hold are among the events.
+    ///
+    /// # Errors
+    /// [`AskError`] if that chain does not answer.
+    #[doc(hidden)]
+    pub async fn time_at_hold(&self, hold: &Payment) -> Result<TimeMs, AskError> {
+        self.following(|client| async move {
+            let query = Query::Hold(hold.debit, hold.id);
+            Ok(client.read(client.chain_of(hold.debit), query).await?.time)
         })
         .await
     }

@@ -1,0 +1,161 @@
+//! The index of payments, between the cluster and the database: [`Follower`] writes it, and [`Index`]
+//! reads it. It never decides whether something was paid.
+
+mod follower;
+mod reader;
+
+mod hold_status;
+mod list;
+
+use std::collections::BTreeMap;
+
+use tributary_client::{
+    Access, AskError, ChainId, Client, HistoryEntry, Link, OutcomeCode, Payment,
+};
+use tributary_database::Database;
+use tributary_database::index::{
+    Coverage, Entry, ExpiryPlace, Phase, Progress, Related, WriteError,
+};
+
+pub use follower::{Follower, Step};
+pub use list::{ListCursor, ListPage, references_of};
+
+#[derive(Clone)]
+pub struct Index {
+    client: Client,
+    database: Database,
+    is_on: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum IndexError {
+    #[error("this needs the index of payments, which is switched off")]
+    Off,
+    #[error(
+        "the index of payments is not built yet: a gateway builds it, or `tributary index update`"
+    )]
+    NotBuilt,
+    #[error("the index of payments is taking back what a restore has lost")]
+    Rewinding,
+    #[error(
+        "the index of payments is of another cluster or institution: run `tributary index rebuild`"
+    )]
+    OtherSource,
+    #[error("this is no cursor of this list")]
+    InvalidCursor,
+    #[error("another program has changed the index")]
+    Conflict,
+    #[error(transparent)]
+    Database(#[from] tributary_database::Error),
+    #[error(transparent)]
+    Ask(#[from] AskError),
+}
+
+impl Index {
+    pub fn new(client: &Client, database: &Database) -> Self {
+        Self { client: client.clone(), database: database.clone(), is_on: true }
+    }
+
+    /// With `false` it never reads the database.
+    #[must_use]
+    pub fn switched_on(self, is_on: bool) -> Self {
+        Self { is_on, ..self }
+    }
+
+    pub async fn coverage(&self) -> Result<Coverage, IndexError> {
+        Ok(self.progress().await?.coverage)
+    }
+
+    /// The refunds, legs and captures of each payment. Each comes with the link of its receipt.
+    pub async fn related(
+        &self,
+        payments: &[(Payment, Option<Link>)],
+    ) -> Result<(Vec<Related>, Coverage), IndexError> {
+        let before = self.progress().await?;
+        let related = self.database.related_in_index(payments).await?;
+        Ok((related, self.coverage_since(&before).await?))
+    }
+
+    /// In the order of their expiries.
+    pub async fn expired_holds(
+        &self,
+        after: ExpiryPlace,
+        limit: usize,
+    ) -> Result<(Vec<Entry>, Coverage), IndexError> {
+        let before = self.progress().await?;
+        let holds =
+            self.database.expired_holds(after, limit.try_into().unwrap_or(u32::MAX)).await?;
+        Ok((holds, self.coverage_since(&before).await?))
+    }
+
+    async fn progress(&self) -> Result<Progress, IndexError> {
+        if !self.is_on {
+            return Err(IndexError::Off);
+        }
+        if self.database.is_absent() {
+            return Err(IndexError::NotBuilt);
+        }
+        self.usable(self.database.index_progress().await?)
+    }
+
+    fn usable(&self, progress: Progress) -> Result<Progress, IndexError> {
+        match progress.phase {
+            Phase::Empty | Phase::Clearing => Err(IndexError::NotBuilt),
+            _ if progress.source != source(&self.client) => Err(IndexError::OtherSource),
+            Phase::Rewinding => Err(IndexError::Rewinding),
+            Phase::Following => Ok(progress),
+        }
+    }
+
+    /// What the index covered both before and after a read. Entries can go meanwhile.
+    async fn coverage_since(&self, before: &Progress) -> Result<Coverage, IndexError> {
+        let (before, after) = (before.coverage, self.coverage().await?);
+        Ok(Coverage { since: before.since.max(after.since), until: before.until.min(after.until) })
+    }
+}
+
+/// Events, each void with its hold. It takes one read for each chain that has a void.
+pub async fn entries_of(
+    client: &Client,
+    events: &[(ChainId, HistoryEntry)],
+) -> Result<Vec<Entry>, AskError> {
+    let (mut entries, mut voids) = (Vec::with_capacity(events.len()), BTreeMap::<_, Vec<_>>::new());
+    for (chain, HistoryEntry { position, time, payment, receipt }) in events {
+        if matches!(receipt.code, OutcomeCode::Voided | OutcomeCode::HoldNotOpen) {
+            voids.entry(*chain).or_default().push(entries.len());
+        }
+        entries.push(Entry::new(*chain, *position, *time, *payment, receipt));
+    }
+    for (chain, places) in voids {
+        let positions: Vec<_> = places.iter().map(|place| entries[*place].position).collect();
+        let holds = Box::pin(client.voided_holds(chain, &positions)).await?;
+        places.into_iter().zip(holds).for_each(|(place, hold)| entries[place].hold = hold);
+    }
+    Ok(entries)
+}
+
+/// Names the events that a client reads.
+fn source(client: &Client) -> String {
+    let cluster = client.cluster();
+    match client.access() {
+        Access::Institution(institution) => format!("{cluster} institution {institution}"),
+        Access::Merchant(merchant) => format!("{cluster} merchant {merchant}"),
+        _ => format!("{cluster} auditor"),
+    }
+}
+
+fn cursor_of(
+    progress: &Progress,
+) -> Result<tributary_client::EventCursor, tributary_database::Error> {
+    let damaged = |_| tributary_database::Error::Damaged("the cursor of the index".to_owned());
+    progress.cursor.parse().map_err(damaged)
+}
+
+impl From<WriteError> for IndexError {
+    fn from(error: WriteError) -> Self {
+        match error {
+            WriteError::Conflict => Self::Conflict,
+            WriteError::Database(error) => Self::Database(error),
+        }
+    }
+}
