@@ -1,7 +1,9 @@
 //! `demo`: starts a cluster, imports the sample, and shows balances and books.
 
+mod requests;
 mod shops;
 
+use std::convert::Infallible;
 use std::io::Write as _;
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -11,7 +13,9 @@ use anyhow::{Context, Result, bail};
 use tributary_client::Client;
 use tributary_gateway::Gateway;
 use tributary_gateway::api_keys::{ApiKeys, Rights, Scope};
+use tributary_gateway::people::{self, Grant, Role};
 
+use self::requests::Requests;
 use self::shops::Shops;
 use crate::cluster::arguments::UpArguments;
 use crate::commands::{books, chains, merchants};
@@ -54,34 +58,43 @@ pub async fn run(once: bool) -> Result<()> {
 }
 
 /// Serves the HTTP API and the pages until the signal comes.
-async fn stay_up(
-    client: Client,
-    root: &Path,
-    mut signal: impl Future<Output = ()> + Unpin,
-) -> Result<()> {
+async fn stay_up(client: Client, root: &Path, signal: impl Future<Output = ()>) -> Result<()> {
     let settings = api::local_settings(root, (Ipv4Addr::LOCALHOST, 0).into(), Vec::new());
-    let shops = tokio::select! {
-        shops = Shops::open(&client, root) => shops?,
-        () = &mut signal => return Ok(()),
+    let keys = ApiKeys::new(&settings.api_keys);
+    let gateway = Gateway::bind(client.clone(), &settings, tributary_pages::routes).await?;
+    let (url, (stopping, stopped)) = (gateway.url(), tokio::sync::oneshot::channel::<()>());
+    // The shops stop first, so that none of their requests meets a gateway that has stopped.
+    let trade = async {
+        let _stopping = stopping;
+        tokio::select! {
+            failed = trade(&client, root, &keys, &url) => failed.map(drop),
+            () = signal => Ok(()),
+        }
     };
-    let gateway = Gateway::bind(client, &settings, tributary_pages::routes).await?;
-    let (keys, url, shop) = (ApiKeys::new(&settings.api_keys), gateway.url(), shops::NAMES[0]);
+    let (outcome, ()) = tokio::join!(trade, gateway.serve(Box::pin(async { _ = stopped.await })));
+    // The terminal may be gone.
+    _ = writeln!(std::io::stdout(), "\nStopping.");
+    outcome
+}
+
+/// Fills the pages, prints their addresses, and keeps the shops selling.
+async fn trade(client: &Client, root: &Path, keys: &ApiKeys, url: &str) -> Result<Infallible> {
     let (_, key) = keys.create("demo", Rights::Scopes(Scope::ALL.into()))?;
-    let (_, shop_key) = keys.create(shop, Rights::Merchant(shops.merchants[0]))?;
+    let (shops, shop) = (Shops::open(client, Requests::new(url, &key)).await?, shops::NAMES[0]);
+    let merchant = client.resolve_merchant(&shop.parse()?).await?;
+    let (_, shop_key) = keys.create(shop, Rights::RefundingMerchant(merchant))?;
+    let grant = Grant { role: Role::Admin, merchant: None, limits: Default::default() };
+    let invitation = people::invite(&crate::database::open(root)?, "demo", "ann", &grant).await?;
     print_line!(
         "\nIn a browser:\n\n  \
          merchant  {url}/app/merchants/{shop}#key={shop_key}\n  \
          operator  {url}/app/cluster#key={key}\n  \
-         explorer  {url}/app/explorer#key={key}"
+         explorer  {url}/app/explorer#key={key}\n\n\
+         To sign in as the person ann, choose her password and set up her one-time codes:\n\n  \
+         {url}{invitation}"
     )?;
-    print_examples(root, &url, &key)?;
-    tokio::select! {
-        () = gateway.serve(Box::pin(signal)) => {}
-        never = shops.trade() => match never {},
-    }
-    // The terminal may be gone.
-    _ = writeln!(std::io::stdout(), "\nStopping.");
-    Ok(())
+    print_examples(root, url, &key)?;
+    Ok(shops.trade().await)
 }
 
 async fn start_and_import(root: &Path, arguments: &UpArguments, start: Instant) -> Result<Client> {

@@ -4,8 +4,9 @@
 
 const REFRESH_MS_MIN = 500;
 const ANSWER_MS_MAX = 15000;
+const DOUBLE_CLICK_MS = 1000;
 const byId = (id) => document.getElementById(id);
-let timer, events, lastFetch = 0, isFetching = false, hasNews = false, isPaused = false;
+let timer, events, lastFetch = 0, isFetching = false, hasNews = false, isPaused = false, lastSubmit = 0;
 
 // Rewrites times in the reader's zone.
 function localize(root) {
@@ -23,13 +24,14 @@ function localize(root) {
   if (zone) zone.textContent = `, ${Intl.DateTimeFormat().resolvedOptions().timeZone}`;
 }
 
-// Makes `old` like `fresh`. Forms stay as the reader has left them.
+// Makes `old` like `fresh`. Forms and details stay as the reader has left them.
 function patch(old, fresh) {
   if (old.nodeName !== fresh.nodeName) return old.replaceWith(fresh);
   if (old.nodeType !== Node.ELEMENT_NODE) {
     if (old.data !== fresh.data) old.data = fresh.data;
     return;
   }
+  if (old.nodeName === "DETAILS") fresh.open = old.open;
   if (old.nodeName === "FORM" || old.id === "pause" || old.isEqualNode(fresh)) return;
   for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
   for (const { name, value } of fresh.attributes) if (old.getAttribute(name) !== value) old.setAttribute(name, value);
@@ -102,8 +104,9 @@ function takeKey() {
   if (!key) return;
   const here = location.pathname + location.search;
   history.replaceState(null, "", here);
-  if (byId("key")) byId("key").value = key;
-  else location.replace(`/app/sign-in?next=${encodeURIComponent(here)}#key=${key}`);
+  if (!byId("key")) return location.replace(`/app/sign-in?next=${encodeURIComponent(here)}#key=${key}`);
+  byId("key").value = key;
+  byId("key").focus();
 }
 
 document.addEventListener("click", async ({ target }) => {
@@ -117,6 +120,13 @@ document.addEventListener("click", async ({ target }) => {
     await navigator.clipboard.writeText(target.dataset.copy);
     target.textContent = "Copied";
   }
+});
+
+// A second click would change nothing, but it would stand in the log of acts.
+document.addEventListener("submit", (event) => {
+  if (event.target.method !== "post") return;
+  if (Date.now() - lastSubmit < DOUBLE_CLICK_MS) event.preventDefault();
+  else lastSubmit = Date.now();
 });
 
 document.addEventListener("keydown", (event) => {

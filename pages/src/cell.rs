@@ -2,8 +2,10 @@
 
 use maud::{Markup, Render, html};
 use tributary_client::{
-    AccountId, BlockHeight, ChainId, Money, Payment, PaymentId, TimeMs, csv_cell, with_commas,
+    AccountId, BlockHeight, ChainId, Money, Payment, PaymentId, Reference, TimeMs, csv_cell,
+    with_commas,
 };
+use tributary_database::texts::Texts;
 use tributary_reports::times::iso;
 
 const NAME_BYTES_SHOWN: usize = 20;
@@ -21,6 +23,8 @@ pub struct Cell {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Tone {
     Quiet,
+    /// Not the usual state, and nothing is wrong.
+    Marked,
     Good,
     Waiting,
     Bad,
@@ -44,6 +48,11 @@ impl Cell {
         }
     }
 
+    pub fn with_notes(self, notes: [Option<Self>; 2]) -> Self {
+        let both = html! { @for note in notes.iter().flatten() { span { (note) } " " } };
+        self.with_note(Some(Self::new("", both)))
+    }
+
     pub fn with_csv(self, csv: impl ToString) -> Self {
         Self { csv: csv.to_string(), ..self }
     }
@@ -59,6 +68,7 @@ impl Tone {
     pub const fn class(self) -> &'static str {
         match self {
             Self::Quiet => "quiet",
+            Self::Marked => "marked",
             Self::Good => "good",
             Self::Waiting => "waiting",
             Self::Bad => "bad",
@@ -172,6 +182,11 @@ pub fn money(money: &Money) -> Cell {
     with_sign(money, "")
 }
 
+/// For a column in which most rows have nothing.
+pub fn money_or_dash(sum: &Money) -> Cell {
+    if sum.minor().is_zero() { none().with_csv(sum.decimal()) } else { money(sum) }
+}
+
 /// With a plus if it is positive.
 pub fn change(money: &Money) -> Cell {
     with_sign(money, if money.minor().is_zero() { "" } else { "+" })
@@ -226,8 +241,12 @@ pub fn block(chain: ChainId, height: BlockHeight) -> Cell {
 }
 
 /// With the payer, because another institution can use the same id.
-fn payment_url(id: PaymentId, payer: AccountId) -> String {
+pub fn payment_url(id: PaymentId, payer: AccountId) -> String {
     format!("/app/payments/{id}?payer={payer}")
+}
+
+pub fn act_url(payment: &Payment, act: &str) -> String {
+    format!("/app/payments/{}/{act}?payer={}", payment.id, payment.debit)
 }
 
 /// It leads to the payment.
@@ -235,15 +254,19 @@ pub fn payment_id(payment: PaymentId, payer: AccountId) -> Cell {
     id(payment).linked(&payment_url(payment, payer))
 }
 
-/// The reference, or the id if there is none. It leads to the payment.
-pub fn payment(payment: &Payment) -> Cell {
-    let reference = payment.reference.to_string();
-    let shown = match reference.len() {
-        _ if reference.trim().is_empty() => id(payment.id).with_csv(""),
-        ..=16 => text(reference),
-        _ => id(reference),
-    };
-    shown.linked(&payment_url(payment.id, payment.debit))
+/// Its [`reference`], which leads to the payment.
+pub fn payment(payment: &Payment, texts: &Texts) -> Cell {
+    reference(&payment.reference, texts, payment.id).linked(&payment_url(payment.id, payment.debit))
+}
+
+/// As it was sent if that is known. Without any reference, the id stands in its place.
+pub fn reference(stored: &Reference, texts: &Texts, own_id: impl ToString) -> Cell {
+    let shown = texts.reference_text.clone().unwrap_or_else(|| stored.to_string());
+    match shown.len() {
+        _ if shown.trim().is_empty() => id(own_id).with_csv(""),
+        17.. if texts.reference_text.is_none() => id(shown),
+        _ => Cell::new(&shown, html! { bdi.prose { (shown) } }),
+    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! What every page has around its content: head, navigation, footer, and the headers that guard it.
 
 use std::sync::LazyLock;
+use std::sync::atomic::Ordering;
 
 use axum::extract::Path;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -41,7 +42,10 @@ pub enum Part {
     Charter,
     Clearing,
     Merchants,
+    Payments,
+    Customers,
     Explorer,
+    People,
 }
 
 /// When the script fetches a page again.
@@ -76,9 +80,13 @@ impl Page<'_> {
             a.skip href="#main" { "Skip to the content" }
             (self.header(visit))
             p.notice #stale role="status" {}
+            p.notice #missing role="alert" { @if visit.lacks_texts.load(Ordering::Relaxed) || visit.lacks_names() {
+                "The database does not answer, so names, long order numbers and descriptions are missing. All amounts are right."
+            } }
             main #main { (content) }
             footer {
                 span { "As of " (cell::clock(wall_clock())) span #zone { " UTC" } }
+                @if let Some(name) = visit.caller.person() { span { "Signed in as " bdi { (name) } } }
                 button.link #pause type="button" hidden { "Pause updates" }
                 @if self.csv.is_some() { a href=(visit.with("format", "csv")) { "Download as CSV" } }
             }
@@ -90,15 +98,23 @@ impl Page<'_> {
         let parts = [
             (Part::Cluster, "/app/cluster", "Cluster"),
             (Part::Merchants, "/app/merchants", "Merchants"),
+            (Part::Payments, "/app/payments", "Payments"),
+            (Part::Customers, "/app/customers", "Customers"),
             (Part::Explorer, "/app/explorer", "Explorer"),
             (Part::Charter, "/app/charter", "Charter"),
             (Part::Clearing, "/app/clearing", "Clearing"),
+            (Part::People, "/app/people", "People"),
         ];
         let has_clearing = self.part == Part::Clearing || visit.site.api.has_schemes();
-        let parts = parts.into_iter().filter(|it| it.0 != Part::Clearing || has_clearing);
+        let is_shown = |part| match part {
+            Part::People => visit.require(Scope::Admin).is_ok(),
+            Part::Clearing if !has_clearing => false,
+            _ => visit.require(Scope::Read).is_ok(),
+        };
+        let parts: Vec<_> = parts.into_iter().filter(|it| is_shown(it.0)).collect();
         html! { header {
             (brand())
-            @if visit.require(Scope::Read).is_ok() {
+            @if !parts.is_empty() {
                 nav aria-label="Parts" { @for (part, href, name) in parts {
                     a href=(href) aria-current=[(part == self.part).then_some("true")] { (name) }
                 } }
@@ -129,6 +145,11 @@ pub fn tabs(base: &str, all: &[(&str, &str)], current: &str) -> Markup {
 /// Names, each with its value.
 pub fn facts(all: &[(impl Render, Markup)]) -> Markup {
     html! { dl.facts { @for (name, value) in all { div { dt { (name) } dd { (value) } } } } }
+}
+
+/// What few readers need. It opens with a click.
+pub fn on_request(title: &str, content: &Markup) -> Markup {
+    html! { details.ledger { summary { (title) } (content) } }
 }
 
 /// The link to a proof, and how to check it.
@@ -162,7 +183,7 @@ pub fn failure(status: StatusCode, text: &str) -> Response {
     let content = html! {
         h1 { (title) }
         p { (text) @if live.is_some() { " Nothing is lost. Try again in a moment." } }
-        p.actions { a href="/app" { "Go to the first page" } a href="/app/sign-in" { "Use another key" } }
+        p.actions { a href="/app" { "Go to the first page" } a href="/app/sign-in" { "Sign in again" } }
     };
     plain(status, title, live, &content)
 }

@@ -2,8 +2,10 @@
 //!
 //! The way of a page:
 //!
-//! 1. `visit` finds the browser's session, which `sign_in` has opened. Its rights are the API key's.
-//! 2. A function of `merchant`, `operator`, `charter`, `clearing` or `explorer` reads by the SDK.
+//! 1. `visit` finds the browser's session, which `sign_in` has opened. It has the rights of
+//!    a person or an API key.
+//! 2. A function of a part, such as `merchant` or `operator`, reads by the SDK. `orders` adds what the
+//!    database knows. A button leads to an `act`, which calls the same function as the HTTP API.
 //! 3. It makes a `table` of `cell`s, a `chart` and some text.
 //! 4. `frame` puts that into the page, or `download` answers with the table as CSV.
 //!
@@ -15,10 +17,16 @@ mod visit;
 
 mod charter;
 mod clearing;
+mod customers;
 mod explorer;
+mod holds;
 mod merchant;
 mod operator;
+mod orders;
+mod people;
+mod withdrawals;
 
+mod act;
 mod cell;
 mod chart;
 mod download;
@@ -30,7 +38,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::response::Redirect;
-use axum::routing::{get, post};
+use axum::routing::{MethodFilter, get, on, post};
 use tributary_gateway::{Api, GatewaySettings};
 
 use crate::charter::{proposals, propose, vote};
@@ -84,7 +92,32 @@ pub fn routes(api: &Arc<Api>, settings: &GatewaySettings) -> Router {
         .route("/app/proofs/accounts/{account}", get(proofs::of_account))
         .route("/app/proofs/chains/{chain}/blocks/{height}", get(proofs::of_block))
         .route("/app/proofs/genesis", get(proofs::genesis))
+        .merge(marketplace())
+        .merge(people::routes())
         .route("/app/{*other}", get(async || Failure::not_found("There is no such page.")))
         .layer(axum::middleware::map_response(frame::guard))
         .with_state(Site::start(api, settings))
+}
+
+/// Payments, holds, customers and withdrawals, with their acts.
+fn marketplace() -> Router<Arc<Site>> {
+    let act = MethodFilter::GET.or(MethodFilter::POST);
+    Router::new()
+        .route("/app/payments", get(orders::list::page))
+        .route("/app/payments/{id}/refund", on(act, orders::refund::part))
+        .route("/app/payments/{id}/refund-all", on(act, orders::refund::whole))
+        .route("/app/payments/{id}/capture", on(act, holds::acts::capture))
+        .route("/app/payments/{id}/void", on(act, holds::acts::void))
+        .route("/app/holds", get(holds::all))
+        .route("/app/merchants/{merchant}/holds", get(holds::of_merchant))
+        .route("/app/customers", get(customers::list))
+        .route("/app/accounts/{account}/freeze", on(act, customers::freeze))
+        .route("/app/accounts/{account}/unfreeze", on(act, customers::unfreeze))
+        .route("/app/accounts/{account}/erase", on(act, customers::erase))
+        .route("/app/accounts/{account}/withdraw", on(act, withdrawals::acts::request))
+        .route("/app/withdrawals", get(withdrawals::all))
+        .route("/app/withdrawals/{withdrawal}", get(withdrawals::one))
+        .route("/app/withdrawals/{withdrawal}/sent", on(act, withdrawals::acts::sent))
+        .route("/app/withdrawals/{withdrawal}/return", on(act, withdrawals::acts::returned))
+        .route("/app/withdrawals/{withdrawal}/rebook", on(act, withdrawals::acts::rebook))
 }

@@ -4,20 +4,22 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use axum::extract::{FromRequestParts, RawPathParams};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
-use tributary_client::{AccountId, AskError, Client};
-use tributary_gateway::api_keys::{Rights, Scope};
+use tributary_client::{AccountId, AskError, Client, LookupError};
+use tributary_gateway::api_keys::Scope;
+use tributary_gateway::limits::WAIT_DEFAULT;
 use tributary_gateway::sessions::cookie;
 use tributary_gateway::{Api, Caller, GatewaySettings, Place, Problem};
 
 use crate::frame;
 use crate::merchant::takings::AllTakings;
-use crate::names::Names;
+use crate::names::{KnownNames, Names};
 use crate::operator::watch::Watch;
 
 /// How long a page waits for one answer of the cluster. An election takes less.
@@ -41,6 +43,9 @@ pub struct Visit {
     pub uri: Uri,
     /// How far the reader's clock is ahead of UTC. The script tells it in a cookie.
     pub zone_ms: i64,
+    pub known_names: KnownNames,
+    /// The database did not tell some text of this page.
+    pub lacks_texts: AtomicBool,
     segments: Vec<(String, String)>,
     _place: Place,
 }
@@ -60,7 +65,7 @@ impl Site {
         tokio::spawn(async {
             tokio::select! { () = watching => {}, () = stopped => {} }
         });
-        let names = Names::new(&api.client, settings);
+        let names = Names::new(api);
         Arc::new(Self {
             api: Arc::clone(api),
             names,
@@ -75,11 +80,11 @@ impl FromRequestParts<Arc<Site>> for Visit {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, site: &Arc<Site>) -> Outcome<Self> {
-        let Some(mut caller) = Caller::of_session(&parts.headers, &site.api)? else {
+        let Some(mut caller) = Caller::of_browser(&parts.headers, &site.api).await? else {
             let back = parts.uri.path_and_query().filter(|_| parts.method.is_safe());
             return Err(Failure::SignIn(back.map_or("/app", |it| it.as_str()).to_owned()));
         };
-        caller.wait = READ_WAIT;
+        caller.wait = if parts.method.is_safe() { READ_WAIT } else { WAIT_DEFAULT };
         let segments = RawPathParams::from_request_parts(parts, site).await;
         let segments = segments.map_err(|_| Failure::wrong("The address is not UTF-8."))?;
         let minutes = cookie(&parts.headers, "zone").and_then(|it| it.parse::<i64>().ok());
@@ -89,6 +94,8 @@ impl FromRequestParts<Arc<Site>> for Visit {
             _place: caller.page()?,
             caller,
             uri: parts.uri.clone(),
+            known_names: KnownNames::default(),
+            lacks_texts: false.into(),
             zone_ms: minutes.unwrap_or(0).clamp(-ZONE_MINUTES_MAX, ZONE_MINUTES_MAX) * 60_000,
             segments: segments.iter().map(|(name, it)| (name.to_owned(), it.to_owned())).collect(),
         })
@@ -111,6 +118,10 @@ impl Visit {
         self.parsed_by(name, str::parse)
     }
 
+    pub fn required<T: FromStr<Err: Display>>(&self, name: &str) -> Outcome<T> {
+        self.parsed(name)?.ok_or_else(|| Failure::wrong(format!("The address lacks “{name}”.")))
+    }
+
     pub fn parsed_by<T, E: Display>(
         &self,
         name: &str,
@@ -130,10 +141,7 @@ impl Visit {
 
     /// The merchant, if the key is a merchant's.
     pub fn own_merchant(&self) -> Option<AccountId> {
-        match self.caller.key().rights {
-            Rights::Merchant(merchant) => Some(merchant),
-            Rights::Scopes(_) => None,
-        }
+        self.caller.key().rights.merchant()
     }
 
     pub fn require(&self, scope: Scope) -> Outcome<()> {
@@ -164,6 +172,14 @@ impl Failure {
         Self::Shown(StatusCode::NOT_FOUND, text.into())
     }
 
+    pub fn no_such_payment() -> Self {
+        Self::not_found("There is no such payment or hold.")
+    }
+
+    pub fn unavailable(text: impl Into<String>) -> Self {
+        Self::Shown(StatusCode::SERVICE_UNAVAILABLE, text.into())
+    }
+
     pub fn wrong(text: impl Into<String>) -> Self {
         Self::Shown(StatusCode::BAD_REQUEST, text.into())
     }
@@ -184,6 +200,15 @@ impl From<Problem> for Failure {
 impl From<AskError> for Failure {
     fn from(error: AskError) -> Self {
         Problem::from(error).into()
+    }
+}
+
+impl From<LookupError> for Failure {
+    fn from(error: LookupError) -> Self {
+        match error {
+            LookupError::Ask(error) => error.into(),
+            _ => Self::no_such_payment(),
+        }
     }
 }
 

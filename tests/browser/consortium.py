@@ -3,12 +3,10 @@
 import contextlib
 import copy
 import os
-import re
 import subprocess
-import time
 from pathlib import Path
 
-from demo import PROGRAM, WAIT_MS, Demo
+from demo import Demo
 
 NAMES = ["alpha", "bravo", "charlie"]
 SOFTHSM = Path("/usr/lib/softhsm/libsofthsm2.so")
@@ -31,17 +29,8 @@ class Consortium(Demo):
         if name == "bravo" and SOFTHSM.exists():
             member.run("charter", "init", "--out", str(self.folder / "unused.json"))
             member.move_governing_key_into_device()
-        command = [PROGRAM, "--cluster", member.root, "api", "serve", "--listen=127.0.0.1:0"]
-        command += [f"--governing-key={member.root}/governing.key"] * signs
-        log = self.folder / f"{name}.log"
-        with log.open("w") as file:
-            gateway = self._stack.enter_context(subprocess.Popen(command, stderr=file))
-        self._stack.callback(gateway.terminate)
-        deadline = time.monotonic() + WAIT_MS / 1000
-        while not (found := re.search(r"listening at (http://[\d.]+:\d+)\D", log.read_text())):
-            assert gateway.poll() is None and time.monotonic() < deadline, log.read_text()
-            time.sleep(0.05)
-        member.url = found[1]
+        options = [f"--governing-key={member.root}/governing.key"] * signs
+        self._stack.enter_context(member.gateway(name, *options))
         member.voting_key = member.api_key("read,govern")
         return member
 

@@ -11,6 +11,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -19,6 +20,7 @@ from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 PROGRAM = os.environ["TRIBUTARY"]
 WAIT_MS = 30_000
+LISTENING = r"listening at (http://[\d.]+:\d+)\D"
 
 
 class Demo:
@@ -54,6 +56,22 @@ class Demo:
         self.addresses = dict(re.findall(r"^  (\w+) +(http://\S+#key=\S+)$", printed, re.M))
         assert list(self.addresses) == ["merchant", "operator", "explorer"], printed
         self.url = self.addresses["operator"].split("/app/")[0]
+        (self.invitation,) = re.findall(r"http://\S+invitation=\S+", printed)
+
+    @contextlib.contextmanager
+    def gateway(self, name: str, *options: str) -> Iterator[None]:
+        """Starts a gateway for `root`. Later visits go to it."""
+        command = [PROGRAM, "--cluster", self.root, "api", "serve", "--listen=127.0.0.1:0"]
+        log, deadline = self.folder / f"{name}.log", time.monotonic() + WAIT_MS / 1000
+        with log.open("w") as file, subprocess.Popen([*command, *options], stderr=file) as gateway:
+            try:
+                while not (found := re.search(LISTENING, log.read_text())):
+                    assert gateway.poll() is None and time.monotonic() < deadline, log.read_text()
+                    time.sleep(0.05)
+                self.url = found[1]
+                yield
+            finally:
+                gateway.terminate()
 
     def run(self, *arguments: str) -> str:
         command = [PROGRAM, "--cluster", self.root, *arguments]

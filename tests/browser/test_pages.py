@@ -17,6 +17,7 @@ from pathlib import Path
 
 from playwright.sync_api import Locator, Page, expect
 
+import marketplace
 from demo import Demo
 from looking import look_at, rows, search
 
@@ -32,7 +33,7 @@ demo: Demo
 
 def setUpModule() -> None:
     global demo
-    demo = unittest.enterModuleContext(Demo())
+    demo = CTheMarketplace.demo = unittest.enterModuleContext(Demo())
     # Nothing else pays it.
     demo.run("merchants", "open", "kiosk", "--currency", "GBP")
     demo.run("names", "set", "guest-60", DISPLAY_NAME)
@@ -60,8 +61,15 @@ def download(page: Page, link: Locator, name: str = ".*") -> str:
     return (demo.folder / started.value.suggested_filename).read_text()
 
 
+def unfold(page: Page) -> None:
+    page.wait_for_load_state()
+    for summary in page.locator("details:not([open]) summary").all():
+        summary.click()
+
+
 def verify(page: Page) -> str:
     """Does what the page says."""
+    unfold(page)
     for name in ["Download the proof", "genesis file"]:
         download(page, page.get_by_role("link", name=name))
     return demo.run(*page.locator(".proof code").inner_text().split()[1:])
@@ -87,6 +95,8 @@ class AMerchant(unittest.TestCase):
             page.get_by_role("link", name="order-77").click()
             stages = ["Made", "by the router", "Committed", "statement", "merchant.s balance"]
             expect(page.locator(".timeline li")).to_have_text([re.compile(it) for it in stages])
+            expect(page.locator(".timeline")).to_be_hidden()
+            unfold(page)
             self.assertRegex(page.locator(".timeline").inner_text(), r"signed by shard-\d, shard")
             self.assertIn(payment, verify(page))
             page.goto("/app/merchants/kiosk/proof")
@@ -180,7 +190,7 @@ class AMerchant(unittest.TestCase):
             search(page, "<img src=x>")
             expect(rows(page, "Payments")).to_contain_text(["<img src=x>"])
             expect(page.locator("main img, main b")).to_have_count(0)
-            page.get_by_role("link", name="Payments").click()
+            page.get_by_role("link", name="Payments", exact=True).click()
             name = r"b-x-1-payments-until-[\d-]+\.csv"
             file = download(page, page.get_by_role("link", name="Download as CSV"), name)
             self.assertIn(",'=1+cmd|x,", file)
@@ -281,7 +291,7 @@ class CTheExplorer(unittest.TestCase):
             look_at(page, "record")
             self.assertIn(f"{fingerprint} withdrawn", verify(page))
             page.goto(f"/app/payments/{paid}")
-            expect(page.locator(".facts")).to_contain_text(fingerprint)
+            expect(page.locator(".facts").first).to_contain_text(fingerprint)
             look_at(page, "payment-with-document")
             self.assertIn(f"carries the fingerprint {fingerprint}", verify(page))
         with demo.visit(merchant_key("kiosk")) as page:
@@ -293,6 +303,7 @@ class CTheExplorer(unittest.TestCase):
         with demo.visit(demo.key("explorer"), "/app/explorer") as page:
             search(page, payment)
             expect(page.locator("#outcome")).to_contain_text("Paid")
+            unfold(page)
             statement = page.locator(".timeline a").nth(1).inner_text()
             page.locator(".timeline a").first.click()
             block = page.get_by_role("heading", level=1).inner_text()
@@ -345,7 +356,7 @@ class CTheExplorer(unittest.TestCase):
             expect(page.locator("#outcome")).to_have_text(re.compile("^Held.*reserves 55.00 GBP"))
             look_at(page, "hold")
             void = demo.json("void", hold)["id"]
-            expect(page.locator("#outcome")).to_have_text(re.compile("^Ended"))
+            expect(page.locator("#outcome")).to_have_text(re.compile("^Voided"))
             expect(page.locator(".facts")).to_contain_text("Remaining0.00 GBP")
             page.goto(f"/app/payments/{void}")
             expect(page.locator(".big")).to_have_text("55.00 GBP")
@@ -372,7 +383,7 @@ class CTheExplorer(unittest.TestCase):
             rows(page, "Payments").last.locator("a[href*=blocks]").click()
             expect(rows(page, "Payments").filter(has_text="waited")).to_have_text([refund])
             page.goto("/app/accounts/sender")
-            expect(rows(page, "Payments")).to_have_text([transfer, re.compile("deposit")])
+            expect(rows(page, "Payments")).to_contain_text(["transfer paid", "deposit"])
 
     def test_every_page_is_accessible_and_small(self) -> None:
         with demo.browser.new_context() as context:
@@ -395,15 +406,20 @@ class CTheExplorer(unittest.TestCase):
                     look_at(page, name)
 
 
+class CTheMarketplace(marketplace.Tests):
+    """A class of this module, so that it shares the demo."""
+
+
 def tour(page: Page, role: str) -> Iterator[str]:
     """Opens each page, and yields its name."""
-    lists = ["Payments", "Refunds", "Payouts", "Withdrawals"]
+    lists = ["Payments", "Refunds", "Holds", "Payouts", "Withdrawals"]
     merchant = ["Balance", *lists, "Float", "Proof", "Statement"]
-    operator = ["Now", "History", "Access", "Merchants", "Explorer", "Chain 4"]
+    operator = ["Now", "History", "Access", "Merchants", "Payments", "Holds", "Withdrawals"]
+    operator += ["Customers", "Explorer", "Chain 4"]
     for name in merchant if role == "merchant" else operator:
         with page.expect_navigation():
             page.get_by_role("link", name=name, exact=True).first.click()
-        yield name.lower().replace(" ", "-")
+        yield f"{role} {name}".lower().replace(" ", "-")
     if role == "merchant":
         with page.expect_navigation():
             page.get_by_role("button", name="Show").click()

@@ -1,80 +1,85 @@
-//! Customers who buy at three shops for as long as the demo runs, so that its pages are alive.
+//! A marketplace whose customers buy at three shops while the demo runs, so that its pages are alive.
 //!
 //! They have accounts of their own: the sample's balances stay as the demo has printed them.
 
 use std::convert::Infallible;
-use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
-use tributary_client::{
-    AccountId, AccountName, Amount, AssetId, Client, FloatPolicy, NewUser, PaymentDraft,
-    reference_of,
-};
+use anyhow::Result;
+use serde_json::{Value, json};
+use tributary_client::{Client, wall_clock};
+use tributary_reports::times::iso;
 
-use crate::names::customers;
+use super::requests::Requests;
 use crate::sample::SplitMix64;
 
 /// The first one is the demo's merchant.
 pub const NAMES: [&str; 3] = ["bookshop", "bakery", "cinema"];
-const CUSTOMERS: u64 = 60;
+const GOODS: [[&str; 3]; 3] = [
+    ["Middlemarch, paperback", "An atlas of the rivers of Europe", "Three notebooks, ruled"],
+    ["A box of pastries", "Birthday cake", "Sourdough loaves"],
+    ["Two tickets, row F", "Family matinee", "Gift card"],
+];
+/// The merchant that gets the fees.
+const PLATFORM: &str = "marketplace";
+const FEE_PERCENT: u64 = 8;
+const CUSTOMERS: usize = 60;
+/// The first customers have no display name and buy nothing. They are there to try things with.
+const IDLE_CUSTOMERS: usize = 10;
+const FIRST_NAMES: [&str; 10] =
+    ["Amara", "Ben", "Chloe", "Dev", "Elena", "Farid", "Grace", "Hugo", "Ines", "Jun"];
+const LAST_NAMES: [&str; 7] = ["Okafor", "Reid", "Novak", "Patel", "Rossi", "Haddad", "Lind"];
 /// Enough for years.
-const OPENING_PENCE: u128 = 50_000_000;
-const FLOAT: FloatPolicy =
-    FloatPolicy { target: Amount::new(15_000), low_mark: Amount::new(5_000) };
-/// They are made at once, so that no page is empty.
-const FIRST_ORDERS: u64 = 160;
+const OPENING_PENCE: &str = "50000000";
+/// One round has every kind of order. The first is made at once, so that no page is empty.
+const ROUND_ORDERS: u64 = 120;
 const PAUSE_MS_MAX: u64 = 500;
-/// An order that is stuck holds up the next ones no longer than this.
+/// An order that is stuck holds up the next ones about this long.
 const ORDER_WAIT: Duration = Duration::from_secs(2);
-const ORDERS_PER_REFUND: u64 = 25;
-const ORDERS_PER_WITHDRAWAL: u64 = 150;
 
 pub struct Shops {
     client: Client,
-    asset: AssetId,
-    pub merchants: Vec<AccountId>,
-    customers: Vec<AccountId>,
+    api: Requests,
+    buyers: Vec<usize>,
     random: SplitMix64,
     orders: u64,
 }
 
+struct Order {
+    number: u64,
+    shop: &'static str,
+    customer: String,
+    goods: &'static str,
+    pence: u64,
+}
+
 impl Shops {
-    pub async fn open(client: &Client, root: &Path) -> Result<Self> {
-        let asset = client.find_asset("GBP".parse()?).await?.context("the demo has no GBP")?.id;
-        let mut merchants = Vec::new();
+    pub async fn open(client: &Client, api: Requests) -> Result<Self> {
+        api.post("merchants", json!({"name": PLATFORM, "currency": "GBP"})).await?;
         for name in NAMES {
-            let name: AccountName = name.parse()?;
-            client.admin().apply(client.admin().merchant_opening(&name, asset, FLOAT)).await?;
-            merchants.push(client.place_merchant(&name, asset));
+            api.post("merchants", json!({"name": name, "currency": "GBP"})).await?;
+            let float = json!({"float_target": "15000", "float_low_mark": "5000"});
+            api.post(&format!("merchants/{name}/float"), float).await?;
         }
-        let names = (1..=CUSTOMERS).map(|number| format!("guest-{number}").parse());
-        let names: Vec<AccountName> = names.collect::<Result<_, _>>()?;
-        let users: Vec<_> = names.iter().map(|name| NewUser::new(*name, asset)).collect();
-        let customers =
-            client.admin().open_users(&users).await.into_iter().collect::<Result<Vec<_>, _>>()?;
-        customers::remember(root, names);
-        for customer in &customers {
-            let (issuer, money) = (client.issuer_of(*customer, asset), Amount::new(OPENING_PENCE));
-            client.send(PaymentDraft::between(issuer, *customer, money, asset)).await?;
+        api.post(&format!("merchants/{}", NAMES[0]), json!({"sees_customers": true})).await?;
+        for number in 1..=CUSTOMERS {
+            let id = api.create("customers", customer(number)).await?;
+            let money =
+                json!({"kind": "issue", "payee": id, "amount": OPENING_PENCE, "currency": "GBP"});
+            api.post("payments", money).await?;
         }
         client.admin().wait_until_announced().await?;
-        let mut shops = Self {
-            client: client.clone(),
-            asset,
-            merchants,
-            customers,
-            random: SplitMix64(7),
-            orders: 0,
-        };
-        while shops.orders < FIRST_ORDERS {
+        let buyers = (IDLE_CUSTOMERS + 1..=CUSTOMERS).collect();
+        let mut shops =
+            Self { client: client.clone(), api, buyers, random: SplitMix64(7), orders: 0 };
+        while shops.orders < ROUND_ORDERS {
             shops.order().await?;
         }
         Ok(shops)
     }
 
     pub async fn trade(mut self) -> Infallible {
-        self.client = self.client.with_deadline(ORDER_WAIT);
+        (self.client, self.api.wait) = (self.client.with_deadline(ORDER_WAIT), ORDER_WAIT);
         loop {
             tokio::time::sleep(Duration::from_millis(self.random.below(PAUSE_MS_MAX))).await;
             // People stop the demo's processes to see what happens. The pages show it.
@@ -86,28 +91,112 @@ impl Shops {
 
     async fn order(&mut self) -> Result<()> {
         self.orders += 1;
-        let (number, is_refunded) = (self.orders, self.orders.is_multiple_of(ORDERS_PER_REFUND));
-        let customer = self.random.one_of(&self.customers);
-        let shop =
-            if is_refunded { self.merchants[0] } else { self.random.one_of(&self.merchants) };
-        let price = Amount::new((249 + 50 * self.random.below(70)).into());
-        let (client, asset) = (&self.client, self.asset);
-        let draft = |from, to, amount, kind: &str| {
-            PaymentDraft::between(from, to, amount, asset)
-                .with_reference(reference_of(&format!("{kind}-{number}")))
+        // Holds and refunds have odd numbers, so they are all at the demo's merchant.
+        let shop = if self.orders.is_multiple_of(2) { self.random.one_of(&[0, 1, 2]) } else { 0 };
+        let order = Order {
+            number: self.orders,
+            shop: NAMES[shop],
+            customer: format!("guest-{}", self.random.one_of(&self.buyers)),
+            goods: self.random.one_of(&GOODS[shop]),
+            pence: 249 + 50 * self.random.below(70),
         };
-        let paid = client.send(draft(customer, shop, price, "order")).await?;
-        if is_refunded {
-            client
-                .send(client.refundable(paid.id, Some(customer)).await?.refund(price, None))
-                .await?;
+        match order.number % 10 {
+            0 => self.sell_at_the_till(&order).await?,
+            3 => self.reserve(&order).await?,
+            _ => self.sell(&order).await?,
         }
-        if number.is_multiple_of(ORDERS_PER_WITHDRAWAL) {
-            client.wait_until_settled().await?;
-            client
-                .send(draft(shop, client.issuer_of(shop, asset), Amount::new(25_000), "bank"))
-                .await?;
+        match order.number % ROUND_ORDERS {
+            90 => self.withdraw(&["sent", "return"]).await,
+            100 => self.withdraw(&["sent"]).await,
+            110 => self.withdraw(&[]).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Without a fee or texts.
+    async fn sell_at_the_till(&self, order: &Order) -> Result<()> {
+        let mut payment = leg(order.shop, order.pence);
+        payment["payer"] = json!(order.customer);
+        payment["currency"] = json!("GBP");
+        payment["reference"] = json!(format!("order-{}", order.number));
+        self.api.post("payments", payment).await.map(drop)
+    }
+
+    async fn sell(&self, order: &Order) -> Result<()> {
+        let legs = [leg(order.shop, order.pence - order.fee()), leg(PLATFORM, order.fee())];
+        let id = self.api.create("splits", order.request(json!({"legs": legs}))).await?;
+        let (path, refund) = match order.number % 40 {
+            19 => (format!("splits/{id}/refunds"), json!({"description": "Sent back unread"})),
+            39 => {
+                ("refunds".to_owned(), json!({"payment": id, "amount": "200", "currency": "GBP"}))
+            }
+            _ => return Ok(()),
+        };
+        self.api.post(&path, refund).await.map(drop)
+    }
+
+    /// In turn a hold expires, is captured, is voided, and stays open.
+    async fn reserve(&self, order: &Order) -> Result<()> {
+        let (mut hold, turn) = (leg(order.shop, order.pence), order.number / 10 % 4);
+        hold["seconds"] = json!(if turn == 0 { 1 } else { 3600 });
+        let id = self.api.create("holds", order.request(hold)).await?;
+        let capture = json!({
+            "amount": (order.pence - order.fee()).to_string(),
+            "currency": "GBP",
+            "legs": [leg(PLATFORM, order.fee())],
+            "description": order.goods,
+        });
+        match turn {
+            1 => self.api.post(&format!("holds/{id}/captures"), capture).await.map(drop),
+            2 => self.api.post(&format!("holds/{id}/void"), json!({})).await.map(drop),
+            _ => Ok(()),
+        }
+    }
+
+    async fn withdraw(&self, steps: &[&str]) -> Result<()> {
+        self.client.wait_until_settled().await?;
+        let reference = format!("bank-{}", self.orders);
+        let request = json!({"merchant": NAMES[0], "amount": "10000", "currency": "GBP", "reference": reference});
+        let id = self.api.create("withdrawals", request).await?;
+        for step in steps {
+            let body = match *step {
+                "sent" => json!({"bank_reference": format!("FPS-{:06}", self.orders)}),
+                _ => json!({}),
+            };
+            self.api.post(&format!("withdrawals/{id}/{step}"), body).await?;
         }
         Ok(())
     }
+}
+
+impl Order {
+    const fn fee(&self) -> u64 {
+        self.pence * FEE_PERCENT / 100
+    }
+
+    /// Adds the payer and the shop's own words.
+    fn request(&self, mut body: Value) -> Value {
+        let month = &iso(wall_clock())[..7];
+        body["payer"] = json!(self.customer);
+        body["currency"] = json!("GBP");
+        body["reference"] = json!(format!("order-{month}-{}", 1_000 + self.number));
+        body["description"] = json!(self.goods);
+        body["metadata"] = json!({"channel": "web", "basket": format!("b-{}", self.number)});
+        body
+    }
+}
+
+fn leg(payee: &str, pence: u64) -> Value {
+    json!({"payee": payee, "amount": pence.to_string()})
+}
+
+fn customer(number: usize) -> Value {
+    let mut body = json!({"name": format!("guest-{number}"), "currency": "GBP"});
+    if number > IDLE_CUSTOMERS {
+        let first = FIRST_NAMES[number % FIRST_NAMES.len()];
+        let last = LAST_NAMES[number % LAST_NAMES.len()];
+        body["display_name"] = json!(format!("{first} {last}"));
+        body["metadata"] = json!({"email": format!("{first}.{last}@example.com").to_lowercase()});
+    }
+    body
 }

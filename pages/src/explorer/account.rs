@@ -1,17 +1,20 @@
 //! A customer's or issuer's account.
 
-use axum::response::{IntoResponse, Redirect};
-use maud::{Render, html};
-use tributary_client::{AccountClass, HistoryEntry, PaymentCursor, TimeMs};
-use tributary_gateway::Account;
-use tributary_gateway::api_keys::Scope;
+use std::sync::atomic::Ordering;
 
-use super::list::payments;
-use super::show;
-use crate::cell;
-use crate::frame::{self, Live};
+use axum::response::{IntoResponse, Redirect};
+use maud::{Markup, Render, html};
+use tributary_client::{AccountClass, AccountView, ChainId, HistoryEntry, PaymentCursor, TimeMs};
+use tributary_gateway::api_keys::Scope;
+use tributary_gateway::{Account, onboarding};
+use tributary_reports::PresentPayment;
+
+use crate::frame::{self, Live, Page, Part};
 use crate::merchant::status;
+use crate::orders::{list, summary};
+use crate::table::Table;
 use crate::visit::{Failure, Outcome, Visit};
+use crate::{cell, customers, download};
 
 const PAGE_ROWS: usize = 30;
 
@@ -35,32 +38,59 @@ pub async fn page(visit: Visit) -> Outcome {
     let is_first = |entry: &HistoryEntry| !entry.receipt.code.is_refused();
     let page =
         visit.client.payment_page(id, cursor.as_ref(), &always, PAGE_ROWS, &is_first).await?;
-    let table = payments(&visit, page.entries).await?;
+    let is_customer = id.class() == AccountClass::User;
+    let table = match is_customer && !download::is_csv_wanted(&visit) {
+        true => purchases(&visit, page.entries).await?,
+        false => super::list::payments(&visit, page.entries).await?,
+    };
     let title = visit.name(id).await.unwrap_or_else(|| "Account".to_owned());
+    let ledger = html! {
+        (frame::facts(&[("Kept by", cell::chain(found.chain).render()), ("Id", cell::code(id).render())]))
+        (frame::proof(&format!("/app/proofs/accounts/{id}"), "this balance"))
+    };
     let content = html! {
         h1 { (title) }
-        section.hero aria-label="Balance" {
-            p.big { (cell::money(&visit.money(view.balance, view.asset).await)) " " span.label { "balance" } }
-        }
-        (frame::facts(&[
-            ("State", status(view.status).render()),
-            ("Kept by", cell::chain(found.chain).render()),
-            ("Came in", cell::money(&visit.money(view.credits, view.asset).await).render()),
-            ("Went out", cell::money(&visit.money(view.debits, view.asset).await).render()),
-        ]))
-        (frame::facts(&[("Id", cell::code(id).render())]))
+        div { (head(&visit, view).await?) }
         section {
-            h2 { "Payments" }
+            div.heading { h2 { "Payments" } @if is_customer { a href={ "/app/holds?customer=" (id.to_string()) } { "Holds" } } }
             (table.or("It has no payment yet."))
             @if let Some(next) = &page.next { p.more { a href=(visit.with("cursor", next)) { "Older" } } }
         }
-        (frame::proof(&format!("/app/proofs/accounts/{id}"), "this balance"))
+        (frame::on_request("Id and proof", &ledger))
     };
-    show(
-        &visit,
-        &title,
-        if cursor.is_some() { Live::Never } else { Live::Always },
-        Some(&table),
-        &content,
-    )
+    let live = if cursor.is_some() { Live::Never } else { Live::Always };
+    let part = if is_customer { Part::Customers } else { Part::Explorer };
+    Page { title: &title, part, live, csv: Some(&table) }.show(&visit, &content)
+}
+
+/// The balance, and for a customer of this institution also its texts and the buttons.
+async fn head(visit: &Visit, view: &AccountView) -> Outcome<Markup> {
+    let id = view.account;
+    let is_own = id.class() == AccountClass::User && id.institution() == visit.client.institution();
+    let texts = match is_own {
+        true => onboarding::texts_of(&visit.caller, id).await?,
+        false => onboarding::AccountTexts::default(),
+    };
+    visit.lacks_texts.fetch_or(texts.texts_missing == Some(true), Ordering::Relaxed);
+    let mut facts = vec![
+        ("State", status(view.status).render()),
+        ("Came in", cell::money(&visit.money(view.credits, view.asset).await).render()),
+        ("Went out", cell::money(&visit.money(view.debits, view.asset).await).render()),
+    ];
+    facts.extend(texts.name_text.as_ref().map(|it| ("Account name", html! { bdi { (it) } })));
+    Ok(html! {
+        @if let Some(text) = &texts.description { p.lead.prose { (text.as_str()) } }
+        section.hero aria-label="Balance" {
+            p.big { (cell::money(&visit.money(view.balance, view.asset).await)) " " span.label { "balance" } }
+        }
+        (frame::facts(&facts))
+        @if is_own { (customers::buttons(visit, id, view.status)) }
+        (summary::metadata(texts.metadata.as_ref()))
+    })
+}
+
+async fn purchases(visit: &Visit, entries: Vec<(ChainId, HistoryEntry)>) -> Outcome<Table> {
+    let rows = PresentPayment::list(&visit.client, entries).await?.into_iter();
+    let rows = rows.map(|it| (it.entry, list::state(it.outcome))).collect();
+    Ok(list::table(visit, rows).await)
 }

@@ -2,6 +2,7 @@
 
 use maud::{Markup, Render};
 use tributary_client::{Amount, ChainId, Detail, OutcomeCode, Payment, PaymentFound};
+use tributary_database::index::HoldState;
 
 use super::timeline::Story;
 use crate::cell::{self, Tone};
@@ -54,14 +55,25 @@ impl HoldPart {
         let remaining = visit.money(hold.remaining, payment.asset).await;
         self.facts.push(("Remaining", cell::money(&remaining).render()));
         self.is_open = hold.is_open();
+        let status = visit.site.api.index().hold_status(&hold).await;
+        if let Some(status) = status {
+            let money = |sum| cell::money(&visit.client.money(sum, payment.asset)).render();
+            self.facts.push(("Captured", money(status.captured)));
+            self.facts.push(("Released", money(status.released)));
+        }
         if self.is_open {
             story.why = format!("It is open, and reserves {remaining}. Only a capture pays it.");
             self.facts.push(("Open until", cell::date_time(hold.until).render()));
         } else {
-            story.word = "Ended";
-            story.why =
-                "It reserves nothing any more: it was captured or voided, or its time is over."
-                    .to_owned();
+            let (word, why) = match status.map(|it| it.state) {
+                Some(HoldState::Captured) => ("Captured", "All of it was paid."),
+                Some(HoldState::Voided) => ("Voided", "The customer can spend the rest again."),
+                Some(HoldState::Expired) => {
+                    ("Expired", "Its time is over, and the rest is released.")
+                }
+                _ => ("Ended", "It was captured or voided, or its time is over."),
+            };
+            (story.word, story.why) = (word, why.to_owned());
         }
     }
 }

@@ -1,14 +1,16 @@
 //! The explorer's lists of payments: one row for each, with its present outcome.
 
 use futures_util::future::join_all;
-use tributary_client::{ChainId, Detail, HistoryEntry, OutcomeCode, Status};
+use tributary_client::{ChainId, HistoryEntry, OutcomeCode, Status};
 use tributary_reports::{PaymentWords, PresentPayment};
 
 use crate::cell::{self, Cell, Tone};
+use crate::orders::Order;
+use crate::orders::list::shown_amount;
 use crate::table::Table;
 use crate::visit::{Outcome, Visit};
 
-const COLUMNS: [&str; 11] = [
+const COLUMNS: [&str; 12] = [
     "Time",
     "Reference",
     "~Kind",
@@ -20,6 +22,7 @@ const COLUMNS: [&str; 11] = [
     "!Chain",
     "!Id",
     "+Movement",
+    "+Reference text",
 ];
 
 /// `entries` are those of one page.
@@ -27,28 +30,28 @@ pub async fn payments(visit: &Visit, entries: Vec<(ChainId, HistoryEntry)>) -> O
     let rows = PresentPayment::list(&visit.client, entries).await?;
     let outcomes = join_all(rows.iter().map(|row| outcome(visit, row))).await;
     let mut table = Table::new("Payments", &COLUMNS);
-    for (row, outcome) in rows.iter().zip(outcomes) {
+    let entries = rows.iter().map(|it| it.entry.clone()).collect();
+    let (orders, _) = Order::all(visit, entries).await;
+    for ((row, outcome), order) in rows.iter().zip(outcomes).zip(orders) {
         let HistoryEntry { position, time, payment, receipt } = &row.entry;
         let words = PaymentWords::of(payment, receipt);
         let kind = cell::text(words.shown).with_csv(words.type_field);
-        let unusual_kind = Some(kind.clone()).filter(|it| it.text != "payment");
-        let note = (!row.outcome.is_committed()).then(|| outcome.clone()).or(unusual_kind);
-        let amount = match (receipt.code, receipt.detail()) {
-            (OutcomeCode::Voided, Detail::Remaining(released)) => released,
-            _ => payment.amount,
-        };
+        let mark = order.refund_mark().map(|it| it.with_csv(&outcome.csv));
+        let unusual = mark.or_else(|| (!row.outcome.is_committed()).then(|| outcome.clone()));
+        let link = order.link().with_csv(cell::text(payment.reference).csv);
         table.push([
             cell::time(*time),
-            cell::payment(payment).with_note(note),
+            link.with_notes([Some(kind.clone()), unusual.clone()]),
             kind,
             visit.account(payment.debit).await,
             visit.account(payment.credit).await,
-            outcome,
+            unusual.unwrap_or(outcome),
             cell::block(row.chain, position.height()),
-            cell::money(&visit.money(amount, payment.asset).await),
+            cell::money(&visit.money(shown_amount(&row.entry), payment.asset).await),
             cell::text(row.chain),
             cell::text(payment.id),
             cell::text(if receipt.code.is_hold_or_void() { "" } else { words.movement }),
+            cell::or_none(order.texts.reference_text.as_ref(), cell::text),
         ]);
     }
     Ok(table)

@@ -1,4 +1,4 @@
-//! A payment's page: what became of it, and its story.
+//! A payment's page: the order and what became of it, and on request its blocks and its proof.
 //!
 //! Each chain is asked by itself, so the page also explains a payment while a chain is down. It
 //! then says only what the other chains prove.
@@ -6,16 +6,18 @@
 use futures_util::future::join_all;
 use maud::{Markup, Render, html};
 use tributary_client::{
-    AccountClass, AccountId, AskError, ChainId, DocumentProof, Link, OutcomeCode, Payment,
-    PaymentFound, PaymentId, PaymentKind, Status, Verdict,
+    AccountId, AskError, ChainId, DocumentProof, HistoryEntry, OutcomeCode, Payment, PaymentFound,
+    PaymentId, Status, Verdict,
 };
-use tributary_reports::PaymentWords;
+use tributary_reports::texts::shown_reference;
 
 use super::timeline::{self, Story};
 use super::{hold, records, show};
 use crate::cell::{self, Tone};
-use crate::frame::{self, Live};
-use crate::visit::{Failure, Outcome, Visit, capital, encoded};
+use crate::frame::{self, Live, Page, Part};
+use crate::holds;
+use crate::orders::{Order, summary};
+use crate::visit::{Failure, Outcome, Visit, capital};
 
 pub async fn page(visit: Visit) -> Outcome {
     let (own, id) = (visit.caller.only_merchant()?, visit.segment::<PaymentId>("id")?);
@@ -65,15 +67,13 @@ async fn known(
     mut story: Story,
     document: Result<Option<DocumentProof>, AskError>,
 ) -> Outcome {
-    let (decisive, hold) = (&found.1, hold::of(visit, payment, found, &mut story).await);
-    let (reference, code) = (payment.reference.to_string(), decisive.receipt.code);
-    let kind = capital(PaymentWords::of(payment, &decisive.receipt).shown);
-    let title = format!("{kind} {reference}");
-    let mut facts = vec![
-        ("From", visit.account(payment.debit).await.render()),
-        ("To", visit.account(payment.credit).await.render()),
-    ];
-    facts.extend(related(visit, payment, decisive).await);
+    let PaymentFound { position, time, receipt, .. } = found.1;
+    let entry = HistoryEntry { position, time, payment: *payment, receipt };
+    let (order, hold) =
+        tokio::join!(Order::one(visit, entry), hold::of(visit, payment, found, &mut story));
+    let title = format!("{} {}", capital(order.kind()), shown_reference(payment, &order.texts));
+    let amount = visit.money(order.gross().unwrap_or(hold.amount), payment.asset).await;
+    let mut facts = summary::facts(visit, &order).await;
     facts.extend(hold.facts);
     facts.extend(match &document {
         Ok(Some(proof)) => Some(("Document", cell::code(proof.fingerprint).render())),
@@ -81,57 +81,50 @@ async fn known(
         Ok(None) | Err(AskError::Refused(_)) => None,
         Err(_) => Some(("Document", html! { "not known just now" })),
     });
-    facts.push(("Id", cell::code(payment.id).render()));
-    let table = story.table();
+    let has_document = matches!(document, Ok(Some(_)));
     let content = html! {
         h1 { (title) }
+        div {
+            @if let Some(text) = &order.texts.description { p.lead.prose { (text.as_str()) } }
+            @if order.texts.is_erased { p.lead { "Its texts were erased." } }
+        }
         section.hero aria-label="Outcome" {
-            p.big { (cell::money(&visit.money(hold.amount, payment.asset).await)) }
+            p.big { (cell::money(&amount)) @if let Some(mark) = order.refund_mark() { " " span.label { (mark.text) } } }
             p #outcome aria-live="polite" { (cell::state(story.tone, story.word)) " " (story.why) }
         }
         (frame::facts(&facts))
+        div {
+            (summary::figures(visit, &order))
+            @if hold.is_open { (holds::acts::buttons(visit, payment)) }
+            (summary::sections(visit, &order).await)
+        }
+        (frame::on_request("Timeline and proof", &ledger(visit, &order.entry, &story, has_document)))
+    };
+    let live = match story.tone == Tone::Waiting || hold.is_open {
+        true => Live::Always,
+        // The index lists a refund or capture a moment after it was made.
+        false if order.refund_mark().is_some() || receipt.code == OutcomeCode::Held => Live::Slowly,
+        false => Live::Never,
+    };
+    Page { title: &title, part: Part::Payments, live, csv: Some(&story.table()) }
+        .show(visit, &content)
+}
+
+fn ledger(visit: &Visit, entry: &HistoryEntry, story: &Story, has_document: bool) -> Markup {
+    let (id, code) = (entry.payment.id, entry.receipt.code);
+    html! {
+        p.quiet { "Id " (cell::code(id)) }
         section { h2 { "Timeline" } (story.list()) }
         // The proof of a refusal can show the payer's balance.
         @if weight(code) < 3 && !(code.is_refused() && visit.own_merchant().is_some()) {
-            @if let Ok(Some(_)) = document {
-                (frame::proof(&format!("/v1/payments/{}/document/proof", payment.id), "this outcome and the document’s fingerprint"))
+            @if has_document {
+                (frame::proof(&format!("/v1/payments/{id}/document/proof"), "this outcome and the document’s fingerprint"))
                 (records::with_document())
             } @else {
-                (frame::proof(&format!("/v1/payments/{}/proof", payment.id), "this outcome"))
+                (frame::proof(&format!("/v1/payments/{id}/proof"), "this outcome"))
             }
         }
-    };
-    let live = if story.tone == Tone::Waiting || hold.is_open { Live::Always } else { Live::Never };
-    show(visit, &title, live, Some(&table), &content)
-}
-
-/// The payment that this one belongs to, and its refunds.
-async fn related(
-    visit: &Visit,
-    payment: &Payment,
-    found: &PaymentFound,
-) -> Vec<(&'static str, Markup)> {
-    let link = |id, payer| cell::payment_id(id, payer).render();
-    let mut all = Vec::from_iter(match found.receipt.link() {
-        Some(Link::RefundOf(id)) => Some(("Refund of", link(id, payment.credit))),
-        Some(Link::CaptureOf(id)) => Some(("From the hold", link(id, payment.debit))),
-        Some(Link::LegOf(id)) => Some(("Part of", link(id, payment.debit))),
-        _ => None,
-    });
-    let is_paid = payment.kind == PaymentKind::Payment && found.receipt.code.is_committed();
-    if is_paid
-        && let Ok(sum) = visit.client.refunded(payment.debit, payment.id).await
-        && !sum.is_zero()
-    {
-        let mut shown = cell::money(&visit.money(sum, payment.asset).await);
-        if payment.credit.class() == AccountClass::Hf && visit.may_read(payment.credit) {
-            let customer = encoded(&payment.debit.to_string());
-            shown =
-                shown.linked(&format!("/app/merchants/{}/refunds?q={customer}", payment.credit));
-        }
-        all.push(("Refunded", shown.render()));
     }
-    all
 }
 
 async fn unknown(visit: &Visit, id: PaymentId, silent: &[ChainId]) -> Outcome {

@@ -1,6 +1,6 @@
 //! One search for everything that a page prints.
 //!
-//! Ids, names and numbers are looked up. References, amounts and hashes have no index: they are
+//! Ids, names, numbers and whole references are looked up. Amounts, hashes and parts of texts are
 //! searched among the newest payments and blocks, and the page says so.
 
 use std::cmp::Reverse;
@@ -9,10 +9,12 @@ use axum::response::{IntoResponse, Redirect};
 use futures_util::future::join_all;
 use maud::html;
 use tributary_client::{
-    AccountClass, AccountId, AccountName, AmountText, AskError, BlockHeight, BlocksFrom, ChainId,
-    Client, Hash, HistoryEntry, PAGE_BLOCKS_MAX, Payment, PaymentId, Position, Reference,
-    WantedRows, reference_of,
+    AccountClass, AccountId, AmountText, AskError, BlockHeight, BlocksFrom, ChainId, Client, Hash,
+    HistoryEntry, PAGE_BLOCKS_MAX, Payment, PaymentId, Position, Reference, WantedRows,
+    reference_of,
 };
+use tributary_database::index::{Coverage, Filter, Status};
+use tributary_gateway::Account;
 use tributary_gateway::limits::TEXT_CHARACTERS_MAX;
 
 use super::list::payments;
@@ -20,6 +22,7 @@ use super::{records, show};
 use crate::cell;
 use crate::clearing::wires;
 use crate::frame::Live;
+use crate::orders::{self, list as indexed};
 use crate::table::Table;
 use crate::visit::{Failure, Outcome, Visit, encoded};
 
@@ -80,7 +83,10 @@ async fn named(visit: &Visit, text: &str) -> Vec<AccountId> {
         return Vec::new();
     }
     let mut names = visit.site.names.displayed_as(&text.to_lowercase(), DISPLAY_NAMES_MAX).await;
-    names.extend(text.parse::<AccountName>().ok().filter(|name| !names.contains(name)));
+    names.extend(match text.parse() {
+        Ok(Account::Name(name)) if !names.contains(&name) => Some(name),
+        _ => None,
+    });
     let client = &visit.client;
     let both = |name| async move {
         tokio::join!(client.resolve_merchant(name), client.resolve_user(name))
@@ -133,7 +139,8 @@ pub async fn page(visit: Visit) -> Outcome {
     for (name, what, url) in others {
         places.push([cell::text(name).linked(&url), cell::text(what)]);
     }
-    let found = newest(&visit, PAGE_PAYMENTS, MANY_ENTRIES, &|payment| words.find(payment)).await;
+    let mut found = newest(&visit, PAGE_PAYMENTS, MANY_ENTRIES, &|it| words.find(it)).await;
+    let coverage = add_from_index(&visit, &mut found).await;
     let table = payments(&visit, found.entries).await?;
     let content = html! {
         h1 { "Search for “" (text) "”" }
@@ -143,10 +150,24 @@ pub async fn page(visit: Visit) -> Outcome {
         section {
             h2 { "Payments" }
             (table.or("No payment has this reference, amount, account or id."))
-            @if found.is_incomplete { p.quiet { "Only the newest payments were searched. A merchant’s page searches all of its own." } }
+            @if found.is_incomplete { p.quiet { "Only the newest payments were searched" @if coverage.is_some() { " for amounts and parts of texts" } ". A merchant’s page searches all of its own." } }
+            (orders::reach("Whole references were searched", coverage))
         }
     };
     show(&visit, "Search", Live::Never, Some(&table), &content)
+}
+
+/// Adds older payments with exactly this reference. `None` if the index does not answer.
+async fn add_from_index(visit: &Visit, found: &mut Found) -> Option<Coverage> {
+    let filter = Filter { status: Some(Status::All), ..indexed::filter(visit, None) };
+    let page = indexed::read(visit, &filter, None).await.ok()?;
+    for it in &page.entries {
+        if !found.entries.iter().any(|known| known.1.payment == it.payment) {
+            found.entries.push((it.chain, indexed::history_entry(it)));
+        }
+    }
+    found.entries.sort_by_key(|(_, entry)| Reverse((entry.time, entry.position)));
+    Some(page.coverage)
 }
 
 /// Chains, blocks, statements, processes, institutions and keys: name, kind and address of each.

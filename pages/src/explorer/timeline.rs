@@ -20,6 +20,8 @@ pub struct Story {
     pub word: &'static str,
     pub why: String,
     stages: Vec<Stage>,
+    /// It is settled, but the last stages could not be read.
+    lacks_credit: bool,
 }
 
 struct Stage {
@@ -38,7 +40,7 @@ pub async fn of(
 ) -> Story {
     let (chain, decisive) = &found[0];
     let (tone, word, why) = verdict(visit, payment, (*chain, decisive.receipt.code), silent);
-    let mut story = Story { tone, word, why, stages: Vec::new() };
+    let mut story = Story { tone, word, why, stages: Vec::new(), lacks_credit: false };
     story.add(
         Some(payment.id.time()),
         cell::text("Made by the front-end"),
@@ -77,6 +79,10 @@ fn verdict(
     };
     match (code, silent) {
         _ if code.is_committed() => (Tone::Good, "Paid", "It is final.".to_owned()),
+        (OutcomeCode::AwaitingFunds, _) if visit.own_merchant().is_some() => {
+            let why = "It waits for money from your balance, and goes on by itself.";
+            (Tone::Waiting, "Pending", why.to_owned())
+        }
         (OutcomeCode::AwaitingFunds, _) => {
             let next = both_ways(client.genesis().hf_chain());
             let why = format!(
@@ -168,6 +174,7 @@ impl Story {
     ) {
         let (client, (chain, height, _)) = (&visit.client, block);
         let hf_chain = client.genesis().hf_chain();
+        let whose = if visit.own_merchant().is_some() { "your" } else { "the merchant’s" };
         let settled = client.settled_merchant(merchant).await;
         let mut chains = settled.iter().flatten().flat_map(|it| &it.value.chains);
         if !chains.any(|it| it.chain == chain && it.as_of_height >= height) {
@@ -176,6 +183,7 @@ impl Story {
                 .is_ok_and(|it| it.value.unsettled_since.is_some_and(|since| since <= height));
             let interval = cell::whole_ms(client.genesis().parameters.settlement_interval_ms).text;
             let next = match obstacle(visit, chain, hf_chain) {
+                _ if visit.own_merchant().is_some() => "It arrives by itself.".to_owned(),
                 Some(obstacle) => obstacle,
                 None if settled.is_err() => {
                     format!("Chain {hf_chain}, which keeps it, does not answer.")
@@ -183,16 +191,15 @@ impl Story {
                 None if is_waiting => format!("Chain {chain} sends its totals every {interval}."),
                 None => usual(),
             };
-            self.why =
-                format!("It is final, and the merchant’s balance does not include it yet. {next}");
+            self.why = format!("It is final, and {whose} balance does not include it yet. {next}");
             (self.tone, self.word) = (Tone::Waiting, "On its way");
             return self.add(None, cell::text("In the merchant’s balance"), String::new());
         }
-        self.why = "It is final, and the merchant’s balance includes it.".to_owned();
+        self.why = format!("It is final, and {whose} balance includes it.");
         let Ok(Some(Credited { statement, height, time })) =
             settlement::of_block(client, block, merchant).await
         else {
-            self.why += " The block that credited it was not found just now.";
+            self.lacks_credit = true;
             return;
         };
         let link = settlement::link(&statement, height);
@@ -221,6 +228,7 @@ impl Story {
             p.quiet.small {
                 @if let Some(time) = self.stages[0].time { "It began on " (cell::date_time(time)) ". " }
                 "Each time is from another clock. A router remembers its own for a while only."
+                @if self.lacks_credit { " The block that credited it was not found just now." }
             }
         }
     }

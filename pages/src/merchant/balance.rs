@@ -6,7 +6,7 @@ use tributary_reports::times::{DAY_MS, iso};
 
 use super::float::Float;
 use super::takings::{MINUTE_MS, Takings};
-use super::{Shop, payments};
+use super::{Shop, payments, rows};
 use crate::cell;
 use crate::chart::{self, Bar};
 use crate::frame::Live;
@@ -36,7 +36,8 @@ pub async fn page(visit: Visit) -> Outcome {
         let content = html! { section.hero aria-label="Balance" { (balance) p.quiet #on-its-way { (silence) } } };
         return shop.show("Balance", Live::Always, None, &content);
     };
-    let table = payments::table(&shop, newest.into_iter().map(|it| (it.chain, it.entry))).await;
+    let newest = newest.into_iter().map(|it| (it.chain, it.entry)).collect();
+    let (table, reach) = rows::table(&shop, newest).await;
 
     let takings = visit.site.takings.of(id);
     let mut takings = takings.lock().await;
@@ -55,6 +56,7 @@ pub async fn page(visit: Visit) -> Outcome {
         section {
             div.heading { h2 { "Newest payments" } a href={ (shop.url()) "/payments" } { "All payments" } }
             (table.or(payments::none_yet(&shop)))
+            (reach)
         }
     };
     let live = if is_complete && float.is_at_rest() { Live::Events(id) } else { Live::Always };

@@ -6,6 +6,8 @@ pub mod payments;
 pub mod statement;
 pub mod takings;
 
+mod rows;
+
 use maud::{Markup, html};
 use tributary_client::{
     AccountStatus, Balance, MerchantFunds, MerchantTotals, MerchantView, Money,
@@ -19,10 +21,11 @@ use crate::frame::{self, Live, Page, Part};
 use crate::table::Table;
 use crate::visit::{Failure, Outcome, Visit, capital};
 
-const TABS: [(&str, &str); 8] = [
+const TABS: [(&str, &str); 9] = [
     ("", "Balance"),
     ("/payments", "Payments"),
     ("/refunds", "Refunds"),
+    ("/holds", "Holds"),
     ("/payouts", "Payouts"),
     ("/withdrawals", "Withdrawals"),
     ("/statement", "Statement"),
@@ -103,6 +106,8 @@ pub async fn list(visit: Visit) -> Outcome {
     }
     let columns = ["Merchant", "~State", "~>Payments", "~>Received", ">Balance", "!Account"];
     let mut table = Table::new("Merchants", &columns);
+    let ids: Vec<_> = views.iter().take(LIST_ROWS as usize).map(|it| it.account).collect();
+    visit.learn_names(&ids).await;
     for view in views.iter().take(LIST_ROWS as usize) {
         table.push([
             visit.account(view.account).await,

@@ -1,19 +1,17 @@
 //! The lists of a merchant's movements, with search, filters and sums.
 
 use maud::{Markup, Render, html};
-use tributary_client::{
-    Balance, ChainId, HistoryEntry, MovementKind, MovementSums, PaymentCursor, TimeMs,
-};
+use tributary_client::{ChainId, HistoryEntry, MovementKind, MovementSums, PaymentCursor, TimeMs};
 use tributary_reports::times::{parse_end, parse_start};
-use tributary_reports::{PaymentWords, Term, movement_word};
+use tributary_reports::{Term, movement_word};
 
 use super::Shop;
-use crate::cell::{self, Tone};
-use crate::download;
+use super::rows::{kinds, table};
 use crate::explorer::search::Words;
 use crate::frame::{self, Live};
-use crate::table::Table;
+use crate::orders::{self, list as indexed};
 use crate::visit::{Failure, Outcome, Visit, capital};
+use crate::{cell, download, withdrawals};
 
 const PAGE_ROWS: usize = 50;
 const CSV_ROWS_MAX: usize = 10_000;
@@ -25,8 +23,6 @@ const KINDS: [MovementKind; 6] = [
     MovementKind::Deposit,
     MovementKind::Transfer,
 ];
-/// Deposits and transfers to the merchant, in addresses and in the column `kind` of CSV.
-const PAID_IN: &str = "paid in";
 
 /// A list of one kind of movement, and the sentence that explains the kind.
 type Only = (MovementKind, &'static str);
@@ -74,7 +70,8 @@ async fn list(visit: &Visit, tab: &str, only: Option<Only>) -> Outcome {
         ));
     }
     let sums = sums(&shop, &page.entries, cursor.is_none() && page.next.is_none());
-    let table = table(&shop, page.entries).await;
+    let is_cut_short = search.is_some() && cursor.is_none() && page.next.is_some();
+    let (table, reach) = table(&shop, page.entries).await;
     if is_csv {
         return Ok(download::csv(&[&shop.name, &tab.to_lowercase(), &period_name(visit)], &table));
     }
@@ -87,10 +84,13 @@ async fn list(visit: &Visit, tab: &str, only: Option<Only>) -> Outcome {
     };
     let content = html! {
         @if let Some((_, lead)) = only { p.lead { (lead) } }
+        @if let Some((MovementKind::Withdrawal, _)) = only { (requests(&shop).await?) }
         (filters(visit, fixed_kind.is_none()))
+        @if is_cut_short { (with_order_number(&shop).await) }
         (sums)
         (table.or(empty))
         @if let Some(next) = &page.next { p.more { a href=(visit.with("cursor", next)) { "Older" } } }
+        (reach)
     };
     // A search may read a long history, so it is not repeated.
     let live = match page_is_newest(visit) && !is_filtered && fixed_kind.is_none() {
@@ -98,6 +98,32 @@ async fn list(visit: &Visit, tab: &str, only: Option<Only>) -> Outcome {
         false => Live::Never,
     };
     shop.show(tab, live, Some(&table), &content)
+}
+
+/// The withdrawals that have a state. The list below them has all that left the balance.
+async fn requests(shop: &Shop<'_>) -> Outcome<Markup> {
+    let (visit, id) = (shop.visit, shop.view.account);
+    Ok(html! {
+        section.above {
+            div.heading { h2 { "Requests" } (withdrawals::acts::request_button(visit, id)) }
+            (withdrawals::listing(visit, Some(id)).await?.content)
+        }
+        h2 { "Taken from your balance" }
+    })
+}
+
+/// The index finds an old order at once, which a search of the history reaches after many pages.
+async fn with_order_number(shop: &Shop<'_>) -> Markup {
+    let filter = indexed::filter(shop.visit, Some(shop.view.account));
+    let found = indexed::read(shop.visit, &filter, None).await.ok();
+    html! { @if let Some(page) = found.filter(|it| !it.entries.is_empty()) {
+        section.above {
+            h2 { "With exactly this order number" }
+            (indexed::of_index(shop.visit, &page.entries).await)
+            (orders::reach("Order numbers were searched", Some(page.coverage)))
+        }
+        h2 { "Among the newest payments" }
+    } }
 }
 
 /// Under the names that a statement has. The sums of one page of several would mislead.
@@ -130,7 +156,7 @@ fn period(visit: &Visit) -> Outcome<std::ops::Range<TimeMs>> {
 
 fn filters(visit: &Visit, has_kinds: bool) -> Markup {
     html! { form.filters action=(visit.uri.path()) {
-        label.grow { "Reference, customer, amount or id" input type="search" name="q" maxlength="255" value=[visit.text("q")]; }
+        label.grow { "Order, customer, amount or id" input type="search" name="q" maxlength="255" value=[visit.text("q")]; }
         @if has_kinds { label { "Kind" select name="kind" {
             option value="" { "all" }
             @for kind in KINDS.map(movement_word) { option selected[visit.text("kind").as_deref() == Some(kind)] { (kind) } }
@@ -148,48 +174,4 @@ pub fn none_yet(shop: &Shop<'_>) -> Markup {
             " " (cell::command(&format!("tributary pay CUSTOMER {} 2.50", shop.view.account)))
         }
     }
-}
-
-/// The movement's word, and its value in the column `kind` of CSV.
-fn kinds(shop: &Shop<'_>, entry: &HistoryEntry) -> [&'static str; 2] {
-    let words = PaymentWords::of(&entry.payment, &entry.receipt);
-    let is_paid_in =
-        entry.payment.credit == shop.view.account && words.kind != MovementKind::Payment;
-    [words.movement, if is_paid_in { PAID_IN } else { words.movement }]
-}
-
-pub async fn table(
-    shop: &Shop<'_>,
-    entries: impl IntoIterator<Item = (ChainId, HistoryEntry)>,
-) -> Table {
-    let columns =
-        ["Time", "Reference", "~Kind", "~From or to", "~State", ">Amount", "!Id", "+Movement"];
-    let (mut table, view) = (Table::new("Payments", &columns), &shop.view);
-    let hf_chain = shop.visit.client.genesis().hf_chain();
-    for (chain, entry) in entries {
-        let (payment, amount) = (&entry.payment, Balance::from(entry.payment.amount));
-        let (change, other) = match payment.debit == view.account {
-            true => (amount.negated(), payment.credit),
-            false => (amount, payment.debit),
-        };
-        let height = entry.position.height();
-        let is_settled = chain == hf_chain
-            || view.chains.iter().any(|it| it.chain == chain && it.as_of_height >= height);
-        let state = match is_settled {
-            true => cell::state(Tone::Quiet, "in the balance"),
-            false => cell::state(Tone::Waiting, "on its way"),
-        };
-        let [movement, kind] = kinds(shop, &entry);
-        table.push([
-            cell::time(entry.time),
-            cell::payment(payment).with_note((!is_settled).then(|| state.clone())),
-            cell::text(PaymentWords::of(payment, &entry.receipt).shown).with_csv(kind),
-            shop.visit.account(other).await,
-            state,
-            cell::change(&shop.money(change)),
-            cell::text(payment.id),
-            cell::text(movement),
-        ]);
-    }
-    table
 }

@@ -1,6 +1,5 @@
 //! A merchant's statement: to read and print, and to download.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use axum::body::Body;
@@ -93,13 +92,15 @@ fn period(from: &str, to: &str) -> Outcome<Range<TimeMs>> {
 /// As in the API's files, customers appear as ids. If the cluster fails, the download breaks off.
 async fn file(shop: &Shop<'_>, from: &str, to: &str, kind: &FileKind) -> Outcome {
     let (period, place) = (period(from, to)?, shop.visit.caller.long_reply()?);
-    let labels =
-        Labels::new(shop.visit.client.with_deadline(WAIT_DEFAULT), Box::new(BTreeSet::new));
+    let labels = Labels::without_customers(shop.visit.client.with_deadline(WAIT_DEFAULT));
     let period = (Some(period.start), Some(period.end));
-    let opened = StatementFile::open(labels, shop.view.account, period, kind.format).await;
+    let (id, texts) = (shop.view.account, Some(shop.visit.caller.text_source().await));
+    let opened = StatementFile::open_with_texts(labels, id, period, kind.format, texts).await;
     let file = opened.map_err(|error| match error {
         WriteError::Read(error) => failure(error),
-        WriteError::Unfit(_) => Failure::wrong(format!("{error}.")),
+        WriteError::Unfit(_) | WriteError::UnknownCustomer(_) => {
+            Failure::wrong(format!("{error}."))
+        }
         WriteError::Encode(_) | WriteError::Restored => unavailable(error),
     })?;
     let parts = stream::try_unfold((file, place), async |(mut file, place)| {
@@ -116,16 +117,22 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
     let (id, _place) = (shop.view.account, shop.visit.caller.long_reply()?);
     let client = shop.visit.client.with_deadline(WAIT_DEFAULT);
     let mut statement = client.statement(id, period).await.map_err(failure)?;
-    let columns = ["Time in UTC", "~Reference", "~Kind", "~From or to", ">Amount", ">Balance"];
+    let columns = ["Time in UTC", "~Order", "~Kind", "~From or to", ">Amount", ">Balance"];
     let mut table = Table::new("Movements", &columns);
+    let mut rows = Vec::new();
     while statement.count <= ROWS_MAX
-        && let Some((it, balance)) = statement.next().await.map_err(failure)?
+        && let Some(row) = statement.next().await.map_err(failure)?
     {
+        rows.push(row);
+    }
+    let payments: Vec<_> = rows.iter().map(|it| it.0.entry.payment).collect();
+    for ((it, balance), texts) in rows.into_iter().zip(shop.visit.texts(&payments).await) {
+        let kind = cell::text(PaymentWords::of(&it.entry.payment, &it.entry.receipt).movement);
         table.push([
-            cell::text(iso(it.entry.time)[..19].replace('T', " ")),
-            cell::payment(&it.entry.payment),
-            cell::text(PaymentWords::of(&it.entry.payment, &it.entry.receipt).shown),
-            shop.visit.account(it.counterparty).await,
+            cell::text(iso(it.entry.time)[..19].replace('T', " ")).with_note(Some(kind.clone())),
+            cell::payment(&it.entry.payment, &texts),
+            kind,
+            shop.visit.party(it.counterparty).await,
             cell::change(&shop.money(it.change)),
             cell::money(&shop.money(balance)),
         ]);

@@ -1,0 +1,121 @@
+//! A merchant's movements as a table. A page has a shop's words, and a file keeps the ledger's.
+
+use maud::Markup;
+use tributary_client::{AccountId, Amount, Balance, ChainId, HistoryEntry, MovementKind};
+use tributary_reports::PaymentWords;
+
+use super::Shop;
+use crate::cell::{self, Cell, Tone};
+use crate::download;
+use crate::orders::{self, Order};
+use crate::table::Table;
+
+/// Deposits and transfers to the merchant, in addresses and in the column `kind` of CSV.
+const PAID_IN: &str = "paid in";
+const SALES_COLUMNS: [&str; 8] =
+    ["Time", "Order", "~Customer", "~Kind", "~State", "~>Gross", "~>Fee", ">Net"];
+/// For a list without sales.
+const OTHER_COLUMNS: [&str; 8] =
+    ["Time", "Reference", "~From or to", "~Kind", "~State", "!Gross", "!Fee", ">Amount"];
+const FILE_COLUMNS: [&str; 13] = [
+    "Time",
+    "Reference",
+    "Kind",
+    "From or to",
+    "State",
+    "Amount",
+    "Id",
+    "+Movement",
+    "+Reference text",
+    "+Description",
+    "+Gross",
+    "+Fee",
+    "+Refunded",
+];
+
+struct Row {
+    order: Order,
+    other: AccountId,
+    change: Cell,
+    is_settled: bool,
+}
+
+/// The movement's word, and its value in the column `kind` of CSV.
+pub fn kinds(shop: &Shop<'_>, entry: &HistoryEntry) -> [&'static str; 2] {
+    let words = PaymentWords::of(&entry.payment, &entry.receipt);
+    let is_paid_in =
+        entry.payment.credit == shop.view.account && words.kind != MovementKind::Payment;
+    [words.movement, if is_paid_in { PAID_IN } else { words.movement }]
+}
+
+/// With the line that says how far the marks of refunds reach.
+pub async fn table(shop: &Shop<'_>, entries: Vec<(ChainId, HistoryEntry)>) -> (Table, Markup) {
+    let (chains, entries): (Vec<_>, Vec<_>) = entries.into_iter().unzip();
+    let (orders, coverage) = Order::all(shop.visit, entries).await;
+    let has_sales = orders.iter().any(Order::is_sale);
+    let is_file = download::is_csv_wanted(shop.visit);
+    let columns: &[_] = match (is_file, has_sales) {
+        (true, _) => &FILE_COLUMNS,
+        (false, true) => &SALES_COLUMNS,
+        (false, false) => &OTHER_COLUMNS,
+    };
+    let mut table = Table::new("Payments", columns);
+    for (chain, order) in chains.into_iter().zip(orders) {
+        let row = Row::new(shop, chain, order);
+        table.push(if is_file { row.in_file(shop).await } else { row.on_page(shop).await });
+    }
+    (table, orders::reach("Refunds are marked", coverage.filter(|_| has_sales)))
+}
+
+impl Row {
+    fn new(shop: &Shop<'_>, chain: ChainId, order: Order) -> Self {
+        let (payment, view) = (&order.entry.payment, &shop.view);
+        let (amount, height) = (Balance::from(payment.amount), order.entry.position.height());
+        let (change, other) = match payment.debit == view.account {
+            true => (amount.negated(), payment.credit),
+            false => (amount, payment.debit),
+        };
+        let is_settled = chain == shop.visit.client.genesis().hf_chain()
+            || view.chains.iter().any(|it| it.chain == chain && it.as_of_height >= height);
+        Self { order, other, change: cell::change(&shop.money(change)), is_settled }
+    }
+
+    async fn on_page(self, shop: &Shop<'_>) -> Vec<Cell> {
+        let Self { order, other, change, is_settled } = self;
+        let on_its_way = (!is_settled).then(|| cell::state(Tone::Waiting, "on its way"));
+        let (kind, unusual) = (cell::text(order.kind()), order.refund_mark().or(on_its_way));
+        let usual = cell::state(Tone::Quiet, if order.is_sale() { "paid" } else { "booked" });
+        let money = |sum: Amount| cell::money_or_dash(&shop.money(sum));
+        vec![
+            cell::time(order.entry.time),
+            order.link().with_notes([Some(kind.clone()), unusual.clone()]),
+            shop.visit.party(other).await,
+            kind,
+            unusual.unwrap_or(usual),
+            cell::or_none(order.gross(), money),
+            cell::or_none(order.fee(), money),
+            change,
+        ]
+    }
+
+    async fn in_file(self, shop: &Shop<'_>) -> Vec<Cell> {
+        let Self { order, other, change, is_settled } = self;
+        let [movement, kind] = kinds(shop, &order.entry);
+        let money = |sum: Amount| cell::money(&shop.money(sum));
+        vec![
+            cell::time(order.entry.time),
+            cell::text(order.entry.payment.reference),
+            cell::text(kind),
+            shop.visit.account(other).await,
+            cell::text(if is_settled { "in the balance" } else { "on its way" }),
+            change,
+            cell::text(order.entry.payment.id),
+            cell::text(movement),
+            cell::or_none(order.texts.reference_text.as_ref(), cell::text),
+            cell::or_none(order.texts.description.as_ref(), |it| cell::text(it.as_str())),
+            cell::or_none(order.gross(), money),
+            cell::or_none(order.fee(), money),
+            cell::or_none(order.refunded, money),
+        ]
+    }
+}

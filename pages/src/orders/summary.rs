@@ -1,0 +1,131 @@
+//! The upper part of a payment's page: parties, gross, fee, net, refunds, and the shop's own words.
+
+use futures_util::future::join_all;
+use maud::{Markup, Render, html};
+use tributary_client::{AccountClass, AccountId, Amount, Link, OutcomeCode};
+use tributary_database::index::Entry;
+use tributary_database::texts::Metadata;
+
+use super::list::state;
+use super::{Order, reach, related};
+use crate::table::Table;
+use crate::visit::Visit;
+use crate::{cell, frame};
+
+pub async fn facts(visit: &Visit, order: &Order) -> Vec<(&'static str, Markup)> {
+    let payment = &order.entry.payment;
+    let role = |account: AccountId, otherwise| match account.class() {
+        _ if payment.debit.class() == payment.credit.class() => otherwise,
+        AccountClass::User => "Customer",
+        AccountClass::Hf => "Merchant",
+        _ => otherwise,
+    };
+    let mut all = Vec::new();
+    for (account, side) in [(payment.debit, "From"), (payment.credit, "To")] {
+        if visit.own_merchant() != Some(account) {
+            all.push((role(account, side), visit.party(account).await.render()));
+        }
+    }
+    all.push(("Time", cell::date_time(order.entry.time).render()));
+    let link = |id, payer| cell::payment_id(id, payer).render();
+    all.extend(match order.entry.receipt.link() {
+        Some(Link::RefundOf(id)) => Some(("Refund of", link(id, payment.credit))),
+        Some(Link::CaptureOf(id)) => Some(("From the hold", link(id, payment.debit))),
+        _ => None,
+    });
+    all
+}
+
+/// For a sale: its figures, and the button that refunds it.
+pub fn figures(visit: &Visit, order: &Order) -> Markup {
+    let payment = &order.entry.payment;
+    let money = |sum: Option<Amount>| match sum {
+        Some(sum) => cell::money(&visit.client.money(sum, payment.asset)).render(),
+        None => html! { span.quiet { "not known" } },
+    };
+    let has_shares = order.legs.len() > 2 && !order.is_share();
+    let figures = [
+        ("Gross", money(order.gross())),
+        (if has_shares { "Fee and other shares" } else { "Fee" }, money(order.fee())),
+        ("Net", money(Some(payment.amount))),
+        ("Refunded", money(order.refunded)),
+    ];
+    let has_rest = order.refunded.is_some_and(|it| it < payment.amount);
+    html! { @if order.is_sale() {
+        div.figures { (frame::facts(&figures)) }
+        p.actions { @if has_rest && super::refund::is_allowed(visit, payment) {
+            a.button href=(cell::act_url(payment, "refund")) { "Refund" }
+        } }
+    } }
+}
+
+/// Refunds, captures, legs and metadata, as far as it has any.
+pub async fn sections(visit: &Visit, order: &Order) -> Markup {
+    let (mut found, coverage) = match order.entry.receipt.code {
+        code if order.is_sale() || code == OutcomeCode::Held => {
+            related(visit, std::slice::from_ref(&order.entry)).await
+        }
+        _ => (Vec::new(), None),
+    };
+    let found = found.pop().unwrap_or_default();
+    let is_refunded = order.refund_mark().is_some() || !found.refunds.is_empty();
+    html! {
+        @if is_refunded { section {
+            h2 { "Refunds" }
+            (followers(visit, "Refunds", &found.refunds).or("They are not listed just now. The sum above includes them."))
+            @if found.is_cut { p.quiet.small { "There are more than this page shows." } }
+            @else { (reach("This list is complete", coverage)) }
+        } }
+        @if !found.captures.is_empty() { section {
+            h2 { "Captures" }
+            (followers(visit, "Captures", &found.captures))
+            (reach("Amounts are without fees. This list is complete", coverage))
+        } }
+        @if order.legs.len() > 1 && visit.own_merchant().is_none() { (legs(visit, order).await) }
+        (metadata(order.texts.metadata.as_ref()))
+    }
+}
+
+fn followers(visit: &Visit, name: &'static str, entries: &[Entry]) -> Table {
+    let mut table = Table::new(name, &["Time", "State", ">Amount"]);
+    for Entry { time, payment, outcome, .. } in entries {
+        table.push([
+            cell::time(*time).linked(&cell::payment_url(payment.id, payment.debit)),
+            state(*outcome),
+            cell::money(&visit.client.money(payment.amount, payment.asset)),
+        ]);
+    }
+    table
+}
+
+async fn legs(visit: &Visit, order: &Order) -> Markup {
+    let reads = order.legs.iter().map(|it| visit.client.refunded_if_kept(it, order.entry.time));
+    let sums = join_all(Vec::from_iter(reads)).await;
+    let mut table = Table::new("Shares", &["Merchant", "~Payment", ">Refunded", ">Share"]);
+    let mut has_rest = false;
+    for (leg, refunded) in order.legs.iter().zip(sums) {
+        let refunded = refunded.ok().flatten();
+        let money = |sum: Amount| cell::money(&visit.client.money(sum, leg.asset));
+        has_rest |= refunded.is_some_and(|it| it < leg.amount);
+        table.push([
+            visit.party(leg.credit).await,
+            cell::payment_id(leg.id, leg.debit),
+            cell::or_none(refunded, money),
+            money(leg.amount),
+        ]);
+    }
+    let may_refund = order.legs.iter().all(|it| super::refund::is_allowed(visit, it));
+    html! { section {
+        h2 { "Who got what" }
+        (table)
+        @if has_rest && may_refund { p.actions {
+            a.button href=(cell::act_url(&order.entry.payment, "refund-all")) { "Refund the whole order" }
+        } }
+    } }
+}
+
+pub fn metadata(metadata: Option<&Metadata>) -> Markup {
+    let pairs = metadata.into_iter().flat_map(|it| it.iter());
+    let pairs: Vec<_> = pairs.map(|(key, it)| (key.as_str(), html! { bdi { (it) } })).collect();
+    html! { @if !pairs.is_empty() { section.metadata { h2 { "Metadata" } (frame::facts(&pairs)) } } }
+}
