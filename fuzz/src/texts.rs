@@ -5,6 +5,7 @@ use std::fmt::{Debug, Display};
 use std::str::FromStr;
 
 use tributary_client::{DocumentFingerprint, EventCursor, Salt, ShortId};
+use tributary_import::names::account_of;
 use tributary_ledger::Balance;
 use tributary_transport::Identity;
 use tributary_types::hash::parse_hex;
@@ -26,6 +27,12 @@ pub(crate) fn check(bytes: &[u8]) {
     if let Some(account) = same_value::<AccountId>(text) {
         assert!(account.to_string().eq_ignore_ascii_case(text), "two texts parse to one account");
         one_encoding::<AccountId>(&account.to_bytes());
+    }
+    same_value::<tributary_reports::customers::CustomerCursor>(text);
+    if let Ok(tributary_gateway::Account::Name(name)) = text.parse() {
+        let (imported, stored) = account_of(text).expect("the import takes each name of the API");
+        assert_eq!(name, imported);
+        assert!(stored.is_none_or(|it| !it.contains(char::is_control)));
     }
     same_value::<Amount>(text);
     same_text::<Balance>(text);
@@ -73,6 +80,8 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         "340282366920938463463374607431768211455".to_owned(),
         "-15".to_owned(),
         "GBP".to_owned(),
+        "Caf\u{e9}  Zoe\u{308}".to_owned(),
+        format!("1-1000.{}", user(&WORLD.genesis, "alice", ONE)),
         "de64a480d77cb3aa".to_owned(),
         "1_1.17.0_2.40.3.9.10881075135287631817".to_owned(),
         "tributary:router/1/router-1".to_owned(),

@@ -9,12 +9,14 @@ use std::str::FromStr;
 use tributary_client::{
     AccountClass, AccountId, AccountName, AskError, AssetCode, AssetId, Client, ResolveError,
 };
+use tributary_database::names::{is_derived, is_meant_as_id, name_of_text};
 
 use crate::caller::{Caller, not_its_merchant};
 use crate::catalogue::Code;
 use crate::problem::Problem;
 
-/// A name at the gateway's institution, or the id of an account of any.
+/// A name at the gateway's institution, or the id of an account of any. Other text, such as a UUID,
+/// stands for the name that the import derives from it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Account {
     Name(AccountName),
@@ -26,10 +28,24 @@ impl FromStr for Account {
 
     /// Every id is longer than any name.
     fn from_str(text: &str) -> Result<Self, String> {
-        if text.len() <= AccountName::BYTES_MAX {
-            return text.parse().map(Self::Name).map_err(|error| error.to_string());
+        if text.len() <= AccountName::BYTES_MAX
+            && let Ok(name) = text.parse()
+        {
+            return Ok(Self::Name(name));
         }
-        text.parse().map(Self::Id).map_err(|error| format!("{error}, and too long for a name"))
+        if is_meant_as_id(text) {
+            return text.parse().map(Self::Id).map_err(|error| error.to_string());
+        }
+        name_of_text(text).map(|(name, _)| Self::Name(name))
+    }
+}
+
+impl Account {
+    pub(crate) const fn name(self) -> Option<AccountName> {
+        match self {
+            Self::Name(name) => Some(name),
+            Self::Id(_) => None,
+        }
     }
 }
 
@@ -60,7 +76,7 @@ impl Caller {
         }
     }
 
-    async fn account_of(
+    pub(crate) async fn account_of(
         &self,
         class: AccountClass,
         account: Account,
@@ -77,7 +93,10 @@ impl Caller {
             return Ok(known);
         }
         let found = Box::pin(self.find(class, name)).await?;
-        found.ok_or_else(|| Code::UnknownAccount.because(format!("no {what} is named {name}")))
+        found.ok_or_else(|| {
+            let hint = if is_derived(&name) { "by the text whose hash is " } else { "" };
+            Code::UnknownAccount.because(format!("no {what} is named {hint}{name}"))
+        })
     }
 
     async fn find(

@@ -9,14 +9,18 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 use tributary_client::{AccountClass, AccountId, AccountName, AskError, ChainId, Client};
 
 use self::cache::NameCache;
 use crate::limits::{NAME_JOIN_TIME, NAMES_MAX};
 
+/// Openings that write their name into the database at once. Further ones leave it in a file.
+const DIRECT_WRITES_MAX: usize = 2;
+
 pub struct Names {
     pub known: NameCache,
+    pub direct_writes: Semaphore,
     lookups: Mutex<Lookups>,
 }
 
@@ -33,7 +37,11 @@ type Found = Result<Option<AccountId>, AskError>;
 
 impl Default for Names {
     fn default() -> Self {
-        Self { known: NameCache::new(NAMES_MAX), lookups: Mutex::default() }
+        Self {
+            known: NameCache::new(NAMES_MAX),
+            direct_writes: Semaphore::new(DIRECT_WRITES_MAX),
+            lookups: Mutex::default(),
+        }
     }
 }
 

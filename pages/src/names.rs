@@ -1,109 +1,63 @@
 //! The names of accounts and validators. Where a name is not known, pages show the id or number.
 
-use std::collections::BTreeSet;
-use std::io;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use dashmap::DashMap;
-use tokio::sync::{MappedMutexGuard, Mutex, MutexGuard};
-use tokio::task::block_in_place;
+use tokio::sync::Mutex;
 use tributary_client::{
     AccountClass, AccountId, AccountName, AssetId, Balance, BlockProof, ChainId, Client, Money,
 };
-use tributary_gateway::GatewaySettings;
-use tributary_reports::display_names::{self, DisplayNames};
-use tributary_reports::{Labels, read_customer_names};
+use tributary_database::names::{Filter, account_of};
+use tributary_gateway::Api;
+use tributary_reports::{ISSUER, Labels, NameBook};
 
 use crate::cell::{self, Cell};
 use crate::visit::Visit;
 
-/// The files of names are read again if they have changed, but not more often than this.
-const FILES_INTERVAL: Duration = Duration::from_secs(10);
 /// Without it, each row of a table would wait for a chain that is down.
 const UNANSWERED_PAUSE: Duration = Duration::from_secs(5);
 /// One more makes the gateway forget all.
 const MERCHANTS_MAX: usize = 100_000;
 
 pub struct Names {
-    client: Client,
-    customers_file: Option<PathBuf>,
-    display_directory: Option<PathBuf>,
-    stored: Mutex<Option<Stored>>,
+    book: NameBook,
     merchants: DashMap<AccountId, String>,
     /// When the HF chain last failed to tell a name.
     unanswered: Mutex<Option<Instant>>,
 }
 
-/// The content of the two files.
-struct Stored {
-    labels: Labels,
-    display: DisplayNames,
-    changed: [Option<SystemTime>; 2],
-    checked: Instant,
+/// What the database has told one request. Nothing outlives it, so an erasure shows at once.
+#[derive(Default)]
+pub struct KnownNames {
+    labels: DashMap<AccountId, Option<String>>,
+    has_failed: AtomicBool,
 }
 
 impl Names {
-    pub fn new(client: &Client, settings: &GatewaySettings) -> Self {
-        let (stored, merchants, unanswered) = Default::default();
-        let (customers_file, display_directory) =
-            (settings.customer_names.clone(), settings.display_names.clone());
+    pub fn new(api: &Arc<Api>) -> Self {
         Self {
-            client: client.clone(),
-            customers_file,
-            display_directory,
-            stored,
-            merchants,
-            unanswered,
+            book: api.name_book.clone(),
+            merchants: DashMap::new(),
+            unanswered: Mutex::default(),
         }
     }
 
-    /// `None` if only the id is known.
-    pub async fn of(&self, client: &Client, account: AccountId) -> Option<String> {
-        let name = match account.class() {
-            AccountClass::Hf => self.of_merchant(client, account).await?,
-            _ => self.stored().await.labels.of(account).await.ok()?,
-        };
-        let display = &self.stored().await.display;
-        let shown = name.parse().ok().and_then(|name| display.get(&name).cloned());
-        shown.or(Some(name).filter(|name| *name != account.to_string()))
-    }
-
-    /// The accounts whose display name contains a text in small letters.
+    /// The account that the text names, and those with a display name whose texts contain it.
     pub async fn displayed_as(&self, text: &str, count: usize) -> Vec<AccountName> {
-        let display = &self.stored().await.display;
-        display
-            .iter()
-            .filter(|it| it.1.to_lowercase().contains(text))
-            .map(|it| *it.0)
-            .take(count)
-            .collect()
-    }
-
-    async fn stored(&self) -> MappedMutexGuard<'_, Stored> {
-        let mut stored = self.stored.lock().await;
-        if stored.as_ref().is_none_or(|it| it.checked.elapsed() >= FILES_INTERVAL) {
-            let display_file =
-                self.display_directory.as_ref().map(|it| it.join(display_names::FILE));
-            let changed = [&self.customers_file, &display_file]
-                .map(|it| it.as_ref()?.metadata().ok()?.modified().ok());
-            let known = stored.take().filter(|it| it.changed == changed);
-            // A million names take seconds. Meanwhile another thread serves the API.
-            let known = known.unwrap_or_else(|| block_in_place(|| self.read(changed)));
-            *stored = Some(Stored { checked: Instant::now(), ..known });
+        let filter = Filter { text: Some(text.to_owned()), metadata: None, has_display_name: true };
+        let mut names =
+            Vec::from_iter(account_of(text).ok().filter(|it| it.1.is_some()).map(|it| it.0));
+        for class in [AccountClass::Hf, AccountClass::User] {
+            match self.book.search(class, &filter, None, count).await {
+                Ok(page) => names.extend(page.found.iter().filter_map(|it| it.1.name)),
+                Err(error) => tracing::debug!("display names are not searched: {error}"),
+            }
         }
-        MutexGuard::map(stored, |it| it.as_mut().expect("it was just read"))
-    }
-
-    fn read(&self, changed: [Option<SystemTime>; 2]) -> Stored {
-        let file = self.customers_file.clone();
-        let mut labels = Labels::new(
-            self.client.clone(),
-            Box::new(move || read_or_warn(&file, read_customer_names)),
-        );
-        labels.read_customers();
-        let display = read_or_warn(&self.display_directory, display_names::read);
-        Stored { labels, display, changed, checked: Instant::now() }
+        names.sort_unstable();
+        names.dedup();
+        names
     }
 
     async fn of_merchant(&self, client: &Client, account: AccountId) -> Option<String> {
@@ -118,8 +72,7 @@ impl Names {
             return None;
         };
         let name = profile?.name;
-        let label =
-            Labels::new(client.clone(), Box::new(BTreeSet::new)).of_merchant(account, name).await;
+        let label = Labels::without_customers(client.clone()).of_merchant(account, name).await;
         if self.merchants.len() >= MERCHANTS_MAX {
             self.merchants.clear();
         }
@@ -128,18 +81,38 @@ impl Names {
     }
 }
 
-fn read_or_warn<T: Default>(path: &Option<PathBuf>, read: fn(&Path) -> io::Result<T>) -> T {
-    let warn = |error: &io::Error| tracing::warn!("pages lack the names in {path:?}: {error}");
-    path.as_deref().and_then(|path| read(path).inspect_err(warn).ok()).unwrap_or_default()
-}
-
 impl Visit {
-    /// A merchant's key learns no customer's name, as in the API.
-    pub async fn name(&self, account: AccountId) -> Option<String> {
-        if self.own_merchant().is_some() && account.class() == AccountClass::User {
-            return None;
+    /// Reads the names of a table in one query, as far as the reader may see them.
+    pub async fn learn_names(&self, accounts: &[AccountId]) {
+        let (known, mut new) = (&self.known_names, accounts.to_vec());
+        new.retain(|it| !known.labels.contains_key(it));
+        if new.is_empty() || self.lacks_names() {
+            return;
         }
-        self.site.names.of(&self.client, account).await
+        let Ok(found) = self.site.api.party_names(self.own_merchant(), &new).await else {
+            return known.has_failed.store(true, Ordering::Relaxed);
+        };
+        for id in new {
+            known.labels.insert(id, found.get(id).and_then(|it| it.label()).map(str::to_owned));
+        }
+    }
+
+    /// Whether the database has failed during this request.
+    pub fn lacks_names(&self) -> bool {
+        self.known_names.has_failed.load(Ordering::Relaxed)
+    }
+
+    /// `None` if only the id is known.
+    pub async fn name(&self, account: AccountId) -> Option<String> {
+        if account.class() == AccountClass::Issuer {
+            return (account.institution() == self.client.institution()).then(|| ISSUER.to_owned());
+        }
+        self.learn_names(&[account]).await;
+        let stored = self.known_names.labels.get(&account).and_then(|it| it.value().clone());
+        match (stored, account.class()) {
+            (None, AccountClass::Hf) => self.site.names.of_merchant(&self.client, account).await,
+            (stored, _) => stored,
+        }
     }
 
     /// It leads to the account if the key may read that.

@@ -9,6 +9,7 @@ use tributary_client::{
     AccountClass, AccountName, AccountStatus, Action, AmountText, AssetCode, AssetId, Client,
     FloatPolicy, NewUser, PublicKey, SetFloat, operation, status_change,
 };
+use tributary_database::names::{NewName, name_of_text};
 
 use super::{amount, apply, currency, definite, word};
 use crate::exit::WrongUsage;
@@ -81,8 +82,9 @@ pub enum StatusCommand {
 
 #[derive(Debug, Args)]
 pub struct NewAccount {
-    /// Up to 32 ASCII characters without blanks.
-    name: AccountName,
+    /// Up to 32 ASCII characters without blanks. Any other text names the account by its hash.
+    #[arg(value_parser = name_of_text)]
+    name: (AccountName, Option<String>),
     /// Its currency, such as GBP. It never changes.
     #[arg(long, alias = "asset", value_parser = names::parse_currency)]
     currency: AssetCode,
@@ -107,13 +109,18 @@ pub async fn accounts(
     let Found { id, asset, label } = match command {
         AccountChange::Open { account, owner, purpose } => {
             let (name, asset) =
-                (account.name, check_new(client, &account, AccountClass::User).await?);
+                (account.name.0, check_new(client, &account, AccountClass::User).await?);
             if let Some(purpose) = purpose {
                 super::shape::check_purpose(client, purpose).await?;
             }
             let user = NewUser { name, asset, owner, purpose };
             let id = definite(client.admin().open_users(&[user]).await.remove(0))?;
-            customers::remember(root, [name]);
+            customers::remember(
+                client,
+                root,
+                vec![NewName { display_name: account.name.1, ..NewName::customer(name) }],
+            )
+            .await;
             Found { id, asset, label: name.to_string() }
         }
         AccountChange::Status(command) => {
@@ -141,11 +148,13 @@ pub async fn merchants(
     command: MerchantChange,
     format: Format,
 ) -> Result<()> {
+    let mut opened = None;
     let (account, change) = match command {
         MerchantChange::Open { account, float, low_mark } => {
             let (name, asset) =
-                (account.name, check_new(client, &account, AccountClass::Hf).await?);
+                (account.name.0, check_new(client, &account, AccountClass::Hf).await?);
             let float = float_policy(client, asset, &float, &low_mark).await?;
+            opened = Some(NewName { display_name: account.name.1, ..NewName::merchant(name) });
             (
                 client.place_merchant(&name, asset),
                 client.admin().merchant_opening(&name, asset, float),
@@ -164,6 +173,9 @@ pub async fn merchants(
     };
     apply(client, change).await?;
     let merchant = client.settled_merchant(account).await.context(DONE)?.context(DONE)?.value;
+    if let Some(new) = opened {
+        customers::remember(client, root, vec![new]).await;
+    }
     let (asset, float) = (merchant.asset, merchant.float);
     let document = json!({
         "name": merchant.name,
@@ -193,7 +205,7 @@ const DONE: &str = "the change was made, but the account cannot be read";
 
 /// Checks that the name would stand for this account alone. Returns its asset.
 async fn check_new(client: &Client, account: &NewAccount, class: AccountClass) -> Result<AssetId> {
-    let name = &account.name;
+    let name = &account.name.0;
     if name.as_str() == ISSUER {
         bail!("{ISSUER} stands for the account by which money enters: choose another name");
     }

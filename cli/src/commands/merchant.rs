@@ -10,9 +10,10 @@ use tributary_client::{AccountStatus, Balance, Client, MerchantReport, MerchantT
 use super::verify::{Proof, write};
 use super::{currency, word};
 use crate::exit::tell;
-use crate::names::{Found, Name, display, find_merchant, labels};
+use crate::names::{Found, Name, find_merchant, labels, profile};
 use crate::output::{Extended, Format, Rows, cells, movement_cell, print, print_line, quoted};
 use crate::times::{Period, iso};
+use tributary_reports::texts::shown_reference;
 use tributary_reports::{Line, Term, sum_lines};
 
 const COLUMNS: &[&str] = &[
@@ -32,9 +33,10 @@ const COLUMNS: &[&str] = &[
 ];
 const IN_TABLE: &[&str] =
     &["chain", "received", "refunded", "on_its_way", "waiting_refunds", "settled_at"];
-const HISTORY_COLUMNS: [&str; Line::COLUMNS.len() + 1] = {
+const HISTORY_COLUMNS: [&str; Line::COLUMNS.len() + 1 + Line::TEXT_COLUMNS.len()] = {
     let mut all = ["movement"; _];
     all.split_at_mut(Line::COLUMNS.len()).0.copy_from_slice(Line::COLUMNS);
+    all.split_at_mut(Line::COLUMNS.len() + 1).1.copy_from_slice(&Line::TEXT_COLUMNS);
     all
 };
 const HISTORY_IN_TABLE: &[&str] =
@@ -89,29 +91,32 @@ pub async fn run(
         "time_ms": report.merchant.time,
         "in_flight": in_flight,
     });
-    let display_name = display::of(root, name);
+    let profile = profile::read(client, root, found.id).await;
     let mut more = json!({
         "currency": currency(client, merchant.asset),
         "paid_out": totals.paid_out,
         "paid_in": totals.paid_in,
         "on_its_way": report.on_its_way(),
         "time_iso": iso(report.merchant.time),
-        "display_name": display_name,
         "available": report.available(),
         "float": report.float(),
     });
+    profile::extend_json(&mut more, found.id, &profile);
     if arguments.history.is_some() || arguments.period.is_given() {
         let lines = history(client, root, &found, arguments).await?;
         rows = Rows::new(&HISTORY_COLUMNS).in_table(HISTORY_IN_TABLE);
         for line in &lines {
             let mut cells = line.cells();
             cells.push(movement_cell(line.words, format));
-            rows.push(cells);
+            cells.extend(line.text_cells());
+            let reference = shown_reference(&line.movement.entry.payment, &line.texts);
+            let in_table = (format == Format::Table).then(|| ("reference", reference.into()));
+            rows.push_named(HISTORY_COLUMNS.into_iter().zip(cells).chain(in_table));
         }
         more["history"] = lines.iter().map(Line::json).collect();
     }
     if format == Format::Table {
-        display_name.map_or(Ok(()), |text| print_line!("{text}"))?;
+        profile::print_head(&profile)?;
         explain(client, name, &report)?;
     }
     print(format, &rows, &Extended { first, more })
@@ -132,8 +137,14 @@ async fn history(
         ));
     }
     let (mut labels, mut lines) = (labels(client, root), Vec::new());
-    for movement in movements.into_iter().take(count) {
-        lines.push(Line::of(&mut labels, movement).await?);
+    let parties: Vec<_> = movements.iter().map(|it| it.counterparty).collect();
+    labels.prefetch(&parties).await;
+    let payments: Vec<_> = movements.iter().take(count).map(|it| it.entry.payment).collect();
+    for (movement, texts) in movements.into_iter().zip(super::texts::of_all(root, &payments).await)
+    {
+        let mut line = Line::of(&mut labels, movement).await?;
+        line.texts = texts;
+        lines.push(line);
     }
     Ok(lines)
 }

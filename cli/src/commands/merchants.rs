@@ -6,13 +6,15 @@ use anyhow::Result;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{Client, MerchantFunds, MerchantTotals, MerchantView};
+use tributary_database::names::Change;
 use tributary_loadtest::is_loadtest_name;
 
 use super::manage::{self, MerchantChange};
 use super::merchant::{self, MerchantArguments};
 use super::statement::{self, StatementArguments};
 use super::{currency, word};
-use crate::names::{display, labels};
+use crate::names::profile::{self, UpdateArguments};
+use crate::names::{Name, customers, find_merchant, labels};
 use crate::output::{Extended, Format, Rows, cells, print};
 
 const COLUMNS: &[&str] = &[
@@ -54,6 +56,19 @@ pub enum MerchantsCommand {
     Statement(StatementArguments),
     #[command(flatten)]
     Change(MerchantChange),
+    /// Set a merchant's display name, description or metadata, or what it sees of customers.
+    Update {
+        #[command(flatten)]
+        texts: UpdateArguments,
+        /// Whether it may see its customers' names and metadata. At first it may not.
+        #[arg(long, value_name = "BOOL")]
+        sees_customers: Option<bool>,
+    },
+    /// Erase a merchant's display name, description and metadata. The account stays.
+    Erase {
+        /// Its name or id.
+        name: Name,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -76,6 +91,20 @@ pub async fn run(
         MerchantsCommand::List(it) => list(client, root, &it, format).await,
         MerchantsCommand::Show(it) => merchant::run(client, root, &it, format).await,
         MerchantsCommand::Statement(it) => statement::run(client, root, &it, format).await,
+        MerchantsCommand::Update { texts, sees_customers } => {
+            let found = find_merchant(client, root, &texts.name).await?;
+            profile::update(
+                client,
+                root,
+                &found,
+                Change { sees_customers, ..texts.change()? },
+                format,
+            )
+            .await
+        }
+        MerchantsCommand::Erase { name } => {
+            profile::erase(client, root, &find_merchant(client, root, &name).await?).await
+        }
         MerchantsCommand::Change(it) => manage::merchants(client, root, it, format).await,
     }
 }
@@ -97,10 +126,9 @@ pub async fn list(
         _ => a.name.cmp(&b.name),
     });
     let mut labels = labels(client, root);
-    let display_names = display::read(root);
-    let display_name = |it: &MerchantView| {
-        display_names.get(&it.name).filter(|_| it.account.institution() == client.institution())
-    };
+    let ids: Vec<_> = merchants.iter().map(|it| it.account).collect();
+    let profiles = customers::profiles(client, root, &ids).await;
+    let display_name = |it: &MerchantView| profiles.get(it.account)?.display_name.as_ref();
     let has_none = !merchants.iter().any(|it| display_name(it).is_some());
     let in_table = &IN_TABLE[..IN_TABLE.len() - usize::from(has_none)];
     let (mut rows, mut documents) =

@@ -1,17 +1,20 @@
 //! `accounts`: its verbs, and one customer's account with its newest payments.
 
+mod list;
+
 use std::path::Path;
 
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{AccountId, ChainId, Client, HistoryEntry};
-use tributary_reports::{PaymentWords, PresentPayment};
+use tributary_reports::{PaymentWords, PresentPayment, texts};
 
 use super::manage::{self, AccountChange};
 use super::signers::{self, SignersCommand};
 use super::{currency, if_known, payment_cells, word};
-use crate::names::{Found, HurriedLabels, Name, display, find_customer};
+use crate::names::profile::{self, UpdateArguments};
+use crate::names::{Found, HurriedLabels, Name, find_customer};
 use crate::output::{Extended, Format, Rows, print, print_line};
 use crate::times::{Period, iso};
 
@@ -32,16 +35,29 @@ const COLUMNS: &[&str] = &[
     "type",
     "belongs_to",
     "movement",
+    "reference_text",
+    "description",
+    "metadata",
+    "texts",
 ];
 const IN_TABLE: &[&str] =
     &["time", "movement", "payer", "payee", "amount", "outcome", "reference", "position", "id"];
 
 #[derive(Debug, Subcommand)]
 pub enum AccountsCommand {
+    /// List or search your customers.
+    List(list::ListArguments),
     /// Show one customer's account and its newest payments.
     Show(AccountArguments),
     #[command(flatten)]
     Change(AccountChange),
+    /// Set a customer's display name, description or metadata.
+    Update(UpdateArguments),
+    /// Erase a customer's name and texts, and those of its payments. The account stays.
+    Erase {
+        /// Its name or id.
+        name: Name,
+    },
     #[command(flatten)]
     Keys(SignersCommand),
 }
@@ -64,6 +80,14 @@ pub async fn run(
     format: Format,
 ) -> Result<()> {
     match command {
+        AccountsCommand::List(it) => list::run(client, root, it, format).await,
+        AccountsCommand::Update(it) => {
+            let found = find_customer(client, root, &it.name).await?;
+            profile::update(client, root, &found, it.change()?, format).await
+        }
+        AccountsCommand::Erase { name } => {
+            profile::erase(client, root, &find_customer(client, root, &name).await?).await
+        }
         AccountsCommand::Show(it) => show(client, root, &it, format).await,
         AccountsCommand::Keys(it) => signers::run(client, root, it, format).await,
         AccountsCommand::Change(it) => manage::accounts(client, root, it, format).await,
@@ -84,9 +108,9 @@ async fn show(
     let (rows, entries) = history(client, root, &customer, entries, format).await?;
     let (account, chain) = (&found.value, found.chain);
     let holds = if_known(client.holds(id, None).await)?.flatten().map(|holds| holds.value);
-    let display_name = display::of(root, name);
+    let profile = profile::read(client, root, id).await;
     if format == Format::Table {
-        display_name.as_ref().map_or(Ok(()), |text| print_line!("{text}"))?;
+        profile::print_head(&profile)?;
         print_line!("{name} ({id}), {}", word(account.status))?;
         let (balance, time) = (client.money(account.balance, account.asset), iso(found.time));
         print_line!("balance {balance} as of block {} of chain {chain}, {time}", found.height)?;
@@ -110,7 +134,8 @@ async fn show(
     });
     let (held, available) = holds.map(|holds| (holds.held, holds.available)).unzip();
     let currency = currency(client, account.asset);
-    let more = json!({ "currency": currency, "held": held, "available": available, "display_name": display_name });
+    let mut more = json!({ "currency": currency, "held": held, "available": available });
+    profile::extend_json(&mut more, id, &profile);
     print(format, &rows, &Extended { first, more })
 }
 
@@ -125,6 +150,9 @@ async fn history(
     let present = PresentPayment::list(client, entries.clone()).await?;
     let mut present = present.into_iter().peekable();
     let mut labels = HurriedLabels::new(client, root);
+    let payments: Vec<_> = entries.iter().map(|it| it.1.payment).collect();
+    let parties: Vec<_> = payments.iter().flat_map(|it| [it.debit, it.credit]).collect();
+    labels.prefetch(&parties).await;
     let own_or_id = |side: AccountId| match side == customer.id {
         true => customer.label.clone(),
         false => side.to_string(),
@@ -134,14 +162,16 @@ async fn history(
         false => labels.of(side).await,
     };
     let (mut rows, mut documents) = (Rows::new(COLUMNS).in_table(IN_TABLE), Vec::new());
-    for (chain, entry) in entries {
+    for ((chain, entry), texts) in
+        entries.into_iter().zip(super::texts::of_all(root, &payments).await)
+    {
         let payment = entry.payment;
         let (payer, payee) = (label(payment.debit).await, label(payment.credit).await);
         let (time, position) = (iso(entry.time), entry.position.to_string());
         let words = PaymentWords::of(&payment, &entry.receipt);
         let row = present.next_if(|it| it.entry == entry);
         let outcome = row.as_ref().map_or(entry.receipt.code, |it| it.outcome);
-        let more = json!({
+        let mut more = json!({
             "payer": payer,
             "payee": payee,
             "time_iso": time,
@@ -152,6 +182,7 @@ async fn history(
             "movement": words.movement,
             "outcome": outcome,
         });
+        texts::add_to(&mut more, &texts);
         if row.is_some() {
             let mut cells = vec![
                 ("id", payment.id.to_string().into()),
@@ -162,6 +193,10 @@ async fn history(
             cells.extend(payment_cells::of_payment(client, &payment, &payer, &payee));
             cells.extend(payment_cells::of_place(entry.time, entry.position));
             cells.extend(payment_cells::of_words(words, format));
+            cells.extend(texts::named_cells(&texts));
+            if format == Format::Table {
+                cells.push(("reference", texts::shown_reference(&payment, &texts).into()));
+            }
             rows.push_named(cells);
         }
         documents.push(Extended { first: entry, more });

@@ -1,42 +1,70 @@
-//! The names of the customers that were opened from this directory, one on each line of a file.
+//! The names of accounts, in the directory's database.
 //!
-//! A chain has only a hash of a customer's name. With this file, tables show names instead of ids.
-//! No payment depends on it, so a failure is a warning.
+//! A chain has only a hash of a customer's name. With the database, tables show names instead of
+//! ids. No payment depends on it, so a failure is a warning.
 
-use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use tributary_client::{AccountName, Client};
-use tributary_reports::Labels;
+use anyhow::{Context as _, Result};
+use tributary_client::{AccountClass, AccountId, Client, ClientConfig};
+use tributary_database::Database;
+use tributary_database::names::{Filter, NewName, Profiles};
+use tributary_reports::{Labels, NameBook};
 
-use crate::cluster::files::PRIVATE_MODE;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 
-pub fn read(root: &Path) -> BTreeSet<AccountName> {
-    let path = Layout::new(root).customer_names();
-    tributary_reports::read_customer_names(&path).unwrap_or_else(|error| {
-        tell(&format!("warning: cannot read {}: {error}", path.display()));
-        BTreeSet::new()
-    })
+/// The customers among which a mistyped name is looked for.
+const COMPARED_NAMES_MAX: usize = 10_000;
+
+pub fn book(client: &Client, root: &Path) -> Result<NameBook> {
+    Ok(NameBook::new(crate::database::open(root)?, client.institution(), root.to_owned()))
 }
 
-pub fn remember(root: &Path, names: impl IntoIterator<Item = AccountName>) {
-    let known = read(root);
-    let new = names.into_iter().filter(|name| !known.contains(name));
-    let lines: String = new.map(|name| format!("{name}\n")).collect();
-    let path = Layout::new(root).customer_names();
-    let file = File::options().append(true).create(true).mode(PRIVATE_MODE).open(&path);
-    if let Err(error) = file.and_then(|mut file| file.write_all(lines.as_bytes())) {
-        tell(&format!("warning: cannot write {}, so tables show ids: {error}", path.display()));
+/// For commands that work while the cluster is down.
+pub fn offline_book(root: &Path, database: Database) -> Result<NameBook> {
+    let config = ClientConfig::load(&Layout::new(root).client());
+    let config = config.with_context(|| format!("{} holds no cluster", root.display()))?;
+    Ok(NameBook::new(database, config.institution(), root.to_owned()))
+}
+
+pub async fn take_over(root: &Path, database: &Database) -> Result<()> {
+    offline_book(root, database.clone())?.take_over().await
+}
+
+pub async fn remember(client: &Client, root: &Path, names: Vec<NewName>) {
+    or_warn(async { book(client, root)?.remember(names).await }.await);
+}
+
+pub fn labels(client: &Client, root: &Path) -> Labels {
+    let labels = Labels::without_customers(client.clone());
+    match or_warn(book(client, root).map(Some)) {
+        Some(book) => labels.with_names(book),
+        None => labels,
     }
 }
 
-/// With the names of the customers that were opened from this directory.
-pub fn labels(client: &Client, root: &Path) -> Labels {
-    let root = root.to_owned();
-    Labels::new(client.clone(), Box::new(move || read(&root)))
+pub async fn profiles(client: &Client, root: &Path, accounts: &[AccountId]) -> Profiles {
+    or_warn(async { Ok(book(client, root)?.of_accounts(accounts).await?) }.await)
+}
+
+/// For a suggestion.
+pub async fn some_names(client: &Client, root: &Path) -> Vec<String> {
+    let read = async {
+        Ok(book(client, root)?
+            .search(AccountClass::User, &Filter::default(), None, COMPARED_NAMES_MAX)
+            .await?)
+    };
+    or_warn(read.await)
+        .found
+        .iter()
+        .filter_map(|it| it.1.name_as_sent().map(str::to_owned))
+        .collect()
+}
+
+fn or_warn<T: Default>(result: Result<T>) -> T {
+    result.unwrap_or_else(|error| {
+        tell(&format!("warning: names are missing, so tables show ids: {error:#}"));
+        T::default()
+    })
 }

@@ -1,22 +1,26 @@
 //! `names`: lists, sets and erases display names.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use clap::Subcommand;
 use serde_json::json;
 use tributary_client::{AccountClass, AccountName};
-use tributary_import::names::{account_of, display_name};
-use tributary_reports::display_names::{self, DisplayNames};
+use tributary_database::names::{Change, Filter, account_of, display_name};
+use tributary_reports::NameBook;
 
+use super::customers::offline_book;
 use super::own;
 use crate::connect::connect;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print};
 
+const PAGE_NAMES: usize = 10_000;
+
 #[derive(Debug, Subcommand)]
 pub enum NamesCommand {
-    /// List the display names that this directory has.
+    /// List the display names.
     List,
     /// Give an account a display name of any text.
     Set {
@@ -27,7 +31,7 @@ pub enum NamesCommand {
         #[arg(value_parser = display_name)]
         text: String,
     },
-    /// Erase a display name in this directory. No import brings it back.
+    /// Erase a display name. No import brings it back.
     Erase {
         /// The account's name, or the text that the imported file had for it.
         #[arg(value_parser = parse_account)]
@@ -37,25 +41,26 @@ pub enum NamesCommand {
 
 pub async fn run(root: &Path, command: NamesCommand, format: Format) -> Result<()> {
     ensure!(root.is_dir(), "{} holds no cluster", root.display());
-    let stored = || display_names::read(root).context("cannot read the display names");
+    let book = offline_book(root, crate::database::open(root)?)?;
     let shown = match command {
-        NamesCommand::List => stored()?,
+        NamesCommand::List => all(&book).await.context("cannot read the display names")?,
         NamesCommand::Set { account, text } => {
             let client = connect(root).await?;
-            if own(&client, AccountClass::User, &account).await?.is_none()
-                && own(&client, AccountClass::Hf, &account).await?.is_none()
-            {
-                bail!("there is no account named {account}");
+            let mut found = Vec::from_iter(own(&client, AccountClass::User, &account).await?);
+            found.extend(own(&client, AccountClass::Hf, &account).await?);
+            ensure!(!found.is_empty(), "there is no account named {account}");
+            for it in found {
+                let change = Change { display_name: Some(Some(text.clone())), ..Change::default() };
+                book.change(it.id, Some(account), change)
+                    .await
+                    .context("cannot store the display name")?;
             }
-            display_names::set(root, account, &text).context("cannot store the display name")?;
             [(account, text)].into()
         }
         NamesCommand::Erase { account } => {
-            ensure!(
-                stored()?.contains_key(&account),
-                "{account} has no display name: see `names list`"
-            );
-            display_names::erase(root, account).context("cannot erase the display name")?;
+            let had_one =
+                book.erase_display_name(account).await.context("cannot erase the display name")?;
+            ensure!(had_one, "{account} has no display name: see `names list`");
             tell(&format!("The display name of {account} is erased."));
             return Ok(());
         }
@@ -68,17 +73,18 @@ pub async fn run(root: &Path, command: NamesCommand, format: Format) -> Result<(
     print(format, &rows, &documents)
 }
 
-/// For tables. No payment depends on them, so a failure is a warning.
-pub fn read(root: &Path) -> DisplayNames {
-    display_names::read(root).unwrap_or_else(|error| {
-        tell(&format!("warning: cannot read the display names: {error}"));
-        DisplayNames::new()
-    })
-}
-
-/// The display name of the account that tables call `label`.
-pub fn of(root: &Path, label: &str) -> Option<String> {
-    read(root).remove(&label.parse().ok()?)
+async fn all(book: &NameBook) -> Result<BTreeSet<(AccountName, String)>> {
+    let (filter, mut all) =
+        (Filter { has_display_name: true, ..Filter::default() }, BTreeSet::new());
+    for class in [AccountClass::User, AccountClass::Hf] {
+        let mut next = Some(None);
+        while let Some(after) = next {
+            let page = book.search(class, &filter, after, PAGE_NAMES).await?;
+            all.extend(page.found.into_iter().filter_map(|(_, it)| it.name.zip(it.display_name)));
+            next = page.next.map(Some);
+        }
+    }
+    Ok(all)
 }
 
 fn parse_account(text: &str) -> Result<AccountName, String> {

@@ -226,7 +226,7 @@ async fn among_all_merchants(client: &Client, root: &Path, wanted: &str) -> Resu
     match if qualified.is_empty() { bare } else { qualified }.as_slice() {
         [only] => Ok(only.clone()),
         [] => {
-            others.extend(customers::read(root).iter().map(AccountName::to_string));
+            others.extend(customers::some_names(client, root).await);
             bail!("there is no account named {wanted}: {}", next_step(wanted, &others))
         }
         several => {

@@ -1,8 +1,10 @@
-//! Labels for commands that work while the HF chain, which has the merchants' names, is down.
+//! Labels for commands that work while the HF chain, which has the merchants' names, or the
+//! database is down.
 
 use std::path::Path;
 use std::time::Duration;
 
+use tokio::time::timeout;
 use tributary_client::{AccountClass, AccountId, Client};
 use tributary_reports::Labels;
 use tributary_service::with_causes;
@@ -12,18 +14,41 @@ use crate::exit::tell;
 
 const NAME_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// After one merchant's name has not come in time, all merchants appear as ids.
+/// After one merchant's name has not come in time, all merchants appear as ids. So it is with
+/// customers.
 pub struct HurriedLabels {
     labels: Labels,
     is_unanswered: bool,
+    is_database_late: bool,
 }
 
 impl HurriedLabels {
     pub fn new(client: &Client, root: &Path) -> Self {
-        Self { labels: labels(&hurried(client, NAME_WAIT_MAX), root), is_unanswered: false }
+        Self {
+            labels: labels(&hurried(client, NAME_WAIT_MAX), root),
+            is_unanswered: false,
+            is_database_late: false,
+        }
+    }
+
+    pub async fn prefetch(&mut self, accounts: &[AccountId]) {
+        self.labels.prefetch(accounts).await;
     }
 
     pub async fn of(&mut self, account: AccountId) -> String {
+        if account.class() == AccountClass::User {
+            if !self.is_database_late
+                && timeout(NAME_WAIT_MAX, self.prefetch(&[account])).await.is_err()
+            {
+                tell(
+                    "warning: ids are shown instead of names: the database has not answered in time",
+                );
+                self.is_database_late = true;
+            }
+            if self.is_database_late {
+                return account.to_string();
+            }
+        }
         if self.is_unanswered && account.class() == AccountClass::Hf {
             return account.to_string();
         }

@@ -5,6 +5,7 @@ pub mod display;
 mod find;
 mod hurried;
 mod party;
+pub mod profile;
 
 pub use customers::labels;
 pub use find::{Found, Name, asset, find, find_customer, find_merchant, institutions, own};

@@ -15,7 +15,8 @@ pub const ROWS_MAX: usize = 20_000_000;
 pub const BAD_ROWS_MAX: usize = 500_000;
 pub const ACCOUNTS_MAX: usize = 4_000_000;
 pub const REFERENCE_BYTES_MAX: usize = 128;
-pub const DISPLAY_NAME_CHARACTERS_MAX: usize = 200;
+pub const DISPLAY_NAME_CHARACTERS_MAX: usize =
+    tributary_database::names::DISPLAY_NAME_CHARACTERS_MAX;
 /// The largest amount that a chain takes. With [`ROWS_MAX`], no sum overflows.
 pub const AMOUNT_MAX: u128 = 1 << 80;
 

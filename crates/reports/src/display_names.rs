@@ -1,8 +1,7 @@
-//! Display names: what people and shops are called, beside the names of their accounts.
+//! `display-names.tsv`, in which released programs keep display names. See [`crate::NameBook`].
 //!
-//! They are personal data, so no block has them. They are in `display-names.tsv` in the cluster's
-//! directory, one on each line: the account's name, a tab, the text. An erased one keeps its line
-//! without the text, so that an old file does not bring it back.
+//! Each line has the account's name, a tab, and the text. An erased display name keeps its line
+//! without the text, so that no import brings it back.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -51,22 +50,25 @@ pub fn erase(directory: &Path, account: AccountName) -> io::Result<()> {
     set(directory, account, "")
 }
 
-fn read_with_erased(directory: &Path) -> io::Result<DisplayNames> {
+pub(crate) fn read_with_erased(directory: &Path) -> io::Result<DisplayNames> {
     let text = match fs::read_to_string(directory.join(FILE)) {
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
         text => text?,
     };
     let entry = |(number, line): (u64, &str)| {
-        let (account, text) = line.split_once('\t').unwrap_or((line, ""));
-        let account = account.parse().ok().filter(|_| !text.contains(char::is_control));
-        let damaged = || io::Error::other(format!("{FILE}, line {number} is damaged"));
-        Ok((account.ok_or_else(damaged)?, text.to_owned()))
+        parse_line(line)
+            .ok_or_else(|| io::Error::other(format!("{FILE}, line {number} is damaged")))
     };
     (1..).zip(text.lines()).map(entry).collect()
 }
 
+pub(crate) fn parse_line(line: &str) -> Option<(AccountName, String)> {
+    let (account, text) = line.split_once('\t').unwrap_or((line, ""));
+    Some((account.parse().ok().filter(|_| !text.contains(char::is_control))?, text.to_owned()))
+}
+
 /// Replaces the file, so that readers see either all old or all new names.
-fn change(directory: &Path, edit: impl FnOnce(&mut DisplayNames)) -> io::Result<()> {
+pub(crate) fn change(directory: &Path, edit: impl FnOnce(&mut DisplayNames)) -> io::Result<()> {
     let _locks = lock(directory)?;
     let mut names = read_with_erased(directory)?;
     edit(&mut names);
@@ -87,7 +89,7 @@ fn change(directory: &Path, edit: impl FnOnce(&mut DisplayNames)) -> io::Result<
 
 /// Released programs lock the directory. NFS locks only what is open for writing, so there the file
 /// alone is locked.
-fn lock(directory: &Path) -> io::Result<[File; 2]> {
+pub(crate) fn lock(directory: &Path) -> io::Result<[File; 2]> {
     let (file, folder) = (open_lock_file(directory)?, File::open(directory)?);
     file.lock()?;
     match folder.lock() {

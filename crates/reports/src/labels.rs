@@ -8,11 +8,17 @@ use tributary_chain::placement::without_slot;
 use tributary_client::{
     AccountClass, AccountId, AccountName, AskError, Client, InstitutionEntry, InstitutionId,
 };
+use tributary_database::names::Profile;
+
+use crate::NameBook;
 
 /// Stands for the institution's issuer account, by which money enters and leaves.
 pub const ISSUER: &str = "issuer";
 
-/// A chain has only a hash of a customer's name, so the caller must know the names.
+/// Beyond this many, the names of earlier pages are forgotten.
+const FETCHED_MAX: usize = 100_000;
+
+/// For a caller that knows the customers' names without a database.
 type CustomerNames = Box<dyn Fn() -> BTreeSet<AccountName> + Send + Sync>;
 
 /// Reads a file with one name on each line. A missing file has none.
@@ -32,6 +38,10 @@ pub struct Labels {
     customers: Option<HashMap<u128, AccountName>>,
     merchants: HashMap<AccountId, String>,
     institutions: Option<Vec<InstitutionEntry>>,
+    book: Option<NameBook>,
+    /// The name and the display name.
+    fetched: HashMap<AccountId, (Option<AccountName>, Option<String>)>,
+    lacks_names: bool,
 }
 
 impl Labels {
@@ -42,7 +52,54 @@ impl Labels {
             customers: None,
             merchants: HashMap::new(),
             institutions: None,
+            book: None,
+            fetched: HashMap::new(),
+            lacks_names: false,
         }
+    }
+
+    /// Customers appear as ids, because a chain has only a hash of their names.
+    pub fn without_customers(client: Client) -> Self {
+        Self::new(client, Box::new(BTreeSet::new))
+    }
+
+    pub fn with_names(self, book: NameBook) -> Self {
+        Self { book: Some(book), ..self }
+    }
+
+    /// Reads the names of a page in one query. After a failure, the database is not asked again.
+    pub async fn prefetch(&mut self, accounts: &[AccountId]) {
+        let Some(book) = self.book.as_ref().filter(|_| !self.lacks_names) else { return };
+        let mut new = accounts.to_vec();
+        new.retain(|it| !self.fetched.contains_key(it));
+        if new.is_empty() {
+            return;
+        }
+        if self.fetched.len() + new.len() > FETCHED_MAX {
+            self.fetched.clear();
+            new = accounts.to_vec();
+        }
+        match Box::pin(book.of_accounts(&new)).await {
+            Ok(found) => {
+                let names = |it: &Profile| (it.name, it.display_name.clone());
+                let entry = |id| (id, found.get(id).map(names).unwrap_or_default());
+                self.fetched.extend(new.into_iter().map(entry));
+            }
+            Err(error) => {
+                tracing::warn!("names are missing, so ids are shown: {error}");
+                self.lacks_names = true;
+            }
+        }
+    }
+
+    /// Of an account of the latest [`Labels::prefetch`].
+    pub fn display_name(&self, account: AccountId) -> Option<&str> {
+        self.fetched.get(&account)?.1.as_deref()
+    }
+
+    /// Whether the database has failed.
+    pub const fn lacks_names(&self) -> bool {
+        self.lacks_names
     }
 
     pub(crate) const fn client(&self) -> &Client {
@@ -52,7 +109,7 @@ impl Labels {
     /// The account's name, or its id if the name is not known.
     pub async fn of(&mut self, account: AccountId) -> Result<String, AskError> {
         let name = match account.class() {
-            AccountClass::User => self.customer(account).map(|name| name.to_string()),
+            AccountClass::User => self.customer(account).await.map(|name| name.to_string()),
             AccountClass::Issuer if account.institution() == self.client.institution() => {
                 Some(ISSUER.to_owned())
             }
@@ -104,7 +161,9 @@ impl Labels {
         self.customers.get_or_insert_with(read)
     }
 
-    fn customer(&mut self, account: AccountId) -> Option<AccountName> {
-        self.read_customers().get(&without_slot(account)).copied()
+    async fn customer(&mut self, account: AccountId) -> Option<AccountName> {
+        self.prefetch(&[account]).await;
+        let stored = self.fetched.get(&account).and_then(|it| it.0);
+        stored.or_else(|| self.read_customers().get(&without_slot(account)).copied())
     }
 }

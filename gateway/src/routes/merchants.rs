@@ -1,30 +1,90 @@
-//! `/v1/merchants`: opens and reads merchants.
+//! `/v1/merchants`: opens, reads, lists and changes merchants.
+
+use std::sync::Arc;
 
 use axum::Json;
 use axum::http::{StatusCode, Uri};
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    AccountId, AccountName, AccountStatus, AssetCode, Balance, FloatPolicy, MerchantFunds,
-    MerchantTotals, MerchantView,
+    AccountClass, AccountId, AccountName, AccountStatus, Action, Amount, AssetCode, Balance,
+    FloatPolicy, MerchantFunds, MerchantTotals, MerchantView, SetFloat, operation,
 };
+use tributary_database::names::{Change, Profile};
+use tributary_database::texts::Metadata;
 use utoipa::{IntoParams, ToSchema};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
 
-use super::customers::{Opened, check_name};
 use super::lists::{page_limit, with_cursor};
 use crate::accounts::{Account, in_path, no_such_account};
+use crate::api::Api;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
-use crate::input::{JsonBody, Nothing, Query, Segment};
+use crate::catalogue::Code;
+use crate::input::{JsonBody, Nothing, OptionalBody, Query, Segment};
+use crate::limits::PAGE_ENTRIES_MAX;
+use crate::onboarding::{
+    AccountTexts, Opened, Opening, StatusOfAccount, change_of, change_status, change_texts, erase,
+    filter_of, own_account, profile_of,
+};
 use crate::problem::Problem;
+
+const CLASS: AccountClass = AccountClass::Hf;
+
+pub fn described() -> OpenApiRouter<Arc<Api>> {
+    OpenApiRouter::new()
+        .routes(routes!(create_merchant, list_merchants))
+        .routes(routes!(get_merchant, update_merchant))
+        .routes(routes!(erase_merchant))
+        .routes(routes!(freeze_merchant))
+        .routes(routes!(unfreeze_merchant))
+        .routes(routes!(close_merchant))
+        .routes(routes!(set_float))
+}
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewMerchant {
-    /// Unique among your merchants. Every institution can read it.
-    #[schema(value_type = String, pattern = "^[!-~]{1,32}$", example = "bakery")]
-    name: AccountName,
+    /// Any text that is unique among your merchants. Every institution can read a plain name: up to
+    /// 32 ASCII characters without blanks. Of other text, the ledger has only a hash.
+    #[schema(min_length = 1, max_length = 200, example = "bakery")]
+    name: String,
     #[schema(value_type = String, example = "GBP")]
     currency: AssetCode,
+    /// What pages call it.
+    #[schema(max_length = 200)]
+    display_name: Option<String>,
+    #[schema(max_length = 1000)]
+    description: Option<String>,
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    metadata: Option<Metadata>,
+}
+
+/// A field that is absent stays as it is. An empty one is erased. `metadata` is replaced as a whole.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MerchantUpdate {
+    /// What pages call it.
+    #[schema(max_length = 200)]
+    display_name: Option<String>,
+    #[schema(max_length = 1000)]
+    description: Option<String>,
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    metadata: Option<Metadata>,
+    /// Whether it may see its customers' names and metadata. At first it may not.
+    sees_customers: Option<bool>,
+}
+
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MerchantFloat {
+    /// What stays on each user chain, so that refunds need not wait. In minor units.
+    #[schema(value_type = String, pattern = "^[0-9]+$", example = "5000")]
+    float_target: Amount,
+    /// A chain with less than this fetches money up to the target. The default is 0.
+    #[serde(default)]
+    #[schema(value_type = String, pattern = "^[0-9]+$")]
+    float_low_mark: Amount,
 }
 
 /// All sums are in minor units, since the merchant was opened.
@@ -64,12 +124,26 @@ pub struct Merchant {
     /// Deposits, and transfers from other merchants.
     #[schema(value_type = String)]
     paid_in: Balance,
+    /// What stays on each user chain at a settlement.
+    #[schema(value_type = String, pattern = "^[0-9]+$")]
+    float_target: Amount,
+    #[schema(value_type = String, pattern = "^[0-9]+$")]
+    float_low_mark: Amount,
+    #[serde(flatten)]
+    #[schema(inline)]
+    texts: AccountTexts,
 }
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct Page {
+    /// A part of the name, display name or description, in any letter case.
+    #[param(min_length = 1, max_length = 255, nullable = false)]
+    search: Option<String>,
+    /// `KEY:VALUE`.
+    #[param(pattern = ":", nullable = false)]
+    metadata: Option<String>,
     /// The default is 100.
     #[param(minimum = 1, maximum = 1000, nullable = false)]
     limit: Option<usize>,
@@ -89,7 +163,7 @@ pub struct MerchantList {
 /// Open a merchant
 ///
 /// Opening it again with the same content changes nothing. The name of a closed account is
-/// refused. Scope `admin`.
+/// refused. Scope `accounts`.
 #[utoipa::path(post, path = "/v1/merchants", tag = "accounts", request_body = NewMerchant, responses(
     (status = 201, body = Opened, description = "It can be paid on every chain."),
 ))]
@@ -98,17 +172,18 @@ pub async fn create_merchant(
     _: Query<Nothing>,
     body: JsonBody,
 ) -> Result<(StatusCode, Json<Opened>), Problem> {
-    caller.require(Scope::Admin)?;
-    let NewMerchant { name, currency } = body.object()?;
-    check_name(&name)?;
+    caller.require(Scope::Accounts)?;
+    let NewMerchant { name, currency, display_name, description, metadata } = body.object()?;
+    let texts = change_of(display_name, description, metadata)?;
+    let opening = Opening::check(&caller, CLASS, &name, texts).await?;
+    let name = opening.new.name;
     let (asset, client) = (caller.asset(currency).await?, caller.client());
-    client
-        .admin()
-        .apply(client.admin().merchant_opening(&name, asset, FloatPolicy::default()))
-        .await?;
     let id = client.place_merchant(&name, asset);
+    // A repetition must not differ from a merchant whose float was set since.
+    let float = client.settled_merchant(id).await?.map(|it| it.value.float).unwrap_or_default();
+    client.admin().apply(client.admin().merchant_opening(&name, asset, float)).await?;
     let status = client.merchant_profile(id).await?.ok_or_else(no_such_account)?.status;
-    Opened { id, name, currency, status }.into_reply()
+    opening.finish(&caller, id, currency, status).await
 }
 
 /// Read a merchant's balance
@@ -124,13 +199,14 @@ pub async fn get_merchant(
 ) -> Result<Json<Merchant>, Problem> {
     let id = caller.readable_merchant(merchant).await.map_err(in_path)?;
     let report = caller.client().merchant(id).await?.ok_or_else(no_such_account)?;
-    let settled = shown(&caller, &report.merchant.value).await?;
+    let profile = profile_of(&caller, id).await.map(|it| named(it, &report.merchant.value));
+    let settled = shown(&caller, &report.merchant.value, profile).await?;
     Ok(Json(Merchant { on_its_way: Some(report.on_its_way()), ..settled }))
 }
 
 /// List your merchants
 ///
-/// Oldest first. Scope `read`.
+/// Oldest first. Follow `next` until it is absent, also after an empty page. Scope `read`.
 #[utoipa::path(get, path = "/v1/merchants", tag = "accounts", params(Page), responses(
     (status = 200, body = MerchantList, description = "One page."),
 ))]
@@ -141,17 +217,152 @@ pub async fn list_merchants(
 ) -> Result<Json<MerchantList>, Problem> {
     caller.require(Scope::Read)?;
     let (limit, skipped) = (page_limit(page.limit)?, page.cursor.unwrap_or(0));
-    let views = caller.client().merchants().skip(skipped).next().await?;
-    let mut data = Vec::new();
-    for view in views.iter().flat_map(|it| &it.value).take(limit) {
-        data.push(shown(&caller, view).await?);
+    let filter = filter_of(page.search, page.metadata.as_deref())?;
+    let mut views = caller
+        .client()
+        .merchants()
+        .skip(skipped)
+        .next()
+        .await?
+        .map(|it| it.value)
+        .unwrap_or_default();
+    let looked_at = if filter.is_empty() { limit } else { PAGE_ENTRIES_MAX };
+    views.truncate(looked_at);
+    let ids: Vec<_> = views.iter().map(|it| it.account).collect();
+    let profiles = caller.api.profiles(&ids).await;
+    let profiles = if filter.is_empty() { profiles.ok() } else { Some(profiles?) };
+    let (mut data, mut next) = (Vec::new(), None);
+    for (count, view) in (1..).zip(&views) {
+        let profile = profiles
+            .as_ref()
+            .map(|all| named(all.get(view.account).cloned().unwrap_or_default(), view));
+        if profile.as_ref().is_none_or(|it| filter.matches(it)) {
+            data.push(shown(&caller, view, profile).await?);
+        }
+        if data.len() == limit || count == looked_at {
+            next = Some(with_cursor(&uri, &(skipped as usize + count).to_string()));
+            break;
+        }
     }
-    let next =
-        (data.len() == limit).then(|| with_cursor(&uri, &(skipped as usize + limit).to_string()));
     Ok(Json(MerchantList { data, next }))
 }
 
-async fn shown(caller: &Caller, view: &MerchantView) -> Result<Merchant, Problem> {
+/// Change a merchant's texts
+///
+/// Scope `accounts`; for `sees_customers`, `admin`.
+#[utoipa::path(post, path = "/v1/merchants/{merchant}", tag = "accounts", params(("merchant" = String, Path, description = "A name or an id.")), request_body = MerchantUpdate, responses(
+    (status = 200, body = AccountTexts, description = "The texts as they are now."),
+))]
+pub async fn update_merchant(
+    caller: Caller,
+    Segment(merchant): Segment<Account>,
+    _: Query<Nothing>,
+    body: JsonBody,
+) -> Result<Json<AccountTexts>, Problem> {
+    let MerchantUpdate { display_name, description, metadata, sees_customers } = body.object()?;
+    let change = change_of(display_name, description, metadata)?;
+    change_texts(&caller, CLASS, merchant, Change { sees_customers, ..change }).await
+}
+
+/// Erase a merchant's texts
+///
+/// Erases its display name, description and metadata.
+/// The account and its money stay. Scope `admin`.
+#[utoipa::path(delete, path = "/v1/merchants/{merchant}/texts", tag = "accounts", params(("merchant" = String, Path, description = "A name or an id.")), responses(
+    (status = 204, description = "They are erased."),
+))]
+pub async fn erase_merchant(
+    caller: Caller,
+    Segment(merchant): Segment<Account>,
+    _: Query<Nothing>,
+) -> Result<StatusCode, Problem> {
+    erase(&caller, own_account(&caller, CLASS, merchant).await?).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Freeze a merchant
+///
+/// Payments from and to it are refused. Scope `accounts`.
+#[utoipa::path(post, path = "/v1/merchants/{merchant}/freeze", tag = "accounts", params(("merchant" = String, Path, description = "A name or an id.")), responses(
+    (status = 200, body = StatusOfAccount, description = "It is frozen."),
+))]
+pub async fn freeze_merchant(
+    caller: Caller,
+    Segment(merchant): Segment<Account>,
+    _: Query<Nothing>,
+    body: OptionalBody,
+) -> Result<Json<StatusOfAccount>, Problem> {
+    body.0.object::<Nothing>()?;
+    change_status(&caller, CLASS, merchant, AccountStatus::Frozen).await
+}
+
+/// Unfreeze a merchant
+///
+/// A closed account stays closed. Scope `accounts`.
+#[utoipa::path(post, path = "/v1/merchants/{merchant}/unfreeze", tag = "accounts", params(("merchant" = String, Path, description = "A name or an id.")), responses(
+    (status = 200, body = StatusOfAccount, description = "It is open."),
+))]
+pub async fn unfreeze_merchant(
+    caller: Caller,
+    Segment(merchant): Segment<Account>,
+    _: Query<Nothing>,
+    body: OptionalBody,
+) -> Result<Json<StatusOfAccount>, Problem> {
+    body.0.object::<Nothing>()?;
+    change_status(&caller, CLASS, merchant, AccountStatus::Open).await
+}
+
+/// Close a merchant
+///
+/// It takes no more payments, for good, and can still withdraw. Scope `accounts`.
+#[utoipa::path(post, path = "/v1/merchants/{merchant}/close", tag = "accounts", params(("merchant" = String, Path, description = "A name or an id.")), responses(
+    (status = 200, body = StatusOfAccount, description = "It is closed."),
+))]
+pub async fn close_merchant(
+    caller: Caller,
+    Segment(merchant): Segment<Account>,
+    _: Query<Nothing>,
+    body: OptionalBody,
+) -> Result<Json<StatusOfAccount>, Problem> {
+    body.0.object::<Nothing>()?;
+    change_status(&caller, CLASS, merchant, AccountStatus::Closed).await
+}
+
+/// Set a merchant's float
+///
+/// Scope `accounts`.
+#[utoipa::path(post, path = "/v1/merchants/{merchant}/float", tag = "accounts", params(("merchant" = String, Path, description = "A name or an id.")), request_body = MerchantFloat, responses(
+    (status = 200, body = MerchantFloat, description = "It is in force on every chain."),
+))]
+pub async fn set_float(
+    caller: Caller,
+    Segment(merchant): Segment<Account>,
+    _: Query<Nothing>,
+    body: JsonBody,
+) -> Result<Json<MerchantFloat>, Problem> {
+    let account = own_account(&caller, CLASS, merchant).await?;
+    let sent: MerchantFloat = body.object()?;
+    let float = FloatPolicy { target: sent.float_target, low_mark: sent.float_low_mark };
+    if float.low_mark > float.target {
+        return Err(Code::InvalidRequest
+            .because("it is above `float_target`")
+            .at("float_low_mark"));
+    }
+    caller.client().admin().apply(operation(Action::SetFloat(SetFloat { account, float }))).await?;
+    Ok(Json(sent))
+}
+
+/// The ledger has a merchant's name before the database does.
+const fn named(mut profile: Profile, view: &MerchantView) -> Profile {
+    profile.name = Some(view.name);
+    profile
+}
+
+async fn shown(
+    caller: &Caller,
+    view: &MerchantView,
+    profile: Option<Profile>,
+) -> Result<Merchant, Problem> {
     let MerchantView { account: id, name, status, balance, .. } = *view;
     let MerchantTotals { received, refunded, paid_out, paid_in, .. } = MerchantTotals::of(view);
     let MerchantFunds { available, float, .. } = MerchantFunds::of(view);
@@ -169,5 +380,8 @@ async fn shown(caller: &Caller, view: &MerchantView) -> Result<Merchant, Problem
         refunded,
         paid_out,
         paid_in,
+        float_target: view.float.target,
+        float_low_mark: view.float.low_mark,
+        texts: AccountTexts::of(id, profile.as_ref()),
     })
 }

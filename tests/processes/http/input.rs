@@ -19,7 +19,8 @@ fn a_wrong_request_is_told_its_field_and_line_and_pays_nothing() {
         ("id", json!("3f2504e0-4f89-41d3-9a0c-0305e82c3301"), "invalid_request", "7"),
         ("reference", json!("é".repeat(256)), "invalid_request", "255 characters"),
         ("payer", json!(null), "invalid_request", "missing"),
-        ("payer", json!("a b"), "invalid_request", "blanks"),
+        ("payer", json!("a b"), "unknown_account", "by the text whose hash is n-"),
+        ("payer", json!("a\u{7}"), "invalid_request", "control character"),
         ("payer", json!("bob"), "unknown_account", "no customer is named bob"),
         ("payee", json!("ann"), "unknown_account", "no merchant is named ann"),
         ("payer", json!({}), "invalid_request", "invalid type: object, expected a string"),
@@ -44,12 +45,7 @@ fn a_wrong_request_is_told_its_field_and_line_and_pays_nothing() {
     }
     let no_amount = json!([{"payer": "ann", "payee": "shop", "currency": "GBP"}]);
     api.pay("", &no_amount).blames("[0].amount", "missing");
-    api.get("/v1/payments?merchant=shop&status=pending").blames("status", "`payment.pending`");
     api.get("/v1/events?chain=x").blames("chain", "expected a whole number");
-    for status in ["refused", "held", "voided"] {
-        let listed = api.get(&format!("/v1/payments?customer=ann&status={status}"));
-        listed.has_problem(400, "invalid_request").blames("status", "/v1/events?customer=");
-    }
     let raw =
         |headers: &[(&str, &str)], body: &str| api.send("POST", "/v1/payments", headers, body);
     let cut = raw(&[], "{\n\"payer\": \"ann\",\n\"amount\": \"1\" \"")
@@ -69,7 +65,7 @@ fn a_wrong_request_is_told_its_field_and_line_and_pays_nothing() {
     api.get("/v1/customers/bob").has_problem(404, "not_found");
     api.get("/v2").has_problem(404, "not_found");
     let wrong = api.send("DELETE", "/v1/holds", &[], "").has_problem(405, "method_not_allowed");
-    assert_eq!(wrong.headers["allow"], "POST");
+    assert_eq!(wrong.headers["allow"], "POST,GET,HEAD");
     api.ann_has(10_000);
     api.pay(&"k".repeat(255), &payment(1)).is(201, &json!({}));
 }

@@ -11,6 +11,7 @@ use tributary_client::{
     AccountClass, AccountName, AdminAction, AssetCode, ChainId, Client, InstitutionId, Placement,
     PlacementEntry, ShapeChange, ShapeProof, Slot, SlotRange, wall_clock,
 };
+use tributary_database::names::NewName;
 use tributary_routing::placement::PLACEMENT_RULES_MAX;
 use tributary_routing::plan::slots_of;
 
@@ -95,7 +96,7 @@ pub async fn run(
             append(entries, &rule)?;
             let is_own = rule.institution == Some(client.institution());
             if let Some(name) = arguments.user.filter(|_| is_own && !arguments.dry_run) {
-                customers::remember(root, [name]);
+                customers::remember(client, root, vec![NewName::customer(name)]).await;
             }
             (ShapeChange::AddPlacement(Box::new(rule)), arguments.dry_run)
         }

@@ -68,14 +68,7 @@ impl Admin<'_> {
             for chain in client.user_chains() {
                 let mut next = Some(0);
                 while let Some(from) = next {
-                    let query = Query::Inventory { institution, from };
-                    let page = client.read_as(chain, query, "an inventory", |value| match value {
-                        AnswerValue::Inventory(page) if page.next.is_none_or(|it| it > from) => {
-                            Some(page)
-                        }
-                        _ => None,
-                    });
-                    let page = page.await?.value;
+                    let page = client.admin().inventory_page(institution, chain, from).await?;
                     all.accounts.extend(page.accounts);
                     all.holds.extend(page.holds);
                     next = page.next;
@@ -84,6 +77,43 @@ impl Admin<'_> {
             Ok(all)
         });
         read.await
+    }
+
+    /// One page of the client's own [`Admin::inventory`], from a row of a chain on. With it comes
+    /// the chain and row of the next page. The first page is at row 0 of chain 0.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    #[doc(hidden)]
+    pub async fn inventory_from(
+        self,
+        (first, row): (ChainId, u32),
+    ) -> Result<(Inventory, Option<(ChainId, u32)>), AskError> {
+        let read = self.client.following(|client| async move {
+            let mut chains = Vec::from_iter(client.user_chains());
+            chains.retain(|chain| *chain >= first);
+            chains.sort_unstable();
+            let Some(&chain) = chains.first() else { return Ok((Inventory::default(), None)) };
+            let from = if chain == first { row } else { 0 };
+            let page = client.admin().inventory_page(client.institution(), chain, from).await?;
+            let next = page.next.map(|row| (chain, row)).or(chains.get(1).map(|next| (*next, 0)));
+            Ok((page, next))
+        });
+        read.await
+    }
+
+    async fn inventory_page(
+        self,
+        institution: InstitutionId,
+        chain: ChainId,
+        from: u32,
+    ) -> Result<Inventory, AskError> {
+        let query = Query::Inventory { institution, from };
+        let page = self.client.read_as(chain, query, "an inventory", |value| match value {
+            AnswerValue::Inventory(page) if page.next.is_none_or(|it| it > from) => Some(page),
+            _ => None,
+        });
+        Ok(page.await?.value)
     }
 
     /// Has a chain record a ballot. A repeated one changes nothing. After the adoption, any

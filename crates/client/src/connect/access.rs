@@ -50,6 +50,16 @@ impl Access {
     }
 }
 
+impl crate::ClientConfig {
+    /// What [`Client::institution`] will return, without a connection.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn institution(&self) -> InstitutionId {
+        let own = Access::of(self.credentials.identity().role).and_then(Access::institution);
+        own.or(self.genesis.institutions.first().map(|entry| entry.id)).unwrap_or_default()
+    }
+}
+
 #[doc(hidden)]
 impl Client {
     /// Name, asset and status of a merchant of any institution; `None` if it does not exist.
