@@ -9,7 +9,7 @@ use std::time::Instant;
 use anyhow::{Context as _, Result};
 use tokio::task::spawn_blocking;
 use tributary_database::Database;
-use tributary_database::webhooks::WebhookCopy;
+use tributary_database::webhooks::{WebhookCopy, WebhookRow};
 
 use super::directory::Directory;
 use super::model::Stored;
@@ -18,6 +18,12 @@ use crate::limits::WAIT_DEFAULT;
 const MARKER: &str = "copied-to-database";
 
 pub async fn update(database: &Database, directory: &Directory) -> Result<()> {
+    // SQLite has these only if it is the backup of a PostgreSQL.
+    for row in database.webhooks(None).await? {
+        let (directory, id) = (directory.clone(), row.id.clone());
+        spawn_blocking(move || restore(&directory, &row)).await??;
+        database.delete_webhook(&id).await?;
+    }
     let (copies, directory) = (database.webhook_copies().await?, directory.clone());
     let (new, gone) = spawn_blocking(move || compare(&directory, copies)).await??;
     Ok(database.update_webhook_copies(&new, &gone).await?)
@@ -60,7 +66,8 @@ fn compare(
     // A gateway with another directory can use the same database.
     copies.retain(|it| it.directory == path || has_lost_directory(it));
     if is_unmarked(&directory.path) {
-        rebuild(directory, &copies)?;
+        copies.iter().try_for_each(|it| restore(directory, &it.row))?;
+        tributary_files::replace(&directory.path.join(MARKER), "", tributary_files::PRIVATE_MODE)?;
     }
     let mut new = Vec::new();
     for stored in directory.read(None)? {
@@ -73,13 +80,12 @@ fn compare(
     Ok((new, copies.into_iter().map(|it| it.row.id).collect()))
 }
 
-fn rebuild(directory: &Directory, copies: &[WebhookCopy]) -> Result<()> {
+fn restore(directory: &Directory, row: &WebhookRow) -> Result<()> {
     let lock = directory.lock_changes(Instant::now() + WAIT_DEFAULT)?;
     let _lock = lock.context("the directory is locked")?;
-    let present = Directory::for_move(&directory.path).ids()?;
-    for copy in copies.iter().filter(|it| !present.contains(&it.row.id)) {
-        tracing::warn!("webhook {} goes on from its copy in the database", copy.row.id);
-        directory.create(&Stored::from_row(&copy.row)?)?;
+    if !Directory::for_move(&directory.path).ids()?.contains(&row.id) {
+        tracing::warn!("webhook {} goes on from its copy in the database", row.id);
+        directory.create(&Stored::from_row(row)?)?;
     }
-    Ok(tributary_files::replace(&directory.path.join(MARKER), "", tributary_files::PRIVATE_MODE)?)
+    Ok(())
 }

@@ -6,7 +6,7 @@ use serde_json::json;
 use tributary_database::Database;
 
 use super::{LOOPBACK, Receiver, WAIT, amounts, options};
-use crate::cluster::{Cluster, SMALL, postgres, wait_until};
+use crate::cluster::{Cluster, SMALL, postgres, shown, wait_until};
 use crate::http::{Api, payment};
 
 fn stop(mut api: Api) {
@@ -73,4 +73,13 @@ fn a_webhook_outlasts_its_directory_and_moves_to_postgres_and_options_work_on_bo
     delivered(6);
     second.post(&format!("{path}/replays"), "", &json!({"after": fourth})).is(201, &json!({}));
     assert_eq!(amounts(&receiver.taken(8))[6..], [5, 6]);
+
+    stop(second);
+    let backup = cluster.path().join("backup.sqlite");
+    cluster.run(&["database", "backup", shown(&backup)]);
+    std::fs::rename(backup, cluster.path().join("database/tributary.sqlite")).unwrap();
+    std::fs::remove_file(cluster.path().join("database.toml")).unwrap();
+    let restored = Api::start(&cluster, LOOPBACK);
+    pay(&restored, 7);
+    assert_eq!(amounts(&receiver.taken(9))[8..], [7]);
 }

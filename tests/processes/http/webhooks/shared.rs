@@ -5,7 +5,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::{LOOPBACK, Receiver, WAIT, amounts};
-use crate::cluster::{Cluster, SMALL, scratch, wait_until};
+use crate::cluster::{Cluster, SMALL, postgres, scratch, wait_until};
 use crate::http::{Api, payment, with};
 use crate::versions::{Programs, SECOND};
 
@@ -19,7 +19,10 @@ fn time(value: &Value) -> OffsetDateTime {
 fn one_key_makes_one_webhook_and_its_receiver_gets_the_pause_that_it_asks_for() {
     let (cluster, receiver) = (Cluster::up(SMALL), Receiver::start());
     cluster.open_market();
-    let (one, mut other) = (Api::start(&cluster, LOOPBACK), Api::start(&cluster, LOOPBACK));
+    let one = Api::start(&cluster, LOOPBACK);
+    // As on another machine, the later gateways have their own SQLite.
+    std::fs::write(cluster.path().join("database.toml"), "folder = 'other'").unwrap();
+    let mut other = Api::start(&cluster, LOOPBACK);
     let (key, stranger) = (one.key.clone(), std::mem::replace(&mut other.key, one.key.clone()));
     let request = json!({"url": receiver.url, "merchant": "shop"});
     let replies = std::thread::scope(|scope| {
@@ -120,5 +123,15 @@ fn a_released_gateway_and_this_one_deliver_each_event_once_and_take_over_from_ea
     new.post(WEBHOOKS, "", &batches).is(201, &json!({}));
     pay(&new, 6);
     assert!(receivers[0].is_signed_by(&secret));
-    assert_eq!(old.get(WEBHOOKS).json["data"].as_array().unwrap().len(), 1);
+    let count = |api: &Api| api.get(WEBHOOKS).json["data"].as_array().unwrap().len();
+    assert_eq!(count(&old), 1);
+
+    // The other one follows to PostgreSQL only when the released gateway has stopped.
+    let Some(postgres) = postgres() else { return };
+    drop(new);
+    cluster.run(&["database", "move", "--to", &postgres.url()]);
+    let new = Api::start(&cluster, LOOPBACK);
+    assert_eq!((count(&old), count(&new)), (1, 2));
+    drop(old);
+    pay(&new, 7);
 }
