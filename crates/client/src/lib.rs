@@ -176,6 +176,8 @@ pub use errors::{
     AskError, ChannelWaitError, CheckBooksError, ConnectError, FinalError, OperationError,
     ResolveError,
 };
+#[doc(hidden)]
+pub use pay::attempts::Attempts;
 pub use pay::batches::SignBatchesError;
 pub use pay::draft::PaymentDraft;
 pub use pay::holds::HoldReport;
@@ -185,7 +187,9 @@ pub use pay::lookup::{LookupError, OtherPayer};
 pub use pay::order::{Order, reference_of};
 pub use pay::refunds::Refundable;
 pub use pay::request::{Request, Submittable};
+pub use pay::splits::Split;
 pub use pay::status::{Done, PayError, Status};
+pub use read::account_statement::customer::CustomerStatement;
 pub use read::account_statement::{AccountStatement, Movement, StatementError};
 pub use read::accounts::{MerchantPages, MerchantReport};
 pub use read::csv_cell::csv_cell;

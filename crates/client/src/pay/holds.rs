@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use tributary_chain::set_rules::TermLimits;
 use tributary_ledger::AccountHolds;
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, Amount, ChainId, Detail, OutcomeCode, PaymentId, TimeMs};
@@ -86,12 +87,19 @@ impl Client {
     /// [`AskError`] if its chain does not answer. Programs of release 0.1 refuse the request.
     #[doc(hidden)]
     pub async fn longest_hold(&self, payer: AccountId) -> Result<Option<Duration>, AskError> {
-        let answer =
-            self.read_as(self.chain_of(payer), Query::Rules, "rules", |value| match value {
-                AnswerValue::Rules(rules) => Some(rules.limits),
-                _ => None,
-            });
-        Ok(answer.await?.value.map(|limits| Duration::from_millis(limits.hold_ms_max)))
+        let limits = self.term_limits(payer).await?.value;
+        Ok(limits.map(|limits| Duration::from_millis(limits.hold_ms_max)))
+    }
+
+    pub(super) async fn term_limits(
+        &self,
+        payer: AccountId,
+    ) -> Result<AsOf<Option<TermLimits>>, AskError> {
+        self.read_as(self.chain_of(payer), Query::Rules, "rules", |value| match value {
+            AnswerValue::Rules(rules) => Some(rules.limits),
+            _ => None,
+        })
+        .await
     }
 
     /// A user's held and available money, with the next 1,000 open holds whose ids follow `after`.

@@ -16,7 +16,9 @@ pub(crate) mod id;
 pub(crate) mod keys;
 pub(crate) mod order;
 pub(crate) mod refunds;
+pub(crate) mod splits;
 
+pub(crate) mod attempts;
 pub(crate) mod batches;
 pub(crate) mod lookup;
 pub(crate) mod reasons;

@@ -1,13 +1,17 @@
 //! Refunds that name their payment. The chain makes sure that they never exceed it.
 
-use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms, SPLIT_LEGS_MAX};
+use tributary_chain::terms::{ProvedPayment, Purpose, RefundTerms};
+use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Amount, ChainId, Link, OutcomeCode, PaymentId, PaymentKind};
+use tributary_types::{
+    AccountId, Amount, ChainId, Link, OutcomeCode, PaymentId, PaymentKind, TimeMs,
+};
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::connect::client::Client;
 use crate::errors::AskError;
 use crate::pay::id::new_payment_id;
+use crate::pay::keys::Key;
 use crate::pay::lookup::LookupError;
 use crate::pay::request::Request;
 
@@ -18,7 +22,7 @@ pub struct Refundable {
     pub payment: Payment,
     /// The sum of its committed and waiting refunds when it was read.
     pub refunded: Amount,
-    /// If it is a leg: the id of its split, which is also the id of the first leg.
+    /// If it is a leg: the id of its split or capture, which is also the id of the first leg.
     pub leg_of: Option<PaymentId>,
     chain: ChainId,
     proved: ProvedPayment,
@@ -61,6 +65,10 @@ impl Client {
         let refunded = self.refunded(payment.debit, id).await?;
         let leg_of = match receipt.link() {
             Some(Link::LegOf(split)) => Some(split),
+            Some(Link::CaptureOf(_)) => {
+                let second = self.outcome_on(chain, id.leg(1)).await?;
+                second.filter(|it| it.receipt.link() == Some(Link::LegOf(id))).map(|_| id)
+            }
             _ => None,
         };
         Ok(Refundable { payment, refunded, leg_of, chain, proved })
@@ -74,18 +82,49 @@ impl Client {
     #[doc(hidden)]
     pub async fn other_legs(&self, of: &Refundable) -> Result<Vec<Payment>, AskError> {
         let Some(split) = of.leg_of else { return Ok(Vec::new()) };
-        let ids = (0..).take(SPLIT_LEGS_MAX).map(|number| split.leg(number));
-        let mut legs = Vec::new();
-        for id in ids.filter(|id| *id != of.payment.id) {
-            let outcome = self.read_outcome(of.chain, Query::Outcome(id)).await?;
-            let found = outcome.answer.found;
-            match found.filter(|it| it.receipt.link() == Some(Link::LegOf(split))) {
-                Some(leg) => legs.extend(leg.payment),
-                None if outcome.is_withheld => {}
-                None => break,
-            }
-        }
+        let mut legs = self.split_on(of.chain, split).await?.legs;
+        legs.retain(|leg| leg.id != of.payment.id);
         Ok(legs)
+    }
+
+    /// The amount of the submission that has used this key, or else this id, between a customer and
+    /// a merchant. A request for "the rest" must repeat it, because it has changed the rest. Read
+    /// the rest before this.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer.
+    #[doc(hidden)]
+    pub async fn first_amount(
+        &self,
+        (payer, payee): (AccountId, AccountId),
+        key: Option<Key>,
+        id: Option<PaymentId>,
+    ) -> Result<Option<Amount>, AskError> {
+        let kept = match key {
+            Some(key) => self.kept_key(key, payer, payee).await?,
+            None => None,
+        };
+        let Some(id) = kept.map(|kept| kept.id).or(id) else { return Ok(None) };
+        let first = self.payment_at(routing_account(payer, payee), id).await?.map(|it| it.0);
+        Ok(first.filter(|it| (it.debit, it.credit) == (payer, payee)).map(|it| it.amount))
+    }
+
+    /// As [`Client::refunded`], for a payment whose block has the time `paid`. `None` if the chain no
+    /// longer has the sum, or if its rules have no refunds.
+    ///
+    /// # Errors
+    /// [`AskError`] if the chain does not answer. Programs of release 0.1 refuse the request.
+    pub async fn refunded_if_kept(
+        &self,
+        payment: &Payment,
+        paid: TimeMs,
+    ) -> Result<Option<Amount>, AskError> {
+        let sum = self.refunded(payment.debit, payment.id).await?;
+        if !sum.is_zero() {
+            return Ok(Some(sum));
+        }
+        let limits = self.term_limits(payment.debit).await?;
+        Ok(limits.value.filter(|it| paid > limits.time.minus_ms(it.refund_period_ms)).map(|_| sum))
     }
 
     /// The sum of a payment's committed and waiting refunds. `payer` is its debit account. After

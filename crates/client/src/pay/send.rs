@@ -111,6 +111,19 @@ impl Client {
         let whole = Payment { id, amount: Amount::new(total), ..*request.payment() };
         match self.paid_or_not(&whole, outcome) {
             Ok(done) => Ok(done),
+            Err(PayError::NotAccepted { id, first, .. })
+                if outcome.receipt.code == OutcomeCode::Unauthorized
+                    && request.terms().purpose.is_split_capture()
+                    && let Some(leg) =
+                        request.legs().find(|it| !it.credit.has_sponsor_of(whole.credit)) =>
+            {
+                let reason = format!(
+                    "a capture pays only merchants of the institution of the hold's merchant, and \
+                     {} is at another",
+                    leg.credit
+                );
+                Err(PayError::NotAccepted { id, reason, outcome: Some(outcome), first })
+            }
             Err(error) => Err(self.naming_first_use(request, error, deadline).await),
         }
     }
