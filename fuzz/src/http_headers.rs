@@ -1,9 +1,13 @@
 //! Headers that the gateway reads itself: `Prefer`, `Last-Event-ID`, and a receiver's `Retry-After`.
+//! Also the cursors and ids of its addresses.
 
+use std::fmt::{Debug, Display};
+use std::str::FromStr;
 use std::time::{Duration, SystemTime};
 
 use tributary_gateway::fuzzing::{
-    HeaderMap, HeaderName, HeaderValue, JournalCursor, StreamStart, preferred_wait, retry_after,
+    EventTypes, HeaderMap, HeaderName, HeaderValue, JournalCursor, ListCursor, StreamStart,
+    WithdrawalId, preferred_wait, retry_after,
 };
 
 pub(crate) fn check(bytes: &[u8]) {
@@ -18,11 +22,17 @@ pub(crate) fn check(bytes: &[u8]) {
         headers.append("prefer", HeaderValue::from_static("wait=77"));
         assert_eq!(preferred_wait(&headers), Some(first), "only the first preference counts");
     }
-    if let Some(start) = value.to_str().ok().and_then(|it| it.parse::<StreamStart>().ok()) {
-        assert_eq!(start.to_string().parse(), Ok(start));
-    }
-    if let Some(cursor) = value.to_str().ok().and_then(|it| it.parse::<JournalCursor>().ok()) {
-        assert_eq!(cursor.to_string().parse(), Ok(cursor));
+    let Ok(text) = value.to_str() else { return };
+    round_trip::<StreamStart>(text);
+    round_trip::<JournalCursor>(text);
+    round_trip::<ListCursor>(text);
+    round_trip::<EventTypes>(text);
+    round_trip::<WithdrawalId>(text);
+}
+
+fn round_trip<T: FromStr + Display + Debug + PartialEq>(text: &str) {
+    if let Ok(value) = text.parse::<T>() {
+        assert_eq!(value.to_string().parse().ok(), Some(value));
     }
 }
 
@@ -30,6 +40,8 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
     let texts = [
         r#"respond-async, note="a, \"b"; c=d, Wait = "10";e"#,
         "120",
+        "payment.committed,hold.expired",
+        "wd_tacc1qyqz5qqqq79w0exkl9uganyuas9rvaec_5f0c0123456789ab",
         "Sun, 01 Mar 2026 09:30:07 GMT",
         "Sunday, 01-Mar-26 09:30:07 GMT",
         "Sun Mar  1 09:30:07 2026",

@@ -8,10 +8,13 @@ use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use serde_json::json;
 use tributary_client::{
-    Access, AssetId, ChainId, Client, Detail, DocumentFingerprint, Money, OutcomeCode,
+    Access, AssetId, ChainId, Client, Detail, DocumentFingerprint, HoldReport, Money, OutcomeCode,
     OutcomeProof, Payment, PaymentDocumentProof, PaymentId, PaymentKind, PaymentReport, Verdict,
 };
 
+use tributary_database::index::HoldStatus;
+use tributary_database::texts::Texts;
+use tributary_reports::index::Index;
 use tributary_reports::{PaymentWords, party_word};
 
 use super::pay::related::HoldFacts;
@@ -51,6 +54,12 @@ const COLUMNS: &[&str] = &[
     "void_of",
     "released",
     "document",
+    "reference_text",
+    "description",
+    "metadata",
+    "texts",
+    "state",
+    "captured",
 ];
 /// Those of [`HoldFacts::cells`].
 const HOLD_COLUMNS: [&str; 5] = ["is_open", "remaining", "until", "void_of", "released"];
@@ -104,17 +113,26 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
         _ => None,
     };
     let (held, hold) = match unpaid {
-        Some(chain) => hold_or_void(&client, chain, *id).await?.unzip(),
+        Some(chain) => hold_or_void(&client, root, chain, *id).await?.unzip(),
         None => (None, None),
     };
     let hold = hold.unwrap_or_default();
     let document = document(&client, report.payment.or(held), arguments).await?;
-    show(&client, root, &report, (held.map(|it| it.asset), &hold), document, format).await?;
+    let texts = super::texts::of_one(root, report.payment.or(held)).await;
+    show(&client, root, &report, (held.map(|it| it.asset), &hold), document, &texts, format)
+        .await?;
+    super::texts::tell_of(&texts, format);
     if let Some(document) = document {
         tell(&format!("It carries the fingerprint {document}."));
     }
     if unpaid.is_some() {
         tell(&what_it_is(&hold));
+    }
+    if let Some(((state, captured), released)) = hold.state.zip(hold.released) {
+        tell(&format!(
+            "It is {}: {captured} was captured, and {released} released.",
+            state.as_str()
+        ));
     }
     let is_foreign = report.payment.is_some_and(|it| {
         it.debit.institution() != client.institution() && client.access() != Access::Auditor
@@ -155,6 +173,7 @@ async fn document(
 /// `None` if the id is neither a hold's nor a void's. Their reports have no payment.
 async fn hold_or_void(
     client: &Client,
+    root: &Path,
     chain: ChainId,
     id: PaymentId,
 ) -> Result<Option<(Payment, HoldFacts)>> {
@@ -164,16 +183,28 @@ async fn hold_or_void(
     let Some(payment) = found.payment else { return Ok(None) };
     let facts = match (found.receipt.code, found.receipt.detail()) {
         (OutcomeCode::Held, _) => {
-            HoldFacts::of_hold(client, &client.find_hold(id, Some(payment.debit)).await?)
+            let hold = client.find_hold(id, Some(payment.debit)).await?;
+            let status = hold_status(client, root, &hold).await;
+            HoldFacts {
+                state: status.map(|it| (it.state, client.money(it.captured, payment.asset))),
+                released: status.map(|it| client.money(it.released, payment.asset)),
+                ..HoldFacts::of_hold(client, &hold)
+            }
         }
         (OutcomeCode::Voided, Detail::Remaining(released)) => HoldFacts {
             rest: None,
+            state: None,
             void_of: client.voided_holds(chain, &[found.position]).await?.pop().flatten(),
             released: Some(client.money(released, payment.asset)),
         },
         _ => return Ok(None),
     };
     Ok(Some((payment, facts)))
+}
+
+async fn hold_status(client: &Client, root: &Path, hold: &HoldReport) -> Option<HoldStatus> {
+    let warn = |error: &anyhow::Error| tell(&format!("warning: the state is left out: {error:#}"));
+    Index::new(client, &crate::database::open(root).inspect_err(warn).ok()?).hold_status(hold).await
 }
 
 /// For a committed id without a payment.
@@ -197,6 +228,7 @@ async fn show(
     report: &PaymentReport,
     (asset, hold): (Option<AssetId>, &HoldFacts),
     document: Option<DocumentFingerprint>,
+    texts: &Texts,
     format: Format,
 ) -> Result<()> {
     let (at, payment) = (report.verdict.outcome(), report.payment);
@@ -228,6 +260,7 @@ async fn show(
         "document": document,
     });
     hold.add_to(&mut more);
+    tributary_reports::texts::add_to(&mut more, texts);
     let mut cells = vec![
         ("id", report.id.to_string().into()),
         ("verdict", describe(&report.verdict).into()),
@@ -248,16 +281,22 @@ async fn show(
     cells.extend(at.into_iter().flat_map(|at| payment_cells::of_place(at.time, at.position)));
     cells.extend(words.into_iter().flat_map(|words| payment_cells::of_words(words, format)));
     cells.extend(HOLD_COLUMNS.into_iter().zip(hold.cells()));
+    cells.extend(tributary_reports::texts::named_cells(texts));
+    cells.extend(hold.state_cells());
     let mut rows = Rows::new(COLUMNS).in_table(IN_TABLE);
     rows.push_named(cells);
     print(format, &rows, &Extended { first: report, more })?;
-    if let Some((name, id)) = shown_type.zip(belongs_to) {
+    tell_of_links(shown_type.zip(belongs_to), refunded);
+    Ok(())
+}
+
+fn tell_of_links(belongs_to: Option<(&str, PaymentId)>, refunded: Option<Money>) {
+    if let Some((name, id)) = belongs_to {
         tell(&format!("It is a {name} that belongs to {id}."));
     }
     if let Some(sum) = refunded {
         tell(&format!("{sum} of it is refunded."));
     }
-    Ok(())
 }
 
 /// `None` if nothing of it is refunded.

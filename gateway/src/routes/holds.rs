@@ -4,26 +4,30 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::response::Response;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use tributary_client::{
-    AccountId, Amount, AssetCode, DocumentFingerprint, LookupError, PaymentDraft, PaymentId,
-    Request,
+    AccountId, Amount, AssetCode, DocumentFingerprint, Leg, LookupError, PaymentDraft, PaymentId,
+    Request, SPLIT_LEGS_MAX,
 };
-use tributary_reports::times::iso;
+use tributary_database::index::HoldState;
+use tributary_database::texts::{Description, Metadata};
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
 
 use super::payments::{Headers, reference};
-use super::refunds::{check_currency, lookup_problem, optional_customer};
+use super::refunds::{check_currency, customer_for, lookup_problem, optional_customer};
 use super::signers::PaymentSignatures;
+use super::splits::{NewLeg, find_legs};
 use crate::accounts::Account;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
+use crate::hold::Hold;
 use crate::input::{JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Segment, Text};
+use crate::money::checked_text;
 use crate::parties::AccountType;
-use crate::payment::Payment;
-use crate::problem::Problem;
+use crate::payment::{OtherLeg, Payment};
+use crate::problem::{Problem, unanswered};
 use crate::submit::{Identity, Submission};
 
 #[derive(Deserialize, ToSchema)]
@@ -49,6 +53,10 @@ pub struct NewHold {
     seconds: u64,
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
+    #[schema(value_type = Option<String>, min_length = 1, max_length = 1000)]
+    description: Option<Description>,
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    metadata: Option<Metadata>,
     /// The SHA-256 hash of a document, such as an invoice. A repetition must have the same one.
     #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
     document: Option<DocumentFingerprint>,
@@ -63,10 +71,19 @@ pub struct NewHold {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewCapture {
+    /// What the hold's merchant gets.
     #[schema(value_type = String, pattern = "^[0-9]+$", example = "500")]
     amount: Amount,
     #[schema(value_type = String, example = "GBP")]
     currency: AssetCode,
+    /// What other merchants of its institution get besides, such as a platform's fee. All is paid out
+    /// of the hold, or nothing.
+    #[schema(max_items = 63)]
+    legs: Option<Vec<NewLeg>>,
+    #[schema(value_type = Option<String>, min_length = 1, max_length = 1000)]
+    description: Option<Description>,
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    metadata: Option<Metadata>,
     /// The SHA-256 hash of a document, such as an invoice. A repetition must have the same one.
     #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
     document: Option<DocumentFingerprint>,
@@ -85,32 +102,9 @@ pub struct NewVoid {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct OfCustomer {
-    /// The hold's payer. With it, only one chain has to answer.
+    /// Its payer. With it, only one chain has to answer.
     #[param(value_type = Option<String>, nullable = false)]
-    customer: Option<Parsed<Account>>,
-}
-
-#[derive(Serialize, ToSchema)]
-pub struct Hold {
-    #[schema(value_type = String, format = "uuid")]
-    id: PaymentId,
-    #[schema(value_type = String)]
-    payer: AccountId,
-    payer_type: AccountType,
-    #[schema(value_type = String)]
-    payee: AccountId,
-    payee_type: AccountType,
-    #[schema(value_type = String)]
-    amount: Amount,
-    /// What can still be captured. Zero once the hold has ended.
-    #[schema(value_type = String)]
-    remaining: Amount,
-    /// `false` once it is captured in full, voided or over.
-    is_open: bool,
-    #[schema(value_type = String)]
-    currency: AssetCode,
-    #[schema(format = DateTime)]
-    until: String,
+    pub customer: Option<Parsed<Account>>,
 }
 
 /// Reserve a customer's money for a merchant
@@ -125,7 +119,27 @@ pub async fn create_hold(
     key: KeyHeader,
     body: JsonBody,
 ) -> Result<Response, Problem> {
-    Ok(body.object::<NewHold>()?.prepare(&caller, key).await?.send(&caller).await?.submitted())
+    let held = body.object::<NewHold>()?.prepare(&caller, key).await?.send(&caller).await?;
+    let held = if held.replayed == Some(true) {
+        // The hold was made. No failure of a read may suggest otherwise.
+        with_state(&caller, held).await.map_err(|error| unanswered(Code::NoAnswer, &error))?
+    } else {
+        let (state, nothing) = (Some(HoldState::Open.as_str()), Some(Amount::ZERO));
+        Payment { state, captured: nothing, released: nothing, ..held }
+    };
+    Ok(held.submitted())
+}
+
+/// Adds what has become of a hold.
+pub async fn with_state(caller: &Caller, held: Payment) -> Result<Payment, LookupError> {
+    let hold = caller.client().find_hold(held.id, Some(held.payer)).await?;
+    let status = caller.api.index().hold_status(&hold).await;
+    Ok(Payment {
+        state: status.map(|it| it.state.as_str()),
+        captured: status.map(|it| it.captured),
+        released: status.map(|it| it.released),
+        ..held.with_hold(&hold)
+    })
 }
 
 impl NewHold {
@@ -147,6 +161,7 @@ impl NewHold {
         let hold = Request::hold(&draft, Duration::from_secs(self.seconds));
         Submission::new(hold, self.currency, identity)
             .with_document(self.document)
+            .with_texts(self.reference.as_ref(), self.description.as_ref(), self.metadata.as_ref())
             .signed_jointly(self.joint_signature.as_ref())?
             .signed(self.owner_signature)
     }
@@ -162,10 +177,7 @@ pub async fn get_hold(
     Query(query): Query<OfCustomer>,
 ) -> Result<Json<Hold>, Problem> {
     let merchant = caller.only_merchant()?;
-    let customer = match (merchant, query.customer) {
-        (Some(_), Some(Parsed(Account::Name(_)))) => return Err(crate::caller::not_its_merchant()),
-        (_, customer) => optional_customer(&caller, customer).await?,
-    };
+    let customer = customer_for(&caller, merchant, query.customer).await?;
     let found = match caller.client().find_hold(id, customer).await {
         Ok(found) if merchant.is_none_or(|own| own == found.payment.credit) => found,
         Err(LookupError::Ask(error)) => return Err(error.into()),
@@ -174,28 +186,14 @@ pub async fn get_hold(
         }
         _ => return Err(Code::NotFound.because("the merchant has no such hold")),
     };
-    let tributary_client::Payment { debit: payer, credit: payee, amount, asset, .. } =
-        found.payment;
-    let (currency, until) = (caller.currency(asset).await?, iso(found.until));
-    Ok(Json(Hold {
-        id,
-        payer,
-        payer_type: AccountType::of(payer),
-        payee,
-        payee_type: AccountType::of(payee),
-        amount,
-        remaining: found.remaining,
-        is_open: found.is_open(),
-        currency,
-        until,
-    }))
+    Ok(Json(Hold::of(&caller, &found).await?))
 }
 
 /// Pay out of a hold
 ///
 /// It can be captured in several parts, each with its own key. Scope `pay`.
 #[utoipa::path(post, path = "/v1/holds/{id}/captures", tag = "holds", params(("id" = String, Path, format = "uuid"), OfCustomer, Headers), request_body = NewCapture, responses(
-    (status = 201, body = Payment, description = "Paid, exactly once."),
+    (status = 201, body = Payment, description = "Paid, exactly once. `other_legs` has the further legs."),
 ))]
 pub async fn capture_hold(
     caller: Caller,
@@ -207,11 +205,45 @@ pub async fn capture_hold(
     caller.require(Scope::Pay)?;
     let request: NewCapture = body.object()?;
     let identity = Identity::new(request.id, key)?;
-    let hold = held_payment(&caller, id, query).await?;
+    let hold = held_payment(&caller, id, optional_customer(&caller, query.customer).await?).await?;
     check_currency(&caller, request.currency, hold.asset).await?;
-    let capture = Request::capture(&hold, request.amount);
-    let capture = Submission::new(capture, request.currency, identity);
-    Ok(capture.with_document(request.document).send(&caller).await?.submitted())
+    let legs = further_legs(&caller, hold.credit, request.legs.unwrap_or_default()).await?;
+    let capture = Request::capture_with_legs(&hold, request.amount, legs.clone());
+    let capture = Submission::new(capture, request.currency, identity)
+        .with_document(request.document)
+        .with_texts(None, request.description.as_ref(), request.metadata.as_ref());
+    let paid = capture.send(&caller).await?;
+    // A repetition has the id of the first request.
+    let shown = (1..).zip(&legs).map(|(number, leg)| OtherLeg {
+        id: paid.id.leg(number),
+        payee: leg.merchant,
+        amount: leg.amount,
+    });
+    let other_legs = (!legs.is_empty()).then(|| shown.collect());
+    Ok(Payment { other_legs, ..paid }.submitted())
+}
+
+async fn further_legs(
+    caller: &Caller,
+    merchant: AccountId,
+    given: Vec<NewLeg>,
+) -> Result<Vec<Leg>, Problem> {
+    if given.len() >= SPLIT_LEGS_MAX {
+        let rule = format!("a capture has at most {} further legs", SPLIT_LEGS_MAX - 1);
+        return Err(Code::InvalidRequest.because(rule).at("legs"));
+    }
+    let legs = find_legs(caller, given).await?;
+    for (index, leg) in legs.iter().enumerate() {
+        let rule = if leg.merchant == merchant {
+            "the hold's merchant gets `amount`: `legs` are for other merchants"
+        } else if !leg.merchant.has_sponsor_of(merchant) {
+            "a capture pays only merchants of the institution of the hold's merchant"
+        } else {
+            continue;
+        };
+        return Err(Code::InvalidRequest.because(rule).at(format!("legs[{index}].payee")));
+    }
+    Ok(legs)
 }
 
 /// Release the rest of a hold
@@ -229,17 +261,49 @@ pub async fn void_hold(
 ) -> Result<Response, Problem> {
     caller.require(Scope::Pay)?;
     let identity = Identity::new(body.object::<NewVoid>()?.id, key)?;
-    let hold = held_payment(&caller, id, query).await?;
-    let currency = caller.currency(hold.asset).await?;
-    Ok(Submission::new(Request::void(&hold), currency, identity).send(&caller).await?.submitted())
+    let hold = held_payment(&caller, id, optional_customer(&caller, query.customer).await?).await?;
+    Ok(send(&caller, Request::void(&hold), identity).await?.submitted())
+}
+
+impl Caller {
+    pub async fn capture(
+        &self,
+        hold: PaymentId,
+        customer: Option<AccountId>,
+        amount: Amount,
+        legs: &[(AccountId, Amount)],
+        key: &str,
+    ) -> Result<Payment, Problem> {
+        self.require(Scope::Pay)?;
+        let hold = held_payment(self, hold, customer).await?;
+        let legs = legs.iter().map(|&(merchant, amount)| NewLeg::to(merchant, amount)).collect();
+        let legs = further_legs(self, hold.credit, legs).await?;
+        let capture = Request::capture_with_legs(&hold, amount, legs);
+        send(self, capture, Identity::new(None, Some(checked_text(key, "key")?))?).await
+    }
+
+    pub async fn void(
+        &self,
+        hold: PaymentId,
+        customer: Option<AccountId>,
+        key: &str,
+    ) -> Result<Payment, Problem> {
+        self.require(Scope::Pay)?;
+        let void = Request::void(&held_payment(self, hold, customer).await?);
+        send(self, void, Identity::new(None, Some(checked_text(key, "key")?))?).await
+    }
+}
+
+async fn send(caller: &Caller, request: Request, identity: Identity) -> Result<Payment, Problem> {
+    let currency = caller.currency(request.payment().asset).await?;
+    Submission::new(request, currency, identity).send(caller).await
 }
 
 async fn held_payment(
     caller: &Caller,
     id: PaymentId,
-    query: OfCustomer,
+    customer: Option<AccountId>,
 ) -> Result<tributary_client::Payment, Problem> {
-    let customer = optional_customer(caller, query.customer).await?;
     match caller.client().find_hold(id, customer).await {
         Ok(hold) => Ok(hold.payment),
         Err(error) => Err(lookup_problem(caller, Code::UnknownPayment, error, customer).await),

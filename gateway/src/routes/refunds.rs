@@ -1,19 +1,20 @@
 //! `POST /v1/refunds`: gives back a payment, or a part of it.
 
 use axum::response::Response;
-use serde::Deserialize;
+use serde::{Deserialize, Deserializer};
 use tributary_client::{
     AccountId, Amount, AssetCode, AssetId, DocumentFingerprint, LookupError, OutcomeCode,
     PaymentId, Refundable,
 };
+use tributary_database::texts::{Description, Metadata};
 use utoipa::ToSchema;
 
 use super::payments::{Headers, reference};
 use crate::accounts::Account;
-use crate::api_keys::Scope;
-use crate::caller::Caller;
+use crate::caller::{Caller, not_its_merchant};
 use crate::catalogue::Code;
 use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
+use crate::money::checked_text;
 use crate::payment::{OtherLeg, Payment};
 use crate::problem::Problem;
 use crate::submit::{Identity, Submission};
@@ -27,17 +28,23 @@ pub struct NewRefund {
     /// Its payer. With it, only one chain has to answer.
     #[schema(value_type = Option<String>)]
     customer: Option<Parsed<Account>>,
-    /// In minor units.
-    #[schema(value_type = String, pattern = "^[0-9]+$", example = "100")]
-    amount: Amount,
-    #[schema(value_type = String, example = "GBP")]
-    currency: AssetCode,
+    /// In minor units. Without it, all that is not refunded yet.
+    #[serde(default, deserialize_with = "not_null")]
+    #[schema(value_type = Option<String>, nullable = false, pattern = "^[0-9]+$", example = "100")]
+    amount: Option<Amount>,
+    /// Needed with `amount`.
+    #[schema(value_type = Option<String>, example = "GBP")]
+    currency: Option<AssetCode>,
     /// Refund only if the earlier refunds sum to this. Then a double click refunds once.
     #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
     refunded_before: Option<Amount>,
     /// By default the payment's.
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
+    #[schema(value_type = Option<String>, min_length = 1, max_length = 1000)]
+    description: Option<Description>,
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    metadata: Option<Metadata>,
     /// The SHA-256 hash of a document, such as an invoice. A repetition must have the same one.
     #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
     document: Option<DocumentFingerprint>,
@@ -48,7 +55,7 @@ pub struct NewRefund {
 /// Refund a payment
 ///
 /// Its refunds together never exceed it. Of a split it gives back one leg, and `other_legs` names
-/// the rest. Scope `refund`.
+/// the rest. Scope `refund`, or a merchant's key that may refund.
 #[utoipa::path(post, path = "/v1/refunds", tag = "payments", params(Headers), request_body = NewRefund, responses(
     (status = 201, body = Payment, description = "Refunded, exactly once."),
     (status = 202, body = Payment, description = "It waits for the merchant's money; `url` tells."),
@@ -59,35 +66,113 @@ pub async fn create_refund(
     KeyHeader(key): KeyHeader,
     body: JsonBody,
 ) -> Result<Response, Problem> {
-    caller.require(Scope::Refund)?;
+    caller.refunding_merchant()?;
     let request: NewRefund = body.object()?;
-    let identity = Identity::new(request.id, key)?;
-    let customer = optional_customer(&caller, request.customer).await?;
-    let found = match caller.client().refundable(request.payment, customer).await {
-        Ok(found) => found,
-        Err(error) => {
-            let problem = lookup_problem(&caller, Code::UnknownPayment, error, customer).await;
-            let is_of_id = problem.is(Code::UnknownPayment) && problem.0.field.is_none();
-            return Err(if is_of_id { problem.at("payment") } else { problem });
-        }
-    };
-    check_currency(&caller, request.currency, found.payment.asset).await?;
-    let mut refund = found.refund(request.amount, request.refunded_before);
-    if request.reference.is_some() {
-        refund = refund.with_reference(reference(request.reference.as_ref()));
+    if request.amount.is_some() && request.currency.is_none() {
+        return Err(Code::InvalidRequest.because("the field is missing").at("currency"));
     }
-    let other_legs = other_legs(&caller, &found).await?;
-    let refund = Submission::new(refund, request.currency, identity);
-    match refund.with_document(request.document).send(&caller).await {
-        Ok(refund) => Ok(Payment { other_legs, ..refund }.submitted()),
-        Err(mut problem)
-            if other_legs.is_some() && problem.is(OutcomeCode::RefundExceedsPayment) =>
-        {
-            problem.0.other_legs = other_legs;
-            Err(problem.and("it is one leg of a split: refund each of `other_legs` by its own id"))
-        }
-        Err(problem) => Err(problem),
+    Ok(request.send(&caller, key).await?.submitted())
+}
+
+impl Caller {
+    /// Without `amount`, it refunds the rest.
+    pub async fn refund(
+        &self,
+        payment: PaymentId,
+        customer: Option<AccountId>,
+        amount: Option<Amount>,
+        refunded_before: Option<Amount>,
+        key: &str,
+    ) -> Result<Payment, Problem> {
+        let request = NewRefund {
+            payment,
+            customer: customer.map(|id| Parsed(Account::Id(id))),
+            amount,
+            currency: None,
+            refunded_before,
+            reference: None,
+            description: None,
+            metadata: None,
+            document: None,
+            id: None,
+        };
+        Box::pin(request.send(self, Some(checked_text(key, "key")?))).await
     }
+}
+
+impl NewRefund {
+    async fn send(self, caller: &Caller, key: Option<Text>) -> Result<Payment, Problem> {
+        let merchant = caller.refunding_merchant()?;
+        let identity = Identity::new(self.id, key.clone())?;
+        let found = self.find(caller, merchant).await?;
+        if let Some(given) = self.currency {
+            check_currency(caller, given, found.payment.asset).await?;
+        }
+        let amount = match self.amount {
+            Some(amount) => amount,
+            None => self.rest(caller, &found, key.as_ref()).await?,
+        };
+        let mut refund = found.refund(amount, self.refunded_before);
+        if self.reference.is_some() {
+            refund = refund.with_reference(reference(self.reference.as_ref()));
+        }
+        let other_legs = if merchant.is_none() { other_legs(caller, &found).await? } else { None };
+        let refund = Submission::new(refund, caller.currency(found.payment.asset).await?, identity)
+            .with_document(self.document)
+            .with_texts(self.reference.as_ref(), self.description.as_ref(), self.metadata.as_ref());
+        match refund.send(caller).await {
+            Ok(refund) => Ok(Payment { other_legs, ..refund }),
+            Err(mut problem)
+                if other_legs.is_some() && problem.is(OutcomeCode::RefundExceedsPayment) =>
+            {
+                problem.0.other_legs = other_legs;
+                Err(problem.and(format!(
+                    "it is one leg of a split: refund each of `other_legs` by its own id, or all at \
+                     /v1/splits/{}/refunds",
+                    self.payment
+                )))
+            }
+            Err(problem) => Err(problem),
+        }
+    }
+
+    /// The key of a `merchant` learns nothing about the payments of others.
+    async fn find(
+        &self,
+        caller: &Caller,
+        merchant: Option<AccountId>,
+    ) -> Result<Refundable, Problem> {
+        let customer = customer_for(caller, merchant, self.customer.clone()).await?;
+        let problem = match caller.client().refundable(self.payment, customer).await {
+            Ok(found) if merchant.is_none_or(|own| own == found.payment.credit) => {
+                return Ok(found);
+            }
+            Err(LookupError::Ask(error)) => error.into(),
+            Err(error) if merchant.is_none() => {
+                lookup_problem(caller, Code::UnknownPayment, error, customer).await
+            }
+            _ => Code::UnknownPayment.because("the merchant has no such committed payment"),
+        };
+        let is_of_id = problem.is(Code::UnknownPayment) && problem.0.field.is_none();
+        Err(if is_of_id { problem.at("payment") } else { problem })
+    }
+
+    async fn rest(
+        &self,
+        caller: &Caller,
+        found: &Refundable,
+        key: Option<&Text>,
+    ) -> Result<Amount, Problem> {
+        let (paid, rest, key) = (found.payment, found.rest(), key.map(Text::to_key));
+        let first = caller.client().first_amount((paid.credit, paid.debit), key, self.id).await?;
+        // With the whole amount the chain says that nothing is left, not that the amount is zero.
+        Ok(first.unwrap_or(if rest.is_zero() { paid.amount } else { rest }))
+    }
+}
+
+/// A caller's missing value must not refund everything.
+fn not_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Amount>, D::Error> {
+    Amount::deserialize(deserializer).map(Some)
 }
 
 /// `None` for a payment that is no leg of a split.
@@ -111,6 +196,18 @@ pub async fn lookup_problem(
         LookupError::Ask(error) => error.into(),
         LookupError::Ambiguous(..) => code.because(error).at("customer"),
         _ => code.because(error),
+    }
+}
+
+/// The key of a `merchant` does not learn which names exist.
+pub async fn customer_for(
+    caller: &Caller,
+    merchant: Option<AccountId>,
+    customer: Option<Parsed<Account>>,
+) -> Result<Option<AccountId>, Problem> {
+    match (merchant, customer) {
+        (Some(_), Some(Parsed(Account::Name(_)))) => Err(not_its_merchant()),
+        (_, customer) => optional_customer(caller, customer).await,
     }
 }
 

@@ -1,21 +1,27 @@
-//! `POST /v1/splits`: one customer pays several merchants, all or none.
+//! `/v1/splits`: one customer pays several merchants, all or none.
 
 use axum::Json;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use tributary_client::{
-    Amount, AssetCode, DocumentFingerprint, Leg, PaymentDraft, PaymentId, Request, SPLIT_LEGS_MAX,
+    AccountId, Amount, AssetCode, DocumentFingerprint, Leg, Link, OutcomeCode, PaymentDraft,
+    PaymentId, Request, SPLIT_LEGS_MAX,
 };
+use tributary_database::texts::{Description, Metadata};
+use tributary_reports::times::iso;
 use tributary_types::Signature;
 use utoipa::ToSchema;
 
+use super::holds::OfCustomer;
 use super::payments::{Headers, reference};
+use super::refunds::{lookup_problem, optional_customer};
 use super::signers::PaymentSignatures;
 use crate::accounts::Account;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
-use crate::input::{JsonBody, KeyHeader, Nothing, Parsed, Query, Text};
+use crate::input::{JsonBody, KeyHeader, Nothing, OptionalBody, Parsed, Query, Segment, Text};
+use crate::money::{Annotation, SplitRefund, SplitRefundStatus};
 use crate::parties::AccountType;
 use crate::payment::Payment;
 use crate::problem::Problem;
@@ -37,6 +43,10 @@ pub struct NewSplit {
     currency: AssetCode,
     #[schema(value_type = Option<String>, min_length = 1, max_length = 255)]
     reference: Option<Text>,
+    #[schema(value_type = Option<String>, min_length = 1, max_length = 1000)]
+    description: Option<Description>,
+    #[schema(value_type = Option<BTreeMap<String, String>>)]
+    metadata: Option<Metadata>,
     /// The SHA-256 hash of a document, such as an invoice. A repetition must have the same one.
     #[schema(value_type = Option<String>, pattern = "^[0-9a-fA-F]{64}$")]
     document: Option<DocumentFingerprint>,
@@ -50,7 +60,7 @@ pub struct NewSplit {
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, expecting = "a leg")]
-struct NewLeg {
+pub struct NewLeg {
     /// A merchant's name or id.
     #[schema(value_type = String)]
     payee: Parsed<Account>,
@@ -67,6 +77,40 @@ pub struct Split {
     id: PaymentId,
     /// Each is a payment that its merchant can refund.
     legs: Vec<Payment>,
+    #[schema(value_type = String)]
+    payer: AccountId,
+    /// The total of `legs`.
+    #[schema(value_type = String, pattern = "^[0-9]+$")]
+    amount: Amount,
+    #[schema(value_type = String)]
+    currency: AssetCode,
+    /// When reading: the total of the legs' `amount_refunded`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, pattern = "^[0-9]+$")]
+    amount_refunded: Option<Amount>,
+    /// The hold that paid it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, format = "uuid")]
+    capture_of: Option<PaymentId>,
+    /// `false` if it has further legs, which are between other institutions.
+    is_complete: bool,
+}
+
+impl NewLeg {
+    pub const fn to(merchant: AccountId, amount: Amount) -> Self {
+        Self { payee: Parsed(Account::Id(merchant)), payee_type: None, amount }
+    }
+}
+
+impl Split {
+    /// There is at least one leg, and the ledger has limited their amounts.
+    fn of(id: PaymentId, legs: Vec<Payment>, is_complete: bool) -> Self {
+        let Payment { payer, currency, capture_of, .. } = legs[0];
+        let amount = Amount::new(legs.iter().map(|it| it.amount.get()).sum());
+        let refunded: Option<u128> = legs.iter().map(|it| Some(it.amount_refunded?.get())).sum();
+        let amount_refunded = refunded.map(Amount::new);
+        Self { id, legs, payer, amount, currency, amount_refunded, capture_of, is_complete }
+    }
 }
 
 /// Pay several merchants, all or none
@@ -91,7 +135,87 @@ pub async fn create_split(
         amount: leg.amount,
         ..paid.clone()
     });
-    Ok((paid.http_status(), Json(Split { id: paid.id, legs: legs.collect() })))
+    Ok((paid.http_status(), Json(Split::of(paid.id, legs.collect(), true))))
+}
+
+/// Read a split, or a capture with its legs
+///
+/// It takes the id of any leg. Another payment to a merchant reads as one leg. Scope `read`.
+#[utoipa::path(get, path = "/v1/splits/{id}", tag = "payments", params(("id" = String, Path, format = "uuid"), OfCustomer), responses(
+    (status = 200, body = Split, description = "All are paid."),
+))]
+pub async fn get_split(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(query): Query<OfCustomer>,
+) -> Result<Json<Split>, Problem> {
+    caller.require(Scope::Read)?;
+    let customer = optional_customer(&caller, query.customer).await?;
+    let (client, split) = (caller.client(), caller.split(id, customer, Code::NotFound).await?);
+    let is_split = split.legs.len() > 1 || !split.is_complete;
+    let mut legs = Vec::new();
+    for leg in &split.legs {
+        let link = split.capture_of.filter(|_| leg.id == split.id).map(Link::CaptureOf);
+        let link = link.or(is_split.then_some(Link::LegOf(split.id)));
+        let amount_refunded = client.refunded_if_kept(leg, split.time).await?;
+        let shown =
+            Payment::new(leg, caller.currency(leg.asset).await?, OutcomeCode::Committed, link);
+        legs.push(Payment { time: Some(iso(split.time)), amount_refunded, ..shown });
+    }
+    caller.fill(legs.iter_mut().collect()).await;
+    Ok(Json(Split::of(split.id, legs, split.is_complete)))
+}
+
+/// Refund what is left of every leg of a split or capture
+///
+/// Each merchant pays its own refund, so some legs can fail. It needs no key: a repetition pays no
+/// leg twice, and tries the failed ones again. Scope `refund`.
+#[utoipa::path(post, path = "/v1/splits/{id}/refunds", tag = "payments", params(("id" = String, Path, format = "uuid"), OfCustomer), request_body = Option<Annotation>, responses(
+    (status = 201, body = SplitRefund, description = "No leg has anything left."),
+    (status = 202, body = SplitRefund, description = "A leg waits for its merchant's money. Repeat the request."),
+    (status = 207, body = SplitRefund, description = "Not all is refunded: read each leg's `status`."),
+))]
+pub async fn refund_split(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(query): Query<OfCustomer>,
+    OptionalBody(body): OptionalBody,
+) -> Result<(StatusCode, Json<SplitRefund>), Problem> {
+    caller.require(Scope::Refund)?;
+    let texts: Annotation = body.object()?;
+    let customer = optional_customer(&caller, query.customer).await?;
+    let refund = caller.refund_split_with(id, customer, &texts).await?;
+    let status = match refund.status {
+        SplitRefundStatus::Refunded => StatusCode::CREATED,
+        SplitRefundStatus::Pending => StatusCode::ACCEPTED,
+        SplitRefundStatus::Incomplete => StatusCode::MULTI_STATUS,
+    };
+    Ok((status, Json(refund)))
+}
+
+impl Caller {
+    pub(crate) async fn split(
+        &self,
+        id: PaymentId,
+        customer: Option<AccountId>,
+        if_unknown: Code,
+    ) -> Result<tributary_client::Split, Problem> {
+        match self.client().find_split(id, customer).await {
+            Ok(split) => Ok(split),
+            Err(error) => Err(lookup_problem(self, if_unknown, error, customer).await),
+        }
+    }
+}
+
+pub async fn find_legs(caller: &Caller, given: Vec<NewLeg>) -> Result<Vec<Leg>, Problem> {
+    let mut legs = Vec::new();
+    for (index, NewLeg { payee, payee_type, amount }) in given.into_iter().enumerate() {
+        AccountType::Merchant.check(payee_type, &format!("legs[{index}].payee_type"))?;
+        let merchant = caller.merchant(payee.0).await;
+        let merchant = merchant.map_err(|it| it.at(format!("legs[{index}].payee")))?;
+        legs.push(Leg { merchant, amount });
+    }
+    Ok(legs)
 }
 
 impl NewSplit {
@@ -105,19 +229,14 @@ impl NewSplit {
         AccountType::Customer.check(self.payer_type, "payer_type")?;
         let asset = caller.asset(self.currency).await?;
         let payer = caller.customer(self.payer.0).await.map_err(|it| it.at("payer"))?;
-        let mut legs = Vec::new();
-        for (index, NewLeg { payee, payee_type, amount }) in self.legs.into_iter().enumerate() {
-            AccountType::Merchant.check(payee_type, &format!("legs[{index}].payee_type"))?;
-            let merchant = caller.merchant(payee.0).await;
-            let merchant = merchant.map_err(|it| it.at(format!("legs[{index}].payee")))?;
-            legs.push(Leg { merchant, amount });
-        }
+        let mut legs = find_legs(caller, self.legs).await?;
         let first = legs.remove(0);
         let draft = PaymentDraft::between(payer, first.merchant, first.amount, asset);
         let draft = draft.with_reference(reference(self.reference.as_ref()));
         let split = Request::split(&draft, legs);
         Submission::new(split, self.currency, identity)
             .with_document(self.document)
+            .with_texts(self.reference.as_ref(), self.description.as_ref(), self.metadata.as_ref())
             .signed_jointly(self.joint_signature.as_ref())?
             .signed(self.owner_signature)
     }

@@ -1,19 +1,22 @@
-//! What became of a payment: by its id, and as a proof. Also the document that it carries.
+//! What became of a payment: by its id, and as a proof. Also its refunds, and the document that it carries.
 
 use axum::Json;
 use serde::{Deserialize, Serialize};
 use tributary_client::{
     AccountId, AskError, Client, DocumentFingerprint, DocumentProof, LocatedOutcome, OutcomeCode,
-    OutcomeProof, PaymentDocumentProof, PaymentId, PaymentReport, Verdict,
+    OutcomeProof, PaymentDocumentProof, PaymentId, PaymentKind, PaymentReport, Verdict,
 };
+use tributary_reports::outcome::if_known;
 use tributary_reports::times::iso;
 use utoipa::{IntoParams, ToSchema};
 
+use super::holds::with_state;
 use super::refunds::lookup_problem;
 use crate::accounts::Account;
 use crate::api_keys::Scope;
 use crate::caller::Caller;
 use crate::catalogue::Code;
+use crate::index::{self, IndexCoverage};
 use crate::input::{Nothing, Parsed, Query, Segment};
 use crate::parties::{AccountType, Kind, Party, Side};
 use crate::payment::{Payment, may_be_void};
@@ -67,6 +70,15 @@ pub struct DocumentProofFile {
     payment: PaymentDocumentProof,
 }
 
+#[derive(Serialize, ToSchema)]
+pub struct RefundList {
+    /// Committed and pending ones, oldest first.
+    data: Vec<Payment>,
+    /// There are more than one reply takes. The customer's list has all.
+    is_cut: bool,
+    index: IndexCoverage,
+}
+
 /// Read a payment, hold or void
 ///
 /// Status 200 does not mean paid: read `status`. Scope `read`, or the merchant's key.
@@ -83,14 +95,40 @@ pub async fn get_payment(
     let (client, mut shown) =
         (caller.client(), Payment::recorded(&payment, currency, &at.receipt, at.time));
     if at.receipt.code == OutcomeCode::Held {
-        shown = match client.find_hold(id, Some(payment.debit)).await {
-            Ok(hold) => shown.with_hold(&hold),
+        shown = match with_state(&caller, shown).await {
+            Ok(hold) => hold,
             Err(error) => return Err(lookup_problem(&caller, Code::NotFound, error, None).await),
         };
     } else if may_be_void(at.receipt.code) {
         shown.void_of = client.voided_holds(at.chain, &[at.position]).await?.pop().flatten();
+    } else if at.receipt.code.is_committed() && payment.kind == PaymentKind::Payment {
+        shown.amount_refunded =
+            if_known(client.refunded_if_kept(&payment, at.time).await)?.flatten();
     }
+    caller.fill(vec![&mut shown]).await;
     Ok(Json(shown))
+}
+
+/// List the refunds of a payment
+///
+/// They come from the index, a moment after the payment's `amount_refunded` has changed. Scope `read`,
+/// or the merchant's key.
+#[utoipa::path(get, path = "/v1/payments/{id}/refunds", tag = "payments", params(("id" = String, Path, format = "uuid"), OfPayer), responses(
+    (status = 200, body = RefundList, description = "Those within `index`."),
+))]
+pub async fn list_refunds(
+    caller: Caller,
+    Segment(id): Segment<PaymentId>,
+    Query(payer): Query<OfPayer>,
+) -> Result<Json<RefundList>, Problem> {
+    let (payment, at) = find(&caller, id, payer.find(&caller).await?).await?;
+    let currency = caller.currency(payment.asset).await?;
+    let (mut related, coverage) =
+        caller.api.index().related(&[(payment, at.receipt.link())]).await?;
+    let related = related.pop().unwrap_or_default();
+    let mut data: Vec<_> = related.refunds.iter().map(|it| index::shown(it, currency)).collect();
+    caller.fill(data.iter_mut().collect()).await;
+    Ok(Json(RefundList { data, is_cut: related.is_cut, index: coverage.into() }))
 }
 
 async fn find(

@@ -4,14 +4,16 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Subcommand;
 use serde_json::json;
-use tributary_client::{AmountText, Client, HoldReport, PaymentDraft, Request};
+use tributary_client::{AmountText, Client, HoldReport, PaymentDraft, Request, SPLIT_LEGS_MAX};
 
 use super::submission::{Earlier, Prepared, Submission, SubmitOptions};
+use super::{TypedLeg, find_legs, typed_leg};
 use crate::commands::{self, currency};
 use crate::connect::connect;
+use crate::exit::WrongUsage;
 use crate::names::{HurriedLabels, Name, find_customer, labels, merchant_to_pay};
 use crate::output::{Format, Rows, cells, print};
 use crate::times::{iso, parse_period};
@@ -38,9 +40,14 @@ pub enum HoldCommand {
     Capture {
         #[command(flatten)]
         hold: Earlier,
-        /// By default all that is left. Each command is a new capture unless it has --key or --id.
+        /// For the hold's merchant; by default all that is left.
+        /// Each command is a new capture unless it has --key or --id.
         #[arg(allow_hyphen_values = true)]
         amount: Option<AmountText>,
+        /// What other merchants of its institution get out of the hold, all or none: platform=1.00.
+        #[arg(long, value_name = "MERCHANT=AMOUNT", value_delimiter = ',')]
+        #[arg(value_parser = |text: &str| typed_leg(text, "`platform=1.00`"))]
+        legs: Vec<TypedLeg>,
         #[command(flatten)]
         options: SubmitOptions,
     },
@@ -73,18 +80,25 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
             });
             held.await
         }
-        HoldCommand::Capture { hold, amount, options } => {
+        HoldCommand::Capture { hold, amount, legs, options } => {
+            let rule = format!("a capture has at most {} further legs", SPLIT_LEGS_MAX - 1);
+            ensure!(legs.len() < SPLIT_LEGS_MAX, WrongUsage(rule));
             let captured = submission(options).run(async |client| {
                 let HoldReport { payment, remaining, .. } = find(client, root, hold).await?;
                 let (accounts, whole) = ((payment.debit, payment.credit), payment.amount);
+                let (legs, payees) = find_legs(client, root, legs, payment.asset).await?;
+                let rest =
+                    legs.iter().try_fold(remaining, |rest, leg| rest.checked_sub(leg.amount));
+                let rest = rest.unwrap_or_default();
                 let amount = match amount {
                     Some(text) => commands::amount(client, text, payment.asset).await?,
-                    None => {
-                        options.rest_or_first_amount(client, accounts, remaining, whole).await?
-                    }
+                    None => options.rest_or_first_amount(client, accounts, rest, whole).await?,
                 };
-                let capture = Request::capture(&payment, amount);
-                Ok(Prepared::labelled(&mut HurriedLabels::new(client, root), capture).await)
+                let capture = Request::capture_with_legs(&payment, amount, legs);
+                let mut labels = HurriedLabels::new(client, root);
+                let mut prepared = Prepared::labelled(&mut labels, capture).await;
+                prepared.payees.extend(payees);
+                Ok(prepared)
             });
             captured.await
         }

@@ -5,8 +5,10 @@ pub mod hold;
 pub mod refund;
 pub mod related;
 mod report;
+pub mod split;
 mod submission;
 mod submit;
+pub mod withdrawal;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -14,14 +16,15 @@ use std::process::ExitCode;
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use tributary_client::{
-    AccountClass, AmountText, AssetCode, AssetId, Client, Leg, Order, PaymentDraft, Request,
-    SPLIT_LEGS_MAX, TimeMs,
+    AccountClass, AmountText, AssetCode, AssetId, Client, Done, Leg, Order, PayError, PaymentDraft,
+    Request, SPLIT_LEGS_MAX, TimeMs,
 };
+use tributary_reports::texts::SentTexts;
 
 use self::submission::{Prepared, Submission, SubmitOptions};
-use crate::exit::WrongUsage;
+use crate::exit::{WrongUsage, tell};
 use crate::names::{self, Found, HurriedLabels, ISSUER, Name, Party, PartyType};
-use crate::output::Format;
+use crate::output::{Format, Rows, print};
 use crate::times::parse_time;
 
 #[derive(Debug, Args)]
@@ -65,7 +68,7 @@ type TypedLeg = (Name, AmountText);
 pub async fn run(root: &Path, arguments: &PayArguments, format: Format) -> Result<ExitCode> {
     let legs = typed_legs(arguments).map_err(|error| WrongUsage(format!("{error:#}")))?;
     let submission = Submission {
-        is_order: arguments.order.is_some(),
+        order: arguments.order.as_deref(),
         typed: (arguments.from.to_string(), arguments.to.clone()),
         ..Submission::new(root, &arguments.options, format)
     };
@@ -74,16 +77,11 @@ pub async fn run(root: &Path, arguments: &PayArguments, format: Format) -> Resul
 
 /// At least one.
 fn typed_legs(arguments: &PayArguments) -> Result<Vec<TypedLeg>> {
-    let name = |text: &str| text.parse::<Name>().map_err(anyhow::Error::msg);
     if let Some(amount) = &arguments.amount {
-        return Ok(vec![(name(&arguments.to)?, amount.clone())]);
+        let payee = arguments.to.parse::<Name>().map_err(anyhow::Error::msg)?;
+        return Ok(vec![(payee, amount.clone())]);
     }
-    let leg = |text: &str| {
-        let wrong =
-            || format!("{text:?} lacks its amount: write `shop 9.00` or `shop=9.00,fee=1.00`");
-        let (payee, amount) = text.rsplit_once('=').with_context(wrong)?;
-        Ok((name(payee)?, amount.parse()?))
-    };
+    let leg = |text| typed_leg(text, "`shop 9.00` or `shop=9.00,fee=1.00`");
     let legs: Vec<_> = arguments.to.split(',').map(leg).collect::<Result<_>>()?;
     ensure!(legs.len() <= SPLIT_LEGS_MAX, "a split has at most {SPLIT_LEGS_MAX} legs");
     // An order's id contains one payee. The same legs in another sequence would pay again.
@@ -92,6 +90,51 @@ fn typed_legs(arguments: &PayArguments) -> Result<Vec<TypedLeg>> {
     let is_payment = types.0 != Some(PartyType::Merchant) && types.1 != Some(PartyType::Customer);
     ensure!(legs.len() == 1 || is_payment, SPLIT_RULE);
     Ok(legs)
+}
+
+fn typed_leg(text: &str, example: &str) -> Result<TypedLeg> {
+    let wrong = || format!("{text:?} lacks its amount: write {example}");
+    let (payee, amount) = text.rsplit_once('=').with_context(wrong)?;
+    Ok((payee.parse::<Name>().map_err(anyhow::Error::msg)?, amount.parse()?))
+}
+
+/// The legs, and the labels of their merchants.
+async fn find_legs(
+    client: &Client,
+    root: &Path,
+    typed: &[TypedLeg],
+    asset: AssetId,
+) -> Result<(Vec<Leg>, Vec<String>)> {
+    let (mut legs, mut payees) = (Vec::new(), Vec::new());
+    for (to, amount) in typed {
+        let merchant = names::merchant_to_pay(client, root, to, asset).await?;
+        legs.push(Leg {
+            merchant: merchant.id,
+            amount: super::amount(client, amount, asset).await?,
+        });
+        payees.push(merchant.label);
+    }
+    Ok((legs, payees))
+}
+
+/// After the outer error, nothing was sent.
+async fn send_with_texts(
+    client: &Client,
+    root: &Path,
+    request: &Request,
+    texts: &SentTexts,
+) -> Result<Result<Done, PayError>> {
+    super::texts::store(client, root, texts, request).await?;
+    let result = Box::pin(client.send(request)).await;
+    super::texts::finish(root, texts, request, &result).await;
+    Ok(result)
+}
+
+/// If stdout fails, the exit code must still be that of the payment.
+fn print_after_paying(format: Format, rows: &Rows, document: &serde_json::Value) {
+    if let Err(error) = print(format, rows, document) {
+        tell(&format!("error: {error:#}"));
+    }
 }
 
 async fn prepare(
@@ -123,18 +166,14 @@ async fn prepare(
         }
         None => PaymentDraft::between(payer.id, payee.id, amount, asset),
     };
-    let (mut further, mut payees) = (Vec::new(), vec![payee.label]);
+    let mut payees = vec![payee.label];
     if !is_split {
         return Ok(Prepared::new(draft.into(), payer.label, payees));
     }
     let is_payment = (payer.id.class(), payee.id.class()) == (AccountClass::User, AccountClass::Hf);
     ensure!(is_payment, SPLIT_RULE);
-    for (to, amount) in &legs[1..] {
-        let merchant = names::merchant_to_pay(client, root, to, asset).await?;
-        let amount = super::amount(client, amount, asset).await?;
-        further.push(Leg { merchant: merchant.id, amount });
-        payees.push(merchant.label);
-    }
+    let (further, labels) = find_legs(client, root, &legs[1..], asset).await?;
+    payees.extend(labels);
     let request = Request::split(&draft, further);
     Ok(Prepared::new(request, payer.label, payees))
 }

@@ -3,8 +3,9 @@
 
 use serde_json::{Value, json};
 use tributary_client::{Client, HoldReport, Money, PaymentId, TimeMs};
+use tributary_database::index::HoldState;
 
-use crate::output::{Cell, cells};
+use crate::output::{Cell, NamedCell, cells};
 use crate::times::iso;
 
 #[derive(Clone)]
@@ -31,6 +32,8 @@ impl Leg {
 pub struct HoldFacts {
     /// Of a hold: what can still be captured, and until when at the latest.
     pub rest: Option<(Money, TimeMs)>,
+    /// Of a hold, if it was read: its state, and what its captures have paid.
+    pub state: Option<(HoldState, Money)>,
     pub void_of: Option<PaymentId>,
     pub released: Option<Money>,
 }
@@ -57,8 +60,17 @@ impl HoldFacts {
         ]
     }
 
+    pub fn state_cells(&self) -> [NamedCell; 2] {
+        let (state, captured) = self.state.clone().unzip();
+        [("state", state.map(|it| it.as_str()).into()), ("captured", captured.into())]
+    }
+
     /// Sets the fields of the same names.
     pub fn add_to(&self, document: &mut Value) {
+        if let Some((state, captured)) = &self.state {
+            document["state"] = json!(state);
+            document["captured"] = json!(captured.minor());
+        }
         document["is_open"] = json!(self.is_open());
         document["remaining"] = json!(self.rest.as_ref().map(|(remaining, _)| remaining.minor()));
         document["until"] = json!(self.rest.as_ref().map(|(_, until)| iso(*until)));

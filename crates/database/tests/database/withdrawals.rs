@@ -1,0 +1,52 @@
+//! The rows of withdrawals, with several writers.
+
+use tributary_database::Database;
+use tributary_database::withdrawals::{
+    WithdrawalContent, WithdrawalRow, WithdrawalSelection, WithdrawalState,
+};
+use tributary_types::{
+    AccountId, Amount, AssetId, ChainId, InstitutionId, PaymentId, Reference, TimeMs,
+};
+
+const TIME: TimeMs = TimeMs::new(1_000);
+
+async fn add(db: &Database, id: &str, amount: u128) -> WithdrawalRow {
+    let (amount, asset, reference) = (Amount::new(amount), AssetId::new(1), Reference::default());
+    let account = AccountId::issuer(InstitutionId::new(1), asset, ChainId::new(1));
+    let content = WithdrawalContent { amount, asset, reference };
+    db.add_withdrawal(id, account, content, TIME).await.unwrap();
+    db.withdrawal(id).await.unwrap().unwrap()
+}
+
+#[test]
+fn a_booked_withdrawal_keeps_its_content_and_is_sent_once() {
+    crate::on_both(async |db: Database| {
+        add(&db, "a", 1).await;
+        let new = add(&db, "a", 2).await;
+        assert_eq!(new.content.amount, Amount::new(2));
+        let booked = WithdrawalRow { payment: Some(PaymentId::new(TIME, [1; 10])), ..new.clone() };
+        assert!(db.update_withdrawal(&new, &booked).await.unwrap());
+        assert!(!db.update_withdrawal(&new, &new).await.unwrap());
+        assert_eq!(add(&db, "a", 3).await, booked);
+
+        let mark = |reference| db.mark_withdrawal_sent("a", reference, TIME);
+        let (one, other) = futures_util::future::join(mark(None), mark(Some("x"))).await;
+        assert_ne!(one.unwrap(), other.unwrap());
+        assert!(!db.update_withdrawal(&booked, &booked).await.unwrap());
+
+        add(&db, "b", 1).await;
+        let refused = add(&db, "c", 1).await;
+        let hidden = WithdrawalRow { state: None, ..refused.clone() };
+        assert!(db.update_withdrawal(&refused, &hidden).await.unwrap());
+        let all = WithdrawalSelection::default;
+        for (wanted, expected) in [
+            (WithdrawalSelection { account: Some(new.account), ..all() }, "ba"),
+            (WithdrawalSelection { state: Some(WithdrawalState::Requested), ..all() }, "b"),
+            (WithdrawalSelection { booked_since: Some(TIME), ..all() }, "a"),
+            (WithdrawalSelection { after: Some((TIME, "b".to_owned())), ..all() }, "a"),
+        ] {
+            let rows = db.withdrawals(&wanted, 9).await.unwrap();
+            assert_eq!(rows.into_iter().map(|it| it.id).collect::<String>(), expected);
+        }
+    });
+}

@@ -1,0 +1,149 @@
+//! Requests, sends and returns a withdrawal, and books a lost one again. Each step can be repeated.
+//!
+//! A step that moves money has three parts, so that a front-end can add texts and signatures:
+//! `plan_*` makes the request, the front-end sends it, and `confirm` reads the result.
+
+use tributary_client::{
+    Amount, AssetId, Attempts, Payment, PaymentDraft, Reference, Request, new_payment_id,
+    wall_clock,
+};
+use tributary_database::withdrawals::WithdrawalContent;
+
+use super::read::Checked;
+use super::{
+    BANK_REFERENCE_CHARACTERS_MAX, KEYS_KEPT, Result, Withdrawal, WithdrawalError, WithdrawalId,
+    WithdrawalState, Withdrawals,
+};
+
+#[derive(Debug, Clone, Copy)]
+pub struct WithdrawalRequest {
+    pub id: WithdrawalId,
+    pub amount: Amount,
+    pub asset: AssetId,
+    pub reference: Reference,
+}
+
+/// The request to send. `None` if an earlier call has made the step.
+pub type Step = Option<Request>;
+
+impl WithdrawalRequest {
+    const fn content(&self) -> WithdrawalContent {
+        WithdrawalContent { amount: self.amount, asset: self.asset, reference: self.reference }
+    }
+}
+
+impl Withdrawals<'_> {
+    pub async fn request(self, wanted: &WithdrawalRequest) -> Result<Withdrawal> {
+        let step = self.plan_request(wanted).await?;
+        self.store_request(wanted).await?;
+        self.carry_out(wanted.id, step).await
+    }
+
+    pub async fn book_return(self, id: WithdrawalId) -> Result<Withdrawal> {
+        self.carry_out(id, self.plan_return(id).await?).await
+    }
+
+    /// A repeated request also books a lost `redeem` again.
+    pub async fn plan_request(self, wanted: &WithdrawalRequest) -> Result<Step> {
+        let Checked { withdrawal, redeems, .. } = self.check(wanted.id).await?;
+        let redeem = self.redeem(wanted.id.account(), wanted.content());
+        match withdrawal {
+            None => {
+                Ok(Some(Request::from(redeem).with_key(redeems.last_key().kept_for(KEYS_KEPT))))
+            }
+            Some(it) if (Payment { id: redeem.id, ..it.first_payment }) != redeem => {
+                Err(WithdrawalError::OtherContent(wanted.id))
+            }
+            Some(it) if it.is_lost && it.payment.is_none() => attempt(&it, redeem, Some(&redeems)),
+            Some(_) => Ok(None),
+        }
+    }
+
+    /// Call it before the `redeem` is sent, so that no crash keeps a withdrawal out of the lists.
+    pub async fn store_request(self, wanted: &WithdrawalRequest) -> Result<()> {
+        let (id, account) = (wanted.id.to_string(), wanted.id.account());
+        Ok(self.database.add_withdrawal(&id, account, wanted.content(), wall_clock()).await?)
+    }
+
+    /// It needs no `sent`: a bank can reject an order at once, and a restored database can lack the mark.
+    pub async fn plan_return(self, id: WithdrawalId) -> Result<Step> {
+        let Checked { withdrawal, returns, .. } = self.check(id).await?;
+        match withdrawal.ok_or(WithdrawalError::Unknown(id))? {
+            it if it.state == WithdrawalState::Returned => Ok(None),
+            it if it.payment.is_none() => Err(WithdrawalError::Lost),
+            it => attempt(&it, reversed(&it.first_payment), returns.as_ref()),
+        }
+    }
+
+    /// The `redeem` or the return that a restore of the cluster has lost.
+    pub async fn plan_rebooking(self, id: WithdrawalId) -> Result<Step> {
+        let Checked { withdrawal, redeems, returns } = self.check(id).await?;
+        match withdrawal.ok_or(WithdrawalError::Unknown(id))? {
+            it if !it.is_lost => Ok(None),
+            it if it.payment.is_none() => {
+                attempt(&it, Payment { id: new_payment_id(), ..it.first_payment }, Some(&redeems))
+            }
+            it => attempt(&it, reversed(&it.first_payment), returns.as_ref()),
+        }
+    }
+
+    /// Of several calls at once, only one gets `replayed: false`.
+    pub async fn mark_sent(
+        self,
+        id: WithdrawalId,
+        bank_reference: Option<&str>,
+    ) -> Result<Withdrawal> {
+        let is_line = |text: &str| {
+            (1..=BANK_REFERENCE_CHARACTERS_MAX).contains(&text.chars().count())
+                && !text.contains(char::is_control)
+        };
+        if !bank_reference.is_none_or(is_line) {
+            return Err(WithdrawalError::BankReference);
+        }
+        sendable(self.get(id).await?)?;
+        let is_first = self
+            .database
+            .mark_withdrawal_sent(&id.to_string(), bank_reference, wall_clock())
+            .await?;
+        let sent = sendable(self.confirm(id, !is_first).await?)?;
+        if sent.bank_reference.as_deref() != bank_reference {
+            return Err(WithdrawalError::SentOtherwise);
+        }
+        Ok(sent)
+    }
+
+    /// The withdrawal after a step. No failure of this read may suggest that the step was not made.
+    pub async fn confirm(self, id: WithdrawalId, replayed: bool) -> Result<Withdrawal> {
+        let found = self.get(id).await;
+        let found = found.map_err(|error| WithdrawalError::Unconfirmed(error.to_string()))?;
+        Ok(Withdrawal { replayed, ..found })
+    }
+
+    /// Sends a step as it is, and confirms it.
+    pub async fn carry_out(self, id: WithdrawalId, step: Step) -> Result<Withdrawal> {
+        let Some(request) = step else { return self.confirm(id, true).await };
+        let done = Box::pin(self.client.send(request)).await;
+        let done = done.map_err(|error| WithdrawalError::Pay(Box::new(error)))?;
+        self.confirm(id, done.outcome.receipt.replay).await
+    }
+}
+
+/// All `earlier` attempts must be refused.
+fn attempt(of: &Withdrawal, payment: Payment, earlier: Option<&Attempts>) -> Result<Step> {
+    let earlier = earlier.filter(|_| payment.id.time() < of.returnable_until);
+    let key = earlier.ok_or(WithdrawalError::TooLate(of.returnable_until))?.next_key();
+    Ok(Some(Request::from(payment).with_key(key.kept_for(KEYS_KEPT))))
+}
+
+fn reversed(redeem: &Payment) -> Payment {
+    let issue = PaymentDraft::between(redeem.credit, redeem.debit, redeem.amount, redeem.asset);
+    *issue.with_reference(redeem.reference).payment()
+}
+
+fn sendable(withdrawal: Withdrawal) -> Result<Withdrawal> {
+    match withdrawal.state {
+        WithdrawalState::Returned => Err(WithdrawalError::Returned),
+        _ if withdrawal.is_lost => Err(WithdrawalError::Lost),
+        _ => Ok(withdrawal),
+    }
+}
