@@ -134,6 +134,19 @@ pub async fn entries_of(
     Ok(entries)
 }
 
+/// As [`entries_of`], but fails for a void without its hold. That hold would seem to expire.
+async fn complete_entries_of(
+    client: &Client,
+    events: &[(ChainId, HistoryEntry)],
+) -> Result<Vec<Entry>, AskError> {
+    let entries = entries_of(client, events).await?;
+    if entries.iter().any(|it| it.outcome == OutcomeCode::Voided && it.hold.is_none()) {
+        let reason = "a router or node of release 0.2 does not tell the hold of a void: upgrade it";
+        return Err(AskError::Refused(reason.to_owned()));
+    }
+    Ok(entries)
+}
+
 /// Names the events that a client reads.
 fn source(client: &Client) -> String {
     let cluster = client.cluster();

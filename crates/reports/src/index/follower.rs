@@ -13,7 +13,7 @@ use tributary_database::Database;
 use tributary_database::index::{Batch, Entry, LostEvents, Phase, Progress, Retention};
 
 use super::reader::Reader;
-use super::{IndexError, cursor_of, entries_of, source};
+use super::{IndexError, complete_entries_of, cursor_of, source};
 
 /// Without events, the coverage is stored this often.
 const IDLE_WRITE_INTERVAL: Duration = Duration::from_secs(1);
@@ -140,7 +140,7 @@ impl Follower {
         let mut overdue = self.overdue(&due[..asked.min(STEP_EXPIRIES_MAX as usize)]).await?;
         let read = reader.read(&self.client).await?;
         overdue.retain(|hold| read.more_from.is_none_or(|time| hold.held_until() <= Some(time)));
-        let events = entries_of(&self.client, &read.entries).await?;
+        let events = complete_entries_of(&self.client, &read.entries).await?;
         self.read_until = before.max(read.more_from.unwrap_or(began));
         // The coverage includes expiries, so it ends at the first hold that may have one.
         let undecided = events.iter().chain(due.get(overdue.len()));

@@ -9,7 +9,7 @@ use tributary_client::{AskError, EventCursor, EventFilter, HoldReport, Link, Pay
 use tributary_database::index::{Entry, ExpiryPlace, HoldStatus};
 
 use super::reader::PAGE_EVENTS;
-use super::{Index, IndexError, cursor_of, entries_of};
+use super::{Index, IndexError, complete_entries_of, cursor_of};
 
 /// Each covers up to 2,048 blocks.
 const EVENT_PAGES_MAX: usize = 16;
@@ -90,7 +90,10 @@ impl Index {
             let mut page = Box::pin(client.events(filter, &known.cursor, PAGE_EVENTS)).await?;
             let is_last = !page.has_more || page.entries.iter().any(|it| it.1.time >= report.until);
             page.entries.retain(|(_, it)| it.payment.debit == payer);
-            entries_of(client, &page.entries).await?.iter().for_each(|event| known.count(event));
+            complete_entries_of(client, &page.entries)
+                .await?
+                .iter()
+                .for_each(|event| known.count(event));
             known.cursor = page.next;
             if is_last && is_overdue && known.hold.is_open_hold() {
                 known.hold.expire(ExpiryPlace::default());
