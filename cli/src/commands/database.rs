@@ -25,6 +25,10 @@ pub enum DatabaseCommand {
         /// It will have personal data and secrets, and only its owner can read it.
         file: PathBuf,
     },
+    /// Write all tables anew, which frees space and removes the last traces of erased texts.
+    ///
+    /// Gateways treat the database as down meanwhile. It needs free space of twice its size.
+    Compact,
     /// Move SQLite and the files of keys, webhooks and names to PostgreSQL.
     ///
     /// Stop this directory's gateways first. Run it on each machine of the institution. It can be
@@ -42,6 +46,7 @@ pub async fn run(root: &Path, command: DatabaseCommand, format: Format) -> Resul
     match command {
         DatabaseCommand::Status => status(root, format).await,
         DatabaseCommand::Backup { file } => back_up(root, &file).await,
+        DatabaseCommand::Compact => compact(root).await,
         DatabaseCommand::Move { to } => Box::pin(move_to(root, &read_url(to)?, format)).await,
     }
 }
@@ -72,9 +77,20 @@ async fn status(root: &Path, format: Format) -> Result<()> {
 async fn back_up(root: &Path, file: &Path) -> Result<()> {
     let (database, shown) = (open(root)?, file.display());
     ensure!(file.symlink_metadata().is_err(), "{shown} exists already");
+    ensure!(
+        std::path::absolute(file)?.parent().is_some_and(Path::is_dir),
+        "the folder of {shown} does not exist"
+    );
     ensure!(!database.is_absent(), "there is no {} yet", database.location());
     database.back_up(file).await.with_context(|| format!("{shown} is not written"))?;
     print_line!("The backup is in {shown}.")
+}
+
+async fn compact(root: &Path) -> Result<()> {
+    let database = open(root)?;
+    ensure!(!database.is_absent(), "there is no {} yet", database.location());
+    database.compact().await?;
+    print_line!("The database now has {} bytes.", database.size_bytes().await?)
 }
 
 fn read_url(given: String) -> Result<String> {

@@ -1,4 +1,4 @@
-//! Copies a whole database: into a backup, or from SQLite into PostgreSQL.
+//! Copies a whole database: in its place, into a backup, or from SQLite into PostgreSQL.
 
 mod merge;
 mod tables;
@@ -28,6 +28,15 @@ impl Database {
             "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"
         });
         self.row(size).await?.map_or(Ok(0), |it| it.get(0))
+    }
+
+    /// Writes all tables anew, without the stale copies of rows that unused space can have.
+    pub async fn compact(&self) -> Result<()> {
+        self.ready().await?;
+        let vacuum =
+            if self.is_postgres() { "VACUUM FULL" } else { "PRAGMA temp_store = FILE; VACUUM" };
+        self.connect_patiently().await?.execute(vacuum).await?;
+        self.scrub().await
     }
 
     /// Writes the state of one moment into a new SQLite file, while others go on writing. The backup
@@ -92,6 +101,7 @@ impl Database {
         for table in tables::list(&mut source).await? {
             copied.push(table.copy(&mut source, &mut target).await?);
         }
+        copied.retain(|it| it.table != "database_owner");
         for &statement in merge::AFTERWARDS {
             step(&mut target, sql!(statement)).await?;
         }

@@ -23,7 +23,8 @@ pub enum Error {
 
 impl From<sqlx::Error> for Error {
     fn from(error: sqlx::Error) -> Self {
-        Self::Failed(error.to_string())
+        let of_server = error.as_database_error().map(|it| it.message().to_owned());
+        Self::Failed(of_server.unwrap_or_else(|| error.to_string()))
     }
 }
 

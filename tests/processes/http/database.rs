@@ -40,6 +40,8 @@ fn the_database_is_moved_watched_and_restored() {
     for path in [erased.as_str(), "/v1/customers/bob"] {
         api.send("DELETE", &format!("{path}/texts"), &[], "").is(204, &json!({}));
     }
+    cluster.says("database compact", 0, &["now has"]);
+    assert!(!text(&fs::read(cluster.path().join(SQLITE)).unwrap()).contains("Zarina"));
     let late = backup("late");
     cluster.says(&format!("database backup {}", shown(&late)), 1, &["exists already"]);
     cluster.says(&move_there, 1, &["stop it first"]);
@@ -57,6 +59,7 @@ fn the_database_is_moved_watched_and_restored() {
     };
     [&early, &late, &early].into_iter().for_each(|it| move_in(it));
     cluster.says(&move_there, 0, &[]);
+    cluster.says("database compact", 0, &["now has"]);
     let merged = backup("merged");
     assert!(text(&fs::read(early).unwrap()).contains("Zarina"));
     assert!(!text(&fs::read(&merged).unwrap()).to_lowercase().contains("zarina"));
