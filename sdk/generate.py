@@ -1,6 +1,7 @@
-"""Writes the types of both SDKs from an OpenAPI description: `generate.py openapi.json`."""
+"""Writes the types of both SDKs, and Python's async client: `generate.py openapi.json`."""
 
 import json
+import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -10,16 +11,19 @@ AMOUNTS = (
     "amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out",
     "received", "refunded", "refunded_before", "released", "remaining",
     "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed",
-    "reserved", "supply", "supply_max",
+    "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark",
+    "float_target",
 )  # fmt: skip
 HEAD = "Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit."
 PYTHON = {
     "amount": "int", "array": "list[{}]", "enum": "Literal[{}]", "boolean": "bool",
     "integer": "int", "null": "None", "object": "dict[str, Any]", "string": "str",
+    "map": "dict[str, {}]",
 }  # fmt: skip
 TYPESCRIPT = {
     "amount": "bigint", "array": "Array<{}>", "enum": "{}", "boolean": "boolean",
     "integer": "number", "null": "null", "object": "Record<string, unknown>", "string": "string",
+    "map": "Record<string, {}>",
 }  # fmt: skip
 
 Schema = dict[str, Any]
@@ -38,6 +42,12 @@ def type_of(schema: Schema, words: dict[str, str], field: str = "") -> str:
         return " | ".join(type_of(schema | {"type": it}, words, field) for it in kind)
     if kind == "array":
         return words["array"].format(type_of(schema["items"], words))
+    if (
+        kind == "object"
+        and isinstance(values := schema.get("additionalProperties"), dict)
+        and values
+    ):
+        return words["map"].format(type_of(values, words))
     if schema.get("pattern") in ("^[0-9]+$", "^-?[0-9]+$") and field not in AMOUNTS:
         sys.exit(f"`{field}` is an amount: add it to AMOUNTS in sdk/generate.py")
     return words["amount" if kind == "string" and field in AMOUNTS else kind]
@@ -86,10 +96,29 @@ def typescript(name: str, schema: Schema) -> str:
     return "\n".join([*lines, "}"])
 
 
+def async_client(source: str) -> str:
+    """`client.py` with coroutines. A method that returns an iterator gets an async one."""
+
+    def converted(method: str) -> str:
+        if "-> Iterator[" in method:
+            return "def " + re.sub(r"Iterator\[(.*)\]:", r"AsyncGenerator[\1, None]:", method)
+        return "async def " + method.replace("self._", "await self._")
+
+    head, *methods = source.partition("\n\n")[2].split("    def ")
+    head = head.replace("Iterable, Iterator", "AsyncGenerator, Iterable")
+    head = re.sub(r"\b(Client|Calls)\b", r"Async\1", head).replace("._calls", "._async_calls")
+    return "    ".join([head, *map(converted, methods)]).rstrip()
+
+
 def main() -> None:
     named = schemas(json.loads(Path(sys.argv[1]).read_bytes())).items()
     amounts = json.dumps(AMOUNTS)
+    client = (Path(__file__).parent / "python/tributary_api/client.py").read_text()
     files = {
+        "python/tributary_api/aio.py": [
+            '"""Generated from client.py by `cargo xtask sdks --write`. Do not edit."""',
+            async_client(client),
+        ],
         "python/tributary_api/models.py": [
             f'"""{HEAD}"""',
             "from typing import Any, Literal, NotRequired, TypeAlias, TypedDict",

@@ -269,3 +269,29 @@ test("wires, windows and a supply", async () => {
   const issue = api.pay("crowns", { kind: "issue", payee: "ts/crowns", amount, currency: "SEK" });
   await assert.rejects(issue, { outcome: "not_accepted", code: "no_headroom" });
 });
+
+test("a marketplace keeps its words, takes a fee, refunds and withdraws", async () => {
+  const [name, currency, metadata] = ["ts-place", "GBP", { net: "007", paid: "yes" }];
+  const { order } = await market(name);
+  const fees = (await api.createMerchant({ name: "ts-fees", currency })).id;
+  const held = (await api.hold("a", { ...order(80n), seconds: 600 })).id;
+  const { id } = await api.capture("b", held, { metadata, amount: 72n, currency, legs: [{ payee: fees, amount: 8n }] });
+  assert.deepEqual((await api.getPayment(id)).metadata, metadata);
+  assert.equal((await api.getHold(held)).captured, 80n);
+  assert.equal((await api.refundSplit(id)).status, "refunded");
+  assert.equal((await api.getSplit(id)).amount_refunded, 80n);
+  await api.erasePaymentTexts(id);
+  assert.equal((await api.getPayment(id)).metadata, undefined);
+  const withdrawal = (await api.withdraw("c", { customer: name, amount: 5n, currency })).id;
+  assert.equal((await api.markWithdrawalSent(withdrawal)).state, "sent");
+  assert.equal((await api.returnWithdrawal(withdrawal)).state, "returned");
+  assert.equal((await api.freezeCustomer(name)).status, "frozen");
+  assert.equal((await api.getCustomer(name)).balance, 10_000n);
+
+  const { url, seen } = await serve((reply) => reply.writeHead(204).end());
+  const webhook = (await api.createWebhook({ url, merchant: name, batch_size: 9 })).id;
+  const { secret } = await api.rotateWebhookSecret(webhook);
+  await api.testWebhook(webhook);
+  assert.equal(sdk.verifyWebhookBatch(secret!, seen[0]!.headers, seen[0]!.body)[0]?.type, "webhook.test");
+  await api.deleteWebhook(webhook);
+});

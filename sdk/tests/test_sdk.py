@@ -97,7 +97,7 @@ def rows(text: str) -> list[dict[str, str]]:
     return list(csv.DictReader(text.splitlines()))
 
 
-class Market(unittest.TestCase):
+class WithAccounts(unittest.TestCase):
     """Each test has a customer with 10,000 and a merchant, both with the test's name."""
 
     def setUp(self) -> None:
@@ -138,6 +138,8 @@ class Market(unittest.TestCase):
     def through(self, *steps: Callable[[Request], object], seconds: float = 30) -> Client:
         return Client(self.serve(*steps), API_KEY, deadline_seconds=seconds)
 
+
+class Market(WithAccounts):
     def test_documents_in_records_and_payments(self) -> None:
         by_sha256sum = "f0075e4dc2585a269417ab3a40eb2993b01a894a972a48daf53e4106a803f651"
         self.assertEqual(fingerprint(b"abc", "AB" * 32 + "\n"), by_sha256sum)

@@ -10,7 +10,8 @@ use crate::setup;
 
 const PROGRAMS: [(&str, &str); 3] =
     [("python3", "python3-venv"), ("node", "nodejs"), ("npm", "npm")];
-const PYTHON_TOOLS: [&str; 6] = [
+const PYTHON_TOOLS: [&str; 7] = [
+    "aiohttp==3.14.5",
     "flit_core==3.12.0",
     "mypy==2.5.0",
     "playwright==1.66.1",

@@ -17,8 +17,12 @@ use crate::tally::{Runner, Tally};
 
 const PROGRAMS: [(&str, &str); 3] =
     [("php", "php-cli"), ("javac", "default-jdk-headless"), ("curl", "curl")];
-const GENERATED: [&str; 3] =
-    ["python/tributary_api/models.py", "typescript/src/models.ts", "typescript/dist"];
+const GENERATED: [&str; 4] = [
+    "python/tributary_api/aio.py",
+    "python/tributary_api/models.py",
+    "typescript/src/models.ts",
+    "typescript/dist",
+];
 
 #[derive(clap::Args)]
 pub struct Options {

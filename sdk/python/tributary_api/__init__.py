@@ -3,7 +3,7 @@
 from .client import Client
 from .documents import fingerprint, new_salt
 from .errors import NotAcceptedError, PendingError, RefusedError, TributaryError, UnknownError
-from .webhooks import SignatureError, verify_clearing_webhook, verify_webhook
+from .webhooks import SignatureError, verify_clearing_webhook, verify_webhook, verify_webhook_batch
 
 __all__ = [
     "Client",
@@ -17,4 +17,5 @@ __all__ = [
     "new_salt",
     "verify_clearing_webhook",
     "verify_webhook",
+    "verify_webhook_batch",
 ]

@@ -1,41 +1,45 @@
-"""JSON with integer amounts, single requests, and their repetition. No redirect is followed."""
+"""What both clients decide: JSON with integer amounts, and when a request is repeated."""
 
 import json
 import random
 import re
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import closing, contextmanager
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
-from typing import Any, TypeVar
-from urllib.parse import quote, urlencode, urlsplit
+from typing import Any
+from urllib.parse import quote, urlencode
 
-from .errors import UnknownError, error_of
-from .models import AMOUNTS, Problem, Route
+from .errors import PendingError, UnknownError, error_of
+from .models import AMOUNTS, Payment, Problem, Route
 
-T = TypeVar("T")
 # A stream has a heartbeat every ten seconds.
 SILENCE_SECONDS_MAX = 30.0
 PAUSE_SECONDS_MAX = 2.0
+RECONNECT_SECONDS = 1.0
+PROBLEM_TYPE = "application/problem+json"
+
+Parse = Callable[[bytes], Any]
 
 
 def decode(text: bytes | str) -> Any:
-    def with_integers(fields: dict[str, Any]) -> dict[str, Any]:
-        return fields | {it: int(fields[it]) for it in AMOUNTS & fields.keys() if fields[it]}
-
-    return json.loads(text, object_hook=with_integers)
+    return with_amounts(json.loads(text), lambda _, it: int(it) if it else it)
 
 
-def with_strings(value: Any, field: str = "") -> Any:
-    if isinstance(value, dict):
-        return {name: with_strings(it, name) for name, it in value.items()}
+def encode(body: object) -> bytes | None:
+    def as_text(field: str, amount: object) -> str:
+        if type(amount) is not int:
+            raise TypeError(f"`{field}` must be an int, in minor units")
+        return str(amount)
+
+    return None if body is None else json.dumps(with_amounts(body, as_text)).encode()
+
+
+def with_amounts(value: Any, convert: Callable[[str, Any], object], field: str = "") -> Any:
+    """Metadata has the caller's own keys, and no amounts."""
+    if isinstance(value, dict) and field != "metadata":
+        return {name: with_amounts(it, convert, name) for name, it in value.items()}
     if isinstance(value, list):
-        return [with_strings(it) for it in value]
-    if field not in AMOUNTS or value is None:
-        return value
-    if type(value) is not int:
-        raise TypeError(f"`{field}` must be an int, in minor units")
-    return str(value)
+        return [with_amounts(it, convert) for it in value]
+    return convert(field, value) if field in AMOUNTS and value is not None else value
 
 
 def checked_key(key: str) -> str:
@@ -49,7 +53,8 @@ def target(route: Route, name: str = "", query: Mapping[str, object] | None = No
     """`METHOD /path?query`, with `name` as the route's parameter."""
     if "{" in route and not name:
         raise ValueError("the name or id is empty")
-    given = urlencode({field: it for field, it in (query or {}).items() if it is not None})
+    fields = {field: it for field, it in (query or {}).items() if it is not None}
+    given = urlencode({k: str(it).lower() if type(it) is bool else it for k, it in fields.items()})
     return re.sub(r"\{\w+\}", quote(name, safe=""), route) + (f"?{given}" if given else "")
 
 
@@ -68,73 +73,66 @@ class UndecidedError(Exception):
         self.problem, self.pause = problem, pause
 
 
-class Call:
+def checked_url(url: str) -> str:
+    if not url.startswith(("https://", "http://")):
+        raise ValueError("the URL must begin with https:// or http://")
+    return url.rstrip("/")
+
+
+def moved(payment: Payment) -> Payment:
+    if payment["status"] == "pending":
+        raise PendingError(payment)
+    return payment
+
+
+class Attempts:
     """The attempts of one call, which share a deadline."""
 
-    def __init__(self, url: str, api_key: str, seconds: float) -> None:
-        self.url, self.api_key = urlsplit(url), api_key
-        self.deadline = time.monotonic() + seconds
-        self.may_have_executed = False
+    def __init__(self, api_key: str, seconds: float, is_repeatable: bool = True) -> None:
+        self.headers = {"Authorization": f"Bearer {api_key}", "Content-Type": "application/json"}
+        self.deadline, self.is_repeatable = time.monotonic() + seconds, is_repeatable
+        self.may_have_executed, self.backoff = False, 0.1
 
-    def repeat(self, attempt: Callable[[], T]) -> T:
-        backoff = 0.1
-        while True:
-            try:
-                return attempt()
-            except UndecidedError as last:
-                pause = max(last.pause, backoff * random.uniform(0.5, 1))
-                if time.monotonic() + pause >= self.deadline:
-                    raise UnknownError(f"outcome unknown: {last}", last.problem) from last
-            time.sleep(pause)
-            backoff = min(2 * backoff, PAUSE_SECONDS_MAX)
+    def timeout(self) -> float:
+        return min(max(self.deadline - time.monotonic(), 1), SILENCE_SECONDS_MAX)
 
-    def once(self, attempt: Callable[[], T]) -> T:
-        try:
-            return attempt()
-        except UndecidedError as error:
-            raise UnknownError(f"outcome unknown: {error}", error.problem) from error
+    def pause_after(self, last: UndecidedError) -> float:
+        """Raises `UnknownError` if no further attempt is allowed."""
+        pause = max(last.pause, self.backoff * random.uniform(0.5, 1))
+        if not self.is_repeatable or time.monotonic() + pause >= self.deadline:
+            raise UnknownError(f"outcome unknown: {last}", last.problem) from last
+        self.backoff = min(2 * self.backoff, PAUSE_SECONDS_MAX)
+        return pause
 
-    def read(
-        self, request: str, body: object, headers: Mapping[str, str], parse: Callable[[bytes], T]
-    ) -> T:
-        with self.open(request, body, headers) as reply:
-            return parse(reply.read())
+    def no_reply(self, method: str, error: Exception) -> UndecidedError:
+        self.may_have_executed |= method != "GET"
+        return UndecidedError(f"no reply: {type(error).__name__}: {error}")
 
-    @contextmanager
-    def open(
-        self, request: str, body: object, headers: Mapping[str, str]
-    ) -> Iterator[HTTPResponse]:
-        """One attempt. It gives only a reply with status 2xx."""
-        method, path = request.split(" ", 1)
-        data = None if body is None else json.dumps(with_strings(body)).encode()
-        usual = {"Authorization": f"Bearer {self.api_key}", "Content-Type": "application/json"}
-        encoded = {name: it.encode() for name, it in {**usual, **headers}.items()}
-        left = self.deadline - time.monotonic()
-        timeout = min(max(left, 1), SILENCE_SECONDS_MAX)
-        connect = HTTPConnection if self.url.scheme == "http" else HTTPSConnection
-        with closing(connect(self.url.netloc, timeout=timeout)) as connection:
-            try:
-                connection.request(method, self.url.path.rstrip("/") + path, data, encoded)
-                socket = connection.sock
-                with connection.getresponse() as reply:
-                    if reply.status >= 300:
-                        raise self._failure(reply)
-                    if "Accept" in headers:
-                        socket.settimeout(SILENCE_SECONDS_MAX)
-                    yield reply
-            except (OSError, HTTPException, json.JSONDecodeError) as error:
-                self.may_have_executed |= method != "GET"
-                raise UndecidedError(f"no reply: {error!r}") from error
-
-    def _failure(self, reply: HTTPResponse) -> Exception:
-        is_problem = reply.headers.get_content_type() == "application/problem+json"
-        document: Any = decode(reply.read()) if is_problem else {}
+    def failure(self, status: int, problem_text: bytes | None, retry_after: str) -> Exception:
+        document: Any = {} if problem_text is None else decode(problem_text)
         problem: Problem | None = document if "outcome" in document else None
-        if is_undecided(reply.status, problem):
-            self.may_have_executed |= reply.status != 429
-            after = reply.headers.get("Retry-After", "")
-            pause = int(after) if after.isdecimal() else 0
-            return UndecidedError(f"status {reply.status}", problem, pause)
+        if is_undecided(status, problem):
+            self.may_have_executed |= status != 429
+            pause = int(retry_after) if retry_after.isdecimal() else 0
+            return UndecidedError(f"status {status}", problem, pause)
         if problem is None:
-            return UnknownError(f"outcome unknown: status {reply.status} is not from a gateway")
+            return UnknownError(f"outcome unknown: status {status} is not from a gateway")
         return error_of(problem, self.may_have_executed)
+
+
+class Frames:
+    """The server-sent events of one connection. It keeps `Last-Event-ID` in the headers."""
+
+    def __init__(self, headers: dict[str, str]) -> None:
+        self.headers, self.frame = headers, dict[str, str]()
+
+    def events_after(self, line: bytes) -> Iterator[Any]:
+        if line != b"\n":
+            name, _, value = line.decode(errors="replace").partition(":")
+            self.frame[name] = value.strip()
+            return
+        if "data" in self.frame:
+            yield decode(self.frame["data"])
+        if "id" in self.frame:
+            self.headers["Last-Event-ID"] = self.frame["id"]
+        self.frame.clear()

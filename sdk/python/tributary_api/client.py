@@ -1,28 +1,21 @@
-"""One method for each request."""
+"""One method for each request. `generate.py` makes `aio.py` from this file."""
 
-import time
 from collections.abc import Iterable, Iterator
-from contextlib import ExitStack, suppress
 from typing import Any, Literal, cast
 
 from . import models as m
-from ._transport import Call, UndecidedError, checked_key, decode, is_undecided, target
-from .errors import NotAcceptedError, PendingError, TributaryError, UnknownError, error_of
+from ._batch import Batch
+from ._calls import Calls
+from ._transport import checked_key, moved, target
+from .errors import TributaryError
 
-RECONNECT_SECONDS = 1.0
 
-
-class Client:
-    """Threads can share it. A call repeats its request for up to `deadline_seconds`.
+class Client(Calls):
+    """A call repeats its request for up to `deadline_seconds`.
 
     A method that moves money returns only if it is done. Otherwise it raises `PendingError`,
     `RefusedError`, `NotAcceptedError` or `UnknownError`.
     """
-
-    def __init__(self, url: str, api_key: str, *, deadline_seconds: float = 60) -> None:
-        if not url.startswith(("https://", "http://")):
-            raise ValueError("the URL must begin with https:// or http://")
-        self._url, self._api_key, self._seconds = url, api_key.strip(), deadline_seconds
 
     def pay(self, key: str, payment: m.NewPayment) -> m.Payment:
         return self._move(target("POST /v1/payments"), key, payment)
@@ -34,40 +27,10 @@ class Client:
 
         Only undecided payments are repeated, so these can execute after later ones.
         """
-        left = dict(enumerate({**it, "idempotency_key": checked_key(key)} for key, it in payments))
-        results: dict[int, m.Payment | TributaryError] = {}
-        doubtful: set[int] = set()
-        call = self._call()
-
-        def attempt() -> None:
-            reply = call.read(target("POST /v1/payments"), list(left.values()), {}, decode)
-            for index, result in zip(list(left), reply["results"], strict=True):
-                if is_undecided(result["status"], result.get("problem")):
-                    results[index] = error_of(result["problem"], may_have_executed=True)
-                    if result["status"] != 429:
-                        doubtful.add(index)
-                    continue
-                del left[index]
-                if payment := result.get("payment"):
-                    results[index] = payment if result["status"] == 201 else PendingError(payment)
-                else:
-                    is_doubtful = call.may_have_executed or index in doubtful
-                    results[index] = error_of(result["problem"], is_doubtful)
-            if left:
-                raise UndecidedError(f"{len(left)} payments are undecided", pause=1)
-
-        try:
-            if left:
-                call.repeat(attempt)
-        except TributaryError as error:
-            if isinstance(error, NotAcceptedError) and not results:
-                raise
-            for index in left:
-                results.setdefault(index, UnknownError(str(error), error.problem))
-        return [results[index] for index in range(len(results))]
+        return self._send_batch(target("POST /v1/payments"), Batch(payments))
 
     def refund(self, key: str, refund: m.NewRefund) -> m.Payment:
-        """Of a split it gives back one leg. `other_legs` names the rest."""
+        """Without `amount`, the rest. Of a split it gives back one leg: see `other_legs`."""
         return self._move(target("POST /v1/refunds"), key, refund)
 
     def split(self, key: str, split: m.NewSplit) -> m.Split:
@@ -141,6 +104,139 @@ class Client:
     def statement(self, merchant: str, query: m.GetStatementQuery | None = None) -> bytes:
         """The whole file."""
         return self._file(target("GET /v1/merchants/{merchant}/statement", merchant, query))
+
+    def refund_split(
+        self,
+        split_id: str,
+        texts: m.Annotation | None = None,
+        query: m.RefundSplitQuery | None = None,
+    ) -> m.SplitRefund:
+        """What is left of all legs. It needs no key, and is not atomic: read `status`."""
+        request = target("POST /v1/splits/{id}/refunds", split_id, query)
+        return cast(m.SplitRefund, self._send(request, texts or {}))
+
+    def get_split(self, split_id: str, query: m.GetSplitQuery | None = None) -> m.Split:
+        return cast(m.Split, self._send(target("GET /v1/splits/{id}", split_id, query)))
+
+    def get_refunds(self, payment_id: str, query: m.ListRefundsQuery | None = None) -> m.RefundList:
+        request = target("GET /v1/payments/{id}/refunds", payment_id, query)
+        return cast(m.RefundList, self._send(request))
+
+    def payment_page(self, query: m.ListPaymentsQuery | None = None) -> m.PaymentList:
+        """One page. Its `index` says how far an answer from the index reaches."""
+        return cast(m.PaymentList, self._send(target("GET /v1/payments", query=query)))
+
+    def holds(self, query: m.ListHoldsQuery | None = None) -> Iterator[m.Hold]:
+        return self._list(target("GET /v1/holds", query=query))
+
+    def hold_page(self, query: m.ListHoldsQuery | None = None) -> m.HoldList:
+        return cast(m.HoldList, self._send(target("GET /v1/holds", query=query)))
+
+    def erase_payment_texts(self, payment_id: str) -> None:
+        self._send(target("DELETE /v1/payments/{id}/texts", payment_id), parse=bytes)
+
+    def withdraw(self, key: str, withdrawal: m.NewWithdrawal) -> m.Withdrawal:
+        """Use a key only once for an account. The later steps need none."""
+        request = target("POST /v1/withdrawals")
+        return cast(m.Withdrawal, self._send(request, withdrawal, checked_key(key)))
+
+    def dry_run_withdrawal(self, key: str, withdrawal: m.NewWithdrawal) -> m.DryRun:
+        request = target("POST /v1/dry-runs/withdrawals")
+        return cast(m.DryRun, self._send(request, withdrawal, checked_key(key)))
+
+    def mark_withdrawal_sent(
+        self, withdrawal_id: str, transfer: m.BankTransfer | None = None
+    ) -> m.Withdrawal:
+        """Give the bank its order only after this has succeeded."""
+        request = target("POST /v1/withdrawals/{id}/sent", withdrawal_id)
+        return cast(m.Withdrawal, self._send(request, transfer or {}))
+
+    def return_withdrawal(
+        self, withdrawal_id: str, texts: m.Annotation | None = None
+    ) -> m.Withdrawal:
+        request = target("POST /v1/withdrawals/{id}/return", withdrawal_id)
+        return cast(m.Withdrawal, self._send(request, texts or {}))
+
+    def rebook_withdrawal(self, withdrawal_id: str) -> m.Withdrawal:
+        """Books again what a restore of the cluster has lost."""
+        request = target("POST /v1/withdrawals/{id}/rebook", withdrawal_id)
+        return cast(m.Withdrawal, self._send(request))
+
+    def get_withdrawal(self, withdrawal_id: str) -> m.Withdrawal:
+        return cast(m.Withdrawal, self._send(target("GET /v1/withdrawals/{id}", withdrawal_id)))
+
+    def withdrawals(self, query: m.ListWithdrawalsQuery | None = None) -> Iterator[m.Withdrawal]:
+        return self._list(target("GET /v1/withdrawals", query=query))
+
+    def customers(self, query: m.ListCustomersQuery | None = None) -> Iterator[m.ListedCustomer]:
+        return self._list(target("GET /v1/customers", query=query))
+
+    def customer_statement(
+        self, customer: str, query: m.GetCustomerStatementQuery | None = None
+    ) -> bytes:
+        return self._file(target("GET /v1/customers/{customer}/statement", customer, query))
+
+    def erase_customer_payment_texts(self, customer: str) -> None:
+        self._send(target("DELETE /v1/customers/{customer}/payment-texts", customer), parse=bytes)
+
+    def update_customer(self, customer: str, update: m.CustomerUpdate) -> m.AccountTexts:
+        request = target("POST /v1/customers/{customer}", customer)
+        return cast(m.AccountTexts, self._send(request, update))
+
+    def freeze_customer(self, customer: str) -> m.StatusOfAccount:
+        request = target("POST /v1/customers/{customer}/freeze", customer)
+        return cast(m.StatusOfAccount, self._send(request))
+
+    def unfreeze_customer(self, customer: str) -> m.StatusOfAccount:
+        request = target("POST /v1/customers/{customer}/unfreeze", customer)
+        return cast(m.StatusOfAccount, self._send(request))
+
+    def close_customer(self, customer: str) -> m.StatusOfAccount:
+        request = target("POST /v1/customers/{customer}/close", customer)
+        return cast(m.StatusOfAccount, self._send(request))
+
+    def erase_customer_texts(self, customer: str) -> None:
+        self._send(target("DELETE /v1/customers/{customer}/texts", customer), parse=bytes)
+
+    def update_merchant(self, merchant: str, update: m.MerchantUpdate) -> m.AccountTexts:
+        request = target("POST /v1/merchants/{merchant}", merchant)
+        return cast(m.AccountTexts, self._send(request, update))
+
+    def freeze_merchant(self, merchant: str) -> m.StatusOfAccount:
+        request = target("POST /v1/merchants/{merchant}/freeze", merchant)
+        return cast(m.StatusOfAccount, self._send(request))
+
+    def unfreeze_merchant(self, merchant: str) -> m.StatusOfAccount:
+        request = target("POST /v1/merchants/{merchant}/unfreeze", merchant)
+        return cast(m.StatusOfAccount, self._send(request))
+
+    def close_merchant(self, merchant: str) -> m.StatusOfAccount:
+        request = target("POST /v1/merchants/{merchant}/close", merchant)
+        return cast(m.StatusOfAccount, self._send(request))
+
+    def erase_merchant_texts(self, merchant: str) -> None:
+        self._send(target("DELETE /v1/merchants/{merchant}/texts", merchant), parse=bytes)
+
+    def set_float(self, merchant: str, marks: m.MerchantFloat) -> m.MerchantFloat:
+        request = target("POST /v1/merchants/{merchant}/float", merchant)
+        return cast(m.MerchantFloat, self._send(request, marks))
+
+    def create_merchant_key(self, merchant: str, rights: m.NewMerchantKey) -> m.ApiKey:
+        """Only this reply has the `key`. The request is not repeated."""
+        request = target("POST /v1/merchants/{merchant}/keys", merchant)
+        return cast(m.ApiKey, self._send(request, rights, is_repeatable=False))
+
+    def merchant_keys(
+        self, merchant: str, query: m.ListMerchantKeysQuery | None = None
+    ) -> Iterator[m.ApiKey]:
+        return self._list(target("GET /v1/merchants/{merchant}/keys", merchant, query))
+
+    def api_keys(self, query: m.ListApiKeysQuery | None = None) -> Iterator[m.ApiKey]:
+        return self._list(target("GET /v1/api-keys", query=query))
+
+    def revoke_api_key(self, key_id: str, query: m.RevokeApiKeyQuery | None = None) -> m.RevokedKey:
+        request = target("DELETE /v1/api-keys/{id}", key_id, query)
+        return cast(m.RevokedKey, self._send(request, is_repeatable=False))
 
     def add_document(self, document: m.NewDocument) -> m.DocumentRecord:
         """Repeating it changes nothing, so it needs no key. The same holds for the next two."""
@@ -247,8 +343,8 @@ class Client:
         """Only this reply has the `secret`. It is repeated only with an idempotency key."""
         return cast(m.Webhook, self._send_once(target("POST /v1/webhooks"), webhook, key))
 
-    def webhooks(self) -> Iterator[m.Webhook]:
-        return self._list(target("GET /v1/webhooks"))
+    def webhooks(self, query: m.ListWebhooksQuery | None = None) -> Iterator[m.Webhook]:
+        return self._list(target("GET /v1/webhooks", query=query))
 
     def get_webhook(self, webhook_id: str) -> m.Webhook:
         return cast(m.Webhook, self._send(target("GET /v1/webhooks/{id}", webhook_id)))
@@ -264,63 +360,31 @@ class Client:
         request = target("POST /v1/webhooks/{id}/replays", webhook_id)
         return cast(m.Webhook, self._send_once(request, replay, key))
 
+    def rotate_webhook_secret(
+        self, webhook_id: str, rotation: m.NewRotation | None = None, key: str | None = None
+    ) -> m.Webhook:
+        """Only this reply has the new `secret`. The old one signs too, until the overlap ends."""
+        request = target("POST /v1/webhooks/{id}/rotations", webhook_id)
+        return cast(m.Webhook, self._send_once(request, rotation or {}, key))
+
+    def test_webhook(self, webhook_id: str) -> m.Delivery:
+        request = target("POST /v1/webhooks/{id}/tests", webhook_id)
+        return cast(m.Delivery, self._send(request, is_repeatable=False))
+
     def delete_webhook(self, webhook_id: str) -> None:
-        call, request = self._call(), target("DELETE /v1/webhooks/{id}", webhook_id)
-        call.once(lambda: call.read(request, None, {}, bytes))
-
-    def _call(self) -> Call:
-        return Call(self._url, self._api_key, self._seconds)
-
-    def _send(self, request: str, body: object = None, key: str | None = None) -> Any:
-        call, headers = self._call(), {"Idempotency-Key": key} if key else {}
-        return call.repeat(lambda: call.read(request, body, headers, decode))
+        self._send(target("DELETE /v1/webhooks/{id}", webhook_id), parse=bytes, is_repeatable=False)
 
     def _file(self, request: str) -> bytes:
-        call = self._call()
-        return call.repeat(lambda: call.read(request, None, {}, bytes))
+        return cast(bytes, self._send(request, parse=bytes))
 
     def _send_once(self, request: str, body: object, key: str | None) -> Any:
         """It takes effect once: by its key, or because it is not repeated."""
         if key is not None:
             return self._send(request, body, checked_key(key))
-        call = self._call()
-        return call.once(lambda: call.read(request, body, {}, decode))
+        return self._send(request, body, is_repeatable=False)
 
     def _move(self, request: str, key: str, body: object) -> m.Payment:
-        payment: m.Payment = self._send(request, body, checked_key(key))
-        if payment["status"] == "pending":
-            raise PendingError(payment)
-        return payment
+        return moved(self._send(request, body, checked_key(key)))
 
     def _dry_run(self, route: m.Route, key: str, body: object) -> m.DryRun:
         return cast(m.DryRun, self._send(target(route), body, checked_key(key)))
-
-    def _list(self, request: str) -> Iterator[Any]:
-        while True:
-            page = self._send(request)
-            yield from page["data"]
-            if not page.get("next"):
-                return
-            request = f"GET {page['next']}"
-
-    def _follow(self, request: str) -> Iterator[Any]:
-        headers = {"Accept": "text/event-stream"}
-        while True:
-            with suppress(UndecidedError):
-                yield from self._stream(request, headers)
-            time.sleep(RECONNECT_SECONDS)
-
-    def _stream(self, request: str, headers: dict[str, str]) -> Iterator[Any]:
-        """One connection. It keeps `Last-Event-ID` in the headers up to date."""
-        call, frame = self._call(), dict[str, str]()
-        with ExitStack() as stack:
-            for line in call.repeat(lambda: stack.enter_context(call.open(request, None, headers))):
-                if line != b"\n":
-                    name, _, value = line.decode(errors="replace").partition(":")
-                    frame[name] = value.strip()
-                    continue
-                if "data" in frame:
-                    yield decode(frame["data"])
-                if "id" in frame:
-                    headers["Last-Event-ID"] = frame["id"]
-                frame.clear()

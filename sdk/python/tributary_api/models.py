@@ -2,9 +2,44 @@
 
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
-AMOUNTS = frozenset(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max"])
+AMOUNTS = frozenset(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target"])
+
+AccountTexts = TypedDict("AccountTexts", {
+    "description": NotRequired['str | None'],
+    "display_name": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+    "name_text": NotRequired['str | None'],
+    "sees_customers": NotRequired['bool | None'],
+    "texts_missing": NotRequired['bool | None'],
+})
 
 AccountType: TypeAlias = 'Literal["customer", "merchant", "issuer"]'
+
+AmountLimit = TypedDict("AmountLimit", {
+    "amount": 'int',
+    "currency": 'str',
+})
+
+Annotation = TypedDict("Annotation", {
+    "description": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+})
+
+ApiKey = TypedDict("ApiKey", {
+    "created": 'str',
+    "created_by": NotRequired['str | None'],
+    "id": 'str',
+    "key": NotRequired['str | None'],
+    "limits": 'list[AmountLimit]',
+    "merchant": NotRequired['str | None'],
+    "name": 'str',
+    "scopes": 'list[str]',
+})
+
+ApiKeyList = TypedDict("ApiKeyList", {
+    "data": 'list[ApiKey]',
+    "next": NotRequired['str | None'],
+})
 
 Asset = TypedDict("Asset", {
     "currency": 'str',
@@ -13,6 +48,10 @@ Asset = TypedDict("Asset", {
 
 AssetList = TypedDict("AssetList", {
     "data": 'list[Asset]',
+})
+
+BankTransfer = TypedDict("BankTransfer", {
+    "bank_reference": NotRequired['str | None'],
 })
 
 BatchResult = TypedDict("BatchResult", {
@@ -70,12 +109,25 @@ ConfirmedWire = TypedDict("ConfirmedWire", {
 })
 
 Customer = TypedDict("Customer", {
+    "description": NotRequired['str | None'],
+    "display_name": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+    "name_text": NotRequired['str | None'],
+    "sees_customers": NotRequired['bool | None'],
+    "texts_missing": NotRequired['bool | None'],
     "available": 'int',
     "balance": 'int',
     "currency": 'str',
     "held": 'int',
     "id": 'str',
+    "name": NotRequired['str | None'],
     "status": 'str',
+})
+
+CustomerList = TypedDict("CustomerList", {
+    "data": 'list[ListedCustomer]',
+    "next": NotRequired['str | None'],
+    "texts_missing": NotRequired['bool | None'],
 })
 
 CustomerSigners = TypedDict("CustomerSigners", {
@@ -84,12 +136,19 @@ CustomerSigners = TypedDict("CustomerSigners", {
     "version": NotRequired['int | None'],
 })
 
+CustomerUpdate = TypedDict("CustomerUpdate", {
+    "description": NotRequired['str | None'],
+    "display_name": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+})
+
 Delivery = TypedDict("Delivery", {
     "attempt": 'int',
     "before": 'str',
     "cursor": 'str',
     "error": NotRequired['str | None'],
     "event": 'str',
+    "event_count": NotRequired['int | None'],
     "milliseconds": 'int',
     "status": NotRequired['int | None'],
     "time": 'str',
@@ -140,6 +199,7 @@ EventList = TypedDict("EventList", {
     "cursor": 'str',
     "data": 'list[Event]',
     "has_more": 'bool',
+    "index": NotRequired['IndexCoverage'],
     "next": 'str',
 })
 
@@ -161,14 +221,34 @@ HeadroomQuarter = TypedDict("HeadroomQuarter", {
 
 Hold = TypedDict("Hold", {
     "amount": 'int',
+    "captured": NotRequired['int | None'],
     "currency": 'str',
+    "description": NotRequired['str | None'],
     "id": 'str',
     "is_open": 'bool',
+    "metadata": NotRequired['dict[str, str] | None'],
     "payee": 'str',
     "payee_type": 'AccountType',
     "payer": 'str',
     "payer_type": 'AccountType',
+    "reference": 'str',
+    "reference_text": NotRequired['str | None'],
+    "released": NotRequired['int | None'],
     "remaining": 'int',
+    "state": NotRequired['str | None'],
+    "texts_erased": NotRequired['bool | None'],
+    "texts_missing": NotRequired['bool | None'],
+    "until": 'str',
+})
+
+HoldList = TypedDict("HoldList", {
+    "data": 'list[Hold]',
+    "index": 'IndexCoverage',
+    "next": NotRequired['str | None'],
+})
+
+IndexCoverage = TypedDict("IndexCoverage", {
+    "since": 'str',
     "until": 'str',
 })
 
@@ -193,11 +273,44 @@ KeyUse = TypedDict("KeyUse", {
 
 Kind: TypeAlias = 'Literal["payment", "payout", "transfer", "issue", "redeem"]'
 
+LegRefund = TypedDict("LegRefund", {
+    "amount": 'int',
+    "leg": 'str',
+    "payee": 'str',
+    "problem": NotRequired['Problem'],
+    "refund": NotRequired['Payment'],
+    "status": 'LegStatus',
+})
+
+LegStatus: TypeAlias = 'Literal["refunded", "already_refunded", "pending", "refused", "not_accepted", "unknown"]'
+
+ListedCustomer = TypedDict("ListedCustomer", {
+    "description": NotRequired['str | None'],
+    "display_name": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+    "name_text": NotRequired['str | None'],
+    "sees_customers": NotRequired['bool | None'],
+    "texts_missing": NotRequired['bool | None'],
+    "balance": 'int',
+    "currency": 'str',
+    "id": 'str',
+    "name": NotRequired['str | None'],
+    "status": 'str',
+})
+
 Merchant = TypedDict("Merchant", {
+    "description": NotRequired['str | None'],
+    "display_name": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+    "name_text": NotRequired['str | None'],
+    "sees_customers": NotRequired['bool | None'],
+    "texts_missing": NotRequired['bool | None'],
     "available": 'int',
     "balance": 'int',
     "currency": 'str',
     "float": 'int',
+    "float_low_mark": 'int',
+    "float_target": 'int',
     "id": 'str',
     "name": 'str',
     "on_its_way": NotRequired['int | None'],
@@ -208,16 +321,31 @@ Merchant = TypedDict("Merchant", {
     "status": 'str',
 })
 
+MerchantFloat = TypedDict("MerchantFloat", {
+    "float_low_mark": NotRequired['int'],
+    "float_target": 'int',
+})
+
 MerchantList = TypedDict("MerchantList", {
     "data": 'list[Merchant]',
     "next": NotRequired['str | None'],
 })
 
+MerchantUpdate = TypedDict("MerchantUpdate", {
+    "description": NotRequired['str | None'],
+    "display_name": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+    "sees_customers": NotRequired['bool | None'],
+})
+
 NewCapture = TypedDict("NewCapture", {
     "amount": 'int',
     "currency": 'str',
+    "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
+    "legs": NotRequired['list[NewLeg] | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
 })
 
 NewClosing = TypedDict("NewClosing", {
@@ -227,6 +355,9 @@ NewClosing = TypedDict("NewClosing", {
 
 NewCustomer = TypedDict("NewCustomer", {
     "currency": 'str',
+    "description": NotRequired['str | None'],
+    "display_name": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
     "name": 'str',
     "owner": NotRequired['str | None'],
     "purpose": NotRequired['str | None'],
@@ -241,9 +372,11 @@ NewDocument = TypedDict("NewDocument", {
 NewHold = TypedDict("NewHold", {
     "amount": 'int',
     "currency": 'str',
+    "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
     "owner_signature": NotRequired['str | None'],
     "payee": 'str',
     "payee_type": NotRequired['AccountType | None'],
@@ -261,17 +394,28 @@ NewLeg = TypedDict("NewLeg", {
 
 NewMerchant = TypedDict("NewMerchant", {
     "currency": 'str',
+    "description": NotRequired['str | None'],
+    "display_name": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
     "name": 'str',
+})
+
+NewMerchantKey = TypedDict("NewMerchantKey", {
+    "limits": NotRequired['list[AmountLimit]'],
+    "name": 'str',
+    "refunds": NotRequired['bool'],
 })
 
 NewPayment = TypedDict("NewPayment", {
     "amount": 'int',
     "currency": 'str',
+    "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
     "idempotency_key": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
     "kind": NotRequired['Kind'],
+    "metadata": NotRequired['dict[str, str] | None'],
     "owner_signature": NotRequired['str | None'],
     "payee": NotRequired['str | None'],
     "payee_type": NotRequired['AccountType | None'],
@@ -283,11 +427,13 @@ NewPayment = TypedDict("NewPayment", {
 NewPayments: TypeAlias = 'NewPayment | list[NewPayment]'
 
 NewRefund = TypedDict("NewRefund", {
-    "amount": 'int',
-    "currency": 'str',
+    "amount": NotRequired['int'],
+    "currency": NotRequired['str | None'],
     "customer": NotRequired['str | None'],
+    "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
     "payment": 'str',
     "reference": NotRequired['str | None'],
     "refunded_before": NotRequired['int | None'],
@@ -302,6 +448,10 @@ NewReplay = TypedDict("NewReplay", {
     "from": NotRequired['str | None'],
 })
 
+NewRotation = TypedDict("NewRotation", {
+    "overlap_seconds": NotRequired['int | None'],
+})
+
 NewSignersOrder = TypedDict("NewSignersOrder", {
     "action": 'SignersAction',
     "allowed_from_ms": NotRequired['int | None'],
@@ -313,10 +463,12 @@ NewSignersOrder = TypedDict("NewSignersOrder", {
 
 NewSplit = TypedDict("NewSplit", {
     "currency": 'str',
+    "description": NotRequired['str | None'],
     "document": NotRequired['str | None'],
     "id": NotRequired['str | None'],
     "joint_signature": NotRequired['PaymentSignatures | None'],
     "legs": 'list[NewLeg]',
+    "metadata": NotRequired['dict[str, str] | None'],
     "owner_signature": NotRequired['str | None'],
     "payer": 'str',
     "payer_type": NotRequired['AccountType | None'],
@@ -329,12 +481,27 @@ NewVoid = TypedDict("NewVoid", {
 
 NewWebhook = TypedDict("NewWebhook", {
     "after": NotRequired['str | None'],
+    "batch_size": NotRequired['int | None'],
     "chain": NotRequired['int | None'],
     "clearing": NotRequired['bool'],
     "customer": NotRequired['str | None'],
     "from": NotRequired['str | None'],
     "merchant": NotRequired['str | None'],
+    "types": NotRequired['list[str] | None'],
     "url": 'str',
+})
+
+NewWithdrawal = TypedDict("NewWithdrawal", {
+    "amount": 'int',
+    "currency": 'str',
+    "customer": NotRequired['str | None'],
+    "description": NotRequired['str | None'],
+    "id": NotRequired['str | None'],
+    "joint_signature": NotRequired['PaymentSignatures | None'],
+    "merchant": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+    "owner_signature": NotRequired['str | None'],
+    "reference": NotRequired['str | None'],
 })
 
 OpenReset = TypedDict("OpenReset", {
@@ -344,6 +511,12 @@ OpenReset = TypedDict("OpenReset", {
 })
 
 Opened = TypedDict("Opened", {
+    "description": NotRequired['str | None'],
+    "display_name": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+    "name_text": NotRequired['str | None'],
+    "sees_customers": NotRequired['bool | None'],
+    "texts_missing": NotRequired['bool | None'],
     "currency": 'str',
     "id": 'str',
     "name": 'str',
@@ -358,27 +531,43 @@ OtherLeg = TypedDict("OtherLeg", {
 
 Outcome: TypeAlias = 'Literal["refused", "not_accepted", "unknown"]'
 
+PartyDetails = TypedDict("PartyDetails", {
+    "display_name": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
+    "name": NotRequired['str | None'],
+})
+
 Payment = TypedDict("Payment", {
     "amount": 'int',
+    "amount_refunded": NotRequired['int | None'],
     "capture_of": NotRequired['str | None'],
+    "captured": NotRequired['int | None'],
     "code": 'str',
     "currency": 'str',
+    "description": NotRequired['str | None'],
     "id": 'str',
     "is_open": NotRequired['bool | None'],
     "kind": 'str',
     "leg_of": NotRequired['str | None'],
+    "metadata": NotRequired['dict[str, str] | None'],
     "movement": 'str',
     "other_legs": NotRequired['list[OtherLeg] | None'],
     "payee": 'str',
+    "payee_details": NotRequired['PartyDetails'],
     "payee_type": 'AccountType',
     "payer": 'str',
+    "payer_details": NotRequired['PartyDetails'],
     "payer_type": 'AccountType',
     "reference": 'str',
+    "reference_text": NotRequired['str | None'],
     "refund_of": NotRequired['str | None'],
     "released": NotRequired['int | None'],
     "remaining": NotRequired['int | None'],
     "replayed": NotRequired['bool | None'],
+    "state": NotRequired['str | None'],
     "status": 'Status',
+    "texts_erased": NotRequired['bool | None'],
+    "texts_missing": NotRequired['bool | None'],
     "time": NotRequired['str | None'],
     "until": NotRequired['str | None'],
     "url": NotRequired['str | None'],
@@ -391,6 +580,7 @@ PaymentDocument = TypedDict("PaymentDocument", {
 
 PaymentList = TypedDict("PaymentList", {
     "data": 'list[Payment]',
+    "index": NotRequired['IndexCoverage'],
     "next": NotRequired['str | None'],
 })
 
@@ -472,6 +662,12 @@ RecordedDocument = TypedDict("RecordedDocument", {
     "withdrawn_by": 'list[str]',
 })
 
+RefundList = TypedDict("RefundList", {
+    "data": 'list[Payment]',
+    "index": 'IndexCoverage',
+    "is_cut": 'bool',
+})
+
 Restore = TypedDict("Restore", {
     "backup": 'str',
     "cuts": 'list[RestoreCut]',
@@ -482,6 +678,13 @@ RestoreCut = TypedDict("RestoreCut", {
     "chain": 'int',
     "height": 'int',
     "time": 'str',
+})
+
+RevokedKey = TypedDict("RevokedKey", {
+    "ended_webhooks": 'list[str]',
+    "id": 'str',
+    "warning": NotRequired['str | None'],
+    "webhooks": 'list[str]',
 })
 
 Scheme = TypedDict("Scheme", {
@@ -517,11 +720,30 @@ SignersDryRun = TypedDict("SignersDryRun", {
 })
 
 Split = TypedDict("Split", {
+    "amount": 'int',
+    "amount_refunded": NotRequired['int | None'],
+    "capture_of": NotRequired['str | None'],
+    "currency": 'str',
     "id": 'str',
+    "is_complete": 'bool',
     "legs": 'list[Payment]',
+    "payer": 'str',
 })
 
+SplitRefund = TypedDict("SplitRefund", {
+    "id": 'str',
+    "legs": 'list[LegRefund]',
+    "status": 'SplitRefundStatus',
+})
+
+SplitRefundStatus: TypeAlias = 'Literal["refunded", "pending", "incomplete"]'
+
 Status: TypeAlias = 'Literal["committed", "pending", "refused", "held", "voided"]'
+
+StatusOfAccount = TypedDict("StatusOfAccount", {
+    "id": 'str',
+    "status": 'str',
+})
 
 Supply = TypedDict("Supply", {
     "currency": 'str',
@@ -534,20 +756,29 @@ Supply = TypedDict("Supply", {
 
 Webhook = TypedDict("Webhook", {
     "account": NotRequired['str | None'],
+    "batch_size": NotRequired['int | None'],
     "chain": NotRequired['int | None'],
     "clearing": NotRequired['bool | None'],
     "created": 'str',
+    "created_by": NotRequired['WebhookMaker'],
     "cursor": 'str',
     "failures": 'int',
     "id": 'str',
+    "old_secrets_until": NotRequired['str | None'],
     "paused_until": NotRequired['str | None'],
     "secret": NotRequired['str | None'],
     "status": 'WebhookStatus',
+    "types": NotRequired['list[str] | None'],
     "url": 'str',
 })
 
 WebhookList = TypedDict("WebhookList", {
     "data": 'list[Webhook]',
+})
+
+WebhookMaker = TypedDict("WebhookMaker", {
+    "id": 'str',
+    "name": 'str',
 })
 
 WebhookStatus: TypeAlias = 'Literal["active", "failing", "disabled"]'
@@ -582,10 +813,61 @@ Wire = TypedDict("Wire", {
 
 WirePurpose: TypeAlias = 'Literal["add_cover", "remove_cover", "settle", "settle_by_cover", "paid_in", "paid_out"]'
 
+Withdrawal = TypedDict("Withdrawal", {
+    "account": 'str',
+    "account_type": 'AccountType',
+    "amount": 'int',
+    "bank_reference": NotRequired['str | None'],
+    "currency": 'str',
+    "description": NotRequired['str | None'],
+    "id": 'str',
+    "is_lost": 'bool',
+    "metadata": NotRequired['dict[str, str] | None'],
+    "payment": NotRequired['str | None'],
+    "reference": 'str',
+    "reference_text": NotRequired['str | None'],
+    "replayed": 'bool',
+    "requested_at": 'str',
+    "return_payment": NotRequired['str | None'],
+    "returnable_until": 'str',
+    "returned_at": NotRequired['str | None'],
+    "sent_at": NotRequired['str | None'],
+    "state": 'str',
+    "texts_erased": 'bool',
+    "texts_missing": 'bool',
+})
+
+WithdrawalList = TypedDict("WithdrawalList", {
+    "data": 'list[Withdrawal]',
+    "next": NotRequired['str | None'],
+})
+
+ListApiKeysQuery = TypedDict("ListApiKeysQuery", {
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['str'],
+})
+
+RevokeApiKeyQuery = TypedDict("RevokeApiKeyQuery", {
+    "end_webhooks": NotRequired['bool'],
+})
+
 ListClearingEventsQuery = TypedDict("ListClearingEventsQuery", {
     "after": NotRequired['str'],
     "from": NotRequired['str'],
     "limit": NotRequired['int'],
+})
+
+ListCustomersQuery = TypedDict("ListCustomersQuery", {
+    "search": NotRequired['str'],
+    "metadata": NotRequired['str'],
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['str'],
+})
+
+GetCustomerStatementQuery = TypedDict("GetCustomerStatementQuery", {
+    "from": NotRequired['str'],
+    "to": NotRequired['str'],
+    "format": NotRequired['Literal["json", "csv", "camt.053", "parquet"]'],
 })
 
 ListEventsQuery = TypedDict("ListEventsQuery", {
@@ -595,11 +877,24 @@ ListEventsQuery = TypedDict("ListEventsQuery", {
     "after": NotRequired['str'],
     "from": NotRequired['str'],
     "limit": NotRequired['int'],
+    "types": NotRequired['str'],
 })
 
 GetHeadroomQuery = TypedDict("GetHeadroomQuery", {
     "currency": 'str',
     "member": NotRequired['str'],
+})
+
+ListHoldsQuery = TypedDict("ListHoldsQuery", {
+    "customer": NotRequired['str'],
+    "merchant": NotRequired['str'],
+    "state": NotRequired['str'],
+    "from": NotRequired['str'],
+    "before": NotRequired['str'],
+    "reference": NotRequired['str'],
+    "metadata": NotRequired['str'],
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['str'],
 })
 
 GetHoldQuery = TypedDict("GetHoldQuery", {
@@ -624,8 +919,15 @@ GetIdempotencyKeyQuery = TypedDict("GetIdempotencyKeyQuery", {
 })
 
 ListMerchantsQuery = TypedDict("ListMerchantsQuery", {
+    "search": NotRequired['str'],
+    "metadata": NotRequired['str'],
     "limit": NotRequired['int'],
     "cursor": NotRequired['int'],
+})
+
+ListMerchantKeysQuery = TypedDict("ListMerchantKeysQuery", {
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['str'],
 })
 
 GetStatementQuery = TypedDict("GetStatementQuery", {
@@ -639,11 +941,13 @@ ListPaymentsQuery = TypedDict("ListPaymentsQuery", {
     "merchant": NotRequired['str'],
     "from": NotRequired['str'],
     "before": NotRequired['str'],
-    "status": NotRequired['Literal["committed", "pending", "refused", "held", "voided"]'],
+    "status": NotRequired['str'],
     "reference": NotRequired['str'],
     "limit": NotRequired['int'],
     "cursor": NotRequired['str'],
     "format": NotRequired['Literal["json", "csv"]'],
+    "kind": NotRequired['str'],
+    "metadata": NotRequired['str'],
 })
 
 GetPaymentQuery = TypedDict("GetPaymentQuery", {
@@ -656,6 +960,11 @@ GetPaymentDocumentQuery = TypedDict("GetPaymentDocumentQuery", {
     "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
 })
 
+ListRefundsQuery = TypedDict("ListRefundsQuery", {
+    "payer": NotRequired['str'],
+    "payer_type": NotRequired['Literal["customer", "merchant", "issuer"]'],
+})
+
 ListPositionsQuery = TypedDict("ListPositionsQuery", {
     "currency": NotRequired['str'],
 })
@@ -663,6 +972,18 @@ ListPositionsQuery = TypedDict("ListPositionsQuery", {
 ListRecordsQuery = TypedDict("ListRecordsQuery", {
     "limit": NotRequired['int'],
     "cursor": NotRequired['int'],
+})
+
+GetSplitQuery = TypedDict("GetSplitQuery", {
+    "customer": NotRequired['str'],
+})
+
+RefundSplitQuery = TypedDict("RefundSplitQuery", {
+    "customer": NotRequired['str'],
+})
+
+ListWebhooksQuery = TypedDict("ListWebhooksQuery", {
+    "created_by": NotRequired['str'],
 })
 
 ListDeliveriesQuery = TypedDict("ListDeliveriesQuery", {
@@ -684,4 +1005,13 @@ GetWindowProofQuery = TypedDict("GetWindowProofQuery", {
     "currency": 'str',
 })
 
-Route: TypeAlias = 'Literal["GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "POST /v1/customers", "GET /v1/customers/{customer}", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "GET /v1/events", "GET /v1/headroom", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "GET /v1/merchants/{merchant}/statement", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/proof", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "POST /v1/splits", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires"]'
+ListWithdrawalsQuery = TypedDict("ListWithdrawalsQuery", {
+    "merchant": NotRequired['str'],
+    "customer": NotRequired['str'],
+    "state": NotRequired['str'],
+    "lost": NotRequired['bool'],
+    "limit": NotRequired['int'],
+    "cursor": NotRequired['str'],
+})
+
+Route: TypeAlias = 'Literal["GET /v1/api-keys", "DELETE /v1/api-keys/{id}", "GET /v1/assets", "GET /v1/assets/{currency}/supply", "GET /v1/assets/{currency}/supply/proof", "GET /v1/clearing-events", "GET /v1/customers", "POST /v1/customers", "GET /v1/customers/{customer}", "POST /v1/customers/{customer}", "POST /v1/customers/{customer}/close", "POST /v1/customers/{customer}/freeze", "DELETE /v1/customers/{customer}/payment-texts", "GET /v1/customers/{customer}/signers", "POST /v1/customers/{customer}/signers", "GET /v1/customers/{customer}/statement", "DELETE /v1/customers/{customer}/texts", "POST /v1/customers/{customer}/unfreeze", "POST /v1/dry-runs", "POST /v1/dry-runs/customers/{customer}/signers", "POST /v1/dry-runs/holds", "POST /v1/dry-runs/splits", "POST /v1/dry-runs/withdrawals", "GET /v1/events", "GET /v1/headroom", "GET /v1/holds", "POST /v1/holds", "GET /v1/holds/{id}", "POST /v1/holds/{id}/captures", "POST /v1/holds/{id}/void", "GET /v1/idempotency-keys", "GET /v1/institutions", "GET /v1/merchants", "POST /v1/merchants", "GET /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}", "POST /v1/merchants/{merchant}/close", "POST /v1/merchants/{merchant}/float", "POST /v1/merchants/{merchant}/freeze", "GET /v1/merchants/{merchant}/keys", "POST /v1/merchants/{merchant}/keys", "GET /v1/merchants/{merchant}/statement", "DELETE /v1/merchants/{merchant}/texts", "POST /v1/merchants/{merchant}/unfreeze", "GET /v1/payments", "POST /v1/payments", "GET /v1/payments/{id}", "GET /v1/payments/{id}/document", "GET /v1/payments/{id}/document/proof", "GET /v1/payments/{id}/proof", "GET /v1/payments/{id}/refunds", "DELETE /v1/payments/{id}/texts", "GET /v1/positions", "GET /v1/problems", "GET /v1/problems/{code}", "GET /v1/records", "POST /v1/records", "GET /v1/records/{subject}", "POST /v1/records/{subject}/confirmations", "GET /v1/records/{subject}/proof", "POST /v1/records/{subject}/withdrawals", "POST /v1/refunds", "GET /v1/schemes", "POST /v1/splits", "GET /v1/splits/{id}", "POST /v1/splits/{id}/refunds", "GET /v1/webhooks", "POST /v1/webhooks", "DELETE /v1/webhooks/{id}", "GET /v1/webhooks/{id}", "GET /v1/webhooks/{id}/deliveries", "POST /v1/webhooks/{id}/replays", "POST /v1/webhooks/{id}/rotations", "POST /v1/webhooks/{id}/tests", "GET /v1/windows", "POST /v1/windows", "GET /v1/windows/{number}", "GET /v1/windows/{number}/proof", "POST /v1/windows/{number}/releases", "POST /v1/wires", "GET /v1/withdrawals", "POST /v1/withdrawals", "GET /v1/withdrawals/{id}", "POST /v1/withdrawals/{id}/rebook", "POST /v1/withdrawals/{id}/return", "POST /v1/withdrawals/{id}/sent"]'

@@ -5,7 +5,7 @@ import hmac
 import re
 import time
 from collections.abc import Iterable
-from typing import Protocol, cast
+from typing import Any, Protocol, cast
 
 from ._transport import decode
 from .models import ClearingEvent, Event
@@ -24,7 +24,7 @@ def verify_webhook(
 ) -> Event:
     """`body` is the bytes as they arrived. An event can arrive twice: remember its `id`.
 
-    Look at its `type` first: `cluster.restored` has no `data`.
+    Look at its `type` first: `cluster.restored` and `webhook.test` have no `data`.
     """
     key = base64.b64decode(secret.removeprefix("whsec_"), validate=True)
     if not key:
@@ -49,3 +49,11 @@ def verify_clearing_webhook(
     """As `verify_webhook`, for a webhook that was created with `clearing`."""
     event = verify_webhook(secret, headers, body, tolerance_seconds=tolerance_seconds)
     return cast(ClearingEvent, event)
+
+
+def verify_webhook_batch(
+    secret: str, headers: Headers, body: bytes, *, tolerance_seconds: float = 300
+) -> list[Event]:
+    """As `verify_webhook`, for a webhook with a `batch_size`. The events are in order."""
+    delivery: Any = verify_webhook(secret, headers, body, tolerance_seconds=tolerance_seconds)
+    return cast(list[Event], delivery.get("events", [delivery]))

@@ -15,7 +15,7 @@ export declare class Client {
      * undecided payments are repeated, so these can execute after later ones.
      */
     payAll(payments: Iterable<readonly [string, m.NewPayment]>): Promise<(m.Payment | TributaryError)[]>;
-    /** Of a split it gives back one leg. `other_legs` names the rest. */
+    /** Without `amount`, the rest. Of a split it gives back one leg: see `other_legs`. */
     refund(key: string, refund: m.NewRefund): Promise<m.Payment>;
     split(key: string, split: m.NewSplit): Promise<m.Split>;
     /** The money is reserved, not paid. After a repetition, read `is_open`. */
@@ -44,6 +44,44 @@ export declare class Client {
     merchants(query?: m.ListMerchantsQuery): AsyncGenerator<m.Merchant, void>;
     /** The whole file. */
     statement(merchant: string, query?: m.GetStatementQuery): Promise<Uint8Array>;
+    /** What is left of all legs. It needs no key, and is not atomic: read `status`. */
+    refundSplit(splitId: string, texts?: m.Annotation, query?: m.RefundSplitQuery): Promise<m.SplitRefund>;
+    getSplit(splitId: string, query?: m.GetSplitQuery): Promise<m.Split>;
+    getRefunds(paymentId: string, query?: m.ListRefundsQuery): Promise<m.RefundList>;
+    /** One page. Its `index` says how far an answer from the index reaches. */
+    paymentPage(query?: m.ListPaymentsQuery): Promise<m.PaymentList>;
+    holds(query?: m.ListHoldsQuery): AsyncGenerator<m.Hold, void>;
+    holdPage(query?: m.ListHoldsQuery): Promise<m.HoldList>;
+    erasePaymentTexts(paymentId: string): Promise<void>;
+    /** Use a key only once for an account. The later steps need none. */
+    withdraw(key: string, withdrawal: m.NewWithdrawal): Promise<m.Withdrawal>;
+    dryRunWithdrawal(key: string, withdrawal: m.NewWithdrawal): Promise<m.DryRun>;
+    /** Give the bank its order only after this has succeeded. */
+    markWithdrawalSent(withdrawalId: string, transfer?: m.BankTransfer): Promise<m.Withdrawal>;
+    returnWithdrawal(withdrawalId: string, texts?: m.Annotation): Promise<m.Withdrawal>;
+    /** Books again what a restore of the cluster has lost. */
+    rebookWithdrawal(withdrawalId: string): Promise<m.Withdrawal>;
+    getWithdrawal(withdrawalId: string): Promise<m.Withdrawal>;
+    withdrawals(query?: m.ListWithdrawalsQuery): AsyncGenerator<m.Withdrawal, void>;
+    customers(query?: m.ListCustomersQuery): AsyncGenerator<m.ListedCustomer, void>;
+    customerStatement(customer: string, query?: m.GetCustomerStatementQuery): Promise<Uint8Array>;
+    eraseCustomerPaymentTexts(customer: string): Promise<void>;
+    updateCustomer(customer: string, update: m.CustomerUpdate): Promise<m.AccountTexts>;
+    freezeCustomer(customer: string): Promise<m.StatusOfAccount>;
+    unfreezeCustomer(customer: string): Promise<m.StatusOfAccount>;
+    closeCustomer(customer: string): Promise<m.StatusOfAccount>;
+    eraseCustomerTexts(customer: string): Promise<void>;
+    updateMerchant(merchant: string, update: m.MerchantUpdate): Promise<m.AccountTexts>;
+    freezeMerchant(merchant: string): Promise<m.StatusOfAccount>;
+    unfreezeMerchant(merchant: string): Promise<m.StatusOfAccount>;
+    closeMerchant(merchant: string): Promise<m.StatusOfAccount>;
+    eraseMerchantTexts(merchant: string): Promise<void>;
+    setFloat(merchant: string, marks: m.MerchantFloat): Promise<m.MerchantFloat>;
+    /** Only this reply has the `key`. The request is not repeated. */
+    createMerchantKey(merchant: string, rights: m.NewMerchantKey): Promise<m.ApiKey>;
+    merchantKeys(merchant: string, query?: m.ListMerchantKeysQuery): AsyncGenerator<m.ApiKey, void>;
+    apiKeys(query?: m.ListApiKeysQuery): AsyncGenerator<m.ApiKey, void>;
+    revokeApiKey(keyId: string, query?: m.RevokeApiKeyQuery): Promise<m.RevokedKey>;
     /** Repeating it changes nothing, so it needs no key. The same holds for the next two. */
     addDocument(document: m.NewDocument): Promise<m.DocumentRecord>;
     confirmDocument(subject: string, document: string): Promise<m.DocumentRecord>;
@@ -85,9 +123,12 @@ export declare class Client {
     streamClearingEvents(query?: m.ListClearingEventsQuery, signal?: AbortSignal): AsyncGenerator<m.ClearingEvent, void>;
     /** Only this reply has the `secret`. It is repeated only with an idempotency key. */
     createWebhook(webhook: m.NewWebhook, key?: string): Promise<m.Webhook>;
-    webhooks(): AsyncGenerator<m.Webhook, void>;
+    webhooks(query?: m.ListWebhooksQuery): AsyncGenerator<m.Webhook, void>;
     getWebhook(webhookId: string): Promise<m.Webhook>;
     deliveries(webhookId: string, query?: m.ListDeliveriesQuery): AsyncGenerator<m.Delivery, void>;
     replayWebhook(webhookId: string, replay: m.NewReplay, key?: string): Promise<m.Webhook>;
+    /** Only this reply has the new `secret`. The old one signs too, until the overlap ends. */
+    rotateWebhookSecret(webhookId: string, rotation?: m.NewRotation, key?: string): Promise<m.Webhook>;
+    testWebhook(webhookId: string): Promise<m.Delivery>;
     deleteWebhook(webhookId: string): Promise<void>;
 }

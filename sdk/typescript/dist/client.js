@@ -58,7 +58,7 @@ export class Client {
         }
         return results;
     }
-    /** Of a split it gives back one leg. `other_legs` names the rest. */
+    /** Without `amount`, the rest. Of a split it gives back one leg: see `other_legs`. */
     async refund(key, refund) {
         return this.#move(target("POST /v1/refunds"), key, refund);
     }
@@ -129,6 +129,109 @@ export class Client {
     /** The whole file. */
     async statement(merchant, query) {
         return this.#file(target("GET /v1/merchants/{merchant}/statement", merchant, query));
+    }
+    /** What is left of all legs. It needs no key, and is not atomic: read `status`. */
+    async refundSplit(splitId, texts = {}, query) {
+        return this.#send({ ...target("POST /v1/splits/{id}/refunds", splitId, query), body: structuredClone(texts) });
+    }
+    async getSplit(splitId, query) {
+        return this.#send(target("GET /v1/splits/{id}", splitId, query));
+    }
+    async getRefunds(paymentId, query) {
+        return this.#send(target("GET /v1/payments/{id}/refunds", paymentId, query));
+    }
+    /** One page. Its `index` says how far an answer from the index reaches. */
+    async paymentPage(query) {
+        return this.#send(target("GET /v1/payments", "", query));
+    }
+    holds(query) {
+        return this.#list(target("GET /v1/holds", "", query));
+    }
+    async holdPage(query) {
+        return this.#send(target("GET /v1/holds", "", query));
+    }
+    async erasePaymentTexts(paymentId) {
+        await this.#file(target("DELETE /v1/payments/{id}/texts", paymentId));
+    }
+    /** Use a key only once for an account. The later steps need none. */
+    async withdraw(key, withdrawal) {
+        return this.#keyed(target("POST /v1/withdrawals"), key, withdrawal);
+    }
+    async dryRunWithdrawal(key, withdrawal) {
+        return this.#keyed(target("POST /v1/dry-runs/withdrawals"), key, withdrawal);
+    }
+    /** Give the bank its order only after this has succeeded. */
+    async markWithdrawalSent(withdrawalId, transfer = {}) {
+        return this.#send({ ...target("POST /v1/withdrawals/{id}/sent", withdrawalId), body: structuredClone(transfer) });
+    }
+    async returnWithdrawal(withdrawalId, texts = {}) {
+        return this.#send({ ...target("POST /v1/withdrawals/{id}/return", withdrawalId), body: structuredClone(texts) });
+    }
+    /** Books again what a restore of the cluster has lost. */
+    async rebookWithdrawal(withdrawalId) {
+        return this.#send(target("POST /v1/withdrawals/{id}/rebook", withdrawalId));
+    }
+    async getWithdrawal(withdrawalId) {
+        return this.#send(target("GET /v1/withdrawals/{id}", withdrawalId));
+    }
+    withdrawals(query) {
+        return this.#list(target("GET /v1/withdrawals", "", query));
+    }
+    customers(query) {
+        return this.#list(target("GET /v1/customers", "", query));
+    }
+    async customerStatement(customer, query) {
+        return this.#file(target("GET /v1/customers/{customer}/statement", customer, query));
+    }
+    async eraseCustomerPaymentTexts(customer) {
+        await this.#file(target("DELETE /v1/customers/{customer}/payment-texts", customer));
+    }
+    async updateCustomer(customer, update) {
+        return this.#send({ ...target("POST /v1/customers/{customer}", customer), body: structuredClone(update) });
+    }
+    async freezeCustomer(customer) {
+        return this.#send(target("POST /v1/customers/{customer}/freeze", customer));
+    }
+    async unfreezeCustomer(customer) {
+        return this.#send(target("POST /v1/customers/{customer}/unfreeze", customer));
+    }
+    async closeCustomer(customer) {
+        return this.#send(target("POST /v1/customers/{customer}/close", customer));
+    }
+    async eraseCustomerTexts(customer) {
+        await this.#file(target("DELETE /v1/customers/{customer}/texts", customer));
+    }
+    async updateMerchant(merchant, update) {
+        return this.#send({ ...target("POST /v1/merchants/{merchant}", merchant), body: structuredClone(update) });
+    }
+    async freezeMerchant(merchant) {
+        return this.#send(target("POST /v1/merchants/{merchant}/freeze", merchant));
+    }
+    async unfreezeMerchant(merchant) {
+        return this.#send(target("POST /v1/merchants/{merchant}/unfreeze", merchant));
+    }
+    async closeMerchant(merchant) {
+        return this.#send(target("POST /v1/merchants/{merchant}/close", merchant));
+    }
+    async eraseMerchantTexts(merchant) {
+        await this.#file(target("DELETE /v1/merchants/{merchant}/texts", merchant));
+    }
+    async setFloat(merchant, marks) {
+        return this.#send({ ...target("POST /v1/merchants/{merchant}/float", merchant), body: structuredClone(marks) });
+    }
+    /** Only this reply has the `key`. The request is not repeated. */
+    async createMerchantKey(merchant, rights) {
+        const request = target("POST /v1/merchants/{merchant}/keys", merchant);
+        return this.#send({ ...request, body: structuredClone(rights) }, false);
+    }
+    merchantKeys(merchant, query) {
+        return this.#list(target("GET /v1/merchants/{merchant}/keys", merchant, query));
+    }
+    apiKeys(query) {
+        return this.#list(target("GET /v1/api-keys", "", query));
+    }
+    async revokeApiKey(keyId, query) {
+        return this.#send(target("DELETE /v1/api-keys/{id}", keyId, query), false);
     }
     /** Repeating it changes nothing, so it needs no key. The same holds for the next two. */
     async addDocument(document) {
@@ -221,8 +324,8 @@ export class Client {
     async createWebhook(webhook, key) {
         return this.#once(target("POST /v1/webhooks"), key, webhook);
     }
-    webhooks() {
-        return this.#list(target("GET /v1/webhooks"));
+    webhooks(query) {
+        return this.#list(target("GET /v1/webhooks", "", query));
     }
     async getWebhook(webhookId) {
         return this.#send(target("GET /v1/webhooks/{id}", webhookId));
@@ -232,6 +335,13 @@ export class Client {
     }
     async replayWebhook(webhookId, replay, key) {
         return this.#once(target("POST /v1/webhooks/{id}/replays", webhookId), key, replay);
+    }
+    /** Only this reply has the new `secret`. The old one signs too, until the overlap ends. */
+    async rotateWebhookSecret(webhookId, rotation = {}, key) {
+        return this.#once(target("POST /v1/webhooks/{id}/rotations", webhookId), key, rotation);
+    }
+    async testWebhook(webhookId) {
+        return this.#send(target("POST /v1/webhooks/{id}/tests", webhookId), false);
     }
     async deleteWebhook(webhookId) {
         const call = this.#call();

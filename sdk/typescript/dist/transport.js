@@ -6,10 +6,25 @@ import { AMOUNTS } from "./models.js";
 const SILENCE_MS_MAX = 30_000;
 const PAUSE_MS_MAX = 2_000;
 export function decode(text) {
-    return JSON.parse(text, (field, value) => AMOUNTS.has(field) && typeof value === "string" ? BigInt(value) : value);
+    return withAmounts(JSON.parse(text));
+}
+/** Metadata has the caller's own keys, and no amounts. */
+function withAmounts(value, field = "") {
+    if (typeof value === "string")
+        return AMOUNTS.has(field) ? BigInt(value) : value;
+    if (Array.isArray(value))
+        return value.map((it) => withAmounts(it));
+    if (typeof value !== "object" || value === null || field === "metadata")
+        return value;
+    return Object.fromEntries(Object.entries(value).map(([name, it]) => [name, withAmounts(it, name)]));
 }
 function encode(body) {
+    let metadata;
     return JSON.stringify(body, function (field, value) {
+        if (this === metadata)
+            return value;
+        if (field === "metadata")
+            metadata = value;
         if (!AMOUNTS.has(field) || value == null)
             return value;
         // `value` is already a string if the program has given bigint a `toJSON`.

@@ -7,7 +7,7 @@ export class SignatureError extends Error {
 }
 /**
  * `body` is the bytes as they arrived. An event can arrive twice: remember its `id`. Look at its
- * `type` first: `cluster.restored` has no `data`.
+ * `type` first: `cluster.restored` and `webhook.test` have no `data`.
  */
 export function verifyWebhook(secret, headers, body, { toleranceSeconds = 300 } = {}) {
     const key = Buffer.from(secret.replace(/^whsec_/, ""), "base64");
@@ -33,4 +33,9 @@ export function verifyWebhook(secret, headers, body, { toleranceSeconds = 300 } 
 /** As `verifyWebhook`, for a webhook that was created with `clearing`. */
 export function verifyClearingWebhook(...delivery) {
     return verifyWebhook(...delivery);
+}
+/** As `verifyWebhook`, for a webhook with a `batch_size`. The events are in order. */
+export function verifyWebhookBatch(...delivery) {
+    const verified = verifyWebhook(...delivery);
+    return verified.events ?? [verified];
 }

@@ -57,7 +57,7 @@ export class Client {
     return results;
   }
 
-  /** Of a split it gives back one leg. `other_legs` names the rest. */
+  /** Without `amount`, the rest. Of a split it gives back one leg: see `other_legs`. */
   async refund(key: string, refund: m.NewRefund): Promise<m.Payment> {
     return this.#move(target("POST /v1/refunds"), key, refund);
   }
@@ -148,6 +148,141 @@ export class Client {
   /** The whole file. */
   async statement(merchant: string, query?: m.GetStatementQuery): Promise<Uint8Array> {
     return this.#file(target("GET /v1/merchants/{merchant}/statement", merchant, query));
+  }
+
+  /** What is left of all legs. It needs no key, and is not atomic: read `status`. */
+  async refundSplit(splitId: string, texts: m.Annotation = {}, query?: m.RefundSplitQuery): Promise<m.SplitRefund> {
+    return this.#send({ ...target("POST /v1/splits/{id}/refunds", splitId, query), body: structuredClone(texts) });
+  }
+
+  async getSplit(splitId: string, query?: m.GetSplitQuery): Promise<m.Split> {
+    return this.#send(target("GET /v1/splits/{id}", splitId, query));
+  }
+
+  async getRefunds(paymentId: string, query?: m.ListRefundsQuery): Promise<m.RefundList> {
+    return this.#send(target("GET /v1/payments/{id}/refunds", paymentId, query));
+  }
+
+  /** One page. Its `index` says how far an answer from the index reaches. */
+  async paymentPage(query?: m.ListPaymentsQuery): Promise<m.PaymentList> {
+    return this.#send(target("GET /v1/payments", "", query));
+  }
+
+  holds(query?: m.ListHoldsQuery): AsyncGenerator<m.Hold, void> {
+    return this.#list(target("GET /v1/holds", "", query));
+  }
+
+  async holdPage(query?: m.ListHoldsQuery): Promise<m.HoldList> {
+    return this.#send(target("GET /v1/holds", "", query));
+  }
+
+  async erasePaymentTexts(paymentId: string): Promise<void> {
+    await this.#file(target("DELETE /v1/payments/{id}/texts", paymentId));
+  }
+
+  /** Use a key only once for an account. The later steps need none. */
+  async withdraw(key: string, withdrawal: m.NewWithdrawal): Promise<m.Withdrawal> {
+    return this.#keyed(target("POST /v1/withdrawals"), key, withdrawal);
+  }
+
+  async dryRunWithdrawal(key: string, withdrawal: m.NewWithdrawal): Promise<m.DryRun> {
+    return this.#keyed(target("POST /v1/dry-runs/withdrawals"), key, withdrawal);
+  }
+
+  /** Give the bank its order only after this has succeeded. */
+  async markWithdrawalSent(withdrawalId: string, transfer: m.BankTransfer = {}): Promise<m.Withdrawal> {
+    return this.#send({ ...target("POST /v1/withdrawals/{id}/sent", withdrawalId), body: structuredClone(transfer) });
+  }
+
+  async returnWithdrawal(withdrawalId: string, texts: m.Annotation = {}): Promise<m.Withdrawal> {
+    return this.#send({ ...target("POST /v1/withdrawals/{id}/return", withdrawalId), body: structuredClone(texts) });
+  }
+
+  /** Books again what a restore of the cluster has lost. */
+  async rebookWithdrawal(withdrawalId: string): Promise<m.Withdrawal> {
+    return this.#send(target("POST /v1/withdrawals/{id}/rebook", withdrawalId));
+  }
+
+  async getWithdrawal(withdrawalId: string): Promise<m.Withdrawal> {
+    return this.#send(target("GET /v1/withdrawals/{id}", withdrawalId));
+  }
+
+  withdrawals(query?: m.ListWithdrawalsQuery): AsyncGenerator<m.Withdrawal, void> {
+    return this.#list(target("GET /v1/withdrawals", "", query));
+  }
+
+  customers(query?: m.ListCustomersQuery): AsyncGenerator<m.ListedCustomer, void> {
+    return this.#list(target("GET /v1/customers", "", query));
+  }
+
+  async customerStatement(customer: string, query?: m.GetCustomerStatementQuery): Promise<Uint8Array> {
+    return this.#file(target("GET /v1/customers/{customer}/statement", customer, query));
+  }
+
+  async eraseCustomerPaymentTexts(customer: string): Promise<void> {
+    await this.#file(target("DELETE /v1/customers/{customer}/payment-texts", customer));
+  }
+
+  async updateCustomer(customer: string, update: m.CustomerUpdate): Promise<m.AccountTexts> {
+    return this.#send({ ...target("POST /v1/customers/{customer}", customer), body: structuredClone(update) });
+  }
+
+  async freezeCustomer(customer: string): Promise<m.StatusOfAccount> {
+    return this.#send(target("POST /v1/customers/{customer}/freeze", customer));
+  }
+
+  async unfreezeCustomer(customer: string): Promise<m.StatusOfAccount> {
+    return this.#send(target("POST /v1/customers/{customer}/unfreeze", customer));
+  }
+
+  async closeCustomer(customer: string): Promise<m.StatusOfAccount> {
+    return this.#send(target("POST /v1/customers/{customer}/close", customer));
+  }
+
+  async eraseCustomerTexts(customer: string): Promise<void> {
+    await this.#file(target("DELETE /v1/customers/{customer}/texts", customer));
+  }
+
+  async updateMerchant(merchant: string, update: m.MerchantUpdate): Promise<m.AccountTexts> {
+    return this.#send({ ...target("POST /v1/merchants/{merchant}", merchant), body: structuredClone(update) });
+  }
+
+  async freezeMerchant(merchant: string): Promise<m.StatusOfAccount> {
+    return this.#send(target("POST /v1/merchants/{merchant}/freeze", merchant));
+  }
+
+  async unfreezeMerchant(merchant: string): Promise<m.StatusOfAccount> {
+    return this.#send(target("POST /v1/merchants/{merchant}/unfreeze", merchant));
+  }
+
+  async closeMerchant(merchant: string): Promise<m.StatusOfAccount> {
+    return this.#send(target("POST /v1/merchants/{merchant}/close", merchant));
+  }
+
+  async eraseMerchantTexts(merchant: string): Promise<void> {
+    await this.#file(target("DELETE /v1/merchants/{merchant}/texts", merchant));
+  }
+
+  async setFloat(merchant: string, marks: m.MerchantFloat): Promise<m.MerchantFloat> {
+    return this.#send({ ...target("POST /v1/merchants/{merchant}/float", merchant), body: structuredClone(marks) });
+  }
+
+  /** Only this reply has the `key`. The request is not repeated. */
+  async createMerchantKey(merchant: string, rights: m.NewMerchantKey): Promise<m.ApiKey> {
+    const request = target("POST /v1/merchants/{merchant}/keys", merchant);
+    return this.#send({ ...request, body: structuredClone(rights) }, false);
+  }
+
+  merchantKeys(merchant: string, query?: m.ListMerchantKeysQuery): AsyncGenerator<m.ApiKey, void> {
+    return this.#list(target("GET /v1/merchants/{merchant}/keys", merchant, query));
+  }
+
+  apiKeys(query?: m.ListApiKeysQuery): AsyncGenerator<m.ApiKey, void> {
+    return this.#list(target("GET /v1/api-keys", "", query));
+  }
+
+  async revokeApiKey(keyId: string, query?: m.RevokeApiKeyQuery): Promise<m.RevokedKey> {
+    return this.#send(target("DELETE /v1/api-keys/{id}", keyId, query), false);
   }
 
   /** Repeating it changes nothing, so it needs no key. The same holds for the next two. */
@@ -266,8 +401,8 @@ export class Client {
     return this.#once(target("POST /v1/webhooks"), key, webhook);
   }
 
-  webhooks(): AsyncGenerator<m.Webhook, void> {
-    return this.#list(target("GET /v1/webhooks"));
+  webhooks(query?: m.ListWebhooksQuery): AsyncGenerator<m.Webhook, void> {
+    return this.#list(target("GET /v1/webhooks", "", query));
   }
 
   async getWebhook(webhookId: string): Promise<m.Webhook> {
@@ -280,6 +415,15 @@ export class Client {
 
   async replayWebhook(webhookId: string, replay: m.NewReplay, key?: string): Promise<m.Webhook> {
     return this.#once(target("POST /v1/webhooks/{id}/replays", webhookId), key, replay);
+  }
+
+  /** Only this reply has the new `secret`. The old one signs too, until the overlap ends. */
+  async rotateWebhookSecret(webhookId: string, rotation: m.NewRotation = {}, key?: string): Promise<m.Webhook> {
+    return this.#once(target("POST /v1/webhooks/{id}/rotations", webhookId), key, rotation);
+  }
+
+  async testWebhook(webhookId: string): Promise<m.Delivery> {
+    return this.#send(target("POST /v1/webhooks/{id}/tests", webhookId), false);
   }
 
   async deleteWebhook(webhookId: string): Promise<void> {

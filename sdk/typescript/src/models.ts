@@ -1,8 +1,43 @@
 // Generated from gateway/openapi.json by `cargo xtask sdks --write`. Do not edit.
 
-export const AMOUNTS = new Set(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max"]);
+export const AMOUNTS = new Set(["amount", "available", "balance", "float", "held", "on_its_way", "paid_in", "paid_out", "received", "refunded", "refunded_before", "released", "remaining", "carried", "cover", "headroom", "issued", "lowest", "net", "paid", "position", "redeemed", "reserved", "supply", "supply_max", "amount_refunded", "captured", "float_low_mark", "float_target"]);
+
+export interface AccountTexts {
+  description?: string | null;
+  display_name?: string | null;
+  metadata?: Record<string, string> | null;
+  name_text?: string | null;
+  sees_customers?: boolean | null;
+  texts_missing?: boolean | null;
+}
 
 export type AccountType = "customer" | "merchant" | "issuer";
+
+export interface AmountLimit {
+  amount: bigint;
+  currency: string;
+}
+
+export interface Annotation {
+  description?: string | null;
+  metadata?: Record<string, string> | null;
+}
+
+export interface ApiKey {
+  created: string;
+  created_by?: string | null;
+  id: string;
+  key?: string | null;
+  limits: Array<AmountLimit>;
+  merchant?: string | null;
+  name: string;
+  scopes: Array<string>;
+}
+
+export interface ApiKeyList {
+  data: Array<ApiKey>;
+  next?: string | null;
+}
 
 export interface Asset {
   currency: string;
@@ -11,6 +46,10 @@ export interface Asset {
 
 export interface AssetList {
   data: Array<Asset>;
+}
+
+export interface BankTransfer {
+  bank_reference?: string | null;
 }
 
 export interface BatchResult {
@@ -68,12 +107,25 @@ export interface ConfirmedWire {
 }
 
 export interface Customer {
+  description?: string | null;
+  display_name?: string | null;
+  metadata?: Record<string, string> | null;
+  name_text?: string | null;
+  sees_customers?: boolean | null;
+  texts_missing?: boolean | null;
   available: bigint;
   balance: bigint;
   currency: string;
   held: bigint;
   id: string;
+  name?: string | null;
   status: string;
+}
+
+export interface CustomerList {
+  data: Array<ListedCustomer>;
+  next?: string | null;
+  texts_missing?: boolean | null;
 }
 
 export interface CustomerSigners {
@@ -82,12 +134,19 @@ export interface CustomerSigners {
   version?: number | null;
 }
 
+export interface CustomerUpdate {
+  description?: string | null;
+  display_name?: string | null;
+  metadata?: Record<string, string> | null;
+}
+
 export interface Delivery {
   attempt: number;
   before: string;
   cursor: string;
   error?: string | null;
   event: string;
+  event_count?: number | null;
   milliseconds: number;
   status?: number | null;
   time: string;
@@ -138,6 +197,7 @@ export interface EventList {
   cursor: string;
   data: Array<Event>;
   has_more: boolean;
+  index?: IndexCoverage;
   next: string;
 }
 
@@ -159,14 +219,34 @@ export interface HeadroomQuarter {
 
 export interface Hold {
   amount: bigint;
+  captured?: bigint | null;
   currency: string;
+  description?: string | null;
   id: string;
   is_open: boolean;
+  metadata?: Record<string, string> | null;
   payee: string;
   payee_type: AccountType;
   payer: string;
   payer_type: AccountType;
+  reference: string;
+  reference_text?: string | null;
+  released?: bigint | null;
   remaining: bigint;
+  state?: string | null;
+  texts_erased?: boolean | null;
+  texts_missing?: boolean | null;
+  until: string;
+}
+
+export interface HoldList {
+  data: Array<Hold>;
+  index: IndexCoverage;
+  next?: string | null;
+}
+
+export interface IndexCoverage {
+  since: string;
   until: string;
 }
 
@@ -191,11 +271,44 @@ export interface KeyUse {
 
 export type Kind = "payment" | "payout" | "transfer" | "issue" | "redeem";
 
+export interface LegRefund {
+  amount: bigint;
+  leg: string;
+  payee: string;
+  problem?: Problem;
+  refund?: Payment;
+  status: LegStatus;
+}
+
+export type LegStatus = "refunded" | "already_refunded" | "pending" | "refused" | "not_accepted" | "unknown";
+
+export interface ListedCustomer {
+  description?: string | null;
+  display_name?: string | null;
+  metadata?: Record<string, string> | null;
+  name_text?: string | null;
+  sees_customers?: boolean | null;
+  texts_missing?: boolean | null;
+  balance: bigint;
+  currency: string;
+  id: string;
+  name?: string | null;
+  status: string;
+}
+
 export interface Merchant {
+  description?: string | null;
+  display_name?: string | null;
+  metadata?: Record<string, string> | null;
+  name_text?: string | null;
+  sees_customers?: boolean | null;
+  texts_missing?: boolean | null;
   available: bigint;
   balance: bigint;
   currency: string;
   float: bigint;
+  float_low_mark: bigint;
+  float_target: bigint;
   id: string;
   name: string;
   on_its_way?: bigint | null;
@@ -206,16 +319,31 @@ export interface Merchant {
   status: string;
 }
 
+export interface MerchantFloat {
+  float_low_mark?: bigint;
+  float_target: bigint;
+}
+
 export interface MerchantList {
   data: Array<Merchant>;
   next?: string | null;
 }
 
+export interface MerchantUpdate {
+  description?: string | null;
+  display_name?: string | null;
+  metadata?: Record<string, string> | null;
+  sees_customers?: boolean | null;
+}
+
 export interface NewCapture {
   amount: bigint;
   currency: string;
+  description?: string | null;
   document?: string | null;
   id?: string | null;
+  legs?: Array<NewLeg> | null;
+  metadata?: Record<string, string> | null;
 }
 
 export interface NewClosing {
@@ -225,6 +353,9 @@ export interface NewClosing {
 
 export interface NewCustomer {
   currency: string;
+  description?: string | null;
+  display_name?: string | null;
+  metadata?: Record<string, string> | null;
   name: string;
   owner?: string | null;
   purpose?: string | null;
@@ -239,9 +370,11 @@ export interface NewDocument {
 export interface NewHold {
   amount: bigint;
   currency: string;
+  description?: string | null;
   document?: string | null;
   id?: string | null;
   joint_signature?: PaymentSignatures | null;
+  metadata?: Record<string, string> | null;
   owner_signature?: string | null;
   payee: string;
   payee_type?: AccountType | null;
@@ -259,17 +392,28 @@ export interface NewLeg {
 
 export interface NewMerchant {
   currency: string;
+  description?: string | null;
+  display_name?: string | null;
+  metadata?: Record<string, string> | null;
   name: string;
+}
+
+export interface NewMerchantKey {
+  limits?: Array<AmountLimit>;
+  name: string;
+  refunds?: boolean;
 }
 
 export interface NewPayment {
   amount: bigint;
   currency: string;
+  description?: string | null;
   document?: string | null;
   id?: string | null;
   idempotency_key?: string | null;
   joint_signature?: PaymentSignatures | null;
   kind?: Kind;
+  metadata?: Record<string, string> | null;
   owner_signature?: string | null;
   payee?: string | null;
   payee_type?: AccountType | null;
@@ -281,11 +425,13 @@ export interface NewPayment {
 export type NewPayments = NewPayment | Array<NewPayment>;
 
 export interface NewRefund {
-  amount: bigint;
-  currency: string;
+  amount?: bigint;
+  currency?: string | null;
   customer?: string | null;
+  description?: string | null;
   document?: string | null;
   id?: string | null;
+  metadata?: Record<string, string> | null;
   payment: string;
   reference?: string | null;
   refunded_before?: bigint | null;
@@ -300,6 +446,10 @@ export interface NewReplay {
   from?: string | null;
 }
 
+export interface NewRotation {
+  overlap_seconds?: number | null;
+}
+
 export interface NewSignersOrder {
   action: SignersAction;
   allowed_from_ms?: number | null;
@@ -311,10 +461,12 @@ export interface NewSignersOrder {
 
 export interface NewSplit {
   currency: string;
+  description?: string | null;
   document?: string | null;
   id?: string | null;
   joint_signature?: PaymentSignatures | null;
   legs: Array<NewLeg>;
+  metadata?: Record<string, string> | null;
   owner_signature?: string | null;
   payer: string;
   payer_type?: AccountType | null;
@@ -327,12 +479,27 @@ export interface NewVoid {
 
 export interface NewWebhook {
   after?: string | null;
+  batch_size?: number | null;
   chain?: number | null;
   clearing?: boolean;
   customer?: string | null;
   from?: string | null;
   merchant?: string | null;
+  types?: Array<string> | null;
   url: string;
+}
+
+export interface NewWithdrawal {
+  amount: bigint;
+  currency: string;
+  customer?: string | null;
+  description?: string | null;
+  id?: string | null;
+  joint_signature?: PaymentSignatures | null;
+  merchant?: string | null;
+  metadata?: Record<string, string> | null;
+  owner_signature?: string | null;
+  reference?: string | null;
 }
 
 export interface OpenReset {
@@ -342,6 +509,12 @@ export interface OpenReset {
 }
 
 export interface Opened {
+  description?: string | null;
+  display_name?: string | null;
+  metadata?: Record<string, string> | null;
+  name_text?: string | null;
+  sees_customers?: boolean | null;
+  texts_missing?: boolean | null;
   currency: string;
   id: string;
   name: string;
@@ -356,27 +529,43 @@ export interface OtherLeg {
 
 export type Outcome = "refused" | "not_accepted" | "unknown";
 
+export interface PartyDetails {
+  display_name?: string | null;
+  metadata?: Record<string, string> | null;
+  name?: string | null;
+}
+
 export interface Payment {
   amount: bigint;
+  amount_refunded?: bigint | null;
   capture_of?: string | null;
+  captured?: bigint | null;
   code: string;
   currency: string;
+  description?: string | null;
   id: string;
   is_open?: boolean | null;
   kind: string;
   leg_of?: string | null;
+  metadata?: Record<string, string> | null;
   movement: string;
   other_legs?: Array<OtherLeg> | null;
   payee: string;
+  payee_details?: PartyDetails;
   payee_type: AccountType;
   payer: string;
+  payer_details?: PartyDetails;
   payer_type: AccountType;
   reference: string;
+  reference_text?: string | null;
   refund_of?: string | null;
   released?: bigint | null;
   remaining?: bigint | null;
   replayed?: boolean | null;
+  state?: string | null;
   status: Status;
+  texts_erased?: boolean | null;
+  texts_missing?: boolean | null;
   time?: string | null;
   until?: string | null;
   url?: string | null;
@@ -389,6 +578,7 @@ export interface PaymentDocument {
 
 export interface PaymentList {
   data: Array<Payment>;
+  index?: IndexCoverage;
   next?: string | null;
 }
 
@@ -470,6 +660,12 @@ export interface RecordedDocument {
   withdrawn_by: Array<string>;
 }
 
+export interface RefundList {
+  data: Array<Payment>;
+  index: IndexCoverage;
+  is_cut: boolean;
+}
+
 export interface Restore {
   backup: string;
   cuts: Array<RestoreCut>;
@@ -480,6 +676,13 @@ export interface RestoreCut {
   chain: number;
   height: number;
   time: string;
+}
+
+export interface RevokedKey {
+  ended_webhooks: Array<string>;
+  id: string;
+  warning?: string | null;
+  webhooks: Array<string>;
 }
 
 export interface Scheme {
@@ -515,11 +718,30 @@ export interface SignersDryRun {
 }
 
 export interface Split {
+  amount: bigint;
+  amount_refunded?: bigint | null;
+  capture_of?: string | null;
+  currency: string;
   id: string;
+  is_complete: boolean;
   legs: Array<Payment>;
+  payer: string;
 }
 
+export interface SplitRefund {
+  id: string;
+  legs: Array<LegRefund>;
+  status: SplitRefundStatus;
+}
+
+export type SplitRefundStatus = "refunded" | "pending" | "incomplete";
+
 export type Status = "committed" | "pending" | "refused" | "held" | "voided";
+
+export interface StatusOfAccount {
+  id: string;
+  status: string;
+}
 
 export interface Supply {
   currency: string;
@@ -532,20 +754,29 @@ export interface Supply {
 
 export interface Webhook {
   account?: string | null;
+  batch_size?: number | null;
   chain?: number | null;
   clearing?: boolean | null;
   created: string;
+  created_by?: WebhookMaker;
   cursor: string;
   failures: number;
   id: string;
+  old_secrets_until?: string | null;
   paused_until?: string | null;
   secret?: string | null;
   status: WebhookStatus;
+  types?: Array<string> | null;
   url: string;
 }
 
 export interface WebhookList {
   data: Array<Webhook>;
+}
+
+export interface WebhookMaker {
+  id: string;
+  name: string;
 }
 
 export type WebhookStatus = "active" | "failing" | "disabled";
@@ -580,10 +811,61 @@ export interface Wire {
 
 export type WirePurpose = "add_cover" | "remove_cover" | "settle" | "settle_by_cover" | "paid_in" | "paid_out";
 
+export interface Withdrawal {
+  account: string;
+  account_type: AccountType;
+  amount: bigint;
+  bank_reference?: string | null;
+  currency: string;
+  description?: string | null;
+  id: string;
+  is_lost: boolean;
+  metadata?: Record<string, string> | null;
+  payment?: string | null;
+  reference: string;
+  reference_text?: string | null;
+  replayed: boolean;
+  requested_at: string;
+  return_payment?: string | null;
+  returnable_until: string;
+  returned_at?: string | null;
+  sent_at?: string | null;
+  state: string;
+  texts_erased: boolean;
+  texts_missing: boolean;
+}
+
+export interface WithdrawalList {
+  data: Array<Withdrawal>;
+  next?: string | null;
+}
+
+export interface ListApiKeysQuery {
+  limit?: number;
+  cursor?: string;
+}
+
+export interface RevokeApiKeyQuery {
+  end_webhooks?: boolean;
+}
+
 export interface ListClearingEventsQuery {
   after?: string;
   from?: string;
   limit?: number;
+}
+
+export interface ListCustomersQuery {
+  search?: string;
+  metadata?: string;
+  limit?: number;
+  cursor?: string;
+}
+
+export interface GetCustomerStatementQuery {
+  from?: string;
+  to?: string;
+  format?: "json" | "csv" | "camt.053" | "parquet";
 }
 
 export interface ListEventsQuery {
@@ -593,11 +875,24 @@ export interface ListEventsQuery {
   after?: string;
   from?: string;
   limit?: number;
+  types?: string;
 }
 
 export interface GetHeadroomQuery {
   currency: string;
   member?: string;
+}
+
+export interface ListHoldsQuery {
+  customer?: string;
+  merchant?: string;
+  state?: string;
+  from?: string;
+  before?: string;
+  reference?: string;
+  metadata?: string;
+  limit?: number;
+  cursor?: string;
 }
 
 export interface GetHoldQuery {
@@ -622,8 +917,15 @@ export interface GetIdempotencyKeyQuery {
 }
 
 export interface ListMerchantsQuery {
+  search?: string;
+  metadata?: string;
   limit?: number;
   cursor?: number;
+}
+
+export interface ListMerchantKeysQuery {
+  limit?: number;
+  cursor?: string;
 }
 
 export interface GetStatementQuery {
@@ -637,11 +939,13 @@ export interface ListPaymentsQuery {
   merchant?: string;
   from?: string;
   before?: string;
-  status?: "committed" | "pending" | "refused" | "held" | "voided";
+  status?: string;
   reference?: string;
   limit?: number;
   cursor?: string;
   format?: "json" | "csv";
+  kind?: string;
+  metadata?: string;
 }
 
 export interface GetPaymentQuery {
@@ -654,6 +958,11 @@ export interface GetPaymentDocumentQuery {
   payer_type?: "customer" | "merchant" | "issuer";
 }
 
+export interface ListRefundsQuery {
+  payer?: string;
+  payer_type?: "customer" | "merchant" | "issuer";
+}
+
 export interface ListPositionsQuery {
   currency?: string;
 }
@@ -661,6 +970,18 @@ export interface ListPositionsQuery {
 export interface ListRecordsQuery {
   limit?: number;
   cursor?: number;
+}
+
+export interface GetSplitQuery {
+  customer?: string;
+}
+
+export interface RefundSplitQuery {
+  customer?: string;
+}
+
+export interface ListWebhooksQuery {
+  created_by?: string;
 }
 
 export interface ListDeliveriesQuery {
@@ -682,4 +1003,13 @@ export interface GetWindowProofQuery {
   currency: string;
 }
 
-export type Route = "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "GET /v1/events" | "GET /v1/headroom" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "GET /v1/merchants/{merchant}/statement" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/proof" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "POST /v1/splits" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires";
+export interface ListWithdrawalsQuery {
+  merchant?: string;
+  customer?: string;
+  state?: string;
+  lost?: boolean;
+  limit?: number;
+  cursor?: string;
+}
+
+export type Route = "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "POST /v1/customers/{customer}/freeze" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";

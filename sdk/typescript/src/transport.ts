@@ -17,13 +17,22 @@ export interface Request {
 }
 
 export function decode<T>(text: string): T {
-  return JSON.parse(text, (field, value: unknown) =>
-    AMOUNTS.has(field) && typeof value === "string" ? BigInt(value) : value,
-  ) as T;
+  return withAmounts(JSON.parse(text)) as T;
+}
+
+/** Metadata has the caller's own keys, and no amounts. */
+function withAmounts(value: unknown, field = ""): unknown {
+  if (typeof value === "string") return AMOUNTS.has(field) ? BigInt(value) : value;
+  if (Array.isArray(value)) return value.map((it) => withAmounts(it));
+  if (typeof value !== "object" || value === null || field === "metadata") return value;
+  return Object.fromEntries(Object.entries(value).map(([name, it]) => [name, withAmounts(it, name)]));
 }
 
 function encode(body: unknown): string {
+  let metadata: unknown;
   return JSON.stringify(body, function (this: Record<string, unknown>, field, value: unknown) {
+    if (this === metadata) return value;
+    if (field === "metadata") metadata = value;
     if (!AMOUNTS.has(field) || value == null) return value;
     // `value` is already a string if the program has given bigint a `toJSON`.
     const amount = this[field];

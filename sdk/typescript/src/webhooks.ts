@@ -12,7 +12,7 @@ export class SignatureError extends Error {
 
 /**
  * `body` is the bytes as they arrived. An event can arrive twice: remember its `id`. Look at its
- * `type` first: `cluster.restored` has no `data`.
+ * `type` first: `cluster.restored` and `webhook.test` have no `data`.
  */
 export function verifyWebhook(
   secret: string,
@@ -43,4 +43,10 @@ export function verifyWebhook(
 /** As `verifyWebhook`, for a webhook that was created with `clearing`. */
 export function verifyClearingWebhook(...delivery: Parameters<typeof verifyWebhook>): ClearingEvent {
   return verifyWebhook(...delivery);
+}
+
+/** As `verifyWebhook`, for a webhook with a `batch_size`. The events are in order. */
+export function verifyWebhookBatch(...delivery: Parameters<typeof verifyWebhook>): Event[] {
+  const verified: Event & { events?: Event[] } = verifyWebhook(...delivery);
+  return verified.events ?? [verified];
 }

@@ -1,0 +1,390 @@
+"""Generated from client.py by `cargo xtask sdks --write`. Do not edit."""
+
+from collections.abc import AsyncGenerator, Iterable
+from typing import Any, Literal, cast
+
+from . import models as m
+from ._batch import Batch
+from ._async_calls import AsyncCalls
+from ._transport import checked_key, moved, target
+from .errors import TributaryError
+
+
+class AsyncClient(AsyncCalls):
+    """A call repeats its request for up to `deadline_seconds`.
+
+    A method that moves money returns only if it is done. Otherwise it raises `PendingError`,
+    `RefusedError`, `NotAcceptedError` or `UnknownError`.
+    """
+
+    async def pay(self, key: str, payment: m.NewPayment) -> m.Payment:
+        return await self._move(target("POST /v1/payments"), key, payment)
+
+    async def pay_all(
+        self, payments: Iterable[tuple[str, m.NewPayment]]
+    ) -> list[m.Payment | TributaryError]:
+        """Up to 8,192 pairs of key and payment. Each result is what `pay` would return or raise.
+
+        Only undecided payments are repeated, so these can execute after later ones.
+        """
+        return await self._send_batch(target("POST /v1/payments"), Batch(payments))
+
+    async def refund(self, key: str, refund: m.NewRefund) -> m.Payment:
+        """Without `amount`, the rest. Of a split it gives back one leg: see `other_legs`."""
+        return await self._move(target("POST /v1/refunds"), key, refund)
+
+    async def split(self, key: str, split: m.NewSplit) -> m.Split:
+        return cast(m.Split, await self._send(target("POST /v1/splits"), split, checked_key(key)))
+
+    async def hold(self, key: str, hold: m.NewHold) -> m.Payment:
+        """The money is reserved, not paid. After a repetition, read `is_open`."""
+        return await self._move(target("POST /v1/holds"), key, hold)
+
+    async def capture(
+        self, key: str, hold_id: str, capture: m.NewCapture, query: m.CaptureHoldQuery | None = None
+    ) -> m.Payment:
+        return await self._move(target("POST /v1/holds/{id}/captures", hold_id, query), key, capture)
+
+    async def void(self, key: str, hold_id: str, query: m.VoidHoldQuery | None = None) -> m.Payment:
+        """`released` is what the hold had left. `amount` is the hold's full amount."""
+        return await self._move(target("POST /v1/holds/{id}/void", hold_id, query), key, {})
+
+    async def dry_run(self, key: str, payment: m.NewPayment) -> m.DryRun:
+        """Moves nothing, and leaves the key unused."""
+        return await self._dry_run("POST /v1/dry-runs", key, payment)
+
+    async def dry_run_hold(self, key: str, hold: m.NewHold) -> m.DryRun:
+        return await self._dry_run("POST /v1/dry-runs/holds", key, hold)
+
+    async def dry_run_split(self, key: str, split: m.NewSplit) -> m.DryRun:
+        return await self._dry_run("POST /v1/dry-runs/splits", key, split)
+
+    async def create_customer(self, customer: m.NewCustomer) -> m.Opened:
+        return cast(m.Opened, await self._send(target("POST /v1/customers"), customer))
+
+    async def get_signers(self, customer: str) -> m.CustomerSigners:
+        request = target("GET /v1/customers/{customer}/signers", customer)
+        return cast(m.CustomerSigners, await self._send(request))
+
+    async def change_signers(self, customer: str, order: m.NewSignersOrder) -> m.CustomerSigners:
+        request = target("POST /v1/customers/{customer}/signers", customer)
+        return cast(m.CustomerSigners, await self._send(request, order))
+
+    async def dry_run_signers(self, customer: str, order: m.NewSignersOrder) -> m.SignersDryRun:
+        request = target("POST /v1/dry-runs/customers/{customer}/signers", customer)
+        return cast(m.SignersDryRun, await self._send(request, order))
+
+    async def create_merchant(self, merchant: m.NewMerchant) -> m.Opened:
+        return cast(m.Opened, await self._send(target("POST /v1/merchants"), merchant))
+
+    async def get_customer(self, customer: str) -> m.Customer:
+        return cast(m.Customer, await self._send(target("GET /v1/customers/{customer}", customer)))
+
+    async def get_merchant(self, merchant: str) -> m.Merchant:
+        return cast(m.Merchant, await self._send(target("GET /v1/merchants/{merchant}", merchant)))
+
+    async def get_payment(self, payment_id: str, query: m.GetPaymentQuery | None = None) -> m.Payment:
+        """It also returns a pending or refused payment: read `status`."""
+        return cast(m.Payment, await self._send(target("GET /v1/payments/{id}", payment_id, query)))
+
+    async def get_hold(self, hold_id: str, query: m.GetHoldQuery | None = None) -> m.Hold:
+        return cast(m.Hold, await self._send(target("GET /v1/holds/{id}", hold_id, query)))
+
+    async def get_idempotency_key(self, query: m.GetIdempotencyKeyQuery) -> m.KeyUse:
+        """The first request with a key. `UnknownError` with the code `not_seen` if none is kept."""
+        return cast(m.KeyUse, await self._send(target("GET /v1/idempotency-keys", query=query)))
+
+    def payments(self, query: m.ListPaymentsQuery) -> AsyncGenerator[m.Payment, None]:
+        """Newest first, through all pages. `limit` is the size of a page."""
+        return self._list(target("GET /v1/payments", query={**query, "format": None}))
+
+    def merchants(self, query: m.ListMerchantsQuery | None = None) -> AsyncGenerator[m.Merchant, None]:
+        return self._list(target("GET /v1/merchants", query=query))
+
+    async def statement(self, merchant: str, query: m.GetStatementQuery | None = None) -> bytes:
+        """The whole file."""
+        return await self._file(target("GET /v1/merchants/{merchant}/statement", merchant, query))
+
+    async def refund_split(
+        self,
+        split_id: str,
+        texts: m.Annotation | None = None,
+        query: m.RefundSplitQuery | None = None,
+    ) -> m.SplitRefund:
+        """What is left of all legs. It needs no key, and is not atomic: read `status`."""
+        request = target("POST /v1/splits/{id}/refunds", split_id, query)
+        return cast(m.SplitRefund, await self._send(request, texts or {}))
+
+    async def get_split(self, split_id: str, query: m.GetSplitQuery | None = None) -> m.Split:
+        return cast(m.Split, await self._send(target("GET /v1/splits/{id}", split_id, query)))
+
+    async def get_refunds(self, payment_id: str, query: m.ListRefundsQuery | None = None) -> m.RefundList:
+        request = target("GET /v1/payments/{id}/refunds", payment_id, query)
+        return cast(m.RefundList, await self._send(request))
+
+    async def payment_page(self, query: m.ListPaymentsQuery | None = None) -> m.PaymentList:
+        """One page. Its `index` says how far an answer from the index reaches."""
+        return cast(m.PaymentList, await self._send(target("GET /v1/payments", query=query)))
+
+    def holds(self, query: m.ListHoldsQuery | None = None) -> AsyncGenerator[m.Hold, None]:
+        return self._list(target("GET /v1/holds", query=query))
+
+    async def hold_page(self, query: m.ListHoldsQuery | None = None) -> m.HoldList:
+        return cast(m.HoldList, await self._send(target("GET /v1/holds", query=query)))
+
+    async def erase_payment_texts(self, payment_id: str) -> None:
+        await self._send(target("DELETE /v1/payments/{id}/texts", payment_id), parse=bytes)
+
+    async def withdraw(self, key: str, withdrawal: m.NewWithdrawal) -> m.Withdrawal:
+        """Use a key only once for an account. The later steps need none."""
+        request = target("POST /v1/withdrawals")
+        return cast(m.Withdrawal, await self._send(request, withdrawal, checked_key(key)))
+
+    async def dry_run_withdrawal(self, key: str, withdrawal: m.NewWithdrawal) -> m.DryRun:
+        request = target("POST /v1/dry-runs/withdrawals")
+        return cast(m.DryRun, await self._send(request, withdrawal, checked_key(key)))
+
+    async def mark_withdrawal_sent(
+        self, withdrawal_id: str, transfer: m.BankTransfer | None = None
+    ) -> m.Withdrawal:
+        """Give the bank its order only after this has succeeded."""
+        request = target("POST /v1/withdrawals/{id}/sent", withdrawal_id)
+        return cast(m.Withdrawal, await self._send(request, transfer or {}))
+
+    async def return_withdrawal(
+        self, withdrawal_id: str, texts: m.Annotation | None = None
+    ) -> m.Withdrawal:
+        request = target("POST /v1/withdrawals/{id}/return", withdrawal_id)
+        return cast(m.Withdrawal, await self._send(request, texts or {}))
+
+    async def rebook_withdrawal(self, withdrawal_id: str) -> m.Withdrawal:
+        """Books again what a restore of the cluster has lost."""
+        request = target("POST /v1/withdrawals/{id}/rebook", withdrawal_id)
+        return cast(m.Withdrawal, await self._send(request))
+
+    async def get_withdrawal(self, withdrawal_id: str) -> m.Withdrawal:
+        return cast(m.Withdrawal, await self._send(target("GET /v1/withdrawals/{id}", withdrawal_id)))
+
+    def withdrawals(self, query: m.ListWithdrawalsQuery | None = None) -> AsyncGenerator[m.Withdrawal, None]:
+        return self._list(target("GET /v1/withdrawals", query=query))
+
+    def customers(self, query: m.ListCustomersQuery | None = None) -> AsyncGenerator[m.ListedCustomer, None]:
+        return self._list(target("GET /v1/customers", query=query))
+
+    async def customer_statement(
+        self, customer: str, query: m.GetCustomerStatementQuery | None = None
+    ) -> bytes:
+        return await self._file(target("GET /v1/customers/{customer}/statement", customer, query))
+
+    async def erase_customer_payment_texts(self, customer: str) -> None:
+        await self._send(target("DELETE /v1/customers/{customer}/payment-texts", customer), parse=bytes)
+
+    async def update_customer(self, customer: str, update: m.CustomerUpdate) -> m.AccountTexts:
+        request = target("POST /v1/customers/{customer}", customer)
+        return cast(m.AccountTexts, await self._send(request, update))
+
+    async def freeze_customer(self, customer: str) -> m.StatusOfAccount:
+        request = target("POST /v1/customers/{customer}/freeze", customer)
+        return cast(m.StatusOfAccount, await self._send(request))
+
+    async def unfreeze_customer(self, customer: str) -> m.StatusOfAccount:
+        request = target("POST /v1/customers/{customer}/unfreeze", customer)
+        return cast(m.StatusOfAccount, await self._send(request))
+
+    async def close_customer(self, customer: str) -> m.StatusOfAccount:
+        request = target("POST /v1/customers/{customer}/close", customer)
+        return cast(m.StatusOfAccount, await self._send(request))
+
+    async def erase_customer_texts(self, customer: str) -> None:
+        await self._send(target("DELETE /v1/customers/{customer}/texts", customer), parse=bytes)
+
+    async def update_merchant(self, merchant: str, update: m.MerchantUpdate) -> m.AccountTexts:
+        request = target("POST /v1/merchants/{merchant}", merchant)
+        return cast(m.AccountTexts, await self._send(request, update))
+
+    async def freeze_merchant(self, merchant: str) -> m.StatusOfAccount:
+        request = target("POST /v1/merchants/{merchant}/freeze", merchant)
+        return cast(m.StatusOfAccount, await self._send(request))
+
+    async def unfreeze_merchant(self, merchant: str) -> m.StatusOfAccount:
+        request = target("POST /v1/merchants/{merchant}/unfreeze", merchant)
+        return cast(m.StatusOfAccount, await self._send(request))
+
+    async def close_merchant(self, merchant: str) -> m.StatusOfAccount:
+        request = target("POST /v1/merchants/{merchant}/close", merchant)
+        return cast(m.StatusOfAccount, await self._send(request))
+
+    async def erase_merchant_texts(self, merchant: str) -> None:
+        await self._send(target("DELETE /v1/merchants/{merchant}/texts", merchant), parse=bytes)
+
+    async def set_float(self, merchant: str, marks: m.MerchantFloat) -> m.MerchantFloat:
+        request = target("POST /v1/merchants/{merchant}/float", merchant)
+        return cast(m.MerchantFloat, await self._send(request, marks))
+
+    async def create_merchant_key(self, merchant: str, rights: m.NewMerchantKey) -> m.ApiKey:
+        """Only this reply has the `key`. The request is not repeated."""
+        request = target("POST /v1/merchants/{merchant}/keys", merchant)
+        return cast(m.ApiKey, await self._send(request, rights, is_repeatable=False))
+
+    def merchant_keys(
+        self, merchant: str, query: m.ListMerchantKeysQuery | None = None
+    ) -> AsyncGenerator[m.ApiKey, None]:
+        return self._list(target("GET /v1/merchants/{merchant}/keys", merchant, query))
+
+    def api_keys(self, query: m.ListApiKeysQuery | None = None) -> AsyncGenerator[m.ApiKey, None]:
+        return self._list(target("GET /v1/api-keys", query=query))
+
+    async def revoke_api_key(self, key_id: str, query: m.RevokeApiKeyQuery | None = None) -> m.RevokedKey:
+        request = target("DELETE /v1/api-keys/{id}", key_id, query)
+        return cast(m.RevokedKey, await self._send(request, is_repeatable=False))
+
+    async def add_document(self, document: m.NewDocument) -> m.DocumentRecord:
+        """Repeating it changes nothing, so it needs no key. The same holds for the next two."""
+        return cast(m.DocumentRecord, await self._send(target("POST /v1/records"), document))
+
+    async def confirm_document(self, subject: str, fingerprint: str) -> m.DocumentRecord:
+        request = target("POST /v1/records/{subject}/confirmations", subject)
+        return cast(m.DocumentRecord, await self._send(request, {"document": fingerprint}))
+
+    async def withdraw_document(self, subject: str, fingerprint: str) -> m.DocumentRecord:
+        """This is final."""
+        request = target("POST /v1/records/{subject}/withdrawals", subject)
+        return cast(m.DocumentRecord, await self._send(request, {"document": fingerprint}))
+
+    async def get_record(self, subject: str) -> m.DocumentRecord:
+        return cast(m.DocumentRecord, await self._send(target("GET /v1/records/{subject}", subject)))
+
+    def records(self, query: m.ListRecordsQuery | None = None) -> AsyncGenerator[m.DocumentRecord, None]:
+        return self._list(target("GET /v1/records", query=query))
+
+    async def record_proof(self, subject: str) -> bytes:
+        """A file for `tributary proofs verify`."""
+        return await self._file(target("GET /v1/records/{subject}/proof", subject))
+
+    async def get_payment_document(
+        self, payment_id: str, query: m.GetPaymentDocumentQuery | None = None
+    ) -> m.PaymentDocument:
+        request = target("GET /v1/payments/{id}/document", payment_id, query)
+        return cast(m.PaymentDocument, await self._send(request))
+
+    async def payment_document_proof(self, payment_id: str) -> bytes:
+        """A file for `tributary proofs verify`."""
+        return await self._file(target("GET /v1/payments/{id}/document/proof", payment_id))
+
+    async def event_page(self, query: m.ListEventsQuery | None = None) -> m.EventList:
+        """Oldest first. Give its `cursor` as `after` for the next page."""
+        return cast(m.EventList, await self._send(target("GET /v1/events", query=query)))
+
+    def stream_events(self, query: m.ListEventsQuery | None = None) -> AsyncGenerator[m.Event, None]:
+        """Endless. Without `after` or `from`, it begins when the iteration does.
+
+        It reconnects after the last event. It raises if that fails until the deadline.
+        """
+        return self._follow(target("GET /v1/events", query=query))
+
+    def schemes(self) -> AsyncGenerator[m.Scheme, None]:
+        return self._list(target("GET /v1/schemes"))
+
+    def positions(self, query: m.ListPositionsQuery | None = None) -> AsyncGenerator[m.Position, None]:
+        return self._list(target("GET /v1/positions", query=query))
+
+    async def get_headroom(self, query: m.GetHeadroomQuery) -> m.Headroom:
+        return cast(m.Headroom, await self._send(target("GET /v1/headroom", query=query)))
+
+    def windows(self, query: m.ListWindowsQuery) -> AsyncGenerator[m.ClearingWindow, None]:
+        """Newest first, through all pages."""
+        return self._list(target("GET /v1/windows", query=query))
+
+    async def get_window(self, currency: str, number: int) -> m.ClearingWindow:
+        request = target("GET /v1/windows/{number}", str(number), {"currency": currency})
+        return cast(m.ClearingWindow, await self._send(request))
+
+    async def window_file(self, currency: str, number: int, format: Literal["csv", "pacs.009"]) -> bytes:
+        query = {"currency": currency, "format": format}
+        return await self._file(target("GET /v1/windows/{number}", str(number), query))
+
+    async def window_proof(self, currency: str, number: int) -> bytes:
+        """A file for `tributary proofs verify`."""
+        query = {"currency": currency}
+        return await self._file(target("GET /v1/windows/{number}/proof", str(number), query))
+
+    async def get_supply(self, currency: str) -> m.Supply:
+        return cast(m.Supply, await self._send(target("GET /v1/assets/{currency}/supply", currency)))
+
+    async def supply_proof(self, currency: str) -> bytes:
+        """A file for `tributary proofs verify`."""
+        return await self._file(target("GET /v1/assets/{currency}/supply/proof", currency))
+
+    async def confirm_wire(self, wire: m.Wire) -> m.ConfirmedWire:
+        """For the agent, like the next two. Repeating any of them changes nothing."""
+        return cast(m.ConfirmedWire, await self._send(target("POST /v1/wires"), wire))
+
+    async def close_window(self, currency: str, number: int) -> m.ClearingWindow:
+        closing = m.NewClosing(currency=currency, number=number)
+        return cast(m.ClearingWindow, await self._send(target("POST /v1/windows"), closing))
+
+    async def release_window(self, currency: str, number: int) -> m.ClearingWindow:
+        """Wire a creditor only if its `transfer` is `released` afterwards."""
+        request = target("POST /v1/windows/{number}/releases", str(number))
+        return cast(m.ClearingWindow, await self._send(request, {"currency": currency}))
+
+    async def clearing_event_page(
+        self, query: m.ListClearingEventsQuery | None = None
+    ) -> m.ClearingEventList:
+        return cast(m.ClearingEventList, await self._send(target("GET /v1/clearing-events", query=query)))
+
+    def stream_clearing_events(
+        self, query: m.ListClearingEventsQuery | None = None
+    ) -> AsyncGenerator[m.ClearingEvent, None]:
+        """As `stream_events`."""
+        return self._follow(target("GET /v1/clearing-events", query=query))
+
+    async def create_webhook(self, webhook: m.NewWebhook, key: str | None = None) -> m.Webhook:
+        """Only this reply has the `secret`. It is repeated only with an idempotency key."""
+        return cast(m.Webhook, await self._send_once(target("POST /v1/webhooks"), webhook, key))
+
+    def webhooks(self, query: m.ListWebhooksQuery | None = None) -> AsyncGenerator[m.Webhook, None]:
+        return self._list(target("GET /v1/webhooks", query=query))
+
+    async def get_webhook(self, webhook_id: str) -> m.Webhook:
+        return cast(m.Webhook, await self._send(target("GET /v1/webhooks/{id}", webhook_id)))
+
+    def deliveries(
+        self, webhook_id: str, query: m.ListDeliveriesQuery | None = None
+    ) -> AsyncGenerator[m.Delivery, None]:
+        return self._list(target("GET /v1/webhooks/{id}/deliveries", webhook_id, query))
+
+    async def replay_webhook(
+        self, webhook_id: str, replay: m.NewReplay, key: str | None = None
+    ) -> m.Webhook:
+        request = target("POST /v1/webhooks/{id}/replays", webhook_id)
+        return cast(m.Webhook, await self._send_once(request, replay, key))
+
+    async def rotate_webhook_secret(
+        self, webhook_id: str, rotation: m.NewRotation | None = None, key: str | None = None
+    ) -> m.Webhook:
+        """Only this reply has the new `secret`. The old one signs too, until the overlap ends."""
+        request = target("POST /v1/webhooks/{id}/rotations", webhook_id)
+        return cast(m.Webhook, await self._send_once(request, rotation or {}, key))
+
+    async def test_webhook(self, webhook_id: str) -> m.Delivery:
+        request = target("POST /v1/webhooks/{id}/tests", webhook_id)
+        return cast(m.Delivery, await self._send(request, is_repeatable=False))
+
+    async def delete_webhook(self, webhook_id: str) -> None:
+        await self._send(target("DELETE /v1/webhooks/{id}", webhook_id), parse=bytes, is_repeatable=False)
+
+    async def _file(self, request: str) -> bytes:
+        return cast(bytes, await self._send(request, parse=bytes))
+
+    async def _send_once(self, request: str, body: object, key: str | None) -> Any:
+        """It takes effect once: by its key, or because it is not repeated."""
+        if key is not None:
+            return await self._send(request, body, checked_key(key))
+        return await self._send(request, body, is_repeatable=False)
+
+    async def _move(self, request: str, key: str, body: object) -> m.Payment:
+        return moved(await self._send(request, body, checked_key(key)))
+
+    async def _dry_run(self, route: m.Route, key: str, body: object) -> m.DryRun:
+        return cast(m.DryRun, await self._send(target(route), body, checked_key(key)))
