@@ -13,7 +13,8 @@ import schemathesis
 RANDOM = random.Random(1)
 REAL = {"payer": "c1", "customer": "c1", "payee": "m1", "merchant": "m1", "currency": "GBP"}
 # The ids that replies have shown, by the part of the path after /v1/.
-IDS = {"payments": [], "holds": [], "webhooks": []}
+IDS = {"payments": [], "holds": [], "webhooks": [], "splits": [], "withdrawals": []}
+MERCHANT_KEYS = []
 
 
 class Receiver(http.server.BaseHTTPRequestHandler):
@@ -50,13 +51,21 @@ def make_real(value):
 def before_call(context, case, kwargs):
     if isinstance(case.body, dict) and "url" in case.body:
         case.body["url"] = f"http://127.0.0.1:{RECEIVER.server_port}/"
+    # The other requests need their accounts open, and their key valid.
+    if case.path.endswith(("/freeze", "/close")):
+        spare = {"customer": "c9", "merchant": "m3"}
+        case.path_parameters = {name: spare[name] for name in case.path_parameters}
+        return
+    if case.path == "/v1/api-keys/{id}":
+        case.path_parameters = {"id": RANDOM.choice(MERCHANT_KEYS or ["none"])}
+        return
     if RANDOM.random() < 0.5:
         return
     has_id = "id" in (case.path_parameters or {})
     for part in [case.body, case.query, case.path_parameters]:
         make_real(part)
     if has_id:
-        case.path_parameters["id"] = RANDOM.choice(IDS[case.path.split("/")[2]] or ["none"])
+        case.path_parameters["id"] = RANDOM.choice(IDS.get(case.path.split("/")[2]) or ["none"])
     if case.path == "/v1/payments" and isinstance(case.body, dict):
         case.body.update(kind="payment", payer="c1", payee="m1")
     case.headers = {"Idempotency-Key": str(RANDOM.randrange(2_000))}
@@ -67,3 +76,5 @@ def after_call(context, case, response):
     kind = case.path.removeprefix("/v1/")
     if response.status_code == 201 and kind in IDS:
         IDS[kind].append(response.json()["id"])
+    if response.status_code == 201 and kind.endswith("/keys"):
+        MERCHANT_KEYS.append(response.json()["id"])
