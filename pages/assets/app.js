@@ -106,6 +106,7 @@ function takeKey() {
   history.replaceState(null, "", here);
   if (!byId("key")) return location.replace(`/app/sign-in?next=${encodeURIComponent(here)}#key=${key}`);
   byId("key").value = key;
+  byId("name").form.hidden = true;
   byId("key").focus();
 }
 

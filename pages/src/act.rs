@@ -12,6 +12,7 @@ use axum::response::{IntoResponse, Redirect};
 use maud::{Markup, html};
 use tributary_client::{
     Amount, AmountText, AssetEntry, AssetId, Money, OutcomeCode, PaymentId, new_payment_id,
+    wall_clock,
 };
 use tributary_gateway::Problem;
 
@@ -21,6 +22,8 @@ use crate::visit::{Failure, Outcome, Visit, sentence};
 
 /// How often the second click of a double click asks whether the first one has ended.
 const REPEAT_INTERVAL: Duration = Duration::from_millis(100);
+/// Far less than the day for which chains keep its key. After that, a repetition would pay again.
+const FORM_AGE_MS_MAX: u64 = 3_600_000;
 
 pub struct Act {
     pub part: Part,
@@ -91,7 +94,7 @@ impl Act {
     }
 }
 
-const fn is_undecided(problem: &Problem) -> bool {
+pub const fn is_undecided(problem: &Problem) -> bool {
     matches!(problem.0.kind.status, 409 | 429 | 500..)
 }
 
@@ -111,10 +114,10 @@ pub fn show(visit: &Visit, part: Part, title: &str, content: &Markup) -> Outcome
         .show(visit, &html! { h1 { (title) } (content) })
 }
 
-/// The form before the question. It makes the act's key.
+/// The form before the question. It makes the act's key, and keeps one that may have been sent.
 pub fn first_step(visit: &Visit, fields: &Markup, error: Option<&str>, back: &str) -> Markup {
     html! { form.stack.sign action=(visit.uri.path()) {
-        (hidden("once", new_payment_id()))
+        (hidden("once", visit.text("once").unwrap_or_else(|| new_payment_id().to_string())))
         (fields)
         @if let Some(error) = error { p.bad role="alert" { (error) } }
         p.actions { button.primary { "Continue" } a href=(back) { "Cancel" } }
@@ -143,7 +146,13 @@ pub fn amount_field(visit: &Visit, usual: &Money) -> Markup {
 
 /// The idempotency key that [`first_step`] has made.
 pub fn key(visit: &Visit) -> Outcome<String> {
-    Ok(format!("page {}", visit.required::<PaymentId>("once")?))
+    let once = visit.required::<PaymentId>("once")?;
+    if wall_clock().get().abs_diff(once.time().get()) > FORM_AGE_MS_MAX {
+        return Err(Failure::wrong(
+            "This form is too old. See what was done before you begin anew.",
+        ));
+    }
+    Ok(format!("page {once}"))
 }
 
 /// An amount of the address, within the reader's limit. The error is a sentence for the form.

@@ -32,11 +32,12 @@ pub async fn list(visit: Visit) -> Outcome {
     for it in page.as_ref().map_or(&[][..], |it| &it.data) {
         let name = it.texts.name_text.clone().or_else(|| it.name.map(|name| name.to_string()));
         let shown = it.texts.display_name.as_deref().or(name.as_deref());
+        let other_name = cell::or_none(name.as_deref().filter(|it| Some(*it) != shown), cell::name);
         let shown = shown.map_or_else(|| cell::id(it.id), cell::name);
         let unusual = (it.status != AccountStatus::Open).then(|| status(it.status));
         table.push([
             shown.linked(&url(it.id)).with_note(unusual),
-            cell::or_none(name.as_deref(), cell::name),
+            other_name.with_csv(cell::or_none(name.as_deref(), cell::text).csv),
             status(it.status),
             cell::money(&visit.money(it.balance, it.asset).await),
             cell::text(it.id),
@@ -44,6 +45,7 @@ pub async fn list(visit: Visit) -> Outcome {
     }
     let empty = html! {
         @if page.is_none() { "This list cannot be shown just now. The search at the top still finds a whole account name or id." }
+        @else if page.as_ref().is_some_and(|it| it.next.is_some()) { "None so far. More customers are not searched yet." }
         @else if search.is_some() || cursor.is_some() { "Nothing fits." }
         @else { "There is none yet. " (cell::command("tributary accounts open ann")) }
     };

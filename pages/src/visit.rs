@@ -186,11 +186,11 @@ impl Failure {
 }
 
 impl From<Problem> for Failure {
-    fn from(Problem(problem): Problem) -> Self {
-        let (status, text) = match problem.kind.code {
-            "no_answer" | "unavailable" => (503, "a part of the cluster does not answer just now"),
-            "unknown_account" => (404, problem.detail.as_str()),
-            _ => (problem.kind.status, problem.detail.as_str()),
+    fn from(problem: Problem) -> Self {
+        let (status, text) = match problem.0.kind.code {
+            "no_answer" | "unavailable" => (503, outage(&problem)),
+            "unknown_account" => (404, problem.0.detail.as_str()),
+            _ => (problem.0.kind.status, problem.0.detail.as_str()),
         };
         let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_REQUEST);
         Self::Shown(status, sentence(text))
@@ -220,6 +220,15 @@ impl IntoResponse for Failure {
             }
             Self::Shown(status, text) => frame::failure(status, &text),
         }
+    }
+}
+
+/// What does not answer, without the API's advice to repeat the request.
+pub fn outage(problem: &Problem) -> &str {
+    let cause = problem.0.detail.split("repeat ").next().unwrap_or_default();
+    match cause.trim_end_matches([';', ' ']) {
+        "" => "a part of the cluster does not answer just now",
+        cause => cause,
     }
 }
 

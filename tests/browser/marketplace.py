@@ -88,6 +88,8 @@ class Tests(unittest.TestCase):
             self.assertEqual(page.request.post(question, form={"token": "no"}).status, 403)
             self.assertEqual(page.evaluate(POST_TWICE), [200, 200])
             click(page, "Refund 10.00 GBP")
+            page.goto(re.sub("once=.{8}", "once=01600000", question))
+            expect(page.get_by_text("This form is too old")).to_be_visible()
             # A colleague has decided on the same refund, in a form with another key.
             page.goto(re.sub("once=[^&]+", f"once={paid}", question))
             click(page, "Refund 10.00 GBP")
@@ -108,7 +110,7 @@ class Tests(unittest.TestCase):
             page.goto(shown)
             click(page, "Refund", "Continue", "Refund 26.00 GBP")
             page.goto(shown)
-            expect(page.locator(".big")).to_have_text("40.00 GBP refunded")
+            expect(page.locator("#outcome")).to_have_text(re.compile("^Refunded.*36.00 GBP"))
             expect(page.get_by_role("link", name="Refund", exact=True)).to_have_count(0)
 
     def test_an_act_needs_its_right(self) -> None:
@@ -179,7 +181,12 @@ class Tests(unittest.TestCase):
             look_at(page, "withdrawal")
             click(page, "Mark as sent")
             page.get_by_label("Reference").fill("FPS-17")
-            click(page, "Continue", "Mark as sent")
+            click(page, "Continue")
+            question = page.url
+            for warnings in [[], ["Ask the bank first"]]:
+                page.goto(question)
+                click(page, "Mark as sent")
+                expect(page.locator(".alerts .state")).to_have_text(warnings)
             expect(page.get_by_role("main")).to_contain_text(re.compile("Sent It has.*FPS-17"))
             click(page, "Mark as returned", "Mark as returned", "Quentin Vale")
             expect(page.locator(".big")).to_have_text("90.00 GBP balance")
@@ -202,6 +209,9 @@ class Tests(unittest.TestCase):
                     page.goto(f"/app/merchants/bookshop/{tab.lower()}?state={state}")
                     expect(rows(page, tab).first).to_contain_text(state)
                     expect(rows(page, tab).filter(has_not_text=state)).to_have_count(0)
+            self.sell(page, "bookshop", "by name")
+            search(page, "ben rossi")
+            expect(rows(page, "Payments").filter(has_text="by name")).to_contain_text("Ben Rossi")
 
     def test_without_the_database_the_figures_stay(self) -> None:
         blind, root = copy.copy(self.demo), self.demo.folder / "blind"

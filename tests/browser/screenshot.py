@@ -16,7 +16,7 @@ ROWS_SHOWN = 5
 
 
 def main() -> None:
-    size = {"width": 1120, "height": 960}
+    size = {"width": 1120, "height": 1000}
     with Demo() as demo, demo.visit(demo.key("merchant"), viewport=size) as page:
         # The demo's shops keep selling, and the page follows.
         expect(page.locator("tbody tr").nth(ROWS_SHOWN)).to_be_visible()

@@ -18,6 +18,7 @@ from pathlib import Path
 from playwright.sync_api import Locator, Page, expect
 
 import marketplace
+import people
 from demo import Demo
 from looking import look_at, rows, search
 
@@ -33,7 +34,7 @@ demo: Demo
 
 def setUpModule() -> None:
     global demo
-    demo = CTheMarketplace.demo = unittest.enterModuleContext(Demo())
+    demo = CTheMarketplace.demo = CThePeople.demo = unittest.enterModuleContext(Demo())
     # Nothing else pays it.
     demo.run("merchants", "open", "kiosk", "--currency", "GBP")
     demo.run("names", "set", "guest-60", DISPLAY_NAME)
@@ -408,6 +409,10 @@ class CTheExplorer(unittest.TestCase):
 
 class CTheMarketplace(marketplace.Tests):
     """A class of this module, so that it shares the demo."""
+
+
+class CThePeople(people.Tests):
+    """It shares the demo too."""
 
 
 def tour(page: Page, role: str) -> Iterator[str]:

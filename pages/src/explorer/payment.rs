@@ -89,8 +89,8 @@ async fn known(
             @if order.texts.is_erased { p.lead { "Its texts were erased." } }
         }
         section.hero aria-label="Outcome" {
-            p.big { (cell::money(&amount)) @if let Some(mark) = order.refund_mark() { " " span.label { (mark.text) } } }
-            p #outcome aria-live="polite" { (cell::state(story.tone, story.word)) " " (story.why) }
+            p.big { (cell::money(&amount)) }
+            p #outcome aria-live="polite" { (outcome(visit, &order, &story)) }
         }
         (frame::facts(&facts))
         div {
@@ -108,6 +108,16 @@ async fn known(
     };
     Page { title: &title, part: Part::Payments, live, csv: Some(&story.table()) }
         .show(visit, &content)
+}
+
+/// Once a payment is settled, its refunds matter more than that it was paid.
+fn outcome(visit: &Visit, order: &Order, story: &Story) -> Markup {
+    let refunds = order.refund_mark().zip(order.refunded).filter(|_| story.tone == Tone::Good);
+    let Some((mark, sum)) = refunds else {
+        return html! { (cell::state(story.tone, story.word)) " " (story.why) };
+    };
+    let sum = cell::money(&visit.client.money(sum, order.entry.payment.asset));
+    html! { (cell::state(Tone::Marked, capital(&mark.text))) " It was paid, and the customer gets " (sum) " of the net back." }
 }
 
 fn ledger(visit: &Visit, entry: &HistoryEntry, story: &Story, has_document: bool) -> Markup {

@@ -77,9 +77,10 @@ impl Words {
     }
 }
 
-/// The accounts of this name. A merchant's key learns no names.
+/// The accounts of this name. A merchant finds them only if it may see its customers.
 async fn named(visit: &Visit, text: &str) -> Vec<AccountId> {
-    if visit.own_merchant().is_some() {
+    let own = visit.own_merchant();
+    if own.is_some() && !visit.site.api.sees_customers(own).await.is_ok_and(|it| it) {
         return Vec::new();
     }
     let mut names = visit.site.names.displayed_as(&text.to_lowercase(), DISPLAY_NAMES_MAX).await;

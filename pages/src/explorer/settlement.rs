@@ -52,7 +52,10 @@ pub async fn page(visit: Visit) -> Outcome {
     let Credited { statement, height, time } = found.ok_or_else(missing)?;
     let skipped: usize = visit.parsed("after")?.unwrap_or(0);
     let mut table = Table::new("Merchants", &["Merchant", "~>Payments", ">Received", ">Refunded"]);
-    for row in statement.rows.iter().skip(skipped).take(PAGE_ROWS) {
+    let rows = statement.rows.iter().skip(skipped).take(PAGE_ROWS);
+    let ids: Vec<_> = rows.clone().map(|it| it.account).collect();
+    visit.learn_names(&ids).await;
+    for row in rows {
         table.push([
             visit.account(row.account).await,
             cell::number(row.counters.payments),

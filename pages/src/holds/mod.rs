@@ -43,7 +43,10 @@ async fn listing(visit: &Visit, merchant: Option<AccountId>) -> Outcome<Listing>
     };
     let table = table(visit, &page.entries, merchant.is_none()).await;
     let content = html! {
-        p.lead { "A hold reserves a customer’s money. A capture pays it, and a void releases it." }
+        p.lead {
+            "A hold reserves a customer’s money. A capture pays it, and a void releases it."
+            @if let Some(customer) = filter.customer.filter(|_| !table.is_empty()) { " These are the holds of " (visit.party(customer).await) "." }
+        }
         (list::filters(visit, &states))
         (table.or("No hold is listed here."))
         (list::end(visit, &page))
@@ -54,7 +57,7 @@ async fn listing(visit: &Visit, merchant: Option<AccountId>) -> Outcome<Listing>
 async fn table(visit: &Visit, holds: &[Entry], has_merchants: bool) -> Table {
     let merchant = if has_merchants { "~Merchant" } else { "!Merchant" };
     let mut columns = vec!["Time", "Order", "~Customer", merchant, "~State"];
-    columns.extend(["~>Captured", "~>Released", ">Reserved", "!Until", "!Id"]);
+    columns.extend(["~>Captured", "~>Released", ">Amount", "!Until", "!Id"]);
     let mut table = Table::new("Holds", &columns);
     let payments: Vec<_> = holds.iter().map(|it| it.payment).collect();
     for (hold, texts) in holds.iter().zip(visit.texts(&payments).await) {

@@ -117,7 +117,7 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
     let (id, _place) = (shop.view.account, shop.visit.caller.long_reply()?);
     let client = shop.visit.client.with_deadline(WAIT_DEFAULT);
     let mut statement = client.statement(id, period).await.map_err(failure)?;
-    let columns = ["Time in UTC", "~Order", "~Kind", "~From or to", ">Amount", ">Balance"];
+    let columns = ["Time in UTC", "~Order", "~Kind", "~From or to", ">Amount", "~>Balance"];
     let mut table = Table::new("Movements", &columns);
     let mut rows = Vec::new();
     while statement.count <= ROWS_MAX
@@ -128,9 +128,11 @@ async fn sheet(shop: &Shop<'_>, from: &str, to: &str) -> Outcome<Markup> {
     let payments: Vec<_> = rows.iter().map(|it| it.0.entry.payment).collect();
     for ((it, balance), texts) in rows.into_iter().zip(shop.visit.texts(&payments).await) {
         let kind = cell::text(PaymentWords::of(&it.entry.payment, &it.entry.receipt).movement);
+        let order = cell::payment(&it.entry.payment, &texts);
         table.push([
-            cell::text(iso(it.entry.time)[..19].replace('T', " ")).with_note(Some(kind.clone())),
-            cell::payment(&it.entry.payment, &texts),
+            cell::text(iso(it.entry.time)[..19].replace('T', " "))
+                .with_notes([Some(kind.clone()), Some(cell::prose(&order.text))]),
+            order,
             kind,
             shop.visit.party(it.counterparty).await,
             cell::change(&shop.money(it.change)),

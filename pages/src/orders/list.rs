@@ -12,7 +12,7 @@ use crate::cell::{self, Cell, Tone};
 use crate::download;
 use crate::frame::{self, Live, Page, Part};
 use crate::table::Table;
-use crate::visit::{Failure, Outcome, READ_WAIT, Visit, sentence};
+use crate::visit::{Failure, Outcome, READ_WAIT, Visit, outage, sentence};
 
 pub const PAGE_ROWS: usize = 50;
 const TABS: [(&str, &str); 3] =
@@ -56,7 +56,7 @@ impl Listing {
         let content = html! { p.empty {
             "This list cannot be shown just now. " (reason) " Payments go on. "
             @if visit.own_merchant().is_some() { "Your balance, payments and statement are complete." }
-            @else { "The page of each " a href="/app/merchants" { "merchant" } " and customer has its own." }
+            @else { "The page of each " a href="/app/merchants" { "merchant" } " and customer still lists its payments." }
         } };
         Ok(Self { table: None, content })
     }
@@ -87,7 +87,7 @@ pub async fn read(
 ) -> Result<ListPage, String> {
     let index = visit.site.api.index();
     match timeout(READ_WAIT, index.list(filter, &[], cursor, PAGE_ROWS)).await {
-        Ok(page) => page.map_err(|it| sentence(&tributary_gateway::Problem::from(it).0.detail)),
+        Ok(page) => page.map_err(|it| sentence(outage(&it.into()))),
         Err(_) => Err("The database does not answer.".to_owned()),
     }
 }

@@ -141,6 +141,12 @@ async fn related(visit: &Visit, entries: &[HistoryEntry]) -> (Vec<Related>, Opti
         all.extend(related);
         coverage.get_or_insert(reach);
     }
+    // The beginning of the index matters only to a reader of older payments.
+    if let Some(reach) = &mut coverage
+        && entries.iter().all(|it| it.time >= reach.since)
+    {
+        reach.since = TimeMs::new(0);
+    }
     (all, coverage)
 }
 

@@ -59,7 +59,7 @@ async fn form(visit: &Visit, payment: &Payment, split: &Split, error: Option<&st
     };
     let content = html! {
         p.lead {
-            "Of " (order(visit, payment).await) ", " strong { (cell::money(&money(rest))) } " is left to refund."
+            strong { (cell::money(&money(rest))) } " of " (order(visit, payment).await) " is left to refund."
             @if split.legs.len() > 1 { " This does not give back the fee or other merchants’ shares." }
         }
         @if !rest.is_zero() { (act::first_step(visit, &fields, error, &cell::payment_url(payment.id, payment.debit))) }
@@ -95,7 +95,8 @@ pub async fn whole(visit: Visit, request: Request) -> Outcome {
     let refund = || async {
         let made = visit.caller.refund_split(split.id, Some(payment.debit)).await?;
         let is_incomplete = matches!(made.status, SplitRefundStatus::Incomplete);
-        match made.legs.into_iter().find_map(|it| it.problem).filter(|_| is_incomplete) {
+        let problems = made.legs.into_iter().filter_map(|it| it.problem);
+        match problems.max_by_key(act::is_undecided).filter(|_| is_incomplete) {
             Some(problem) => Err(problem.and("the order shows which shares were refunded")),
             None => Ok(act.back.clone()),
         }

@@ -53,7 +53,7 @@ pub async fn request(visit: Visit, request: Request) -> Outcome {
     let effect = html! {
         p { (cell::money(&money)) " leaves the balance of " (visit.party(account).await) " now." }
         @if let Some(text) = &reference { p { "Its reference is " bdi { (text) } "." } }
-        p { "Make the transfer at your bank, and then mark the withdrawal as sent." }
+        p { "Mark the withdrawal as sent before you order the transfer at your bank." }
     };
     let act = Act {
         part: Part::Payments,
@@ -87,7 +87,8 @@ async fn form(
 }
 
 pub async fn sent(visit: Visit, request: Request) -> Outcome {
-    let (it, mut act) = step(&visit, "Mark as sent", "has gone to the bank of").await?;
+    let (it, mut act) = step(&visit, "Mark as sent", "goes to the bank of").await?;
+    act.effect = html! { (act.effect) p { "Order the transfer at your bank only after this mark has worked." } };
     if visit.text("once").is_none() {
         let field = act::text_field(&visit, "reference", "Reference at the bank (optional)");
         let form = act::first_step(&visit, &field, None, &act.back);
@@ -97,7 +98,8 @@ pub async fn sent(visit: Visit, request: Request) -> Outcome {
     let reference = visit.text("reference");
     act.effect = html! { (act.effect) @if let Some(text) = &reference { p { "Its reference there is " bdi { (text) } "." } } };
     let mark = || async {
-        Ok(url(&visit.caller.mark_withdrawal_sent(it.id, reference.as_deref()).await?))
+        let marked = visit.caller.mark_withdrawal_sent(it.id, reference.as_deref()).await?;
+        Ok(url(&marked) + if marked.replayed { "?repeated=true" } else { "" })
     };
     act.run(&visit, request, mark).await
 }

@@ -13,8 +13,10 @@ use crate::frame::{self, Live, Page, Part};
 use crate::orders::list::{self, Listing};
 use crate::orders::summary;
 use crate::table::Table;
-use crate::visit::{Outcome, Visit, capital, sentence};
+use crate::visit::{Outcome, Visit, capital, outage, sentence};
 
+/// A merchant's page has a second list below these.
+const ROWS_OF_ACCOUNT: usize = 10;
 /// `None` stands for those that a restore has lost.
 const STATES: [(&str, Option<WithdrawalState>); 4] = [
     ("requested", Some(WithdrawalState::Requested)),
@@ -41,12 +43,12 @@ pub async fn listing(visit: &Visit, account: Option<AccountId>) -> Outcome<Listi
         state: chosen.flatten(),
         only_lost: matches!(chosen, Some(None)),
         after: visit.parsed("after")?,
-        limit: list::PAGE_ROWS,
+        limit: if account.is_some() { ROWS_OF_ACCOUNT } else { list::PAGE_ROWS },
     };
     let page = match visit.caller.withdrawals(filter).await {
         Ok(page) => page,
         Err(problem) if problem.0.kind.status >= 500 => {
-            return Listing::unavailable(visit, &sentence(&problem.0.detail));
+            return Listing::unavailable(visit, &sentence(outage(&problem)));
         }
         Err(problem) => return Err(problem.into()),
     };
@@ -91,6 +93,9 @@ pub async fn one(visit: Visit) -> Outcome {
     let (title, (tone, word, why)) = (format!("Withdrawal {}", reference(&it, &texts)), words(&it));
     let content = html! {
         h1 { (title) }
+        @if let Some(doubt) = doubt(&visit, &it) { ul.alerts { li {
+            (cell::state(Tone::Waiting, "Ask the bank first")) " " (doubt) " So the transfer may have been ordered already."
+        } } }
         @if let Some(text) = &texts.description { p.lead.prose { (text.as_str()) } }
         section.hero aria-label="State" {
             p.big { (cell::money(&visit.money(it.amount, it.asset).await)) }
@@ -103,6 +108,16 @@ pub async fn one(visit: Visit) -> Outcome {
     };
     Page { title: &title, part: Part::Payments, live: Live::Slowly, csv: None }
         .show(&visit, &content)
+}
+
+/// Why an order to the bank could pay a second time.
+fn doubt(visit: &Visit, withdrawal: &Withdrawal) -> Option<&'static str> {
+    let is_repeated = visit.text("repeated").is_some();
+    let is_due = is_repeated || withdrawal.state == WithdrawalState::Requested;
+    match withdrawal.is_recovered && is_due {
+        true => Some("The database had lost this withdrawal, and does not know if it was sent."),
+        false => is_repeated.then_some("It was marked as sent before."),
+    }
 }
 
 fn url(withdrawal: &Withdrawal) -> String {
