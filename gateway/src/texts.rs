@@ -52,15 +52,16 @@ pub async fn run(api: Arc<Api>) {
 impl Api {
     /// Of all payments from and to the customer. It checks no rights.
     pub async fn erase_texts_of_customer(&self, customer: AccountId) -> Result<(), Problem> {
-        Box::pin(self.texts.references.store()).await?;
-        Ok(Box::pin(texts::erase_customer(&self.database, customer)).await?)
+        let stored = Box::pin(self.texts.references.store()).await;
+        Ok(Box::pin(texts::erase_customer(&self.database, customer)).await.and(stored)?)
     }
 }
 
 /// Returns whether the id is known.
 pub async fn erase_payment(caller: &Caller, id: PaymentId) -> Result<bool, Problem> {
-    Box::pin(caller.api.texts.references.store()).await?;
+    let stored = Box::pin(caller.api.texts.references.store()).await;
     let erased = Box::pin(texts::erase_payment(&caller.client(), &caller.api.database, id)).await;
+    stored?;
     erased.map_err(|error| match error {
         TextError::Ask(error) => error.into(),
         TextError::Database(error) => error.into(),

@@ -47,6 +47,7 @@ pub async fn run(
             is_behind: texts::catch_up(&database).await,
             database,
             with_metadata: true,
+            has_failed: false,
         }),
         Err(error) => {
             tell(&format!("warning: texts are missing: {error:#}"));

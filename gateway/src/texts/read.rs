@@ -138,6 +138,7 @@ impl Caller {
         TextSource {
             database: self.api.database.clone(),
             with_metadata: sees == Ok(true),
+            has_failed: sees.is_err(),
             is_behind,
         }
     }

@@ -95,16 +95,23 @@ impl References {
 
     /// Gives the database all that wait now.
     pub async fn store(&self) -> Result<()> {
-        let (round, only_in_memory) = {
+        let round = {
             let mut memory = self.memory();
             memory.round += 1;
-            let texts = memory.waiting.values().filter(|it| !it.is_in_file);
-            (memory.round, texts.map(|it| it.text.clone()).collect())
+            memory.round
         };
-        self.database.store_references(only_in_memory).await?;
-        self.spool.drain().await?;
+        let drained = self.spool.drain().await;
+        if drained.is_err() && self.database.is_down() {
+            return drained;
+        }
+        let unstored = {
+            let memory = self.memory();
+            let texts = memory.waiting.values().filter(|it| !it.is_in_file || drained.is_err());
+            texts.map(|it| it.text.clone()).collect()
+        };
+        self.database.store_references(unstored).await?;
         self.memory().waiting.retain(|_, it| it.round >= round);
-        Ok(())
+        drained
     }
 
     pub async fn run(&self) {

@@ -83,14 +83,20 @@ impl Spool {
         // During an outage the open file goes on growing, instead of a new one for each attempt.
         self.database.check().await?;
         self.state().open = None;
+        // A file that cannot be read or deleted must not hold up the others.
+        let mut result = Ok(());
         for (path, size) in files {
-            let Some(texts) = Self::on_disk(&path, read).await? else { continue };
-            self.database.store_references(texts).await?;
-            Self::on_disk(&path, |path| fs::remove_file(path)).await?;
-            let mut state = self.state();
-            state.bytes = state.bytes.saturating_sub(size);
+            match Self::on_disk(&path, read).await {
+                Ok(Some(texts)) => {
+                    self.database.store_references(texts).await?;
+                    result = result.and(Self::on_disk(&path, |path| fs::remove_file(path)).await);
+                    let mut state = self.state();
+                    state.bytes = state.bytes.saturating_sub(size);
+                }
+                unread => result = result.and(unread.map(drop)),
+            }
         }
-        Ok(())
+        result
     }
 
     fn create_file(&self) -> io::Result<File> {

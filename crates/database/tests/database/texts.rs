@@ -164,7 +164,13 @@ async fn files_of_a_killed_process(db: &Database) {
     // A child that another test is starting can share the lock for a moment.
     file.lock_shared().unwrap();
     file.write_all(b"[\"cut o").unwrap();
+    let unreadable =
+        ["0", "8", "z"].map(|name| db.folder().join(name).with_extension("references"));
+    unreadable.iter().for_each(|it| std::fs::create_dir_all(it.join("inner")).unwrap());
+    assert!(next.drain().await.unwrap_err().to_string().contains(".references"));
+    assert!(!path.exists());
+    unreadable.iter().for_each(|it| std::fs::remove_dir_all(it).unwrap());
     next.drain().await.unwrap();
     assert_eq!(read(db, it).await.reference_text.as_deref(), Some("long\0text"));
-    assert_eq!((path.exists(), next.bytes()), (false, 0));
+    assert_eq!(next.bytes(), 0);
 }

@@ -21,6 +21,8 @@ pub struct TextSource {
     pub with_metadata: bool,
     /// Whether the texts of some references may still wait in files.
     pub is_behind: bool,
+    /// Whether the database has not told what the reader may see. No text is read then.
+    pub has_failed: bool,
 }
 
 pub(super) struct Source {
@@ -80,7 +82,8 @@ impl Source {
             epochs: None,
             lacks_texts: false,
         };
-        Ok((Self { labels, texts, movements, has_failed: false }, summary))
+        let has_failed = texts.as_ref().is_some_and(|it| it.has_failed);
+        Ok((Self { labels, texts, movements, has_failed }, summary))
     }
 
     /// Each with the balance after it. It is empty at the end.

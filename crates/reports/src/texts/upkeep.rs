@@ -26,10 +26,12 @@ pub async fn erase_payment(
     database: &Database,
     id: PaymentId,
 ) -> Result<bool, TextError> {
-    let recorded = recorded(client, id, None).await?;
-    let is_known = database.erase_payment_texts(id, &recorded).await?;
+    let recorded = recorded(client, id, None).await;
+    // Without the ledger it still erases what is stored under the id.
+    let is_known =
+        database.erase_payment_texts(id, recorded.as_deref().unwrap_or_default()).await?;
     clear_files(database).await?;
-    Ok(is_known)
+    Ok(recorded.map(|_| is_known)?)
 }
 
 /// Of all payments from and to the customer.
@@ -42,8 +44,8 @@ pub async fn erase_customer(
 }
 
 async fn clear_files(database: &Database) -> tributary_database::Result<()> {
-    Spool::new(database.clone()).drain().await?;
-    database.scrub().await
+    let drained = Spool::new(database.clone()).drain().await;
+    database.scrub().await.and(drained)
 }
 
 /// Asks the ledger about the submissions whose sender has reported no outcome, and whose id has
