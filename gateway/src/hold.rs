@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 
 use crate::caller::Caller;
 use crate::parties::AccountType;
+use crate::party_names::PartyDetails;
 use crate::problem::Problem;
 
 #[derive(Serialize, ToSchema)]
@@ -58,6 +59,12 @@ pub struct Hold {
     texts_erased: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     texts_missing: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    payer_details: Option<PartyDetails>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    payee_details: Option<PartyDetails>,
 }
 
 impl Hold {
@@ -66,7 +73,9 @@ impl Hold {
         let status = caller.api.index().hold_status(report).await;
         let texts = caller.texts(&[payment]).await.pop().unwrap_or_default();
         let currency = caller.currency(payment.asset).await?;
-        Ok(Self::new(&payment, currency, remaining, until, status, texts))
+        let mut hold = Self::new(&payment, currency, remaining, until, status, texts);
+        add_names(caller, std::slice::from_mut(&mut hold)).await;
+        Ok(hold)
     }
 
     pub async fn of_entries(caller: &Caller, entries: &[Entry]) -> Result<Vec<Self>, Problem> {
@@ -77,6 +86,7 @@ impl Hold {
             let (until, status) = (it.held_until().unwrap_or(it.time), it.hold_status());
             holds.push(Self::new(&it.payment, currency, it.remaining(), until, status, texts));
         }
+        add_names(caller, &mut holds).await;
         Ok(holds)
     }
 
@@ -108,6 +118,22 @@ impl Hold {
             metadata: texts.metadata,
             texts_erased: texts.is_erased.then_some(true),
             texts_missing: texts.is_missing.then_some(true),
+            payer_details: None,
+            payee_details: None,
+        }
+    }
+}
+
+async fn add_names(caller: &Caller, holds: &mut [Hold]) {
+    let accounts: Vec<_> = holds.iter().flat_map(|it| [it.payer, it.payee]).collect();
+    let names = caller.api.party_names(caller.key().rights.merchant(), &accounts).await;
+    for hold in holds {
+        match &names {
+            Ok(names) => {
+                hold.payer_details = names.get(hold.payer).cloned();
+                hold.payee_details = names.get(hold.payee).cloned();
+            }
+            Err(_) => hold.texts_missing = Some(true),
         }
     }
 }

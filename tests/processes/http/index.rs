@@ -1,6 +1,7 @@
 //! The index of payments: lists, the states of holds and their expiries, also across a rebuild, a move
 //! and a restore.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -81,6 +82,26 @@ fn lists_and_expiries_come_from_the_index_and_are_the_same_after_a_rebuild() {
     cluster.says("payments list --metadata basket=7", 0, &[ORDER, "ann", "The index covers"]);
     let voided = cluster.json(&["payments", "list", "--hold-state", "voided"]);
     assert_eq!(amounts(voided["payments"].as_array().unwrap()), [800]);
+    check_frequent_metadata(&api, &cluster);
+}
+
+/// More payments have the pair than one page looks at.
+fn check_frequent_metadata(api: &Api, cluster: &Cluster) {
+    let one = |number: u32| {
+        with(
+            payment(1),
+            &json!({"idempotency_key": format!("n{number}"), "metadata": {"till": "1"}}),
+        )
+    };
+    api.pay("", &(0..520).map(one).collect::<Value>()).is(207, &json!({}));
+    cluster.run(&["index", "update"]);
+    for query in ["", "&customer=ann"] {
+        let first = api.get(&format!("/v1/payments?metadata=till:1&limit=500{query}"));
+        let second = api.get(&first.field("next")).is(200, &json!({"next": null}));
+        let rows = [&first, &second].into_iter().flat_map(|it| it.json["data"].as_array().unwrap());
+        let ids = Vec::from_iter(rows.map(|it| it["id"].as_str().unwrap()));
+        assert_eq!((ids.len(), BTreeSet::from_iter(&ids).len()), (520, 520), "{query}");
+    }
 }
 
 fn check_lists(api: &mut Api, cluster: &Cluster) {
@@ -106,6 +127,8 @@ fn check_lists(api: &mut Api, cluster: &Cluster) {
     ] {
         assert_eq!(amounts(&rows(api, &format!("payments?{query}")).unwrap()), expected, "{query}");
     }
+    let oldest = api.get("/v1/payments?customer=ann&merchant=shop&metadata=basket:7&limit=1");
+    assert_eq!(oldest.json["data"][0]["id"], first.json["id"]);
     let csv = api.get("/v1/payments?format=csv");
     assert!(csv.text.contains(ORDER) && csv.headers.contains_key("index-until"), "{csv:?}");
 
@@ -127,6 +150,7 @@ fn check_holds(api: &Api, without_index: &Api) {
     };
     capture(api, &voided, 499);
     check(&voided, state("open", 500, 0));
+    assert_eq!(api.get(&voided).json["payer_details"]["name"], "ann");
     await_list(api, "holds?state=open", &[800, 700]);
     capture(api, &captured, 699);
     check(&captured, state("captured", 700, 0));

@@ -33,7 +33,7 @@ impl Database {
     ) -> Result<(), WriteError> {
         let mut changes = self.entries_named_by(&batch).await?;
         let mut new = Progress { cursor: batch.cursor, ..progress.clone() };
-        new.coverage.until = new.coverage.until.max(batch.until);
+        new.coverage.until = new.coverage.since.max(batch.until);
         let mut of_holds = self.events_before_their_holds(&batch.events).await?;
         let mut statements = spans(&mut new, &batch.events);
         for mut event in batch.events {

@@ -42,7 +42,8 @@ pub enum Phase {
     Clearing,
 }
 
-/// The index has every event from `since` to before `until`. It can have more.
+/// The index has every event from the block time `since` on that was committed before `until`. An idle
+/// chain has no present time, so `until` can be that of the writer's clock.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coverage {
     pub since: TimeMs,

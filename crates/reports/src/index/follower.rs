@@ -141,7 +141,7 @@ impl Follower {
         let read = reader.read(&self.client).await?;
         overdue.retain(|hold| read.more_from.is_none_or(|time| hold.held_until() <= Some(time)));
         let events = complete_entries_of(&self.client, &read.entries).await?;
-        self.read_until = before.max(read.more_from.unwrap_or(began));
+        self.read_until = read.more_from.map_or(began, |time| before.max(time));
         // The coverage includes expiries, so it ends at the first hold that may have one.
         let undecided = events.iter().chain(due.get(overdue.len()));
         let until = undecided.filter_map(Entry::held_until).fold(self.read_until, TimeMs::min);

@@ -11,7 +11,7 @@ use tributary_database::texts::Subject;
 use super::{Index, IndexError};
 
 /// Payments with the wanted metadata that one page looks at, unless its limit is higher.
-const CANDIDATES_MIN: usize = 500;
+const CANDIDATES_MIN: u32 = 500;
 
 pub struct ListPage {
     /// Newest first. There can be few or none although more follow.
@@ -43,16 +43,18 @@ impl Index {
         limit: usize,
     ) -> Result<ListPage, IndexError> {
         let progress = self.progress().await?;
-        let is_narrow = filter.customer.is_some() || !filter.references.is_empty();
         let (number, id) = match cursor {
             Some(ListCursor::BelowNumber(number)) => (Some(number), None),
             Some(ListCursor::BelowId(id)) => (None, Some(id)),
             None => (None, None),
         };
-        let (entries, next) = match metadata.first().filter(|_| !is_narrow) {
-            Some(pair) if number.is_none() => {
-                self.by_metadata(filter, pair, progress.coverage, id, limit).await?
-            }
+        let is_narrow = filter.customer.is_some() || !filter.references.is_empty();
+        let leading_pair = match metadata.first() {
+            Some(pair) if cursor.is_none() && is_narrow && self.is_frequent(pair).await? => None,
+            pair => pair.filter(|_| number.is_none()),
+        };
+        let (entries, next) = match leading_pair {
+            Some(pair) => self.by_metadata(filter, pair, progress.coverage, id, limit).await?,
             // A rebuild gives new numbers, and the list would seem to end here.
             None if id.is_none() && number.is_none_or(|it| progress.has_given(it)) => {
                 let found = self.database.list_index(&progress, filter, number, limit).await?;
@@ -62,6 +64,11 @@ impl Index {
         };
         let entries = self.with_metadata(entries, metadata).await?;
         Ok(ListPage { entries, next, coverage: self.coverage_since(&progress).await? })
+    }
+
+    async fn is_frequent(&self, (key, value): &(String, String)) -> Result<bool, IndexError> {
+        let found = self.database.payments_with_metadata(key, value, None, CANDIDATES_MIN).await?;
+        Ok(found.len() >= CANDIDATES_MIN as usize)
     }
 
     /// The payments for which some submission had this pair.
@@ -78,15 +85,13 @@ impl Index {
         let below = below.or(end.map(|time| PaymentId::new(time, [0; 10])));
         let start =
             filter.from.unwrap_or_default().max(coverage.since).minus_ms(windows.id_window_back_ms);
-        let count = u32::try_from(limit.max(CANDIDATES_MIN)).unwrap_or(u32::MAX);
+        let count = u32::try_from(limit).unwrap_or(u32::MAX).max(CANDIDATES_MIN);
         let found = self.database.payments_with_metadata(key, value, below, count).await?;
         let last = found
             .last()
             .map(|it| it.0)
             .filter(|id| found.len() >= count as usize && id.time() >= start);
-        // Several payers can have used the last id, so the next page reads that id again.
-        let mut next =
-            last.map(|last| found.iter().map(|it| it.0).rfind(|id| *id != last).unwrap_or(last));
+        let mut next = last.map(|last| boundary_above(last, found.iter().map(|it| it.0)));
         let ids: Vec<_> =
             found.iter().filter(|it| Some(it.0) >= next).map(|it| (it.1, it.0)).collect();
         let mut entries = self.database.indexed(&ids).await?;
@@ -116,6 +121,20 @@ impl Index {
         });
         Ok(matches.collect())
     }
+}
+
+/// Where a page ends whose candidates, in descending order, were cut off at `last`. Several payers can
+/// have used that id, so the next page reads it again. The boundary has only the leading bits of an id,
+/// because the reader may have no right to that payment.
+fn boundary_above(
+    last: PaymentId,
+    mut candidates: impl DoubleEndedIterator<Item = PaymentId>,
+) -> PaymentId {
+    let Some(above) = candidates.rfind(|id| *id != last) else { return last };
+    let further_bits = (above.get() ^ last.get()).ilog2();
+    let shortened = above.get() >> further_bits << further_bits;
+    let lowest = PaymentId::new(above.time(), [0; 10]).get();
+    PaymentId::from_bytes((shortened | lowest).to_be_bytes()).unwrap_or(above)
 }
 
 impl fmt::Display for ListCursor {
