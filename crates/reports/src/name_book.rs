@@ -163,14 +163,18 @@ impl NameBook {
         Ok(true)
     }
 
-    /// Erases all texts of an account. An error that is not the database's means that only an old
+    /// Erases all texts of an account. An error that is not the database's means that only a
     /// file still has them.
     pub async fn erase(&self, account: AccountId) -> anyhow::Result<()> {
         let (_turn, key) = (self.turn.lock().await, ProfileKey::of(account));
         self.database.erase_profile(key, Erasure::All).await?;
+        let (old, pending) = (self.erase_in_old_files(account).await, self.take_pending().await);
         self.database.scrub().await?;
-        self.take_pending().await?;
-        let files = self.files.clone();
+        old.and(pending)
+    }
+
+    async fn erase_in_old_files(&self, account: AccountId) -> anyhow::Result<()> {
+        let (files, key) = (self.files.clone(), ProfileKey::of(account));
         let name = blocking(move || files.name_of(account)).await.context(FILES_KEEP)?;
         if name.is_none() && !self.shares_files() {
             return Ok(());

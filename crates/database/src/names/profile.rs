@@ -134,7 +134,10 @@ impl Profile {
     }
 
     pub(super) fn change(&mut self, change: Change) {
-        self.origin = Origin::Change;
+        let has_texts = change.display_name.is_some()
+            || change.description.is_some()
+            || change.metadata.is_some();
+        self.origin = self.origin.max(if has_texts { Origin::Change } else { Origin::Opening });
         if let Some(text) = change.display_name {
             if text.is_none() {
                 self.erased = self.erased.max(Some(Erasure::DisplayName));

@@ -68,6 +68,8 @@ async fn count(
 
 async fn only_a_change_replaces_texts(db: &Database) {
     let (ann, key) = (new("Ann Lee"), ProfileKey::of(id("Ann Lee")));
+    let switch = Change { sees_customers: Some(true), ..Change::default() };
+    db.change_profile(id("Ann Lee"), None, switch).await.unwrap();
     let first = db.open_profile(key, &ann, texts("Ann", "gold")).await.unwrap();
     assert_eq!((first.name_as_sent(), first.label()), (Some("Ann Lee"), Some("Ann")));
     assert_eq!(db.open_profile(key, &ann, texts("Other", "tin")).await.unwrap(), first);
