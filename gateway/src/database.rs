@@ -49,19 +49,9 @@ pub async fn run(api: Arc<Api>) {
     }
 }
 
-/// It also fails if commands no longer reach the database that this gateway writes to.
 async fn check(database: &Database) -> Result<(), Error> {
-    database.check().await?;
-    let named = Location::of_directory(database.directory())?.to_string();
-    if named != database.location().to_string() {
-        return Err(Error::Unusable(format!(
-            "database.toml now names {named}: restart the gateway"
-        )));
-    }
-    if database.is_absent() {
-        return Err(Error::Unusable("its file was deleted while the gateway ran".to_owned()));
-    }
-    Ok(())
+    database.refuse_if_replaced()?;
+    database.check().await
 }
 
 /// The reason names hosts and files, so only the log gets it.

@@ -142,6 +142,13 @@ async fn move_to(root: &Path, url: &str, format: Format) -> Result<()> {
     let document =
         json!({"tables": copied, "webhooks": hooks.moved, "waiting_webhooks": hooks.busy});
     output::print(format, &rows, &document)?;
+    for it in copied.iter().filter(|it| it.taken < it.rows) {
+        let count = it.rows - it.taken;
+        tell(&format!(
+            "warning: for {count} rows of `{}`, PostgreSQL keeps those that it had.",
+            it.table
+        ));
+    }
     if hooks.busy > 0 {
         tell("Another gateway still delivers some webhooks. They follow when it has moved too.");
     }

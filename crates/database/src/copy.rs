@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use sqlx::{AnyConnection, Connection as _, Executor as _};
 use tributary_files::PRIVATE_MODE;
 
-use crate::connection::{postgres_lock, run};
+use crate::connection::postgres_lock;
 use crate::database::Database;
 use crate::error::{Error, Result, at};
 use crate::location::sqlite_options;
@@ -39,8 +39,8 @@ impl Database {
         self.scrub().await
     }
 
-    /// Writes the state of one moment into a new SQLite file, while others go on writing. The backup
-    /// of PostgreSQL has no index.
+    /// Writes the state of one moment into a new SQLite file, while others go on writing. The index
+    /// is left out, because SQLite's log grows for as long as the copy takes.
     pub async fn back_up(&self, file: &Path) -> Result<()> {
         self.ready().await?;
         let file = std::path::absolute(file).map_err(at(file))?;
@@ -55,16 +55,13 @@ impl Database {
     }
 
     async fn write_backup(&self, file: &Path) -> Result<()> {
-        let name = file.to_str().ok_or_else(|| at(file)("the path is not UTF-8"))?;
         let mut source = self.connect_patiently().await?;
-        if !self.is_postgres() {
-            run(&mut source, sql!("VACUUM INTO ?", name)).await?;
-            return Ok(());
-        }
         let settings = "PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF";
         let mut target = pool::connect(&sqlite_options(file)?, settings).await?;
         migrations::run(&mut target, false).await?;
-        step(&mut source, sql!("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")).await?;
+        let begin =
+            if self.is_postgres() { "BEGIN ISOLATION LEVEL REPEATABLE READ" } else { "BEGIN" };
+        step(&mut source, sql!(begin)).await?;
         tables::check_version(&mut source).await?;
         target.execute("BEGIN").await?;
         for table in tables::list(&mut target).await? {
@@ -96,16 +93,21 @@ impl Database {
         tables::check_version(&mut source).await?;
         step(&mut target, sql!("BEGIN")).await?;
         step(&mut target, postgres_lock("move")).await?;
+        // It is never committed, so a failed move leaves the source as it was.
+        step(&mut source, sql!("BEGIN")).await?;
         exchange_erasures(&mut source, &mut target).await?;
         let mut copied = Vec::new();
         for table in tables::list(&mut source).await? {
-            copied.push(table.copy(&mut source, &mut target).await?);
+            if !merge::LEFT_OUT.contains(&table.name.as_str()) {
+                copied.push(table.copy(&mut source, &mut target).await?);
+            }
         }
-        copied.retain(|it| it.table != "database_owner");
+
         for &statement in merge::AFTERWARDS {
             step(&mut target, sql!(statement)).await?;
         }
         step(&mut target, sql!("COMMIT")).await?;
+        source.close().await?;
         Ok(copied)
     }
 

@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::fs::File;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -47,6 +48,8 @@ pub(crate) struct Shared {
     pub(crate) writers: Arc<Pool>,
     state: watch::Sender<State>,
     pub(crate) use_lock: OnceLock<File>,
+    /// Of SQLite's file, when it was first opened.
+    inode: OnceLock<u64>,
 }
 
 #[derive(Default)]
@@ -54,6 +57,8 @@ struct State {
     /// `None` until the first probe has ended.
     known: Option<Result<()>>,
     probe_began: Option<Instant>,
+    /// Why this is no longer the database of its directory.
+    replaced: Option<Error>,
 }
 
 impl Database {
@@ -72,8 +77,8 @@ impl Database {
         } else {
             (Pool::new(READERS_MAX, pool::SQLITE_READER), Pool::new(1, pool::SQLITE_WRITER))
         };
-        let (owner, state, use_lock) = Default::default();
-        Self(Arc::new(Shared { location, owner, readers, writers, state, use_lock }))
+        let (owner, state, use_lock, inode) = Default::default();
+        Self(Arc::new(Shared { location, owner, readers, writers, state, use_lock, inode }))
     }
 
     /// A new handle, which refuses the database of another owner. The first owner is recorded.
@@ -123,7 +128,27 @@ impl Database {
     /// As of the last call.
     #[must_use]
     pub fn is_down(&self) -> bool {
-        matches!(self.0.state.borrow().known, Some(Err(_)))
+        let state = self.0.state.borrow();
+        state.replaced.is_some() || matches!(state.known, Some(Err(_)))
+    }
+
+    /// Makes all calls fail while commands would reach another database than this handle. A
+    /// process that runs for long calls it regularly.
+    pub fn refuse_if_replaced(&self) -> Result<()> {
+        let named = Location::of_directory(self.directory())?.to_string();
+        let reason = if named != self.location().to_string() {
+            Some(format!("database.toml now names {named}"))
+        } else {
+            let first = self.0.inode.get().filter(|it| Some(**it) != self.present_inode());
+            first.map(|_| "its file was deleted or replaced".to_owned())
+        };
+        let replaced = reason.map(|it| Error::Unusable(format!("{it}: restart this process")));
+        self.0.state.send_modify(|state| state.replaced = replaced);
+        Ok(())
+    }
+
+    fn present_inode(&self) -> Option<u64> {
+        self.0.location.sqlite_file().metadata().ok().map(|it| it.ino())
     }
 
     /// Empties SQLite's log, which still has the texts that were erased.
@@ -148,8 +173,10 @@ impl Database {
     }
 
     pub(crate) async fn ready(&self) -> Result<()> {
-        if matches!(self.0.state.borrow().known, Some(Ok(()))) {
-            return Ok(());
+        match &*self.0.state.borrow() {
+            State { replaced: Some(error), .. } => return Err(error.clone()),
+            State { known: Some(Ok(())), .. } => return Ok(()),
+            _ => {}
         }
         let (mut began, mut is_first) = (Instant::now(), false);
         self.0.state.send_if_modified(|state| {
@@ -179,7 +206,7 @@ impl Database {
         let state = self.0.state.clone();
         // The caller may drop the last handle, and count on the end of its lock.
         drop(self);
-        state.send_replace(State { known, probe_began: None });
+        state.send_modify(|it| (it.known, it.probe_began) = (known, None));
     }
 
     async fn prepare(&self) -> Result<()> {
@@ -224,6 +251,9 @@ impl Database {
         loop {
             if let Some(lock) = folder::lock(location, folder::MIGRATION_LOCK, File::try_lock)? {
                 folder::create_file(&location.sqlite_file(), &location.folder)?;
+                if let Some(inode) = self.present_inode() {
+                    self.0.inode.get_or_init(|| inode);
+                }
                 return Ok(lock);
             }
             sleep(LOCK_PAUSE).await;

@@ -4,6 +4,9 @@
 
 use crate::sql::{Sql, sql};
 
+/// The target has its own owner, and webhooks move with their directory.
+pub(super) const LEFT_OUT: [&str; 2] = ["database_owner", "webhook_copies"];
+
 /// For each table: when the arriving row, `excluded`, replaces the row `kept`.
 pub(super) const REPLACES: &[(&str, &str)] = &[
     ("api_keys", "excluded.revoked IS NOT NULL AND kept.revoked IS NULL"),

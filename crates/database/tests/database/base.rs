@@ -22,7 +22,7 @@ fn handles_that_start_together_agree_on_leases_and_the_owner() {
         let take =
             async |holder| of(1, 1).lease("work", holder, HOUR).await.unwrap().then_some(holder);
         let holders: Vec<_> =
-            join_all(["a", "b", "c"].map(|it| take(it))).await.into_iter().flatten().collect();
+            join_all(["a", "b", "c"].map(&take)).await.into_iter().flatten().collect();
         assert_eq!(holders.len(), 1);
         db.end_lease("work", "d").await.unwrap();
         assert_eq!(take("d").await, None);
@@ -91,6 +91,21 @@ async fn no_handle_writes_to_sqlite_during_or_after_a_move() {
     mover.delete_sqlite().unwrap();
     assert!(late.check().await.unwrap_err().to_string().contains("moved"));
     assert!(late.is_absent());
+}
+
+#[tokio::test]
+async fn a_handle_fails_while_commands_reach_another_database() {
+    let directory = tempfile::tempdir().unwrap();
+    let db = Database::of_directory(directory.path()).unwrap();
+    for url in [None, Some("postgres://db.invalid/x"), None] {
+        Location::new(directory.path(), url).unwrap().save().unwrap();
+        db.refuse_if_replaced().unwrap();
+        assert_eq!(db.check().await.is_ok(), url.is_none());
+    }
+    fs::remove_dir_all(db.folder()).unwrap();
+    Database::of_directory(directory.path()).unwrap().check().await.unwrap();
+    db.refuse_if_replaced().unwrap();
+    assert!(db.check().await.unwrap_err().to_string().contains("replaced") && db.is_down());
 }
 
 #[test]
