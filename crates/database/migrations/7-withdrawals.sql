@@ -5,6 +5,7 @@ CREATE TABLE withdrawals (
     asset BIGINT NOT NULL,
     reference BYTEA NOT NULL,
     requested BIGINT NOT NULL,
+    is_recovered BIGINT NOT NULL,
     -- As last seen. NULL if the ledger has booked nothing and will not.
     state TEXT,
     sent BIGINT,

@@ -10,7 +10,8 @@ use crate::sql::{Row, Sql, sql};
 use crate::{Database, Error, Result};
 
 const SELECT: &str = "SELECT id, account, amount, asset, reference, requested, state, sent, \
-                      bank_reference, first_payment, payment, return_payment FROM withdrawals";
+                      bank_reference, first_payment, payment, return_payment, is_recovered \
+                      FROM withdrawals";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -33,6 +34,8 @@ pub struct WithdrawalRow {
     pub account: AccountId,
     pub content: WithdrawalContent,
     pub requested: TimeMs,
+    /// It was first seen in the ledger, so another database may have had its mark `sent`.
+    pub is_recovered: bool,
     /// `None` keeps a request that was never booked out of lists.
     pub state: Option<WithdrawalState>,
     pub sent: Option<TimeMs>,
@@ -69,17 +72,18 @@ impl WithdrawalState {
 }
 
 impl Database {
-    /// Replaces a request of which no payment was seen, and leaves any other as it is.
+    /// Replaces a request of which no payment was seen. Any other stays, and gives `false`.
     pub async fn add_withdrawal(
         &self,
         id: &str,
         account: AccountId,
         content: WithdrawalContent,
         requested: TimeMs,
-    ) -> Result<()> {
+        is_recovered: bool,
+    ) -> Result<bool> {
         let added = sql!(
-            "INSERT INTO withdrawals (id, account, amount, asset, reference, requested, state) \
-             VALUES (?, ?, ?, ?, ?, ?, 'requested') ON CONFLICT (id) DO UPDATE SET \
+            "INSERT INTO withdrawals (id, account, amount, asset, reference, requested, state, \
+             is_recovered) VALUES (?, ?, ?, ?, ?, ?, 'requested', ?) ON CONFLICT (id) DO UPDATE SET \
              amount = excluded.amount, asset = excluded.asset, reference = excluded.reference, \
              requested = excluded.requested, state = excluded.state \
              WHERE withdrawals.payment IS NULL",
@@ -89,8 +93,9 @@ impl Database {
             content.asset.get(),
             content.reference,
             requested,
+            is_recovered,
         );
-        self.execute(added).await.map(drop)
+        Ok(self.execute(added).await? == 1)
     }
 
     /// Stores what the ledger has. `false` if another writer has changed the row since `old` was read.
@@ -172,6 +177,7 @@ fn read(row: &Row) -> Result<WithdrawalRow> {
             reference: row.get(4)?,
         },
         requested: row.get(5)?,
+        is_recovered: row.get(12)?,
         state: state.transpose().map_err(Error::Damaged)?,
         sent: row.optional(7)?,
         bank_reference: row.optional(8)?,

@@ -46,6 +46,8 @@ pub struct Withdrawal {
     pub state: WithdrawalState,
     /// A restore of the cluster has lost its `redeem` or its return.
     pub is_lost: bool,
+    /// It was requested with another or a lost database, so it may have been sent without a mark here.
+    pub is_recovered: bool,
     pub requested: TimeMs,
     pub sent: Option<TimeMs>,
     pub returned: Option<TimeMs>,
@@ -57,7 +59,7 @@ pub struct Withdrawal {
     /// The first `redeem`, to which the caller's texts belong.
     pub first_payment: Payment,
     pub returnable_until: TimeMs,
-    /// After a step: an earlier call had made it.
+    /// After a step: an earlier call had made it, or for a recovered withdrawal may have sent it.
     pub replayed: bool,
 }
 

@@ -47,8 +47,8 @@ impl Caller {
         let reference = reference.map(reference_of).unwrap_or_default();
         let wanted = WithdrawalRequest { id, amount, asset, reference };
         let redeem = self.plan_withdrawal(&wanted, Identity::derived(None)).await?;
-        let redeem = redeem.map(|it| it.with_texts(text.as_ref(), None, None));
-        self.request_withdrawal(&wanted, redeem).await
+        self.request_withdrawal(&wanted, redeem, |it| it.with_texts(text.as_ref(), None, None))
+            .await
     }
 
     pub async fn mark_withdrawal_sent(
@@ -96,9 +96,10 @@ impl Caller {
         &self,
         wanted: &WithdrawalRequest,
         redeem: Option<Submission>,
+        with_texts: impl FnOnce(Submission) -> Submission,
     ) -> Result<Withdrawal, Problem> {
-        self.withdrawals_by(&self.client()).store_request(wanted).await?;
-        self.book(wanted.id, redeem).await
+        let is_new = self.withdrawals_by(&self.client()).store_request(wanted).await?;
+        self.book(wanted.id, if is_new { redeem.map(with_texts) } else { redeem }).await
     }
 
     async fn submission_of(

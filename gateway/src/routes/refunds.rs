@@ -28,11 +28,11 @@ pub struct NewRefund {
     /// Its payer. With it, only one chain has to answer.
     #[schema(value_type = Option<String>)]
     customer: Option<Parsed<Account>>,
-    /// In minor units. Without it, all that is not refunded yet.
+    /// In minor units. Without it and `currency`, all that is not refunded yet.
     #[serde(default, deserialize_with = "not_null")]
     #[schema(value_type = Option<String>, nullable = false, pattern = "^[0-9]+$", example = "100")]
     amount: Option<Amount>,
-    /// Needed with `amount`.
+    /// Only with `amount`, which needs it.
     #[schema(value_type = Option<String>, example = "GBP")]
     currency: Option<AssetCode>,
     /// Refund only if the earlier refunds sum to this. Then a double click refunds once.
@@ -68,8 +68,12 @@ pub async fn create_refund(
 ) -> Result<Response, Problem> {
     caller.refunding_merchant()?;
     let request: NewRefund = body.object()?;
-    if request.amount.is_some() && request.currency.is_none() {
-        return Err(Code::InvalidRequest.because("the field is missing").at("currency"));
+    // A caller whose amount got lost on the way must not refund everything.
+    if request.amount.is_some() != request.currency.is_some() {
+        let rule =
+            "the field is missing: send `amount` and `currency`, or neither to refund the rest";
+        let field = if request.amount.is_some() { "currency" } else { "amount" };
+        return Err(Code::InvalidRequest.because(rule).at(field));
     }
     Ok(request.send(&caller, key).await?.submitted())
 }

@@ -88,7 +88,7 @@ struct Filter {
     /// A name or an id.
     #[param(value_type = Option<String>, nullable = false)]
     customer: Option<Parsed<Account>>,
-    /// `requested`, `sent` or `returned`. Without `lost`, `requested` leaves out the lost ones.
+    /// `requested`, `sent` or `returned`. Without `lost`, `requested` leaves out lost and recovered ones.
     #[param(value_type = Option<String>, pattern = "^(requested|sent|returned)$", nullable = false)]
     state: Option<WithdrawalState>,
     /// If `true`, only those of which a restore of the cluster has lost a payment.
@@ -109,6 +109,8 @@ struct Withdrawal {
     state: &'static str,
     /// A restore of the cluster has lost its `redeem` or its return.
     is_lost: bool,
+    /// It was requested with another or a lost database, so it may have been sent without a mark here.
+    is_recovered: bool,
     #[schema(value_type = String)]
     account: AccountId,
     account_type: AccountType,
@@ -165,8 +167,12 @@ async fn create_withdrawal(
     key: KeyHeader,
     body: JsonBody,
 ) -> Result<(StatusCode, Json<Withdrawal>), Problem> {
-    let (wanted, redeem) = body.object::<NewWithdrawal>()?.prepare(&caller, key).await?;
-    let booked = caller.request_withdrawal(&wanted, redeem).await?;
+    let new: NewWithdrawal = body.object()?;
+    let (wanted, redeem) = new.prepare(&caller, key).await?;
+    let with_texts = |it: Submission| {
+        it.with_texts(new.reference.as_ref(), new.description.as_ref(), new.metadata.as_ref())
+    };
+    let booked = caller.request_withdrawal(&wanted, redeem, with_texts).await?;
     Ok((StatusCode::CREATED, show_one(&caller, booked).await?))
 }
 
@@ -237,7 +243,8 @@ async fn get_withdrawal(
 
 /// Mark a withdrawal as sent
 ///
-/// Do so before the bank gets the order. It is safe to repeat, and needs no key. Scope `admin`.
+/// Do so before the bank gets the order. After `replayed: true`, first ask the bank whether it has one.
+/// It is safe to repeat, and needs no key. Scope `admin`.
 #[utoipa::path(post, path = "/v1/withdrawals/{id}/sent", tag = "withdrawals", params(("id" = String, Path)), request_body = Option<BankTransfer>, responses(
     (status = 200, body = Withdrawal, description = "The ledger has its `redeem`, and no return."),
 ))]
@@ -284,14 +291,14 @@ async fn rebook_withdrawal(
 
 impl NewWithdrawal {
     async fn prepare(
-        self,
+        &self,
         caller: &Caller,
         KeyHeader(key): KeyHeader,
     ) -> Result<(WithdrawalRequest, Option<Submission>), Problem> {
         caller.require(Scope::Admin)?;
         let rule = "send the header `Idempotency-Key`: a withdrawal's id follows from it";
         let key = key.ok_or_else(|| Code::IdempotencyMissing.because(rule))?;
-        let account = match (self.customer, self.merchant) {
+        let account = match (&self.customer, &self.merchant) {
             (None, Some(it)) => caller.merchant(it.0).await.map_err(|it| it.at("merchant"))?,
             (Some(it), None) => caller.customer(it.0).await.map_err(|it| it.at("customer"))?,
             _ => return Err(Code::InvalidRequest.because(ONE_ACCOUNT)),
@@ -304,10 +311,8 @@ impl NewWithdrawal {
         };
         let redeem = caller.plan_withdrawal(&wanted, Identity::derived(self.id)).await?;
         let Some(redeem) = redeem else { return Ok((wanted, None)) };
-        let redeem = redeem
-            .with_texts(self.reference.as_ref(), self.description.as_ref(), self.metadata.as_ref())
-            .signed_jointly(self.joint_signature.as_ref())?
-            .signed(self.owner_signature)?;
+        let redeem =
+            redeem.signed_jointly(self.joint_signature.as_ref())?.signed(self.owner_signature)?;
         Ok((wanted, Some(redeem)))
     }
 }
@@ -324,6 +329,7 @@ async fn show(caller: &Caller, all: Vec<money::Withdrawal>) -> Result<Vec<Withdr
             id: it.id.to_string(),
             state: it.state.as_str(),
             is_lost: it.is_lost,
+            is_recovered: it.is_recovered,
             account: it.account,
             account_type: AccountType::of(it.account),
             amount: it.amount,

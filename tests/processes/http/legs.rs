@@ -30,6 +30,7 @@ fn the_rest_is_refunded_once(api: &Api) {
     let (url, rest) = (format!("/v1/payments/{id}"), json!({"payment": id}));
     let refund = |key, more| api.post("/v1/refunds", key, &with(rest.clone(), &more));
     api.get(&url).is(200, &json!({"amount_refunded": "0"}));
+    refund("part", json!({"currency": "GBP"})).is(400, &json!({"field": "amount"}));
     refund("part", json!({"amount": null})).is(400, &json!({"field": "amount"}));
     refund("part", json!({"amount": "120"})).is(400, &json!({"field": "currency"}));
     refund("part", json!({"amount": "120", "currency": "GBP"})).is(201, &json!({}));

@@ -83,8 +83,13 @@ fn two_gateways_and_an_old_database_move_the_money_once() {
     }
     api.withdraw("2", 30).is(201, &json!({"id": later, "replayed": true}));
 
-    // Neither a row's amount nor its state counts.
     let wrong = api.withdraw("3", 5).field("id");
+    postgres.query("DELETE FROM withdrawals WHERE amount = '5'");
+    api.withdraw("3", 5).is(201, &json!({"state": "requested", "is_recovered": true}));
+    assert!(api.withdrawn("state=requested").is_empty());
+    api.step(&wrong, "sent").is(200, &json!({"state": "sent", "replayed": true}));
+
+    // Neither a row's amount nor its state counts.
     postgres.query("UPDATE withdrawals SET amount = '999', state = 'returned'");
     api.step(&wrong, "return").is(200, &json!({"amount": "5"}));
     let refused = postgres.query("SELECT id FROM withdrawals WHERE payment IS NULL");
@@ -162,7 +167,10 @@ fn what_a_restore_has_lost_is_booked_again_and_nothing_returns_after_400_days() 
     api.step(&uncovered, "rebook").has_problem(402, "insufficient_funds");
     api.ann_has(9_997);
     cluster.run(&["pay", "issuer", "ann", "200.00"]);
-    api.withdraw("4", 4).is(201, &json!({"id": repeated, "state": "sent", "is_lost": false}));
+    let again =
+        api.withdraw("4", 4).is(201, &json!({"id": repeated, "state": "sent", "is_lost": false}));
+    api.get(&format!("/v1/payments/{}", again.field("payment")))
+        .is(200, &json!({"metadata": null}));
     cluster.says(&format!("withdrawals rebook {uncovered}"), 0, &["sent 200.00 GBP"]);
     let texts = json!({"reference_text": "payout-2026-12-100000", "metadata": {"iban": "GB33"}});
     for id in [&kept, &return_lost, &repeated, &both_lost, &uncovered] {

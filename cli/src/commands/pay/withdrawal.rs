@@ -29,6 +29,7 @@ const COLUMNS: &[&str] = &[
     "id",
     "state",
     "is_lost",
+    "is_recovered",
     "account",
     "account_type",
     "amount",
@@ -120,7 +121,7 @@ pub struct NewWithdrawal {
 pub struct ListArguments {
     #[command(flatten)]
     whose: Whose,
-    /// requested, sent or returned. Without --lost, `requested` leaves out the lost ones.
+    /// requested, sent or returned. Without --lost, `requested` leaves out lost and recovered ones.
     #[arg(long, value_parser = WithdrawalState::named)]
     state: Option<WithdrawalState>,
     /// Only those of which a restore of the cluster has lost a payment.
@@ -164,7 +165,9 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
             all.carry_out(*id, signed(&client, step, signatures).await?).await?
         }
     };
-    if one.replayed {
+    if one.replayed && matches!(command, WithdrawalCommand::Sent { .. }) {
+        tell("It may have been sent before: ask the bank before you order it.");
+    } else if one.replayed {
         tell("This was done before, and was not done again.");
     }
     let (rows, documents) = table(all, root, &[one]).await;
@@ -215,7 +218,9 @@ async fn create(all: Withdrawals<'_>, root: &Path, new: &NewWithdrawal) -> Resul
         reference: new.reference.as_deref().map(reference_of).unwrap_or_default(),
     };
     let step = signed(all.client, all.plan_request(&wanted).await?, &new.signatures).await?;
-    all.store_request(&wanted).await?;
+    if !all.store_request(&wanted).await? {
+        return Ok(all.carry_out(wanted.id, step).await?);
+    }
     book(all, root, wanted.id, step, &texts).await
 }
 
@@ -269,6 +274,7 @@ async fn table(all: Withdrawals<'_>, root: &Path, found: &[Withdrawal]) -> (Rows
             "id": it.id.to_string(),
             "state": it.state,
             "is_lost": it.is_lost,
+            "is_recovered": it.is_recovered,
             "account": labels.of(it.account).await,
             "account_type": party_word(it.account),
             "amount": it.amount,

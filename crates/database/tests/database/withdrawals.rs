@@ -14,7 +14,7 @@ async fn add(db: &Database, id: &str, amount: u128) -> WithdrawalRow {
     let (amount, asset, reference) = (Amount::new(amount), AssetId::new(1), Reference::default());
     let account = AccountId::issuer(InstitutionId::new(1), asset, ChainId::new(1));
     let content = WithdrawalContent { amount, asset, reference };
-    db.add_withdrawal(id, account, content, TIME).await.unwrap();
+    db.add_withdrawal(id, account, content, TIME, false).await.unwrap();
     db.withdrawal(id).await.unwrap().unwrap()
 }
 

@@ -33,7 +33,7 @@ impl Withdrawals<'_> {
         self.check(id).await?.withdrawal.ok_or(WithdrawalError::Unknown(id))
     }
 
-    /// Newest first. The state `requested` leaves out lost ones, because they must not be sent.
+    /// Newest first. The state `requested` selects what a bank may get: none that is lost or recovered.
     pub async fn list(self, filter: WithdrawalFilter) -> Result<WithdrawalPage> {
         let Some(selection) = self.selection(filter).await? else { return Ok(Default::default()) };
         let limit = u32::try_from(filter.limit).unwrap_or(u32::MAX).saturating_add(1);
@@ -49,10 +49,14 @@ impl Withdrawals<'_> {
         let reads: Vec<_> = ids.into_iter().map(|id| self.check(id)).collect();
         let all: Vec<Checked> =
             stream::iter(reads).buffered(READS_AT_ONCE_MAX).try_collect().await?;
-        let takes_lost = filter.only_lost || filter.state != Some(WithdrawalState::Requested);
+        let is_for_bank = !filter.only_lost && filter.state == Some(WithdrawalState::Requested);
         let wanted = all.into_iter().filter_map(|it| it.withdrawal).filter(|it| {
             filter.state.is_none_or(|state| state == it.state)
-                && if it.is_lost { takes_lost } else { !filter.only_lost }
+                && if is_for_bank {
+                    !it.is_lost && !it.is_recovered
+                } else {
+                    it.is_lost || !filter.only_lost
+                }
         });
         Ok(WithdrawalPage { withdrawals: wanted.collect(), next })
     }
@@ -97,7 +101,9 @@ impl Withdrawals<'_> {
                 return Ok(Some(Checked { withdrawal: None, redeems, returns: None }));
             };
             let content = self.content_of(account, kept.id).await?;
-            self.database.add_withdrawal(&id.to_string(), account, content, kept.id.time()).await?;
+            self.database
+                .add_withdrawal(&id.to_string(), account, content, kept.id.time(), true)
+                .await?;
             return Ok(None);
         };
         let (mut row, mut returns) = (old.clone(), None);
@@ -146,6 +152,7 @@ impl Withdrawals<'_> {
                 (None, None) => WithdrawalState::Requested,
             },
             is_lost: returned.is_none() && (payment.is_none() || row.return_payment.is_some()),
+            is_recovered: row.is_recovered,
             requested: row.requested,
             sent: row.sent,
             returned: returned.map(|id| id.time()),

@@ -60,9 +60,13 @@ impl Withdrawals<'_> {
     }
 
     /// Call it before the `redeem` is sent, so that no crash keeps a withdrawal out of the lists.
-    pub async fn store_request(self, wanted: &WithdrawalRequest) -> Result<()> {
+    /// `false` if it was booked before. Then attach no texts: the first ones count, and may be erased.
+    pub async fn store_request(self, wanted: &WithdrawalRequest) -> Result<bool> {
         let (id, account) = (wanted.id.to_string(), wanted.id.account());
-        Ok(self.database.add_withdrawal(&id, account, wanted.content(), wall_clock()).await?)
+        Ok(self
+            .database
+            .add_withdrawal(&id, account, wanted.content(), wall_clock(), false)
+            .await?)
     }
 
     /// It needs no `sent`: a bank can reject an order at once, and a restored database can lack the mark.
@@ -109,7 +113,7 @@ impl Withdrawals<'_> {
         if sent.bank_reference.as_deref() != bank_reference {
             return Err(WithdrawalError::SentOtherwise);
         }
-        Ok(sent)
+        Ok(Withdrawal { replayed: sent.replayed || sent.is_recovered, ..sent })
     }
 
     /// The withdrawal after a step. No failure of this read may suggest that the step was not made.
