@@ -63,20 +63,29 @@ pub async fn run(root: &Path, command: KeysCommand, format: Format) -> Result<()
         KeysCommand::Create(arguments) => create(root, &store, arguments, format).await,
         KeysCommand::Revoke { key, end_webhooks, keep_webhooks } => {
             let id = id_of(&key)?;
-            if let Some(warning) = store.revoke(id).await? {
-                anyhow::bail!("key {id} is revoked in the database, but {warning}");
-            }
-            print_line!("Key {id} is revoked.")?;
-            let directory = layout.webhooks();
-            if end_webhooks || (!keep_webhooks && offer_to_end(&database, &directory, id).await?) {
-                let ended = webhooks::end_of_key(&database, &directory, id).await;
-                for webhook in ended.context("its webhooks may go on")? {
-                    print_line!("Webhook {} to {} is ended.", webhook.id, webhook.url)?;
+            let revoked = store.revoke(id).await.and_then(|warning| match warning {
+                Some(warning) => {
+                    anyhow::bail!("key {id} is revoked in the database, but {warning}")
                 }
+                None => print_line!("Key {id} is revoked."),
+            });
+            // The webhooks of a leaked key must end even if the revocation has failed.
+            let (directory, should_ask) = (layout.webhooks(), revoked.is_ok() && !keep_webhooks);
+            if end_webhooks || (should_ask && offer_to_end(&database, &directory, id).await?) {
+                return match (revoked, end(&database, &directory, id).await) {
+                    (Err(first), Err(second)) => anyhow::bail!("{first:#}; {second:#}"),
+                    (revoked, ended) => revoked.and(ended),
+                };
             }
-            Ok(())
+            revoked
         }
     }
+}
+
+async fn end(database: &Database, directory: &Path, id: &str) -> Result<()> {
+    let ended =
+        webhooks::end_of_key(database, directory, id).await.context("its webhooks may go on")?;
+    ended.iter().try_for_each(|it| print_line!("Webhook {} to {} is ended.", it.id, it.url))
 }
 
 async fn create(

@@ -125,8 +125,7 @@ pub async fn remove(database: &Database, actor: &str, name: &str) -> Result<()> 
 pub async fn erase(database: &Database, actor: &str, name: &str) -> Result<()> {
     let name = checked_name(name)?;
     database.log_act(wall_clock(), actor, "erase a person", "").await?;
-    let exists = database.person(&id_of(&name)).await?.is_some();
-    database.remove_person(&id_of(&name), wall_clock()).await?;
+    let exists = database.erase_person(&id_of(&name)).await?;
     if database.erase_from_acts(&name).await? > 0 || exists { Ok(()) } else { Err(unknown(&name)) }
 }
 

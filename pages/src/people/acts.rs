@@ -20,10 +20,11 @@ pub async fn page(visit: Visit) -> Outcome {
     let acts = acts.await.map_err(Problem::from)?;
     let mut table = Table::new("Acts", &["~Time", "Who", "Act", "~Concerning"]);
     for act in &acts {
+        let action = with_names(&visit, &act.action).await;
         table.push([
             cell::date_time(act.time),
             actor_cell(&act.actor).with_note(Some(cell::date_time(act.time))),
-            cell::prose(&act.action).with_note(subject(&act.subject)),
+            cell::prose(&action).with_note(subject(&act.subject)),
             subject(&act.subject).unwrap_or_else(cell::none),
         ]);
     }
@@ -44,6 +45,17 @@ pub async fn page(visit: Visit) -> Outcome {
 /// It leads to that actor's acts.
 pub fn actor_cell(name: &str) -> Cell {
     cell::prose(name).linked(&format!("{URL}/log?actor={}", encoded(name)))
+}
+
+/// The log has the ids of merchants.
+async fn with_names(visit: &Visit, action: &str) -> String {
+    let mut text = action.to_owned();
+    for word in action.split([' ', ',']) {
+        if let Ok(account) = word.parse::<AccountId>() {
+            text = text.replace(word, &visit.account(account).await.text);
+        }
+    }
+    text
 }
 
 fn subject(text: &str) -> Option<Cell> {

@@ -71,7 +71,7 @@ pub async fn invite(visit: Visit, request: Request) -> Outcome {
 pub async fn ask_to_remove(visit: Visit) -> Outcome {
     let person = removable(&visit).await?;
     let content = html! {
-        h2.prose { "Remove " (person.name) "?" }
+        h2.prose { "Remove " (person.name) }
         p.lead { "Their sessions end within seconds. The log keeps their acts." }
         form.stack.sign method="post" {
             input type="hidden" name="token" value=(visit.form_token());

@@ -109,6 +109,7 @@ fn a_person_needs_both_factors_and_loses_access_at_every_gateway() {
     cluster.says("people remove sam --erase", 0, &[]);
     ends(&eve);
     ends(&sam);
+    assert_eq!(postgres.query("SELECT count(*) FROM people").trim(), "1");
     cluster.says(
         "people log eve",
         0,

@@ -93,6 +93,14 @@ impl Database {
         self.change_person(id, change).await
     }
 
+    /// Leaves not even the id, by which a guessed name could be checked. `false` if it was unknown.
+    pub async fn erase_person(&self, id: &str) -> Result<bool> {
+        let deleted = self.execute(sql!("DELETE FROM people WHERE id = ?", id)).await?;
+        self.execute(sql!("DELETE FROM sessions WHERE person = ?", id)).await?;
+        self.forget_sign_ins(id).await?;
+        Ok(deleted > 0)
+    }
+
     /// Uses up the invitation with this hash, and the code of `step`. `false` if it is used already.
     pub async fn enrol_person(
         &self,

@@ -42,9 +42,14 @@ def enrol_and_sign_in(page: Page, link: str) -> None:
     expect(page.get_by_role("button", name="Sign out")).to_be_visible()
 
 
-class People(unittest.TestCase):
+class Tests(unittest.TestCase):
+    """They run on the demo of test_pages.py."""
+
+    demo: Demo
+
     def test_a_person_from_invitation_to_removal(self) -> None:
-        with Demo() as demo, demo.visit(demo.key("operator"), "/app/people/invite") as page:
+        demo = self.demo
+        with demo.visit(demo.key("operator"), "/app/people/invite") as page:
             page.get_by_label("Name or e-mail").fill(NAME)
             page.get_by_label("Role").select_option("support")
             page.get_by_label("Only for this merchant").fill("m1")
@@ -52,17 +57,17 @@ class People(unittest.TestCase):
             look_at(page, "people-invite")
             page.get_by_role("button", name="Create").click()
             link = page.locator(".command code").inner_text().strip()
-            look_at(page, "people-invited")
             own = demo.browser.new_page()
+            self.addCleanup(own.close)
             enrol_and_sign_in(own, link)
 
             page.goto("/app/people")
             look_at(page, "people")
             rows(page, "People").filter(has_text=NAME).get_by_text("Remove").click()
             page.get_by_label("once more").fill(demo.key("operator"))
-            look_at(page, "people-remove")
             page.get_by_role("button", name="Remove").click()
             expect(own.get_by_role("heading", name="Sign in")).to_be_visible()
             page.goto("/app/people/log")
             expect(rows(page, "Acts").filter(has_text=NAME)).to_have_count(4)
+            expect(page.get_by_text("invite as support of m1")).to_be_visible()
             look_at(page, "people-log")
