@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use tokio::time::sleep;
 use tributary_client::{AskError, wall_clock};
 
@@ -16,7 +16,7 @@ use super::claim::Claim;
 use super::model::{Definition, Delivery, Progress};
 use super::{ERROR_PAUSE, Webhooks, blocking};
 use crate::api::Api;
-use crate::feed::{Cursor, Feed};
+use crate::feed::{Cursor, Feed, News};
 use crate::feed_cursor::FeedCursor;
 use crate::limits::{WAIT_DEFAULT, WEBHOOK_LOOK_INTERVAL};
 
@@ -24,6 +24,8 @@ use crate::limits::{WAIT_DEFAULT, WEBHOOK_LOOK_INTERVAL};
 const SAVE_INTERVAL: Duration = Duration::from_secs(60);
 /// Events that have waited longer are read again, because their texts may have been erased.
 const PAGE_AGE_MAX: Duration = Duration::from_secs(60);
+/// With SQLite, events go without their texts after so many reads in a row have lacked them.
+const READS_WITHOUT_TEXTS_MAX: u32 = 5;
 
 struct Deliverer<'a> {
     api: &'a Api,
@@ -33,6 +35,8 @@ struct Deliverer<'a> {
     progress: Progress,
     confirmed: Instant,
     saved: Instant,
+    /// Reads in a row that have lacked texts.
+    misses: u32,
 }
 
 /// Ends when the webhook is deleted, another gateway delivers, or this one stops.
@@ -52,7 +56,9 @@ pub async fn run(api: Arc<Api>, webhooks: Arc<Webhooks>, id: String) {
             Ok(Some(progress)) => {
                 let (api, webhooks, id, claim) = (&*api, &*webhooks, &*id, &mut claim);
                 let (confirmed, saved) = (Instant::now(), Instant::now());
-                Deliverer { api, webhooks, id, claim, progress, confirmed, saved }.run().await
+                Deliverer { api, webhooks, id, claim, progress, confirmed, saved, misses: 0 }
+                    .run()
+                    .await
             }
             Err(error) => Err(error),
         };
@@ -119,12 +125,24 @@ impl Deliverer<'_> {
             }
             news => {
                 let news = news?;
-                // A webhook in the database waits for that anyway.
-                let needs_texts = self.api.database.is_postgres();
-                ensure!(!(needs_texts && news.lacks_texts), "the texts of its events are missing");
+                if self.waits_for_texts(&news) {
+                    stand(self.id, anyhow::anyhow!("the texts of its events are missing")).await;
+                    *feed = webhook.feed(&self.progress.cursor)?;
+                    return Ok(Vec::new());
+                }
                 Ok(webhook.payloads(news, &feed.after))
             }
         }
+    }
+
+    /// A webhook in PostgreSQL cannot go on without the database anyway.
+    fn waits_for_texts(&mut self, news: &News) -> bool {
+        if !news.events.is_empty() {
+            self.misses = if news.lacks_texts { self.misses.saturating_add(1) } else { 0 };
+        }
+        let database = &self.api.database;
+        let is_only_slow = !database.is_down() && self.misses < READS_WITHOUT_TEXTS_MAX;
+        news.lacks_texts && (database.is_postgres() || is_only_slow)
     }
 
     /// `false` if the progress must be taken again first.

@@ -30,13 +30,21 @@ pub async fn of_key(database: &Database, directory: &Path, key_id: &str) -> Resu
     Ok(made_by(all, key_id))
 }
 
-/// Deletes what [`of_key`] finds.
+/// Deletes what [`of_key`] finds. Those in `directory` end even if the database fails.
 pub async fn end_of_key(
     database: &Database,
     directory: &Path,
     key_id: &str,
 ) -> Result<Vec<Summary>> {
-    let found = of_key(database, directory, key_id).await?;
+    let mut found = Vec::new();
+    if directory.exists() {
+        let store = Store::Directory(Directory::for_move(directory));
+        found = made_by(store.read(None).await?, key_id);
+        for webhook in &found {
+            store.delete(&webhook.id).await?;
+        }
+    }
+    found.extend(of_key(database, directory, key_id).await?);
     let ids: Vec<_> = found.iter().map(|it| it.id.clone()).collect();
     for store in stores(database, directory).await? {
         for id in &ids {

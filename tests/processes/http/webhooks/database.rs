@@ -7,7 +7,7 @@ use tributary_database::Database;
 
 use super::{LOOPBACK, Receiver, WAIT, amounts, options};
 use crate::cluster::{Cluster, SMALL, postgres, shown, wait_until};
-use crate::http::{Api, payment};
+use crate::http::{Api, payment, start_gateway};
 
 fn stop(mut api: Api) {
     kill(Pid::from_raw(api.gateway.id().cast_signed()), Signal::SIGTERM).unwrap();
@@ -82,4 +82,24 @@ fn a_webhook_outlasts_its_directory_and_moves_to_postgres_and_options_work_on_bo
     let restored = Api::start(&cluster, LOOPBACK);
     pay(&restored, 7);
     assert_eq!(amounts(&receiver.taken(9))[8..], [7]);
+    stop(restored);
+    check_damaged_sqlite(&cluster, &receiver);
+}
+
+/// Deliveries go on without texts, and a key's webhooks can still be ended.
+fn check_damaged_sqlite(cluster: &Cluster, receiver: &Receiver) {
+    let mut serve = cluster.command(&["api", "serve", "--listen", "127.0.0.1:0"]);
+    serve.args(LOOPBACK);
+    let mut api = Api::start(cluster, LOOPBACK);
+    let request = json!({"url": receiver.url, "merchant": "platform"});
+    let created = api.post("/v1/webhooks", "", &request).is(201, &json!({}));
+    api.gateway.kill().and_then(|()| api.gateway.wait()).unwrap();
+    let folder = cluster.path().join("database");
+    std::fs::remove_dir_all(&folder).and_then(|()| std::fs::write(&folder, "")).unwrap();
+    (api.gateway, api.url) = start_gateway(serve);
+    api.pay("8", &payment(8)).is(201, &json!({}));
+    assert_eq!(receiver.taken(10)[9]["data"]["texts_missing"], true);
+    let maker = created.json["created_by"]["id"].as_str().unwrap();
+    cluster.refused(&["api", "keys", "revoke", maker, "--end-webhooks"]);
+    assert!(!cluster.path().join("webhooks").join(created.field("id")).exists());
 }
