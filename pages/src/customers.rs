@@ -109,7 +109,8 @@ async fn set_status(
 pub async fn erase(visit: Visit, request: Request) -> Outcome {
     visit.require(Scope::Admin)?;
     let effect = "will appear only as an id. Names, description, metadata and the texts of all \
-                  payments are erased for good. The account, its balance and all amounts stay.";
+                  payments are erased for good. The ledger keeps the account, all amounts, and \
+                  order numbers of up to 16 characters.";
     let (id, act) = question(&visit, "Erase personal data", effect).await?;
     let erase = || async { onboarding::erase(&visit.caller, id).await.map(|()| url(id)) };
     act.run(&visit, request, erase).await

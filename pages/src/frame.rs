@@ -80,7 +80,7 @@ impl Page<'_> {
             a.skip href="#main" { "Skip to the content" }
             (self.header(visit))
             p.notice #stale role="status" {}
-            p.notice #missing role="alert" { @if visit.lacks_texts.load(Ordering::Relaxed) || visit.lacks_names() {
+            p.notice #missing aria-live="polite" { @if visit.lacks_texts.load(Ordering::Relaxed) || visit.lacks_names() {
                 "The database does not answer, so names, long order numbers and descriptions are missing. All amounts are right."
             } }
             main #main { (content) }

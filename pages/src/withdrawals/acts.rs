@@ -52,7 +52,7 @@ pub async fn request(visit: Visit, request: Request) -> Outcome {
     let money = client.money(amount, asset);
     let effect = html! {
         p { (cell::money(&money)) " leaves the balance of " (visit.party(account).await) " now." }
-        @if let Some(text) = &reference { p { "Its reference is " bdi { (text) } "." } }
+        @if let Some(text) = &reference { p { "Its reference is “" bdi { (text) } "”." } }
         p { "Mark the withdrawal as sent before you order the transfer at your bank." }
     };
     let act = Act {
@@ -96,7 +96,7 @@ pub async fn sent(visit: Visit, request: Request) -> Outcome {
         return act::show(&visit, act.part, &act.title, &content);
     }
     let reference = visit.text("reference");
-    act.effect = html! { (act.effect) @if let Some(text) = &reference { p { "Its reference there is " bdi { (text) } "." } } };
+    act.effect = html! { (act.effect) @if let Some(text) = &reference { p { "Its reference there is “" bdi { (text) } "”." } } };
     let mark = || async {
         let marked = visit.caller.mark_withdrawal_sent(it.id, reference.as_deref()).await?;
         Ok(url(&marked) + if marked.replayed { "?repeated=true" } else { "" })
