@@ -7,10 +7,11 @@ use super::Finding;
 use crate::repository::Repository;
 
 /// A heavy dependency, and the crates that may use it.
-const OWNERS: [(&str, &[&str]); 9] = [
+const OWNERS: [(&str, &[&str]); 10] = [
     ("cryptoki", &["tributary-keys"]),
     ("rocksdb", &["tributary-storage"]),
     ("raft-engine", &["tributary-storage"]),
+    ("sqlx", &["tributary-database"]),
     ("quinn", &["tributary-transport"]),
     ("rustls", &["tributary-transport"]),
     ("tokio-rustls", &["tributary-gateway", "tributary-tests"]),

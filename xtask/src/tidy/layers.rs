@@ -9,7 +9,7 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 32] = [
+const LAYERS: [(&str, u8); 33] = [
     ("tributary-types", 0),
     ("tributary-files", 0),
     ("tributary-keys", 1),
@@ -24,6 +24,7 @@ const LAYERS: [(&str, u8); 32] = [
     ("tributary-transport", 4),
     (DECISIONS, 4),
     ("tributary-service", 4),
+    ("tributary-database", 4),
     ("tributary-testnet", 4),
     ("tributary-host", 5),
     ("tributary-client", 5),
