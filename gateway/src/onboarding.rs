@@ -175,6 +175,9 @@ pub(crate) async fn change_texts(
         caller.require(Scope::Admin)?;
     }
     let id = own_account(caller, class, account).await?;
+    if let Some(sees) = change.sees_customers {
+        caller.log_act(&format!("set sees_customers to {sees}"), &id.to_string()).await?;
+    }
     let stored = caller.api.name_book.change(id, account.name(), change.clone()).await;
     let stored = stored.map_err(|error| failure(error, id, "update", " --display-name ''"))?;
     Ok(Json(AccountTexts::after_change(caller, id, &stored, &change)))

@@ -385,6 +385,7 @@ class CTheExplorer(unittest.TestCase):
             expect(rows(page, "Payments").filter(has_text="waited")).to_have_text([refund])
             page.goto("/app/accounts/sender")
             expect(rows(page, "Payments")).to_contain_text(["transfer paid", "deposit"])
+            expect(rows(page, "Payments")).to_have_count(2)
 
     def test_every_page_is_accessible_and_small(self) -> None:
         with demo.browser.new_context() as context:

@@ -9,6 +9,8 @@ CREATE TABLE withdrawals (
     -- As last seen. NULL if the ledger has booked nothing and will not.
     state TEXT,
     sent BIGINT,
+    -- Set before a return goes to the ledger. From then on it cannot be marked as sent.
+    is_returning BIGINT,
     bank_reference TEXT,
     first_payment BYTEA,
     payment BYTEA,

@@ -125,7 +125,7 @@ impl Database {
         Ok(self.execute(changed).await? == 1)
     }
 
-    /// `true` for only one call, and for none after a return.
+    /// `true` for only one call, and for none once a return has begun.
     pub async fn mark_withdrawal_sent(
         &self,
         id: &str,
@@ -134,12 +134,21 @@ impl Database {
     ) -> Result<bool> {
         let marked = sql!(
             "UPDATE withdrawals SET state = 'sent', sent = ?, bank_reference = ? \
-             WHERE id = ? AND sent IS NULL AND return_payment IS NULL",
+             WHERE id = ? AND sent IS NULL AND return_payment IS NULL AND is_returning IS NULL",
             time,
             bank_reference,
             id,
         );
         Ok(self.execute(marked).await? == 1)
+    }
+
+    /// `false` if it may have been sent, and `must_be_unsent`.
+    pub async fn begin_return(&self, id: &str, must_be_unsent: bool) -> Result<bool> {
+        let mut begun = sql!("UPDATE withdrawals SET is_returning = 1 WHERE id = ?", id);
+        if must_be_unsent {
+            begun = begun.and(sql!("AND sent IS NULL AND is_recovered = 0"));
+        }
+        Ok(self.execute(begun).await? == 1)
     }
 
     pub async fn withdrawal(&self, id: &str) -> Result<Option<WithdrawalRow>> {

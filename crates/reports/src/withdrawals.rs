@@ -87,8 +87,10 @@ pub enum WithdrawalError {
     OtherContent(WithdrawalId),
     #[error("a restore of the cluster has lost a payment of this withdrawal: book it again first")]
     Lost,
-    #[error("the withdrawal is returned, so do not send it")]
+    #[error("the withdrawal is returned or its return has begun, so do not send it")]
     Returned,
+    #[error("the bank may have got the withdrawal's order: ask it before you return the money")]
+    MayBeSent,
     #[error("the withdrawal is marked as sent already, with another bank reference")]
     SentOtherwise,
     #[error("the withdrawal is too old: it could be returned or booked again until {}", iso(*.0))]

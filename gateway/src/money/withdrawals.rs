@@ -60,8 +60,12 @@ impl Caller {
         Ok(self.withdrawals_by(&self.client()).mark_sent(id, bank_reference).await?)
     }
 
-    pub async fn return_withdrawal(&self, id: WithdrawalId) -> Result<Withdrawal, Problem> {
-        self.return_withdrawal_with(id, &Annotation::default()).await
+    pub async fn return_withdrawal(
+        &self,
+        id: WithdrawalId,
+        must_be_unsent: bool,
+    ) -> Result<Withdrawal, Problem> {
+        self.return_withdrawal_with(id, must_be_unsent, &Annotation::default()).await
     }
 
     pub async fn rebook_withdrawal(&self, id: WithdrawalId) -> Result<Withdrawal, Problem> {
@@ -73,10 +77,13 @@ impl Caller {
     pub(crate) async fn return_withdrawal_with(
         &self,
         id: WithdrawalId,
+        must_be_unsent: bool,
         texts: &Annotation,
     ) -> Result<Withdrawal, Problem> {
         self.require(Scope::Admin)?;
-        let step = self.withdrawals_by(&self.client()).plan_return(id).await?;
+        let found = self.withdrawals_by(&self.client()).get(id).await?;
+        self.check_amount(found.amount, self.currency(found.asset).await?)?;
+        let step = self.withdrawals_by(&self.client()).plan_return(id, must_be_unsent).await?;
         let issue = self.submission_of(step, Identity::derived(None)).await?;
         self.book(id, issue.map(|it| texts.add_to(it))).await
     }
@@ -146,7 +153,9 @@ impl From<WithdrawalError> for Problem {
         match error {
             E::Unknown(_) => Code::NotFound.because(error),
             E::OtherContent(_) => Self::new(OutcomeCode::KeyReused, error),
-            E::Lost | E::Returned | E::SentOtherwise => Code::WrongState.because(error),
+            E::Lost | E::Returned | E::SentOtherwise | E::MayBeSent => {
+                Code::WrongState.because(error)
+            }
             E::TooLate(_) => Code::ReturnPeriodOver.because(error),
             E::BankReference => Code::InvalidRequest.because(error).at("bank_reference"),
             E::Unconfirmed(_) | E::Pay(_) => unanswered(Code::Unavailable, &error),

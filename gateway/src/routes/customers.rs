@@ -220,7 +220,10 @@ pub async fn erase_customer(
     Segment(customer): Segment<Account>,
     _: Query<Nothing>,
 ) -> Result<StatusCode, Problem> {
-    erase(&caller, own_account(&caller, CLASS, customer).await?).await?;
+    caller.require(Scope::Admin)?;
+    let id = own_account(&caller, CLASS, customer).await?;
+    caller.log_act("erase the texts of a customer", &id.to_string()).await?;
+    erase(&caller, id).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

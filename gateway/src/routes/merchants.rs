@@ -276,7 +276,10 @@ pub async fn erase_merchant(
     Segment(merchant): Segment<Account>,
     _: Query<Nothing>,
 ) -> Result<StatusCode, Problem> {
-    erase(&caller, own_account(&caller, CLASS, merchant).await?).await?;
+    caller.require(Scope::Admin)?;
+    let id = own_account(&caller, CLASS, merchant).await?;
+    caller.log_act("erase the texts of a merchant", &id.to_string()).await?;
+    erase(&caller, id).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

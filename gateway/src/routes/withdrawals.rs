@@ -258,19 +258,32 @@ async fn mark_withdrawal_sent(
     show_one(&caller, caller.mark_withdrawal_sent(id, bank_reference.as_deref()).await?).await
 }
 
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct ReturnQuery {
+    /// With `true`, it cancels: the request fails if the withdrawal may have been sent.
+    #[param(nullable = false)]
+    unsent: Option<bool>,
+}
+
 /// Return a withdrawal to its account
 ///
 /// It is safe to repeat, and needs no key. After a refusal, a repetition tries again. Scope `admin`.
-#[utoipa::path(post, path = "/v1/withdrawals/{id}/return", tag = "withdrawals", params(("id" = String, Path)), request_body = Option<Annotation>, responses(
+#[utoipa::path(post, path = "/v1/withdrawals/{id}/return", tag = "withdrawals", params(("id" = String, Path), ReturnQuery), request_body = Option<Annotation>, responses(
     (status = 200, body = Withdrawal, description = "Returned, exactly once."),
 ))]
 async fn return_withdrawal(
     caller: Caller,
     Segment(id): Segment<WithdrawalId>,
-    _: Query<Nothing>,
+    Query(query): Query<ReturnQuery>,
     OptionalBody(body): OptionalBody,
 ) -> Result<Json<Withdrawal>, Problem> {
-    show_one(&caller, caller.return_withdrawal_with(id, &body.object()?).await?).await
+    show_one(
+        &caller,
+        caller.return_withdrawal_with(id, query.unsent == Some(true), &body.object()?).await?,
+    )
+    .await
 }
 
 /// Book again what a restore has lost of a withdrawal

@@ -21,10 +21,16 @@ pub fn request_button(visit: &Visit, account: AccountId) -> Markup {
 pub fn buttons(visit: &Visit, withdrawal: &Withdrawal) -> Markup {
     let Withdrawal { state, is_lost, returnable_until, .. } = *withdrawal;
     let can_return = state != WithdrawalState::Returned && wall_clock() < returnable_until;
+    // A job may send it while the person reads the question.
+    let is_unsent = state == WithdrawalState::Requested && !withdrawal.is_recovered;
     let steps = [
         (is_lost, "rebook", "Book it again"),
         (!is_lost && state == WithdrawalState::Requested, "sent", "Mark as sent"),
-        (!is_lost && can_return, "return", "Mark as returned"),
+        (
+            !is_lost && can_return,
+            if is_unsent { "return?unsent=true" } else { "return" },
+            "Mark as returned",
+        ),
     ];
     html! { p.actions { @for (is_possible, step, name) in steps {
         @if is_possible && require_right(visit).is_ok() { a.button href={ (url(withdrawal)) "/" (step) } { (name) } }
@@ -107,7 +113,8 @@ pub async fn sent(visit: Visit, request: Request) -> Outcome {
 pub async fn returned(visit: Visit, request: Request) -> Outcome {
     let (it, mut act) = step(&visit, "Mark as returned", "goes back into the balance of").await?;
     act.effect = html! { (act.effect) p { "Do this only if the bank has given it back, or never got it. It cannot be undone." } };
-    let book = || async { Ok(url(&visit.caller.return_withdrawal(it.id).await?)) };
+    let must_be_unsent = visit.text("unsent").is_some();
+    let book = || async { Ok(url(&visit.caller.return_withdrawal(it.id, must_be_unsent).await?)) };
     act.run(&visit, request, book).await
 }
 

@@ -57,7 +57,7 @@ export class Client {
     return results;
   }
 
-  /** Without `amount`, the rest. Of a split it gives back one leg: see `other_legs`. */
+  /** Without `amount` and `currency`, the rest. Of a split, one leg: see `other_legs`. */
   async refund(key: string, refund: m.NewRefund): Promise<m.Payment> {
     return this.#move(target("POST /v1/refunds"), key, refund);
   }
@@ -189,13 +189,17 @@ export class Client {
     return this.#keyed(target("POST /v1/dry-runs/withdrawals"), key, withdrawal);
   }
 
-  /** Give the bank its order only after this has succeeded. */
+  /** Give the bank its order only if `replayed` is false. Otherwise ask the bank first. */
   async markWithdrawalSent(withdrawalId: string, transfer: m.BankTransfer = {}): Promise<m.Withdrawal> {
     return this.#send({ ...target("POST /v1/withdrawals/{id}/sent", withdrawalId), body: structuredClone(transfer) });
   }
 
-  async returnWithdrawal(withdrawalId: string, texts: m.Annotation = {}): Promise<m.Withdrawal> {
-    return this.#send({ ...target("POST /v1/withdrawals/{id}/return", withdrawalId), body: structuredClone(texts) });
+  async returnWithdrawal(
+    withdrawalId: string,
+    texts: m.Annotation = {},
+    query?: m.ReturnWithdrawalQuery,
+  ): Promise<m.Withdrawal> {
+    return this.#send({ ...target("POST /v1/withdrawals/{id}/return", withdrawalId, query), body: structuredClone(texts) });
   }
 
   /** Books again what a restore of the cluster has lost. */

@@ -65,6 +65,9 @@ fn two_gateways_and_an_old_database_move_the_money_once() {
     postgres.query("CREATE TABLE backup AS SELECT * FROM withdrawals");
     race(&gateways, 200, |api| api.step(&id, "sent"));
     cluster.says(&format!("withdrawals sent {id} --bank-reference x"), 1, &["sent already"]);
+    cluster.says(&format!("withdrawals sent {id}"), 1, &["ask the bank"]);
+    cluster.says(&format!("withdrawals return {id} --unsent"), 1, &["bank may have"]);
+    api.step(&id, "return?unsent=true").has_problem(422, "wrong_state");
 
     cluster.run(&["accounts", "freeze", "ann"]);
     for _ in 0..5 {
@@ -74,7 +77,11 @@ fn two_gateways_and_an_old_database_move_the_money_once() {
     api.ann_has(9_300);
     race(&gateways, 200, |api| api.step(&id, "return"));
     let later = api.withdraw("2", 30).field("id");
-    api.step(&later, "return").is(200, &json!({"state": "returned"}));
+    cluster.run(&["accounts", "freeze", "ann"]);
+    api.step(&later, "return").has_problem(402, "credit_account_frozen");
+    api.step(&later, "sent").has_problem(422, "wrong_state");
+    cluster.run(&["accounts", "unfreeze", "ann"]);
+    api.step(&later, "return?unsent=true").is(200, &json!({"state": "returned"}));
 
     postgres.query("DELETE FROM withdrawals; INSERT INTO withdrawals SELECT * FROM backup");
     api.step(&id, "sent").has_problem(422, "wrong_state");

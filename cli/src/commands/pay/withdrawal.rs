@@ -63,7 +63,7 @@ pub enum WithdrawalCommand {
         /// Its id.
         id: WithdrawalId,
     },
-    /// Mark a withdrawal as sent. Do so before the bank gets the order.
+    /// Mark a withdrawal as sent. Give the bank its order only after exit code 0.
     Sent {
         /// Its id.
         id: WithdrawalId,
@@ -75,6 +75,9 @@ pub enum WithdrawalCommand {
     Return {
         /// Its id.
         id: WithdrawalId,
+        /// Cancel it: fail if it may have been sent.
+        #[arg(long)]
+        unsent: bool,
         #[command(flatten)]
         texts: TextOptions,
     },
@@ -157,8 +160,8 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
         WithdrawalCommand::Sent { id, bank_reference } => {
             all.mark_sent(*id, bank_reference.as_deref()).await?
         }
-        WithdrawalCommand::Return { id, texts } => {
-            book(all, root, *id, all.plan_return(*id).await?, &texts.sent(None)?).await?
+        WithdrawalCommand::Return { id, unsent, texts } => {
+            book(all, root, *id, all.plan_return(*id, *unsent).await?, &texts.sent(None)?).await?
         }
         WithdrawalCommand::Rebook { id, signatures } => {
             let step = all.plan_rebooking(*id).await?;
@@ -166,8 +169,9 @@ async fn execute(root: &Path, command: &WithdrawalCommand, format: Format) -> Re
         }
     };
     if one.replayed && matches!(command, WithdrawalCommand::Sent { .. }) {
-        tell("It may have been sent before: ask the bank before you order it.");
-    } else if one.replayed {
+        return Err(anyhow!("it is marked, but may have been sent before: ask the bank first"));
+    }
+    if one.replayed {
         tell("This was done before, and was not done again.");
     }
     let (rows, documents) = table(all, root, &[one]).await;

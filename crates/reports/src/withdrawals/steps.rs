@@ -33,16 +33,6 @@ impl WithdrawalRequest {
 }
 
 impl Withdrawals<'_> {
-    pub async fn request(self, wanted: &WithdrawalRequest) -> Result<Withdrawal> {
-        let step = self.plan_request(wanted).await?;
-        self.store_request(wanted).await?;
-        self.carry_out(wanted.id, step).await
-    }
-
-    pub async fn book_return(self, id: WithdrawalId) -> Result<Withdrawal> {
-        self.carry_out(id, self.plan_return(id).await?).await
-    }
-
     /// A repeated request also books a lost `redeem` again.
     pub async fn plan_request(self, wanted: &WithdrawalRequest) -> Result<Step> {
         let Checked { withdrawal, redeems, .. } = self.check(wanted.id).await?;
@@ -70,12 +60,17 @@ impl Withdrawals<'_> {
     }
 
     /// It needs no `sent`: a bank can reject an order at once, and a restored database can lack the mark.
-    pub async fn plan_return(self, id: WithdrawalId) -> Result<Step> {
+    /// Once it has succeeded, the withdrawal can no longer be marked as sent.
+    pub async fn plan_return(self, id: WithdrawalId, must_be_unsent: bool) -> Result<Step> {
         let Checked { withdrawal, returns, .. } = self.check(id).await?;
         match withdrawal.ok_or(WithdrawalError::Unknown(id))? {
             it if it.state == WithdrawalState::Returned => Ok(None),
             it if it.payment.is_none() => Err(WithdrawalError::Lost),
-            it => attempt(&it, reversed(&it.first_payment), returns.as_ref()),
+            it => {
+                let step = attempt(&it, reversed(&it.first_payment), returns.as_ref())?;
+                let has_begun = self.database.begin_return(&id.to_string(), must_be_unsent).await?;
+                if has_begun { Ok(step) } else { Err(WithdrawalError::MayBeSent) }
+            }
         }
     }
 
@@ -110,6 +105,9 @@ impl Withdrawals<'_> {
             .mark_withdrawal_sent(&id.to_string(), bank_reference, wall_clock())
             .await?;
         let sent = sendable(self.confirm(id, !is_first).await?)?;
+        if sent.sent.is_none() {
+            return Err(WithdrawalError::Returned);
+        }
         if sent.bank_reference.as_deref() != bank_reference {
             return Err(WithdrawalError::SentOtherwise);
         }
