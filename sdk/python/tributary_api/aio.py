@@ -30,7 +30,7 @@ class AsyncClient(AsyncCalls):
         return await self._send_batch(target("POST /v1/payments"), Batch(payments))
 
     async def refund(self, key: str, refund: m.NewRefund) -> m.Payment:
-        """Without `amount`, the rest. Of a split it gives back one leg: see `other_legs`."""
+        """Without `amount` and `currency`, the rest. Of a split, one leg: see `other_legs`."""
         return await self._move(target("POST /v1/refunds"), key, refund)
 
     async def split(self, key: str, split: m.NewSplit) -> m.Split:
@@ -147,14 +147,17 @@ class AsyncClient(AsyncCalls):
     async def mark_withdrawal_sent(
         self, withdrawal_id: str, transfer: m.BankTransfer | None = None
     ) -> m.Withdrawal:
-        """Give the bank its order only after this has succeeded."""
+        """Give the bank its order only if `replayed` is false. Otherwise ask the bank first."""
         request = target("POST /v1/withdrawals/{id}/sent", withdrawal_id)
         return cast(m.Withdrawal, await self._send(request, transfer or {}))
 
     async def return_withdrawal(
-        self, withdrawal_id: str, texts: m.Annotation | None = None
+        self,
+        withdrawal_id: str,
+        texts: m.Annotation | None = None,
+        query: m.ReturnWithdrawalQuery | None = None,
     ) -> m.Withdrawal:
-        request = target("POST /v1/withdrawals/{id}/return", withdrawal_id)
+        request = target("POST /v1/withdrawals/{id}/return", withdrawal_id, query)
         return cast(m.Withdrawal, await self._send(request, texts or {}))
 
     async def rebook_withdrawal(self, withdrawal_id: str) -> m.Withdrawal:

@@ -15,7 +15,7 @@ export declare class Client {
      * undecided payments are repeated, so these can execute after later ones.
      */
     payAll(payments: Iterable<readonly [string, m.NewPayment]>): Promise<(m.Payment | TributaryError)[]>;
-    /** Without `amount`, the rest. Of a split it gives back one leg: see `other_legs`. */
+    /** Without `amount` and `currency`, the rest. Of a split, one leg: see `other_legs`. */
     refund(key: string, refund: m.NewRefund): Promise<m.Payment>;
     split(key: string, split: m.NewSplit): Promise<m.Split>;
     /** The money is reserved, not paid. After a repetition, read `is_open`. */
@@ -56,9 +56,9 @@ export declare class Client {
     /** Use a key only once for an account. The later steps need none. */
     withdraw(key: string, withdrawal: m.NewWithdrawal): Promise<m.Withdrawal>;
     dryRunWithdrawal(key: string, withdrawal: m.NewWithdrawal): Promise<m.DryRun>;
-    /** Give the bank its order only after this has succeeded. */
+    /** Give the bank its order only if `replayed` is false. Otherwise ask the bank first. */
     markWithdrawalSent(withdrawalId: string, transfer?: m.BankTransfer): Promise<m.Withdrawal>;
-    returnWithdrawal(withdrawalId: string, texts?: m.Annotation): Promise<m.Withdrawal>;
+    returnWithdrawal(withdrawalId: string, texts?: m.Annotation, query?: m.ReturnWithdrawalQuery): Promise<m.Withdrawal>;
     /** Books again what a restore of the cluster has lost. */
     rebookWithdrawal(withdrawalId: string): Promise<m.Withdrawal>;
     getWithdrawal(withdrawalId: string): Promise<m.Withdrawal>;

@@ -58,7 +58,7 @@ export class Client {
         }
         return results;
     }
-    /** Without `amount`, the rest. Of a split it gives back one leg: see `other_legs`. */
+    /** Without `amount` and `currency`, the rest. Of a split, one leg: see `other_legs`. */
     async refund(key, refund) {
         return this.#move(target("POST /v1/refunds"), key, refund);
     }
@@ -160,12 +160,12 @@ export class Client {
     async dryRunWithdrawal(key, withdrawal) {
         return this.#keyed(target("POST /v1/dry-runs/withdrawals"), key, withdrawal);
     }
-    /** Give the bank its order only after this has succeeded. */
+    /** Give the bank its order only if `replayed` is false. Otherwise ask the bank first. */
     async markWithdrawalSent(withdrawalId, transfer = {}) {
         return this.#send({ ...target("POST /v1/withdrawals/{id}/sent", withdrawalId), body: structuredClone(transfer) });
     }
-    async returnWithdrawal(withdrawalId, texts = {}) {
-        return this.#send({ ...target("POST /v1/withdrawals/{id}/return", withdrawalId), body: structuredClone(texts) });
+    async returnWithdrawal(withdrawalId, texts = {}, query) {
+        return this.#send({ ...target("POST /v1/withdrawals/{id}/return", withdrawalId, query), body: structuredClone(texts) });
     }
     /** Books again what a restore of the cluster has lost. */
     async rebookWithdrawal(withdrawalId) {

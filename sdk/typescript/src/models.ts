@@ -226,8 +226,10 @@ export interface Hold {
   is_open: boolean;
   metadata?: Record<string, string> | null;
   payee: string;
+  payee_details?: PartyDetails;
   payee_type: AccountType;
   payer: string;
+  payer_details?: PartyDetails;
   payer_type: AccountType;
   reference: string;
   reference_text?: string | null;
@@ -820,6 +822,7 @@ export interface Withdrawal {
   description?: string | null;
   id: string;
   is_lost: boolean;
+  is_recovered: boolean;
   metadata?: Record<string, string> | null;
   payment?: string | null;
   reference: string;
@@ -1010,6 +1013,10 @@ export interface ListWithdrawalsQuery {
   lost?: boolean;
   limit?: number;
   cursor?: string;
+}
+
+export interface ReturnWithdrawalQuery {
+  unsent?: boolean;
 }
 
 export type Route = "GET /v1/api-keys" | "DELETE /v1/api-keys/{id}" | "GET /v1/assets" | "GET /v1/assets/{currency}/supply" | "GET /v1/assets/{currency}/supply/proof" | "GET /v1/clearing-events" | "GET /v1/customers" | "POST /v1/customers" | "GET /v1/customers/{customer}" | "POST /v1/customers/{customer}" | "POST /v1/customers/{customer}/close" | "POST /v1/customers/{customer}/freeze" | "DELETE /v1/customers/{customer}/payment-texts" | "GET /v1/customers/{customer}/signers" | "POST /v1/customers/{customer}/signers" | "GET /v1/customers/{customer}/statement" | "DELETE /v1/customers/{customer}/texts" | "POST /v1/customers/{customer}/unfreeze" | "POST /v1/dry-runs" | "POST /v1/dry-runs/customers/{customer}/signers" | "POST /v1/dry-runs/holds" | "POST /v1/dry-runs/splits" | "POST /v1/dry-runs/withdrawals" | "GET /v1/events" | "GET /v1/headroom" | "GET /v1/holds" | "POST /v1/holds" | "GET /v1/holds/{id}" | "POST /v1/holds/{id}/captures" | "POST /v1/holds/{id}/void" | "GET /v1/idempotency-keys" | "GET /v1/institutions" | "GET /v1/merchants" | "POST /v1/merchants" | "GET /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}" | "POST /v1/merchants/{merchant}/close" | "POST /v1/merchants/{merchant}/float" | "POST /v1/merchants/{merchant}/freeze" | "GET /v1/merchants/{merchant}/keys" | "POST /v1/merchants/{merchant}/keys" | "GET /v1/merchants/{merchant}/statement" | "DELETE /v1/merchants/{merchant}/texts" | "POST /v1/merchants/{merchant}/unfreeze" | "GET /v1/payments" | "POST /v1/payments" | "GET /v1/payments/{id}" | "GET /v1/payments/{id}/document" | "GET /v1/payments/{id}/document/proof" | "GET /v1/payments/{id}/proof" | "GET /v1/payments/{id}/refunds" | "DELETE /v1/payments/{id}/texts" | "GET /v1/positions" | "GET /v1/problems" | "GET /v1/problems/{code}" | "GET /v1/records" | "POST /v1/records" | "GET /v1/records/{subject}" | "POST /v1/records/{subject}/confirmations" | "GET /v1/records/{subject}/proof" | "POST /v1/records/{subject}/withdrawals" | "POST /v1/refunds" | "GET /v1/schemes" | "POST /v1/splits" | "GET /v1/splits/{id}" | "POST /v1/splits/{id}/refunds" | "GET /v1/webhooks" | "POST /v1/webhooks" | "DELETE /v1/webhooks/{id}" | "GET /v1/webhooks/{id}" | "GET /v1/webhooks/{id}/deliveries" | "POST /v1/webhooks/{id}/replays" | "POST /v1/webhooks/{id}/rotations" | "POST /v1/webhooks/{id}/tests" | "GET /v1/windows" | "POST /v1/windows" | "GET /v1/windows/{number}" | "GET /v1/windows/{number}/proof" | "POST /v1/windows/{number}/releases" | "POST /v1/wires" | "GET /v1/withdrawals" | "POST /v1/withdrawals" | "GET /v1/withdrawals/{id}" | "POST /v1/withdrawals/{id}/rebook" | "POST /v1/withdrawals/{id}/return" | "POST /v1/withdrawals/{id}/sent";
