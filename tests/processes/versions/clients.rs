@@ -58,6 +58,10 @@ fn old_cluster(release: Release) {
     let Some(released) = Programs::released(release, files.path()) else { return };
     let cluster = Cluster::in_directory(scratch());
     released.start(&cluster, SMALL);
+    if release != FIRST {
+        // This makes the file of names, which today's commands must then keep up to date.
+        released.run(cluster.path(), &["accounts", "open", "earlier", "--asset", "GBP"]);
+    }
     check(&cluster, &today, [&released, &today]);
     if release != FIRST {
         terms::check(&cluster, &today, [&released, &today]);
