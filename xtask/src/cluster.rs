@@ -36,12 +36,13 @@ impl Cluster {
     }
 
     /// `under` is a program that runs the gateway, with its arguments, or empty.
-    pub fn start_gateway(&mut self, under: &[&str]) -> Result<Gateway> {
+    pub fn start_gateway(&mut self, under: &[&str], options: &[&str]) -> Result<Gateway> {
         let mut create =
             self.command(&[], "api keys create tests --scopes pay,refund,read,admin,settle");
         let key = command::read(&mut create)?.trim().to_owned();
         let log = self.folder.join("gateway.log");
-        let started = self.command(under, SERVE).stderr(File::create(&log)?).spawn()?;
+        let started =
+            self.command(under, SERVE).args(options).stderr(File::create(&log)?).spawn()?;
         let gateway = self.gateway.insert(started);
         let deadline = Instant::now() + GATEWAY_WAIT;
         loop {
