@@ -2,12 +2,12 @@
 //! its own, and merchants. The nemesis does not kill these routers.
 
 use std::fs::{self, File};
-use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::Child;
 
 use anyhow::{Context, Result};
 use tributary_client::{Client, ClientConfig, InstitutionId};
+use tributary_testnet::reserve_address;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{Identity, Role};
 
@@ -70,8 +70,8 @@ impl OwnRouter {
                 .try_for_each(|(end, text)| fs::write(folder.join(format!("{file}.{end}")), text))
                 .context("cannot write a configuration")
         };
-        let address = UdpSocket::bind("127.0.0.1:0")?.local_addr()?;
-        let http = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let address = reserve_address()?;
+        let http = reserve_address()?;
         let (id, name) = (InstitutionId::new(NUMBER), format!("name = '{INSTITUTION}'"));
         let settings = format!("{name}\nsigning_key = 'seed'\ntopology = 'topology.toml'");
         configure("router", Role::Router(id), settings)?;

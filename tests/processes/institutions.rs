@@ -2,11 +2,11 @@
 //! paid.
 
 use std::fs;
-use std::net::{TcpListener, UdpSocket};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde_json::json;
 use tributary_client::{InstitutionId, SigningKey};
+use tributary_testnet::reserve_address;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{Identity, Role};
 
@@ -73,8 +73,8 @@ pub fn add_institution<'a>(cluster: &'a Cluster, name: &str, number: u32) -> (St
         );
         write(&format!("{file}.toml"), &text);
     };
-    let quic = UdpSocket::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a port");
-    let http = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a port");
+    let quic = reserve_address().expect("a port");
+    let http = reserve_address().expect("a port");
     let entry =
         format!("name = '{name}'\ninstitution = {number}\naddress = '{quic}'\nhttp = '{http}'");
     write("topology.toml", &format!("{}\n[[router]]\n{entry}\n", read("topology.toml")));

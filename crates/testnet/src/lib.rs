@@ -13,11 +13,13 @@
 
 mod link;
 mod network;
+mod ports;
 mod postgres;
 mod site;
 mod socket;
 
 pub use link::{Bottleneck, Conditions, Link, Traffic};
 pub use network::Network;
+pub use ports::reserve_address;
 pub use postgres::Postgres;
 pub use site::{MACHINES, ROLES, Site};

@@ -3,8 +3,6 @@
 //! PostgreSQL refuses to run as root, so root starts it as the user `nobody`.
 
 use std::fs::{self, File};
-use std::net::{Ipv4Addr, TcpListener};
-use std::ops::Range;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -15,12 +13,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 
+use crate::ports::reserve_address;
+
 /// It has a folder for each version.
 const DEBIAN: &str = "/usr/lib/postgresql";
 const NOBODY: u32 = 65_534;
 const USER: &str = "tributary";
-/// Below the ports of local clusters and outgoing connections, so the port stays free after a kill.
-const PORTS: Range<u16> = 10_000..16_384;
 const START_WAIT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(10);
 
@@ -61,9 +59,7 @@ impl Postgres {
         let mut init = postgres.command("initdb");
         init.args(["--auth=scram-sha-256", "--encoding=UTF8", "--no-locale", "--no-sync"]);
         output(init.args(["--username", USER, "--pwfile"]).arg(password_file))?;
-        let mut ports = PORTS.map(|_| rand::random_range(PORTS));
-        let port = ports.find(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_ok());
-        postgres.port = port.context("no port is free")?;
+        postgres.port = reserve_address()?.port();
         postgres.try_start()?;
         Ok(postgres)
     }

@@ -1,10 +1,11 @@
 //! Clearing by HTTP: what members, the agent and merchants see and may order.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tributary_testnet::reserve_address;
 
 use super::webhooks::{LOOPBACK, Receiver};
 use super::{Api, Reply, new_key, with};
@@ -26,7 +27,7 @@ struct Member<'a> {
 impl<'a> Member<'a> {
     fn start(cluster: &'a Cluster, name: &str) -> Self {
         let directory = format!("{}/institutions/{name}", cluster.dir());
-        let http = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let http = reserve_address().unwrap();
         let file = format!("{directory}/gateway.toml");
         let settings = "client = 'client.toml'\napi_keys = 'api-keys'\nlisten = '127.0.0.1:0'";
         fs::write(&file, format!("{settings}\nhttp = '{http}'\n")).unwrap();

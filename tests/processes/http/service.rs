@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::Write as _;
-use std::net::{TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -15,6 +15,7 @@ use time::OffsetDateTime;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tributary_client::Credentials;
+use tributary_testnet::reserve_address;
 use tributary_transport::authority::CertificateAuthority;
 
 use super::refusals::{fill_room, tls_client};
@@ -117,7 +118,7 @@ fn serves(api: &Api, cluster: &Cluster, certificate: &Path) -> bool {
 
 fn start(cluster: &Cluster) -> (Service, Probe) {
     let key = new_key(cluster, "--scopes", "pay");
-    let http = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let http = reserve_address().unwrap();
     let settings = format!(
         "client = 'client.toml'\napi_keys = 'api-keys'\nlisten = '127.0.0.1:0'\nhttp = '{http}'\n\
          [https]\ncertificate = 'https/certificate.pem'\nkey = 'https/key.pem'\n"

@@ -1,7 +1,7 @@
 //! A real Prometheus that scrapes a cluster, with the rules and the dashboard of `deploy/monitoring`.
 
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tributary_service::Topology;
 use tributary_service::forecast::NOTICE;
 use tributary_service::limits::{Limit, NEAR_PERCENT};
+use tributary_testnet::reserve_address;
 
 use super::SEEN_WITHIN;
 use crate::cluster::{scratch, text, wait_until};
@@ -81,8 +82,7 @@ impl Prometheus {
         });
         let folder = scratch();
         fs::write(folder.path().join("prometheus.yml"), config.to_string()).expect("written");
-        let free = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr());
-        let address = free.expect("a free port");
+        let address = reserve_address().expect("a free port");
         let mut command = Command::new("prometheus");
         command.current_dir(folder.path()).stderr(Stdio::null());
         command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=data"]);
