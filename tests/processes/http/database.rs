@@ -1,11 +1,10 @@
 //! The database as its operator sees it: a move from two machines, an outage, backup and restore.
 
 use std::fs;
-use std::net::TcpListener;
 use std::time::Duration;
 
 use serde_json::json;
-use tributary_testnet::Postgres;
+use tributary_testnet::{Postgres, reserve_address};
 
 use super::{Api, market, new_key, payment, with};
 use crate::cluster::{Cluster, metrics, postgres, scratch, shown, text, wait_until};
@@ -46,8 +45,16 @@ fn the_database_is_moved_watched_and_restored() {
     cluster.says(&format!("database backup {}", shown(&late)), 1, &["exists already"]);
     cluster.says(&move_there, 1, &["stop it first"]);
     cluster.says("database move --to sqlite:x", 1, &["postgres://"]);
+    for (tls, error) in [
+        ("require&sslrootcert=/no/ca.pem", "needs sslmode=verify-full"),
+        ("verify-full&sslrootcert=ca.pem", "absolute path"),
+    ] {
+        cluster.says(&format!("{move_there}?sslmode={tls}"), 1, &[error]);
+    }
     cluster.says("database status", 0, &["SQLite", " up "]);
     drop(api);
+    let missing_ca = format!("{move_there}?sslmode=verify-full&sslrootcert=/no/ca.pem");
+    cluster.says(&missing_ca, 1, &["/no/ca.pem: No such file"]);
 
     // The backups stand for two machines, of which one knows of no revocation or erasure.
     fs::remove_dir_all(cluster.path().join("database")).unwrap();
@@ -97,7 +104,7 @@ fn outage(cluster: &Cluster, postgres: &Postgres, api: &Api, kept: &str) {
 
 /// It has every metric of gateways that an alert rule names.
 fn watched_gateway(cluster: &Cluster) -> Api {
-    let http = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let http = reserve_address().unwrap();
     let file = cluster.path().join("gateway.toml");
     let settings = "client = 'client.toml'\napi_keys = 'api-keys'\nlisten = '127.0.0.1:0'";
     fs::write(&file, format!("{settings}\nhttp = '{http}'")).unwrap();
