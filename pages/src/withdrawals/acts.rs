@@ -12,6 +12,8 @@ use crate::cell;
 use crate::frame::Part;
 use crate::visit::{Failure, Outcome, Visit};
 
+const GOES_BACK: &str = "goes back into the balance of";
+
 pub fn request_button(visit: &Visit, account: AccountId) -> Markup {
     html! { @if require_right(visit).is_ok() {
         a.button href={ "/app/accounts/" (account.to_string()) "/withdraw" } { "Withdraw" }
@@ -93,7 +95,7 @@ async fn form(
 }
 
 pub async fn sent(visit: Visit, request: Request) -> Outcome {
-    let (it, mut act) = step(&visit, "Mark as sent", "goes to the bank of").await?;
+    let (it, mut act) = step(&visit, "Mark as sent", |_| "goes to the bank of").await?;
     act.effect = html! { (act.effect) p { "Order the transfer at your bank only after this mark has worked." } };
     if visit.text("once").is_none() {
         let field = act::text_field(&visit, "reference", "Reference at the bank (optional)");
@@ -111,7 +113,7 @@ pub async fn sent(visit: Visit, request: Request) -> Outcome {
 }
 
 pub async fn returned(visit: Visit, request: Request) -> Outcome {
-    let (it, mut act) = step(&visit, "Mark as returned", "goes back into the balance of").await?;
+    let (it, mut act) = step(&visit, "Mark as returned", |_| GOES_BACK).await?;
     act.effect = html! { (act.effect) p { "Do this only if the bank has given it back, or never got it. It cannot be undone." } };
     let must_be_unsent = visit.text("unsent").is_some();
     let book = || async { Ok(url(&visit.caller.return_withdrawal(it.id, must_be_unsent).await?)) };
@@ -119,20 +121,29 @@ pub async fn returned(visit: Visit, request: Request) -> Outcome {
 }
 
 pub async fn rebook(visit: Visit, request: Request) -> Outcome {
-    let (it, act) = step(&visit, "Book it again", "is booked as before the restore for").await?;
+    let effect = |it: &Withdrawal| match it.payment {
+        _ if !it.is_lost => "is booked already for",
+        Some(_) => GOES_BACK,
+        None => "leaves the balance of",
+    };
+    let (it, act) = step(&visit, "Book it again", effect).await?;
     let book = || async { Ok(url(&visit.caller.rebook_withdrawal(it.id).await?)) };
     act.run(&visit, request, book).await
 }
 
 /// `effect` stands between the amount and the account.
-async fn step(visit: &Visit, title: &str, effect: &str) -> Outcome<(Withdrawal, Act)> {
+async fn step(
+    visit: &Visit,
+    title: &str,
+    effect: fn(&Withdrawal) -> &'static str,
+) -> Outcome<(Withdrawal, Act)> {
     require_right(visit)?;
     let it = visit.caller.withdrawal(visit.segment("withdrawal")?).await?;
     let money = visit.money(it.amount, it.asset).await;
     let act = Act {
         part: Part::Payments,
         title: title.to_owned(),
-        effect: html! { p { (cell::money(&money)) " " (effect) " " (visit.party(it.account).await) "." } },
+        effect: html! { p { (cell::money(&money)) " " (effect(&it)) " " (visit.party(it.account).await) "." } },
         back: url(&it),
         action: format!("withdrawal of {money}: {}", title.to_lowercase()),
         subject: it.id.to_string(),

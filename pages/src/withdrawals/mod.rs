@@ -126,9 +126,22 @@ fn url(withdrawal: &Withdrawal) -> String {
 
 const fn words(withdrawal: &Withdrawal) -> (Tone, &'static str, &'static str) {
     match withdrawal.state {
-        _ if withdrawal.is_lost => {
-            (Tone::Bad, "not booked", "A restore from a backup has lost its booking.")
-        }
+        _ if withdrawal.is_lost && withdrawal.payment.is_some() => (
+            Tone::Bad,
+            "return not booked",
+            "A restore from a backup has lost its return, so the balance lacks this money.",
+        ),
+        WithdrawalState::Sent if withdrawal.is_lost => (
+            Tone::Bad,
+            "sent, not booked",
+            "It has gone to the bank, but a restore from a backup has lost its booking. \
+             Until it is booked again, the money can be spent a second time.",
+        ),
+        _ if withdrawal.is_lost => (
+            Tone::Bad,
+            "not booked",
+            "A restore from a backup has lost its booking. It is not marked as sent.",
+        ),
         WithdrawalState::Requested => {
             (Tone::Waiting, "requested", "It has left the balance, and waits to go to the bank.")
         }
