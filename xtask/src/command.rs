@@ -50,6 +50,14 @@ where
     command
 }
 
+/// A cargo that gets only the time that other processes leave.
+#[must_use]
+pub fn background_cargo(arguments: &[&str]) -> Command {
+    let mut nice = program("nice");
+    nice.args(["-n", "19"]).arg(cargo_path()).args(arguments).arg("--quiet");
+    nice
+}
+
 /// A call of a program in the root folder, without input.
 #[must_use]
 pub fn program(name: impl AsRef<OsStr>) -> Command {

@@ -4,6 +4,7 @@
 //! user's cache.
 
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result};
 
@@ -37,6 +38,9 @@ pub fn check_advisories(tally: &mut Tally) -> Result<()> {
 
 /// The path of the pinned `cargo-deny`, which is built first if it is missing.
 fn install() -> Result<PathBuf> {
+    // Both checks run side by side.
+    static INSTALLING: Mutex<()> = Mutex::new(());
+    let _alone = INSTALLING.lock().unwrap_or_else(PoisonError::into_inner);
     let tools = command::tools_dir()?;
     let binary = tools.join("bin").join("cargo-deny");
     if is_current(&binary) {
@@ -46,8 +50,8 @@ fn install() -> Result<PathBuf> {
     // With a build folder of its own, the next run can continue an interrupted build, and cargo
     // does not rebuild this workspace.
     let build = tools.join("target");
-    let mut cargo = command::cargo(["install", "--locked", "--force", "cargo-deny", "--version"]);
-    cargo.arg(VERSION).arg("--root").arg(&tools).env("CARGO_TARGET_DIR", &build);
+    let mut cargo = command::background_cargo(&["install", "--locked", "--force", "cargo-deny"]);
+    cargo.args(["--version", VERSION]).arg("--root").arg(&tools).env("CARGO_TARGET_DIR", &build);
     // It runs for seconds, and optimizing it takes minutes.
     cargo.arg("--debug").env("CARGO_PROFILE_DEV_DEBUG", "false");
     command::run(&mut cargo).context("cargo-deny is needed and could not be built")?;

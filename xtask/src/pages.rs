@@ -8,7 +8,7 @@ use crate::command::{self, program, run};
 use crate::tally::{Runner, Tally};
 use crate::{scripts, setup};
 
-const PROGRAMS: [(&str, &str); 1] = [("chromium", "chromium")];
+pub const PROGRAMS: [(&str, &str); 1] = [("chromium", "chromium")];
 
 #[derive(clap::Args)]
 pub struct Options {

@@ -15,7 +15,7 @@ use crate::scripts::{self, NPM_INSTALL};
 use crate::setup;
 use crate::tally::{Runner, Tally};
 
-const PROGRAMS: [(&str, &str); 3] =
+pub const PROGRAMS: [(&str, &str); 3] =
     [("php", "php-cli"), ("javac", "default-jdk-headless"), ("curl", "curl")];
 const GENERATED: [&str; 4] = [
     "python/tributary_api/aio.py",

@@ -11,6 +11,7 @@ use std::env;
 use std::ffi::OsStr;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result, bail};
 
@@ -204,6 +205,9 @@ fn apt_line(packages: &[&str]) -> String {
 }
 
 fn apt_install(packages: &[&str]) -> Result<()> {
+    // Gates run side by side, and a second apt would fail.
+    static APT: Mutex<()> = Mutex::new(());
+    let _alone = APT.lock().unwrap_or_else(PoisonError::into_inner);
     if !has_package_lists() {
         command::run(command::program("apt-get").arg("update"))?;
     }

@@ -46,6 +46,8 @@ struct Gate {
     needs: Option<&'static str>,
     /// Whether the later gates begin without waiting for it. None of them can need it.
     is_beside: bool,
+    /// An earlier gate that runs beside others, and must have ended before this one begins.
+    waits_for: Option<&'static str>,
     run: fn(&mut Run) -> Result<()>,
 }
 
@@ -89,9 +91,12 @@ fn chosen<'a>(gates: &'a [Gate], names: &[String]) -> Vec<&'a Gate> {
 fn run_gates(gates: &[&Gate], names: &[String], is_ci: bool) -> Report {
     let (mut report, start) = (Report::default(), Instant::now());
     thread::scope(|scope| {
-        let mut beside = Vec::new();
+        let mut beside: Vec<(&'static str, _)> = Vec::new();
         for gate in gates {
             let name = gate.name;
+            for (name, thread) in beside.extract_if(.., |it| Some(it.0) == gate.waits_for) {
+                report.add(name, join(thread));
+            }
             if let Some(needed) = gate.needs.filter(|needed| report.unpassed.contains(needed)) {
                 report.tally.skip(format!("{name}: it needs the gate `{needed}`"));
                 report.unpassed.push(name);
@@ -104,11 +109,15 @@ fn run_gates(gates: &[&Gate], names: &[String], is_ci: bool) -> Report {
             }
         }
         for (name, thread) in beside {
-            report.add(name, thread.join().unwrap_or_else(|it| std::panic::resume_unwind(it)));
+            report.add(name, join(thread));
         }
     });
     report.times.push(("in all", start.elapsed()));
     report
+}
+
+fn join<T>(thread: thread::ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|it| std::panic::resume_unwind(it))
 }
 
 fn run_gate(gate: &Gate, names: &[String], is_ci: bool) -> (Tally, Duration) {
@@ -183,7 +192,7 @@ impl fmt::Display for Report {
 mod tests {
     use anyhow::bail;
 
-    use super::gates::{beside, gate};
+    use super::gates::{after, beside, gate};
     use super::*;
 
     fn passes_two(Run { tally, .. }: &mut Run) -> Result<()> {
@@ -241,6 +250,16 @@ mod tests {
             }),
         ];
         assert!(ending(&gates, false).ends_with("--only lints\n2 passed, 2 failed, 0 skipped"));
+    }
+
+    #[test]
+    fn a_gate_waits_for_one_beside_it_and_runs_also_if_that_fails() {
+        let gates = [
+            beside(gate("tools", None, fails_two)),
+            after("tools", gate("tests", None, fails_two)),
+        ];
+        let expected = "--only tools --only tests\n0 passed, 4 failed, 0 skipped";
+        assert!(ending(&gates, false).ends_with(expected));
     }
 
     #[test]

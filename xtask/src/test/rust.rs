@@ -21,10 +21,11 @@ pub fn workspace(subcommand: &[&str]) -> Command {
 /// The same, for a check that compiles nothing to run. It gets only the time that tests leave. Its
 /// target directory is its own, because cargo would otherwise wait for it.
 pub fn check(subcommand: &str) -> Result<Command> {
-    let mut nice = command::program("nice");
-    nice.args(["-n", "19"]).arg(command::cargo_path()).args([subcommand, "--quiet"]);
-    nice.env("CARGO_TARGET_DIR", command::target_dir()?.join("checks"));
-    Ok(of_workspace(nice))
+    let mut cargo = command::background_cargo(&[subcommand]);
+    // Build scripts compile SQLite and other C code all the same.
+    cargo.env("CFLAGS", env::var("CFLAGS").unwrap_or_default() + " -O0");
+    cargo.env("CARGO_TARGET_DIR", command::target_dir()?.join("checks"));
+    Ok(of_workspace(cargo))
 }
 
 fn of_workspace(mut cargo: Command) -> Command {
