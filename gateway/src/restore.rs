@@ -32,7 +32,7 @@ pub struct RestoreCut {
 #[derive(Serialize)]
 pub struct RestoreNotice {
     pub id: String,
-    r#type: &'static str,
+    pub r#type: &'static str,
     timestamp: String,
     pub cursor: String,
     restore: Restore,

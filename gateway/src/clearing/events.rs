@@ -18,7 +18,7 @@ pub struct ClearingEvent {
     pub id: String,
     /// `window.closed`, `window.line`, `window.released`, `wire.confirmed`, `headroom.low` or
     /// `headroom.recovered`.
-    r#type: &'static str,
+    pub r#type: &'static str,
     /// The time of its block.
     #[schema(format = DateTime)]
     timestamp: String,

@@ -81,8 +81,11 @@ impl Caller {
         texts: &Annotation,
     ) -> Result<Withdrawal, Problem> {
         self.require(Scope::Admin)?;
-        let found = self.withdrawals_by(&self.client()).get(id).await?;
-        self.check_amount(found.amount, self.currency(found.asset).await?)?;
+        // Planning already keeps it from being sent, so a limit must be checked before.
+        if !self.key().limits.is_empty() {
+            let found = self.withdrawals_by(&self.client()).get(id).await?;
+            self.check_amount(found.amount, self.currency(found.asset).await?)?;
+        }
         let step = self.withdrawals_by(&self.client()).plan_return(id, must_be_unsent).await?;
         let issue = self.submission_of(step, Identity::derived(None)).await?;
         self.book(id, issue.map(|it| texts.add_to(it))).await

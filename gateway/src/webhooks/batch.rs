@@ -68,8 +68,7 @@ mod tests {
     #[test]
     fn a_batch_ends_at_its_size_or_its_bytes_and_leaves_nothing_out() {
         let sizes = [1, 1, 1, 600_000, 600_000, 2_000_000, 1];
-        let events = sizes
-            .map(|bytes| Message::new("e", "c", &serde_json::json!({"type": "x".repeat(bytes)})));
+        let events = sizes.map(|bytes| Message::new("e", "t", "c", &"x".repeat(bytes)));
         let batches = Payload::of_events(events.into(), Some(3));
         let counts: Vec<_> = batches.iter().filter_map(|it| it.event_count).collect();
         assert_eq!(counts, [3, 1, 1, 1, 1]);

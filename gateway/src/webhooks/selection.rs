@@ -62,7 +62,8 @@ impl Definition {
         }
         let notices = news.restores.iter().filter(|_| self.takes_notices).map(|epoch| {
             let notice = RestoreNotice::new(epoch, next);
-            Payload::notice(Message::new(&notice.id, &notice.cursor, &notice), self.batch_size)
+            let message = Message::new(&notice.id, notice.r#type, &notice.cursor, &notice);
+            Payload::notice(message, self.batch_size)
         });
         Payload::of_events(news.events, self.batch_size).into_iter().chain(notices).collect()
     }

@@ -19,6 +19,8 @@ use crate::webhooks::batch::Payload;
 use crate::webhooks::model::{Delivery, Progress, Stored};
 use crate::webhooks::{blocking, unavailable};
 
+const TYPE: &str = "webhook.test";
+
 /// Send a test event
 ///
 /// The event `webhook.test` has no `data`. It is sent once and at once, and changes nothing. Scope
@@ -41,10 +43,11 @@ pub async fn test_webhook(
         place.map_err(|_| Code::Overloaded.because("too many test events are under way"))?;
     let event_id = format!("evt_test_{:032x}", rand::random::<u128>());
     let event = json!({
-        "id": event_id, "type": "webhook.test", "timestamp": iso(wall_clock()), "cursor": cursor,
+        "id": event_id, "type": TYPE, "timestamp": iso(wall_clock()), "cursor": cursor,
         "webhook": id,
     });
-    let payload = Payload::notice(Message::new(&event_id, &cursor, &event), definition.batch_size);
+    let payload =
+        Payload::notice(Message::new(&event_id, TYPE, &cursor, &event), definition.batch_size);
     let (sender, before) = (webhooks.sender.clone(), Progress { cursor, ..Progress::default() });
     let sent = blocking(move || {
         let (_, delivery) = attempt(&sender, &definition, &payload, before);
