@@ -162,6 +162,7 @@ pub const GOALS: &[Goal] = &[
     more("loss.share", "the same, of its rate without loss", "%", |_| Some(50.0), |_| None),
     more("loss.rate", "20 ms and 1 % loss: one chain", "/s", |_| None, |_| Some(1e5)),
     more("webhooks", "a webhook in batches, 50 ms round trip", "/s", |_| Some(4e3), |_| None),
+    more("references", "long references, stored in SQLite", "/s", |_| Some(2e4), |_| None),
     less("index.lag", "steady load: the longest lag of the index", "s", |_| Some(2.0), |_| None),
     more("index.burst", "a burst beside the index, of one without", "%", |_| None, |_| Some(90.0)),
     more("index.catchup", "the index catches up after it", "/s", |_| Some(2e4), |_| None),

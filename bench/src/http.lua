@@ -1,6 +1,7 @@
 -- For wrk: payments of 1 between the load test's accounts, each with a new UUIDv7.
--- Arguments: API key, accounts, merchants, payments in a request, and "ids" or "keys".
+-- Arguments: API key, accounts, merchants, payments in a request, and "ids", "keys" or "references".
 -- With "keys", each payment has an idempotency key in place of its id.
+-- With "references", each batch has a new long reference, which is stored once for each payer.
 --
 -- An id has the time, a number of this run, the number of the request, and that of the payer.
 
@@ -12,7 +13,7 @@ local KEYED = '{"payer":"loadtest-u%d","payee":"loadtest-m%d","amount":"1","curr
 -- This prime visits every account, in no order that a cache could use.
 local STEP = 48271
 
-local head, accounts, merchants, size, run, has_keys
+local head, accounts, merchants, size, run, has_keys, has_references
 local ends, first, requests = {}, 1, 0
 
 function init(arguments)
@@ -20,6 +21,7 @@ function init(arguments)
   head = "POST /v1/payments HTTP/1.1\r\nHost: " .. wrk.host .. "\r\nAuthorization: Bearer "
     .. arguments[1] .. "\r\nContent-Type: application/json\r\nContent-Length: "
   has_keys = arguments[5] == "keys"
+  has_references = arguments[5] == "references"
   math.randomseed(os.time())
   run = math.random(4095)
   -- wrk shares the cores with the cluster, so most of a batch is made in advance.
@@ -45,6 +47,9 @@ function request()
   end
   first = first + 2 * size - 1 <= accounts and first + size or 1
   local start = string.format(has_keys and KEY_START or START, high, low, run, requests)
+  if has_references then
+    start = string.format('{"reference":"order-2026-12-%06d",', requests) .. start:sub(2)
+  end
   local body = table.concat(ends, "," .. start, first, first + size - 1)
   return head .. #start + #body + 2 .. "\r\n\r\n[" .. start .. body .. "]"
 end

@@ -7,6 +7,7 @@ mod h2load;
 pub mod index;
 pub mod keyed;
 mod new_bodies;
+pub mod references;
 pub mod webhooks;
 
 use std::fs;
@@ -40,6 +41,8 @@ const IDLE: Work = (1, 1);
 /// What makes a payment safe to repeat, as `http.lua` is told.
 const IDS: &str = "ids";
 const KEYS: &str = "keys";
+/// Ids, and a long reference for each payment.
+const REFERENCES: &str = "references";
 
 struct Gateway {
     process: Child,

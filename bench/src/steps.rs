@@ -84,6 +84,7 @@ const STEPS: &[Step] = &[
     named(&["loss.refill", "loss.share"], network::loss::measure_refill),
     named(&["loss.rate"], network::loss::measure_rate),
     named(&["webhooks"], http::webhooks::measure),
+    Step { skipped: http::without_wrk, ..named(&["references"], http::references::measure) },
     named(&["index.lag", "index.burst", "index.catchup"], http::index::measure),
     named(&["index.large", "index.large.fill"], large::index::measure),
 ];

@@ -69,6 +69,7 @@ pub fn local_settings(root: &Path, listen: SocketAddr, allow: Vec<IpNet>) -> Gat
         governing_key: None,
         api_key_grace_seconds: None,
         acts_retention_days: None,
+        texts_retention_days: None,
         index: IndexSettings::default(),
         https: None,
         webhooks: Some(WebhookSettings { directory: layout.webhooks(), allow }),

@@ -50,7 +50,7 @@ impl Api {
         let (names, running, plain, keyed, newest, is_stopping) = Default::default();
         let database = crate::database::open(&client, settings)?;
         Ok(Arc::new(Self {
-            texts: TextStore::new(&database),
+            texts: TextStore::new(&database, settings.texts_retention_days),
             index_settings: settings.index,
             access: Access::new(&database, settings),
             name_book: NameBook::of_gateway(

@@ -78,6 +78,7 @@ pub async fn page(
     selection: Selection,
     after: &FeedCursor,
     count: usize,
+    text_wait: Duration,
 ) -> Result<Page, AskError> {
     let Selection { filter, types, viewer } = selection;
     let read_count = if types == EventTypes::default() { count } else { PAGE_ENTRIES_MAX };
@@ -113,7 +114,7 @@ pub async fn page(
     }
     if !events.is_empty() {
         let payments = events.iter_mut().map(|it| &mut it.data).collect();
-        Box::pin(api.fill(payments, viewer)).await;
+        Box::pin(api.fill(payments, viewer, text_wait)).await;
     }
     if entries.next().is_some() {
         return Ok(Page { events, next, has_more: true, restores: Vec::new(), index });
@@ -172,8 +173,9 @@ impl Event {
         Self { id, r#type: name.to_owned(), timestamp, chain, cursor, data, restore }
     }
 
-    pub fn lacks_texts(&self) -> bool {
-        self.data.texts_missing == Some(true)
+    /// Because the database has not answered.
+    pub const fn lacks_texts(&self) -> bool {
+        self.data.has_database_failed
     }
 }
 

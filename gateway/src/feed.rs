@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::{Duration, Instant};
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tributary_client::{AccountId, AskError, Client, Epoch, EventFilter, InvalidCursor};
 
 use crate::api::Api;
@@ -14,6 +14,7 @@ use crate::event::{self, Event, Selection};
 use crate::event_types::EventTypes;
 use crate::feed_cursor::FeedCursor;
 use crate::limits::{JOURNAL_READ_INTERVAL, STREAM_PAGE_EVENTS};
+use crate::texts::FEED_WAIT;
 
 /// How often a feed looks for expiries while no block is new.
 const EXPIRY_READ_INTERVAL: Duration = Duration::from_secs(1);
@@ -99,9 +100,15 @@ impl Feed {
         (self.has_more, self.last_read) = (false, Instant::now());
         Ok(match &mut self.after {
             Cursor::Payments(after) => {
-                let page =
-                    Box::pin(event::page(api, client, self.selection, after, self.page_events))
-                        .await?;
+                let page = Box::pin(event::page(
+                    api,
+                    client,
+                    self.selection,
+                    after,
+                    self.page_events,
+                    FEED_WAIT,
+                ))
+                .await?;
                 (*after, self.has_more) = (page.next, page.has_more);
                 if let Some(Err(error)) = page.index {
                     tracing::debug!("the expiries of holds come later: {error}");
@@ -114,7 +121,8 @@ impl Feed {
                 let page =
                     Box::pin(clearing::events::page(client, *after, self.page_events)).await?;
                 (*after, self.has_more) = (page.next, page.has_more);
-                let events = page.events.iter().map(|it| Message::new(&it.id, &it.cursor, it));
+                let events =
+                    page.events.iter().map(|it| Message::new(&it.id, it.r#type, &it.cursor, it));
                 News {
                     events: events.collect(),
                     restores: Vec::from_iter(page.restore),
@@ -126,14 +134,9 @@ impl Feed {
 }
 
 impl Message {
-    pub fn new(id: &str, cursor: &str, event: &impl Serialize) -> Self {
-        #[derive(Deserialize)]
-        struct Typed {
-            r#type: String,
-        }
+    pub fn new(id: &str, r#type: &str, cursor: &str, event: &impl Serialize) -> Self {
         let body = serde_json::to_string(event).expect("an event is JSON");
-        let Typed { r#type } = serde_json::from_str(&body).expect("an event has a type");
-        Self { id: id.to_owned(), r#type, cursor: cursor.to_owned(), body }
+        Self { id: id.to_owned(), r#type: r#type.to_owned(), cursor: cursor.to_owned(), body }
     }
 }
 

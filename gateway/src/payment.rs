@@ -81,9 +81,12 @@ pub struct Payment {
     /// `true` if texts of it were erased.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub texts_erased: Option<bool>,
-    /// `true` if the database has not answered. The payment may have further texts: read it again.
+    /// `true` if the payment may have further texts, which were not at hand. Read it again.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub texts_missing: Option<bool>,
+    /// Texts can also be missing because a gateway has not stored them yet.
+    #[serde(skip)]
+    pub has_database_failed: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub payer_details: Option<Box<PartyDetails>>,
@@ -183,6 +186,7 @@ impl Payment {
             metadata: None,
             texts_erased: None,
             texts_missing: None,
+            has_database_failed: false,
             payer_details: None,
             payee_details: None,
             amount_refunded: None,

@@ -65,6 +65,10 @@ pub struct GatewaySettings {
     /// How long the log of acts is kept. If it is not set, it is 400.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub acts_retention_days: Option<u32>,
+    /// How long the references, descriptions and metadata of payments are kept. If it is not set,
+    /// they stay until they are erased. The least is 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub texts_retention_days: Option<u32>,
     /// The certificate for HTTPS. It is needed unless `listen` is a loopback address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub https: Option<HttpsFiles>,
@@ -149,6 +153,7 @@ impl Settings for GatewaySettings {
             ("index.events_max", Some(self.index.events_max), 1),
             ("api_key_grace_seconds", self.api_key_grace_seconds.map(u64::from), 5),
             ("acts_retention_days", self.acts_retention_days.map(u64::from), 1),
+            ("texts_retention_days", self.texts_retention_days.map(u64::from), 3),
         ] {
             if value.is_some_and(|it: u64| it < least) {
                 let reason = format!("it must be at least {least}");

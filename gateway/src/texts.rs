@@ -10,10 +10,12 @@ mod writer;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tributary_client::{AccountId, PaymentId};
+use tributary_client::{AccountId, PaymentId, wall_clock};
 use tributary_database::Database;
 use tributary_reports::texts::{self, TextError};
+use tributary_reports::times::DAY_MS;
 
+pub use self::read::{FEED_WAIT, READ_WAIT};
 use self::references::References;
 use self::writer::Writer;
 use crate::api::Api;
@@ -21,15 +23,17 @@ use crate::caller::Caller;
 use crate::problem::Problem;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+const PRUNE_INTERVAL: Duration = Duration::from_secs(3_600);
 
 pub struct TextStore {
     pub writer: Writer,
     pub references: References,
+    retention_days: Option<u32>,
 }
 
 impl TextStore {
-    pub fn new(database: &Database) -> Self {
-        Self { writer: Writer::new(), references: References::new(database) }
+    pub fn new(database: &Database, retention_days: Option<u32>) -> Self {
+        Self { writer: Writer::new(), references: References::new(database), retention_days }
     }
 }
 
@@ -46,6 +50,22 @@ pub async fn run(api: Arc<Api>) {
         () = api.texts.writer.run(&api.database) => {}
         () = api.texts.references.run() => {}
         () = sweep => {}
+        () = prune(&api.database, api.texts.retention_days) => {}
+    }
+}
+
+async fn prune(database: &Database, retention_days: Option<u32>) {
+    let Some(days) = retention_days else { return std::future::pending().await };
+    loop {
+        let pruned = async {
+            // One wrong clock must not delete the texts.
+            let now = wall_clock().min(database.now().await?);
+            database.prune_texts(now.minus_ms(u64::from(days) * DAY_MS)).await
+        };
+        if let Err(error) = Box::pin(pruned).await {
+            tracing::warn!(%error, "texts beyond their retention stay for now");
+        }
+        tokio::time::sleep(PRUNE_INTERVAL).await;
     }
 }
 

@@ -6,7 +6,7 @@ use sqlx::{AnyConnection, AssertSqlSafe, SqlSafeStr as _};
 
 use crate::error::{Error, Result};
 
-pub(crate) const MIGRATIONS: [(&str, &str); 7] = [
+pub(crate) const MIGRATIONS: [(&str, &str); 8] = [
     ("base", include_str!("../migrations/1-base.sql")),
     ("names", include_str!("../migrations/2-names.sql")),
     ("texts", include_str!("../migrations/3-texts.sql")),
@@ -14,6 +14,7 @@ pub(crate) const MIGRATIONS: [(&str, &str); 7] = [
     ("webhooks", include_str!("../migrations/5-webhooks.sql")),
     ("index", include_str!("../migrations/6-index.sql")),
     ("withdrawals", include_str!("../migrations/7-withdrawals.sql")),
+    ("text times", include_str!("../migrations/8-text-times.sql")),
 ];
 
 pub(crate) async fn run(connection: &mut AnyConnection, is_postgres: bool) -> Result<()> {

@@ -6,6 +6,7 @@
 mod attached;
 mod erase;
 mod references;
+mod retention;
 mod spool;
 mod values;
 

@@ -26,6 +26,7 @@ use crate::index::IndexCoverage;
 use crate::input::{Parsed, Query};
 use crate::problem::Problem;
 use crate::stream_start::StreamStart;
+use crate::texts::READ_WAIT;
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -109,7 +110,7 @@ pub async fn list_events(
         None if query.from.is_some() => client.event_cursor(query.chain, None).await?.into(),
         None => FeedCursor::default(),
     };
-    let page = Box::pin(event::page(&api, &client, selection, &after, limit)).await?;
+    let page = Box::pin(event::page(&api, &client, selection, &after, limit, READ_WAIT)).await?;
     let index = page.index.transpose()?.map(IndexCoverage::from);
     let cursor = page.next.to_string();
     let next = next_page(&uri, &cursor);

@@ -1,10 +1,7 @@
 //! Stores the texts of submissions before they are sent, and adds them to the replies.
 
-use std::time::Duration;
-
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::{timeout, timeout_at};
-use tributary_client::Purpose;
 use tributary_database::Error;
 use tributary_database::texts::{Description, Execution, Metadata, Texts, inline_text};
 use tributary_reports::texts::{READ_TIME_MAX, SentTexts, has_executed};
@@ -15,9 +12,6 @@ use crate::input::Text;
 use crate::limits::READS_AT_ONCE_MAX;
 use crate::payment::Payment;
 use crate::problem::Problem;
-
-/// How long the reply to a request without description and metadata looks for earlier texts.
-const PLAIN_READ_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// The end of the submission at `index`.
 pub(super) struct Concluded {
@@ -46,12 +40,6 @@ impl Submission {
 
     pub(super) fn attachment(&self) -> Option<&SentTexts> {
         self.texts.as_deref().filter(|it| it.has_attachment())
-    }
-
-    /// Whether the reply has texts that an earlier submission has brought.
-    fn has_earlier_texts(&self, shown: &Payment) -> bool {
-        let may_inherit = !matches!(self.purpose(), Purpose::Plain) && !shown.reference.is_empty();
-        shown.replayed == Some(true) || may_inherit && shown.reference_text.is_none()
     }
 }
 
@@ -90,13 +78,17 @@ async fn attach(all: &[Submission], caller: &Caller) -> Result<(), Problem> {
     })
 }
 
-/// Records which submissions have executed, and gives repetitions the texts of the first.
+/// Records which submissions have executed, and gives repetitions the texts of the first. For a
+/// submission without description and metadata, it neither writes nor reads the database.
 pub(super) async fn finish(all: &[Submission], ends: &mut [Concluded], caller: &Caller) {
     record(all, ends, caller).await;
-    let (mut replies, mut time) = (Vec::new(), PLAIN_READ_TIME_MAX);
+    let mut replies = Vec::new();
     for Concluded { index, result, .. } in ends {
-        if let Some(shown) = result.as_mut().ok().filter(|it| all[*index].has_earlier_texts(it)) {
-            time = if all[*index].attachment().is_some() { READ_TIME_MAX } else { time };
+        let Ok(shown) = result else { continue };
+        let has_only_hash = !shown.reference.is_empty() && shown.reference_text.is_none();
+        if all[*index].attachment().is_none() {
+            shown.texts_missing = has_only_hash.then_some(true);
+        } else if has_only_hash || shown.replayed == Some(true) {
             replies.push(shown);
         }
     }
@@ -104,7 +96,7 @@ pub(super) async fn finish(all: &[Submission], ends: &mut [Concluded], caller: &
         return;
     }
     let subjects = replies.iter().map(|it| it.subject()).collect();
-    let stored = caller.texts_within(subjects, time).await;
+    let stored = caller.texts_of(subjects).await;
     for (shown, mut texts) in replies.into_iter().zip(stored) {
         if shown.replayed != Some(true) {
             texts = Texts {

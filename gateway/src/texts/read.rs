@@ -4,19 +4,26 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
-use tributary_client::{AccountId, wall_clock};
+use tributary_client::{AccountId, TimeMs, wall_clock};
 use tributary_database::texts::{Subject, Texts};
 use tributary_reports::statement::TextSource;
 use tributary_reports::texts::{READ_TIME_MAX, read_within};
 use tributary_reports::times::parse_time;
+use tributary_types::millis;
 
 use crate::api::Api;
 use crate::caller::Caller;
 use crate::payment::Payment;
 
-/// Until a payment is so old, another gateway may be about to store its reference's text.
-const ON_ITS_WAY_MS: u64 = 500;
-const ON_ITS_WAY_PAUSE: Duration = Duration::from_millis(60);
+/// How long a request waits for a reference's text that a gateway has not stored yet.
+pub const READ_WAIT: Duration = Duration::from_millis(500);
+/// The same for streams and webhooks, which send an event once. A webhook's lease lasts longer.
+pub const FEED_WAIT: Duration = Duration::from_secs(10);
+const WAIT_PAUSE: Duration = Duration::from_millis(60);
+/// How far a gateway's clock may be ahead of a payment's time.
+const CLOCK_MARGIN_MS: u64 = 500;
+/// Gateways that keep up have reported all texts of this age as stored.
+const REPORT_AGE_MS_MAX: u64 = 3_000;
 
 impl Api {
     /// `viewer` is the merchant that reads, or `None` for the institution.
@@ -24,72 +31,83 @@ impl Api {
         &'a self,
         payments: Vec<&'a mut Payment>,
         viewer: Option<AccountId>,
+        wait: Duration,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             if payments.is_empty() {
                 return;
             }
             let accounts: Vec<_> = payments.iter().flat_map(|it| [it.payer, it.payee]).collect();
-            let (mut all, names) = tokio::join!(
-                self.texts_when_stored(&payments),
+            let subjects: Vec<_> = payments.iter().map(|it| it.subject()).collect();
+            let times: Vec<_> = payments.iter().map(|it| time_of(it)).collect();
+            let ((mut all, late), names) = tokio::join!(
+                self.texts_when_stored(&subjects, &times, wait),
                 self.party_names(viewer, &accounts)
             );
             self.hide_metadata(&mut all, viewer).await;
             let name = |account| Some(names.as_ref().ok()?.get(account)?.clone().into());
-            for (payment, texts) in payments.into_iter().zip(all) {
-                payment
-                    .set_texts(Texts { is_missing: texts.is_missing || names.is_err(), ..texts });
+            for (at, (payment, texts)) in payments.into_iter().zip(all).enumerate() {
+                payment.has_database_failed = texts.is_missing || names.is_err();
+                let is_missing = payment.has_database_failed || late.binary_search(&at).is_ok();
+                payment.set_texts(Texts { is_missing, ..texts });
                 (payment.payer_details, payment.payee_details) =
                     (name(payment.payer), name(payment.payee));
             }
         })
     }
 
-    async fn texts_when_stored(&self, payments: &[&mut Payment]) -> Vec<Texts> {
-        let subjects: Vec<_> = payments.iter().map(|it| it.subject()).collect();
-        let mut all = self.read_texts(&subjects, READ_TIME_MAX).await;
-        let end = Instant::now() + Duration::from_millis(ON_ITS_WAY_MS);
-        loop {
-            let is_awaited = |at: &usize| self.may_get_text_soon(payments[*at], &all[*at]);
-            let (places, awaited): (Vec<_>, Vec<_>) =
-                (0..all.len()).filter(is_awaited).map(|at| (at, subjects[at])).unzip();
-            if awaited.is_empty() || Instant::now() >= end {
-                return all;
+    /// Also returns the places, ascending, of those whose reference's text may still come. The wait
+    /// counts from a payment's time or the end of an outage, so waits do not add up over pages.
+    async fn texts_when_stored(
+        &self,
+        subjects: &[Subject],
+        times: &[TimeMs],
+        wait: Duration,
+    ) -> (Vec<Texts>, Vec<usize>) {
+        let (references, end) = (&self.texts.references, Instant::now() + wait);
+        let mut all = self.read_texts(subjects).await;
+        let mut late: Vec<_> =
+            (0..all.len()).filter(|at| self.has_only_hash(&subjects[*at], &all[*at])).collect();
+        while !late.is_empty() {
+            // Only a read after this one proves that a payment has no text.
+            let stored_until = references.stored_until().await;
+            let awaited: Vec<_> = late.iter().map(|at| subjects[*at]).collect();
+            let read = self.read_texts(&awaited).await;
+            late.iter().zip(read).for_each(|(at, texts)| all[*at] = texts);
+            late.retain(|at| {
+                self.has_only_hash(&subjects[*at], &all[*at])
+                    && times[*at].plus_ms(CLOCK_MARGIN_MS) >= stored_until
+            });
+            let Some(newest) = late.iter().map(|at| times[*at]).max() else { break };
+            let waited_ms = wall_clock().since_ms(newest.max(references.up_since()));
+            if waited_ms >= millis(wait) || Instant::now() >= end {
+                break;
             }
-            sleep(ON_ITS_WAY_PAUSE).await;
-            let read = self.read_texts(&awaited, READ_TIME_MAX).await;
-            places.into_iter().zip(read).for_each(|(at, texts)| all[at] = texts);
+            sleep(WAIT_PAUSE).await;
         }
+        (all, late)
     }
 
-    fn may_get_text_soon(&self, payment: &Payment, texts: &Texts) -> bool {
-        let time = || parse_time(payment.time.as_deref()?).ok();
-        !payment.reference.is_empty()
-            && *texts == Texts::default()
-            && payment.payer.institution() == self.client.institution()
-            && time().is_some_and(|time| wall_clock() < time.plus_ms(ON_ITS_WAY_MS))
+    fn has_only_hash(&self, subject: &Subject, texts: &Texts) -> bool {
+        matches!(texts, Texts { reference_text: None, is_erased: false, is_missing: false, .. })
+            && subject.reference.0 != [0; 16]
+            && subject.payer.institution() == self.client.institution()
     }
 
-    async fn read_texts(&self, subjects: &[Subject], time: Duration) -> Vec<Texts> {
+    async fn read_texts(&self, subjects: &[Subject]) -> Vec<Texts> {
         // Memory comes first: a text leaves it only when the database has it.
-        let references = &self.texts.references;
-        let (waiting, is_behind) = (references.waiting(subjects), references.is_behind());
+        let waiting = self.texts.references.waiting(subjects);
         let mut all = match self.database.is_down() {
             true => subjects.iter().map(|it| Texts::missing(&it.reference)).collect(),
-            false => read_within(&self.database, subjects, time).await,
+            false => read_within(&self.database, subjects, READ_TIME_MAX).await,
         };
-        for ((texts, waiting), subject) in all.iter_mut().zip(waiting).zip(subjects) {
-            match waiting {
-                _ if texts.is_erased => {}
-                // Only the database knows whether the text of an earlier payment was erased.
-                Some((text, is_own)) if is_own || !texts.is_missing => {
-                    texts.reference_text = Some(text)
-                }
-                _ => {
-                    texts.is_missing |= is_behind
-                        && texts.reference_text.is_none()
-                        && subject.reference.0 != [0; 16]
-                }
+        for (texts, waiting) in all.iter_mut().zip(waiting) {
+            // Only the database knows whether the text of an earlier payment was erased.
+            if let Some((text, is_own)) = waiting
+                && !texts.is_erased
+                && (is_own || !texts.is_missing)
+            {
+                texts.reference_text = Some(text);
             }
         }
         all
@@ -106,24 +124,28 @@ impl Api {
     }
 }
 
+/// The later of the times of its block and its id.
+fn time_of(payment: &Payment) -> TimeMs {
+    let recorded = payment.time.as_deref().and_then(|it| parse_time(it).ok());
+    recorded.unwrap_or_default().max(payment.id.time())
+}
+
 /// These check no right to read the payments.
 impl Caller {
     pub fn fill<'a>(&'a self, payments: Vec<&'a mut Payment>) -> BoxFuture<'a, ()> {
-        self.api.fill(payments, self.key().rights.merchant())
+        self.api.fill(payments, self.key().rights.merchant(), READ_WAIT)
     }
 
     /// One entry for each payment.
     pub async fn texts(&self, payments: &[tributary_client::Payment]) -> Vec<Texts> {
-        self.texts_within(payments.iter().map(Subject::from).collect(), READ_TIME_MAX).await
+        self.texts_of(payments.iter().map(Subject::from).collect()).await
     }
 
-    pub(crate) fn texts_within(
-        &self,
-        subjects: Vec<Subject>,
-        time: Duration,
-    ) -> BoxFuture<'_, Vec<Texts>> {
+    pub(crate) fn texts_of(&self, subjects: Vec<Subject>) -> BoxFuture<'_, Vec<Texts>> {
         Box::pin(async move {
-            let mut all = self.api.read_texts(&subjects, time).await;
+            let times: Vec<_> = subjects.iter().map(|it| it.id.time()).collect();
+            let (mut all, late) = self.api.texts_when_stored(&subjects, &times, READ_WAIT).await;
+            late.into_iter().for_each(|at| all[at].is_missing = true);
             self.api.hide_metadata(&mut all, self.key().rights.merchant()).await;
             all
         })
@@ -131,9 +153,10 @@ impl Caller {
 
     /// For a statement, which reads only the database. So this first stores the texts that wait.
     pub async fn text_source(&self) -> TextSource {
-        let stored =
-            tokio::time::timeout(READ_TIME_MAX, Box::pin(self.api.texts.references.store()));
-        let is_behind = stored.await != Ok(Ok(()));
+        let (references, now) = (&self.api.texts.references, wall_clock());
+        let stored = tokio::time::timeout(READ_TIME_MAX, Box::pin(references.store()));
+        let is_behind = stored.await != Ok(Ok(()))
+            || references.stored_until().await < now.minus_ms(REPORT_AGE_MS_MAX);
         let sees = self.api.sees_customers(self.key().rights.merchant()).await;
         TextSource {
             database: self.api.database.clone(),

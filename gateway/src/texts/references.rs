@@ -2,21 +2,23 @@
 //! the gateway, and in memory, so that this gateway shows them meanwhile.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use tokio::time::sleep;
-use tributary_client::PaymentId;
+use tokio::time::{sleep, timeout};
+use tributary_client::{PaymentId, TimeMs, wall_clock};
 use tributary_database::texts::{ReferenceKey, ReferenceText, Spool, Subject};
 use tributary_database::{Database, Result};
+use tributary_reports::texts::READ_TIME_MAX;
 
 const IN_MEMORY_MAX: usize = 100_000;
 /// The texts of this time share a transaction.
 const STORE_PAUSE: Duration = Duration::from_millis(50);
 /// How often it looks for the files of other processes, and tries again during an outage.
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
+const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 
 pub struct References {
     database: Database,
@@ -24,6 +26,7 @@ pub struct References {
     memory: Mutex<Memory>,
     has_news: Notify,
     is_spool_failing: AtomicBool,
+    up_since: AtomicU64,
 }
 
 #[derive(Default)]
@@ -45,7 +48,8 @@ impl References {
     pub fn new(database: &Database) -> Self {
         let (memory, has_news, is_spool_failing) = Default::default();
         let spool = Spool::new(database.clone());
-        Self { database: database.clone(), spool, memory, has_news, is_spool_failing }
+        let up_since = AtomicU64::new(wall_clock().get());
+        Self { database: database.clone(), spool, memory, has_news, is_spool_failing, up_since }
     }
 
     /// The payments go on even if there is no room for their texts.
@@ -88,9 +92,18 @@ impl References {
         subjects.iter().map(find).collect()
     }
 
-    /// Whether the files may have texts that neither memory nor the database has.
-    pub fn is_behind(&self) -> bool {
-        self.memory().waiting.len() >= IN_MEMORY_MAX
+    /// The database has all texts that any gateway got before this time. If that cannot be found
+    /// out, it is 0.
+    pub async fn stored_until(&self) -> TimeMs {
+        match timeout(READ_TIME_MAX, Box::pin(self.spool.waiting_since())).await {
+            Ok(Ok(since)) => since.unwrap_or(TimeMs::new(u64::MAX)),
+            Ok(Err(_)) | Err(_) => TimeMs::default(),
+        }
+    }
+
+    /// The end of the database's last outage, or the start of this gateway.
+    pub fn up_since(&self) -> TimeMs {
+        TimeMs::new(self.up_since.load(Ordering::Relaxed))
     }
 
     /// Gives the database all that wait now.
@@ -115,6 +128,25 @@ impl References {
     }
 
     pub async fn run(&self) {
+        tokio::join!(self.keep_storing(), self.keep_reporting());
+    }
+
+    async fn keep_reporting(&self) {
+        let mut has_failed = false;
+        loop {
+            let error = Box::pin(self.spool.report(wall_clock())).await.err();
+            if self.database.is_down() {
+                self.up_since.store(wall_clock().get(), Ordering::Relaxed);
+            }
+            let had_failed = std::mem::replace(&mut has_failed, error.is_some());
+            if let Some(error) = error.filter(|_| !had_failed) {
+                tracing::warn!(%error, "other gateways are not told which references are stored");
+            }
+            sleep(REPORT_INTERVAL).await;
+        }
+    }
+
+    async fn keep_storing(&self) {
         lost().increment(0);
         let mut has_failed = false;
         loop {

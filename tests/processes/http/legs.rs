@@ -36,7 +36,8 @@ fn the_rest_is_refunded_once(api: &Api) {
     refund("part", json!({"amount": "120", "currency": "GBP"})).is(201, &json!({}));
     let first = refund("rest", json!({"description": "broken"})).is(201, &json!({"amount": "380"}));
     let same = json!({"id": first.field("id"), "replayed": true, "description": "broken"});
-    refund("rest", json!({})).is(201, &same);
+    refund("rest", json!({"description": "other"})).is(201, &same);
+    refund("rest", json!({})).is(201, &with(same, &json!({"description": null})));
     refund("more", json!({})).has_problem(402, "refund_exceeds_payment");
     api.get(&url).is(200, &json!({"amount_refunded": "500"}));
     wait_until("both refunds are listed", Duration::from_secs(60), || {

@@ -52,7 +52,7 @@ pub(super) async fn check_version(source: &mut AnyConnection) -> Result<()> {
 pub(super) async fn list(sqlite: &mut AnyConnection) -> Result<Vec<Table>> {
     let names = sql!(
         "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT GLOB 'index_*' \
-         AND name NOT GLOB 'sqlite_*' AND name NOT IN ('leases', '_sqlx_migrations') \
+         AND name NOT GLOB 'sqlite_*' AND name NOT IN ('leases', 'spools', '_sqlx_migrations') \
          ORDER BY name"
     );
     let mut tables = Vec::new();

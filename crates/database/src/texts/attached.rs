@@ -10,7 +10,6 @@ use tributary_types::{AccountId, PaymentId};
 
 use super::{
     Description, LOCK, Metadata, ReferenceText, STATEMENT_ROWS_MAX, Subject, Texts, among, digest,
-    references,
 };
 use crate::connection::Transaction;
 use crate::sql::{Json, Row, Sql, sql};
@@ -108,7 +107,7 @@ impl Database {
     pub async fn write_texts(&self, changes: &TextChanges) -> Result<()> {
         let mut transaction = self.begin().await?;
         transaction.lock(LOCK).await?;
-        references::insert(&mut transaction, &changes.references).await?;
+        self.insert_references(&mut transaction, &changes.references).await?;
         for some in changes.attachments.chunks(STATEMENT_ROWS_MAX) {
             attach(&mut transaction, some).await?;
         }

@@ -34,7 +34,7 @@ impl Database {
         let is_known = !keys.is_empty();
         keys.retain(ReferenceKey::may_have_text);
         for key in keys {
-            let statement = sql!(references::INSERT).and(key.values(None)).and(sql!(
+            let statement = sql!(references::INSERT).and(key.values(None, None)).and(sql!(
                 "ON CONFLICT (account, reference, other) DO UPDATE SET original = NULL, is_erased = 1"
             ));
             transaction.execute(statement).await?;
@@ -93,8 +93,10 @@ impl Database {
         let Some(last) = self.rows(query).await?.pop() else { return Ok(None) };
         let last: Reference = last.get(0)?;
         let update = sql!("UPDATE reference_texts SET original = NULL, is_erased = 1 WHERE");
-        self.execute(update.and(wanted()).and(sql!("AND reference <= ?", last))).await?;
-        Ok(Some(last))
+        let mut transaction = self.begin().await?;
+        transaction.lock(LOCK).await?;
+        transaction.execute(update.and(wanted()).and(sql!("AND reference <= ?", last))).await?;
+        transaction.commit().await.map(|()| Some(last))
     }
 }
 

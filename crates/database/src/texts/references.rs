@@ -11,8 +11,7 @@ use crate::{Database, Result};
 
 /// Other writers wait for one transaction.
 const TRANSACTION_ROWS_MAX: usize = 10_000;
-pub(super) const INSERT: &str =
-    "INSERT INTO reference_texts (account, reference, other, original, is_erased) VALUES";
+pub(super) const INSERT: &str = "INSERT INTO reference_texts (account, reference, other, original, is_erased, stored_at) VALUES";
 
 /// All payments with the same key share one text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -78,9 +77,9 @@ impl ReferenceKey {
     }
 
     /// One row for [`INSERT`]. Without a text it is an erased one.
-    pub(super) fn values(&self, text: Option<&str>) -> Sql {
+    pub(super) fn values(&self, text: Option<&str>, now: Option<TimeMs>) -> Sql {
         let (reference, bytes) = (Reference(self.reference), text.map(|it| it.as_bytes().to_vec()));
-        sql!("(?, ?, ?, ?, ?)", self.account, reference, self.other, bytes, text.is_none())
+        sql!("(?, ?, ?, ?, ?, ?)", self.account, reference, self.other, bytes, text.is_none(), now)
     }
 }
 
@@ -92,7 +91,7 @@ impl Database {
         for some in all.chunks(TRANSACTION_ROWS_MAX) {
             let mut transaction = self.begin().await?;
             transaction.lock(LOCK).await?;
-            insert(&mut transaction, some).await?;
+            self.insert_references(&mut transaction, some).await?;
             transaction.commit().await?;
         }
         Ok(())
@@ -128,24 +127,39 @@ impl Database {
         }
         Ok(())
     }
-}
 
-pub(super) async fn insert(transaction: &mut Transaction, all: &[ReferenceText]) -> Result<()> {
-    for some in all.chunks(STATEMENT_ROWS_MAX) {
-        let mut accounts: Vec<_> =
-            some.iter().flat_map(|it| [it.key.account, it.key.other]).collect();
-        accounts.dedup();
-        let query = among("SELECT account, erased_at FROM text_erasures WHERE account", &accounts);
-        let mut erasures = BTreeMap::<AccountId, TimeMs>::new();
-        for row in transaction.rows(query.and(sql!("ORDER BY erased_at"))).await? {
-            erasures.insert(row.get(0)?, row.get(1)?);
+    pub(super) async fn insert_references(
+        &self,
+        transaction: &mut Transaction,
+        all: &[ReferenceText],
+    ) -> Result<()> {
+        if all.is_empty() {
+            return Ok(());
         }
-        let statement =
-            sql!(INSERT).and_list(some.iter().map(|ReferenceText { key, text, sent }| {
+        let clock = transaction.row(sql!("SELECT").and(self.clock())).await?;
+        let now = clock.map(|row| row.get::<TimeMs>(0)).transpose()?;
+        for some in all.chunks(STATEMENT_ROWS_MAX) {
+            let mut accounts: Vec<_> =
+                some.iter().flat_map(|it| [it.key.account, it.key.other]).collect();
+            accounts.dedup();
+            let query =
+                among("SELECT account, erased_at FROM text_erasures WHERE account", &accounts);
+            let mut erasures = BTreeMap::<AccountId, TimeMs>::new();
+            for row in transaction.rows(query.and(sql!("ORDER BY erased_at"))).await? {
+                erasures.insert(row.get(0)?, row.get(1)?);
+            }
+            // PostgreSQL refuses a statement that updates a row twice.
+            let mut rows = BTreeMap::new();
+            for ReferenceText { key, text, sent } in some {
                 let erased = erasures.get(&key.account).max(erasures.get(&key.other));
-                key.values(erased.is_none_or(|erased| erased < sent).then_some(text.as_str()))
-            }));
-        transaction.execute(statement.and(sql!("ON CONFLICT DO NOTHING"))).await?;
+                let text = erased.is_none_or(|erased| erased < sent).then_some(text.as_str());
+                rows.entry(*key).or_insert_with(|| key.values(text, now));
+            }
+            let statement = sql!(INSERT).and_list(rows.into_values()).and(sql!(
+            "ON CONFLICT (account, reference, other) DO UPDATE SET stored_at = excluded.stored_at"
+        ));
+            transaction.execute(statement).await?;
+        }
+        Ok(())
     }
-    Ok(())
 }

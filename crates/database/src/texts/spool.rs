@@ -2,6 +2,9 @@
 //!
 //! A file has one JSON array on each line. Its writer holds a lock on it. Any process may store and
 //! delete a file that has no lock, so the next one takes over from a process that was killed.
+//!
+//! A file's name begins with the time of its first text. So the folder tells from when on texts may be
+//! missing in the database. With PostgreSQL, gateways report that time for those on other machines.
 
 use std::fs::{self, File, Permissions, TryLockError};
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -10,9 +13,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tokio::sync::OnceCell;
 use tributary_types::{AccountId, TimeMs};
 
 use super::{ReferenceKey, ReferenceText};
+use crate::sql::sql;
 use crate::{Database, Error, Result};
 
 /// Of all files together.
@@ -22,6 +27,9 @@ const FILE_BYTES: u64 = 1 << 20;
 const EXTENSION: &str = "references";
 /// A younger empty file may be one whose writer is about to lock it.
 const EMPTY_FILE_AGE_MAX: Duration = Duration::from_secs(3_600);
+const ID_FILE: &str = "spool-id";
+/// A folder whose gateways have been silent for so long counts as lost.
+const SILENCE_MS_MAX: u32 = 24 * 3_600 * 1_000;
 
 /// `account`, `other` if it differs, the reference, the time and the text.
 type Line<T> = (AccountId, Option<AccountId>, u128, u64, T);
@@ -29,6 +37,7 @@ type Line<T> = (AccountId, Option<AccountId>, u128, u64, T);
 pub struct Spool {
     database: Database,
     state: Mutex<State>,
+    id: OnceCell<String>,
 }
 
 #[derive(Default)]
@@ -40,7 +49,7 @@ struct State {
 
 impl Spool {
     pub fn new(database: Database) -> Self {
-        Self { database, state: Mutex::default() }
+        Self { database, state: Mutex::default(), id: OnceCell::new() }
     }
 
     /// The size of the files that wait.
@@ -50,6 +59,7 @@ impl Spool {
 
     /// After this the texts survive the end of the process. It does not wait for the disk.
     pub fn append(&self, texts: &[ReferenceText]) -> io::Result<()> {
+        let Some(first) = texts.first() else { return Ok(()) };
         let mut lines = Vec::new();
         for ReferenceText { key, text, sent } in texts {
             let other = (key.other != key.account).then_some(key.other);
@@ -65,7 +75,7 @@ impl Spool {
         // After a failed write the file stays closed, so only its last line can be cut off.
         let (mut file, size) = match state.open.take() {
             Some(open) => open,
-            None => (self.create_file()?, 0),
+            None => (self.create_file(first.sent)?, 0),
         };
         file.write_all(&lines)?;
         state.bytes += length;
@@ -99,9 +109,54 @@ impl Spool {
         result
     }
 
-    fn create_file(&self) -> io::Result<File> {
+    /// The time from which on texts may still wait, in this folder or another. `None` if none can.
+    pub async fn waiting_since(&self) -> Result<Option<TimeMs>> {
+        let here = self.oldest_file().await?;
+        if !self.database.is_postgres() {
+            return Ok(here);
+        }
+        let id = self.id().await?;
+        let query = sql!("SELECT stored_until FROM spools WHERE id <> ? ORDER BY 1 LIMIT 1", id);
+        let row = self.database.row(query).await?;
+        let elsewhere = row.map(|row| row.get::<TimeMs>(0)).transpose()?;
+        Ok(here.into_iter().chain(elsewhere).min())
+    }
+
+    /// Tells gateways with other folders how far the texts of this one are stored.
+    pub async fn report(&self, now: TimeMs) -> Result<()> {
+        let database = &self.database;
+        if !database.is_postgres() {
+            return Ok(());
+        }
+        let (id, until) = (self.id().await?, self.oldest_file().await?.unwrap_or(now));
+        let report =
+            sql!("INSERT INTO spools VALUES (?, ?,", id, until).and(database.clock()).and(sql!(
+                ") ON CONFLICT (id) DO UPDATE \
+             SET stored_until = excluded.stored_until, reported = excluded.reported"
+            ));
+        database.execute(report).await?;
+        let forget = sql!("DELETE FROM spools WHERE reported + ? <", SILENCE_MS_MAX);
+        database.execute(forget.and(database.clock())).await.map(drop)
+    }
+
+    async fn oldest_file(&self) -> Result<Option<TimeMs>> {
+        let files = Self::on_disk(self.database.folder(), list).await?;
+        Ok(files.iter().map(|it| time_in_name(&it.0).unwrap_or_default()).min())
+    }
+
+    async fn id(&self) -> Result<&String> {
+        let read = || async {
+            let (folder, path) = (self.database.folder(), self.database.folder().join(ID_FILE));
+            self.database.create_folder()?;
+            crate::folder::create_file(&path, folder)?;
+            Self::on_disk(&path, read_or_create_id).await
+        };
+        self.id.get_or_try_init(read).await
+    }
+
+    fn create_file(&self, time: TimeMs) -> io::Result<File> {
         self.database.create_folder().map_err(io::Error::other)?;
-        let name = format!("{:032x}.{EXTENSION}", rand::random::<u128>());
+        let name = format!("{:015}-{:032x}.{EXTENSION}", time.get(), rand::random::<u128>());
         let file = File::create_new(self.database.folder().join(name))?;
         // The folder is private. Its owner must be able to read what a command of root has left.
         file.set_permissions(Permissions::from_mode(0o644))?;
@@ -126,7 +181,22 @@ impl Spool {
     }
 }
 
-/// Each with its size.
+fn read_or_create_id(path: &Path) -> io::Result<String> {
+    let mut file = File::options().read(true).append(true).open(path)?;
+    file.lock()?;
+    let mut id = io::read_to_string(&file)?;
+    if id.is_empty() {
+        id = format!("{:032x}", rand::random::<u128>());
+        file.write_all(id.as_bytes())?;
+    }
+    Ok(id)
+}
+
+fn time_in_name(path: &Path) -> Option<TimeMs> {
+    path.file_name()?.to_str()?.split_once('-')?.0.parse().ok().map(TimeMs::new)
+}
+
+/// Each with its size, oldest first.
 fn list(folder: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder)? {
@@ -142,6 +212,7 @@ fn list(folder: &Path) -> io::Result<Vec<(PathBuf, u64)>> {
             files.push((path, facts.len()));
         }
     }
+    files.sort_unstable();
     Ok(files)
 }
 

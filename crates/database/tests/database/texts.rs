@@ -7,8 +7,9 @@ use tributary_database::texts::Execution::{Executed, NotExecuted, Repeated};
 use tributary_database::texts::{
     Attachment, Execution, Metadata, ReferenceText, Spool, Subject, TextChanges, Texts,
 };
+use tributary_database::withdrawals::{WithdrawalContent, WithdrawalRow};
 use tributary_types::{
-    AccountClass, AccountId, Amount, InstitutionId, PaymentId, Reference, Slot, TimeMs,
+    AccountClass, AccountId, Amount, AssetId, InstitutionId, PaymentId, Reference, Slot, TimeMs,
 };
 
 const DAY_MS: u64 = 24 * 3_600_000;
@@ -76,6 +77,7 @@ fn the_right_texts_count_and_erased_ones_stay_erased() {
         erasure_of_a_payment(&db).await;
         erasure_of_a_customer(&db).await;
         files_of_a_killed_process(&db).await;
+        retention(&db).await;
     });
 }
 
@@ -157,6 +159,7 @@ async fn files_of_a_killed_process(db: &Database) {
     killed.append(&[long(&it, 1)]).unwrap();
     next.drain().await.unwrap();
     assert_eq!(read(db, it).await, Texts::default(), "its writer still has the file");
+    assert_eq!(next.waiting_since().await, Ok(Some(TimeMs::new(1))));
     drop(killed);
     let mut files = std::fs::read_dir(db.folder()).unwrap().map(|it| it.unwrap().path());
     let path = files.find(|it| it.extension().is_some_and(|it| it == "references")).unwrap();
@@ -173,4 +176,40 @@ async fn files_of_a_killed_process(db: &Database) {
     next.drain().await.unwrap();
     assert_eq!(read(db, it).await.reference_text.as_deref(), Some("long\0text"));
     assert_eq!(next.bytes(), 0);
+    next.report(TimeMs::new(2)).await.unwrap();
+    assert_eq!(next.waiting_since().await, Ok(None));
+}
+
+async fn retention(db: &Database) {
+    let [old, erased, withdrawn, reused] = [(); 4].map(|()| subject("dan", "shop"));
+    let mut all = vec![old, erased, withdrawn, reused];
+    for it in &all {
+        report(db, attach(db, *it, "aged").await, Executed).await;
+    }
+    all.extend((0..2_100).map(|_| subject("dan", "shop")));
+    db.store_references(all.iter().map(|it| long(it, 1)).collect()).await.unwrap();
+    db.erase_payment_texts(erased.id, &[]).await.unwrap();
+    let Subject { payer, amount, reference, .. } = withdrawn;
+    let content = WithdrawalContent { amount, asset: AssetId::new(1), reference };
+    db.add_withdrawal("w", payer, content, TimeMs::new(1), false).await.unwrap();
+    let row = db.withdrawal("w").await.unwrap().unwrap();
+    let booked = WithdrawalRow { payment: Some(withdrawn.id), ..row.clone() };
+    assert!(db.update_withdrawal(&row, &booked).await.unwrap());
+
+    let cut = db.now().await.unwrap();
+    while db.now().await.unwrap() <= cut {}
+    let young = Subject { id: id(cut.get() + 1), ..reused };
+    attach(db, young, "young").await;
+    db.store_references(vec![long(&young, 2), long(&young, 3)]).await.unwrap();
+    db.prune_texts(cut).await.unwrap();
+
+    attach(db, erased, "aged").await;
+    db.store_references(vec![long(&erased, 4)]).await.unwrap();
+    for (it, texts) in all.iter().zip(db.texts(&all).await.unwrap()) {
+        assert_eq!(texts.reference_text.is_some(), [withdrawn, reused].contains(it));
+        assert_eq!(texts.description.is_some(), *it == withdrawn);
+        assert_eq!(texts.is_erased, *it == erased);
+    }
+    assert_eq!(described(db, young).await, "young");
+    assert_eq!((found(db, "aged").await, found(db, "young").await), (1, 1));
 }

@@ -118,13 +118,5 @@ fn check_webhook(receiver: &Receiver, events: &[Value], books: &Books) {
         chains
     };
     assert_eq!(by_chain(&firsts), by_chain(events));
-    let mut payments = final_payments(&firsts);
-    for payment in &mut payments {
-        // Such a payment does not wait for the database, so its event can come before its text.
-        let sent = &books[id(payment)].texts;
-        if sent["description"].is_null() && payment["reference_text"].is_null() {
-            payment["reference_text"] = sent["reference"].clone();
-        }
-    }
-    check_payments(&payments, books);
+    check_payments(&final_payments(&firsts), books);
 }

@@ -1,15 +1,17 @@
-//! No text is lost when gateways and PostgreSQL are killed.
+//! No text is lost when gateways and PostgreSQL are killed, and no plain payment waits for them.
 
 use std::io::Write as _;
 use std::time::Duration;
 
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::{Value, json};
 use tributary_client::{new_payment_id, wall_clock};
 use tributary_testnet::Postgres;
 
 use super::{Api, attached, event_of, is_on_disk, order, payment, read, reference, shown, with};
 use crate::cluster::{Cluster, SMALL, wait_until};
+use crate::http::webhooks::{LOOPBACK, Receiver};
 
 const LIMIT: Duration = Duration::from_secs(120);
 
@@ -46,6 +48,92 @@ fn texts_survive_kills_of_gateway_and_postgres() {
 
     let api = a_gateway_dies_before_the_outcome(api, &cluster, &postgres);
     the_sweep_keeps_what_has_executed(&api, &mut cluster, &postgres, &before);
+}
+
+#[test]
+fn plain_payments_need_no_database_and_late_texts_are_marked() {
+    let cluster = Cluster::up(SMALL);
+    let Some(postgres) = cluster.use_postgres() else { return };
+    cluster.open_market();
+    let api = Api::start(&cluster, LOOPBACK);
+    // A reply that waited for the database would have more texts while that answers.
+    pay_plainly(&api, "answering");
+    let hanging = Hanging::new(&postgres);
+    pay_plainly(&api, "hanging");
+    drop(hanging);
+    another_machine_has_the_text(&api, &cluster, &postgres);
+}
+
+/// PostgreSQL's processes are stopped, and their connections stay open.
+struct Hanging(Vec<Pid>);
+
+impl Hanging {
+    fn new(postgres: &Postgres) -> Self {
+        let all = postgres.query(
+            "SELECT split_part(pg_read_file('postmaster.pid'), chr(10), 1)::int \
+             UNION ALL SELECT pid FROM pg_stat_activity WHERE pid <> pg_backend_pid()",
+        );
+        let all = all.lines().map(|it| Pid::from_raw(it.parse().unwrap()));
+        // A connection may have ended since the query.
+        let hanging = Self(all.filter(|it| kill(*it, Signal::SIGSTOP).is_ok()).collect());
+        assert!(hanging.0.len() > 1);
+        hanging
+    }
+}
+
+impl Drop for Hanging {
+    fn drop(&mut self) {
+        for error in self.0.iter().filter_map(|it| kill(*it, Signal::SIGCONT).err()) {
+            eprintln!("cannot continue a process of PostgreSQL: {error}");
+        }
+    }
+}
+
+fn pay_plainly(api: &Api, word: &str) {
+    let twice = |path: &str, body: &Value, texts: &Value| {
+        let post = || api.post(path, &format!("{word} {path}"), body).is(201, texts);
+        let id = post().field("id");
+        post().is(201, &json!({"id": id, "replayed": true}));
+        id
+    };
+    let own = json!({"reference_text": reference(word), "texts_missing": null});
+    let long = with(payment(9), &json!({"reference": reference(word)}));
+    let paid = twice("/v1/payments", &long, &own);
+    let hold = twice("/v1/holds", &with(long, &json!({"seconds": 600})), &own);
+    let inherited = json!({"reference_text": null, "texts_missing": true});
+    let part = json!({"amount": "1", "currency": "GBP"});
+    twice(&format!("/v1/holds/{hold}/captures"), &part, &inherited);
+    twice("/v1/refunds", &with(part, &json!({"payment": paid})), &inherited);
+}
+
+fn another_machine_has_the_text(api: &Api, cluster: &Cluster, postgres: &Postgres) {
+    let receiver = Receiver::start();
+    let webhook = json!({"url": receiver.url, "merchant": "platform"});
+    wait_until("the database answers", LIMIT, || api.get("/v1/webhooks").status == 200);
+    api.post("/v1/webhooks", "", &webhook).is(201, &json!({}));
+    let fee = with(payment(1), &json!({"payee": "platform"}));
+    api.pay("fee", &fee).is(201, &json!({}));
+    // So this gateway has the webhook's lease.
+    receiver.taken(1);
+
+    let settings = format!("url = '{}'\nfolder = '{}/other'", postgres.url(), cluster.dir());
+    std::fs::write(cluster.path().join("database.toml"), settings).unwrap();
+    let other = Api::start(cluster, LOOPBACK);
+    other.get("/v1/customers/ann").is(200, &json!({}));
+    wait_until("both report", LIMIT, || postgres.query("SELECT count(*) FROM spools") == "2");
+    postgres.kill();
+    let long = with(fee, &json!({"reference": reference("far")}));
+    let id = other.pay("far", &long).is(201, &json!({})).field("id");
+    drop(other);
+    postgres.start();
+
+    let delivered = || receiver.taken(1).into_iter().find(|it| it["data"]["id"] == id);
+    wait_until("the webhook goes on", LIMIT, || delivered().is_some());
+    assert_eq!(delivered().unwrap()["data"]["texts_missing"], true);
+    read(api, &id).is(200, &json!({"reference_text": null, "texts_missing": true}));
+    let _back = Api::start(cluster, LOOPBACK);
+    wait_until("the text comes", LIMIT, || read(api, &id).json["texts_missing"].is_null());
+    read(api, &id).is(200, &json!({"reference_text": reference("far")}));
 }
 
 fn count(postgres: &Postgres, condition: &str) -> u32 {
