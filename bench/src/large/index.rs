@@ -31,9 +31,13 @@ const SAMPLES: u64 = 20;
 /// Changes a filter so that it looks for something like this payment.
 type Search = fn(&mut Filter, &Entry);
 
-const SEARCHES: [(&str, Search); 10] = [
+const SEARCHES: [(&str, Search); 12] = [
     ("newest", |_, _| {}),
     ("reference", |it, like| it.references = vec![like.payment.reference]),
+    ("reference as shown", |it, like| {
+        let as_sent = Reference(like.payment.id.to_be_bytes());
+        it.references = vec![as_sent, like.payment.reference];
+    }),
     ("customer", |it, like| it.customer = Some(like.payment.debit)),
     ("merchant", |it, like| it.merchant = Some(like.payment.credit)),
     ("merchant long ago", |it, like| {
@@ -50,6 +54,10 @@ const SEARCHES: [(&str, Search); 10] = [
     ("no such combination", |it, like| {
         (it.kind, it.status, it.before) =
             (Some(PaymentKind::Redeem), Some(Status::Refused), Some(like.time));
+    }),
+    ("two frequent terms that never meet", |it, like| {
+        (it.kind, it.status, it.before) =
+            (Some(PaymentKind::Refund), Some(Status::Refused), Some(like.time));
     }),
 ];
 

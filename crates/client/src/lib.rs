@@ -202,6 +202,8 @@ pub use read::money::{AmountText, AmountTextError, Money};
 pub use read::payable::PayableMerchant;
 pub use read::payment_list::{InvalidCursor, PaymentCursor, PaymentPage};
 pub use read::proofs::{verify_balance, verify_outcome};
+#[doc(hidden)]
+pub use read::searched_blocks::SearchedBlocks;
 pub use read::totals::{MerchantFunds, MerchantTotals, MovementSums, Unsettled};
 pub use records::RecordPage;
 pub use tributary_decisions::sdk::headroom::{HEADROOM_WAIT, OnNoHeadroom};

@@ -16,6 +16,7 @@ mod append;
 mod changes;
 mod remove;
 
+mod candidates;
 mod list;
 mod lookup;
 

@@ -4,11 +4,14 @@
 mod follower;
 mod reader;
 
+mod blocks;
 mod hold_status;
 mod list;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use tokio::time::timeout;
 use tributary_client::{
     Access, AskError, ChainId, Client, HistoryEntry, Link, OutcomeCode, Payment,
 };
@@ -19,6 +22,9 @@ use tributary_database::index::{
 
 pub use follower::{Follower, Step};
 pub use list::{ListCursor, ListPage, references_of};
+
+/// For a reply that the ledger can also give without the index.
+const INDEX_WAIT_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub struct Index {
@@ -145,6 +151,20 @@ async fn complete_entries_of(
         return Err(AskError::Refused(reason.to_owned()));
     }
     Ok(entries)
+}
+
+/// For a read without which the reply must neither fail nor wait long.
+async fn if_in_time<T>(
+    what: &str,
+    wait: Duration,
+    read: impl Future<Output = Result<Option<T>, IndexError>>,
+) -> Option<T> {
+    match timeout(wait, Box::pin(read)).await {
+        Ok(Ok(found)) => return found,
+        Ok(Err(error)) => tracing::debug!("cannot read {what}: {error}"),
+        Err(_) => tracing::debug!("cannot read {what} within {wait:?}"),
+    }
+    None
 }
 
 /// Names the events that a client reads.

@@ -208,7 +208,10 @@ async fn from_ledger(
                 || filter.references.contains(&entry.payment.reference))
     };
     let (client, cursor) = (caller.client(), parse_cursor::<PaymentCursor>(cursor)?);
-    let page = client.payment_page(account, cursor.as_ref(), &period, limit, &is_wanted).await?;
+    let searched = caller.api.index().blocks_with(account, &filter.references).await;
+    let (cursor, searched) = (cursor.as_ref(), searched.as_ref());
+    let page =
+        client.payment_page_skipping(account, cursor, &period, limit, &is_wanted, searched).await?;
     let mut rows = Box::pin(PresentPayment::list(&client, page.entries)).await?;
     rows.retain(|row| has_status(row.outcome));
     let mut data = Vec::new();

@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tributary_client::new_payment_id;
+use tributary_database::Database;
 
-use super::{Api, market, new_key, payment, with};
+use super::{Api, Reply, market, new_key, payment, with};
 use crate::backup::Vault;
 use crate::cluster::{Cluster, SMALL, wait_until};
 
@@ -177,20 +179,78 @@ fn check_holds(api: &Api, without_index: &Api) {
 }
 
 #[test]
-fn the_index_follows_a_restore_and_a_move_and_another_gateway_takes_it_over() {
+fn a_merchants_reference_is_found_before_within_and_after_what_the_index_covers() {
+    let cluster = Cluster::up(SMALL);
+    cluster.open_market();
+    cluster.says("pay issuer ann 600.00", 0, &[]);
+    // No gateway gets the lease, so only commands write the index.
+    let database = Database::of_directory(cluster.path()).unwrap();
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    assert!(runtime.block_on(database.lease("index", "test", 10 * WAIT)).unwrap());
+    let (api, without) = (Api::start(&cluster, &[]), Api::start(&cluster, &["--no-index"]));
+    let pay_others = |count: usize| {
+        let all = (0..count).map(|_| with(payment(1), &json!({"id": new_payment_id()})));
+        api.pay("", &all.collect::<Value>()).is(207, &json!({}));
+    };
+    let pay_order = |amount: u64| {
+        let body = with(payment(amount), &json!({"reference": ORDER}));
+        api.pay(&amount.to_string(), &body).is(201, &json!({}));
+        pay_others(120);
+    };
+    pay_order(2);
+    pay_order(3);
+    let list = format!("/v1/payments?merchant=shop&reference={ORDER}");
+    let since = api.get(&list).json["data"][0]["time"].as_str().unwrap().to_owned();
+    // The ledger searches fewer entries for one page.
+    (0..10).for_each(|_| pay_others(5_000));
+    pay_order(4);
+    // The payout waits for settled money, and enters the history in a later block.
+    cluster.run(&["merchants", "--settled"]);
+    let back = json!({"kind": "payout", "payer": "shop", "payee": "ann", "reference": ORDER});
+    wait_until("the payout", WAIT, || api.pay("back", &with(payment(1), &back)).status == 201);
+    pay_others(1_200);
+    cluster.run(&["index", "rebuild", "--from", &since]);
+    pay_order(5);
+
+    let data = |page: &Reply| page.json["data"].as_array().unwrap().clone();
+    let all = data(&api.get(&list).is(200, &json!({"next": null, "index": null})));
+    assert_eq!(amounts(&all), [5, 1, 4, 3, 2]);
+    let scanned = without.get(&list);
+    assert_eq!(amounts(&data(&scanned)), [5, 1, 4]);
+    assert_eq!(data(&api.get(&scanned.field("next"))), all[3..]);
+    let mut next = format!("{list}&limit=1");
+    for (gateway, amount) in [(&api, 5), (&without, 1), (&api, 4), (&api, 3)] {
+        let page = gateway.get(&next);
+        assert_eq!(amounts(&data(&page)), [amount]);
+        next = page.field("next");
+    }
+    assert_eq!(amounts(&data(&without.get(&next))), [2]);
+}
+
+#[test]
+fn on_sqlite_the_index_follows_a_restore_and_a_move_and_another_gateway_takes_it_over() {
+    check_restore_and_move(&Cluster::up(SMALL));
+}
+
+#[test]
+fn on_postgres_the_index_follows_a_restore_and_a_move_and_another_gateway_takes_it_over() {
     let cluster = Cluster::up(SMALL);
     let Some(_postgres) = cluster.use_postgres() else { return };
+    check_restore_and_move(&cluster);
+}
+
+fn check_restore_and_move(cluster: &Cluster) {
     cluster.open_market();
-    let (first, vault) = (Api::start(&cluster, &[]), Vault::new(&cluster));
+    let (first, vault) = (Api::start(cluster, &[]), Vault::new(cluster));
     let held = hold(&first, 700, 3_600);
-    let backup = vault.create(&cluster);
+    let backup = vault.create(cluster);
     capture(&first, &held, 699);
     await_list(&first, "holds?state=captured", &[700]);
-    let api = Api::start(&cluster, &[]);
+    let api = Api::start(cluster, &[]);
     drop(first);
 
     cluster.stop();
-    vault.restore_over(&cluster, &backup);
+    vault.restore_over(cluster, &backup);
     cluster.start(&[]);
     await_list(&api, "holds?state=open", &[700]);
     await_list(&api, "payments?status=all", &[700, 10_000]);

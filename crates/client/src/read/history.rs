@@ -90,6 +90,7 @@ impl Client {
 }
 
 /// Pages of [`Client::history`].
+#[derive(Clone)]
 pub struct HistoryPages {
     client: Client,
     chain: ChainId,

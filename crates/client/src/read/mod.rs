@@ -20,4 +20,5 @@ pub(crate) mod event_cursor;
 pub(crate) mod money;
 pub(crate) mod payable;
 pub(crate) mod registry;
+pub(crate) mod searched_blocks;
 pub(crate) mod totals;

@@ -17,9 +17,12 @@ use tributary_wire::query::{HistoryEntry, PAGE_ENTRIES_MAX};
 
 use crate::connect::client::Client;
 use crate::errors::AskError;
+use crate::read::searched_blocks::SearchedBlocks;
 
 /// After so many entries that were not wanted, a page ends early.
 const SKIPPED_MAX: usize = 50_000;
+/// The first read after skipped blocks is short, because another skip usually follows.
+const ENTRIES_AFTER_SKIP: u32 = 16;
 /// More chains than a cluster can have.
 pub(crate) const CURSOR_CHAINS_MAX: usize = 1_024;
 
@@ -64,6 +67,8 @@ struct Part {
     pages: crate::HistoryPages,
     /// Read and not returned. Empty at the end of the history.
     ahead: VecDeque<HistoryEntry>,
+    /// Where it has last tried to skip to. Each place is tried once.
+    last_skip: Option<HistoryEnd>,
 }
 
 /// # Lists of payments
@@ -83,12 +88,33 @@ impl Client {
         count: usize,
         is_wanted: &(impl Fn(&HistoryEntry) -> bool + Sync),
     ) -> Result<PaymentPage, AskError> {
+        self.payment_page_skipping(account, cursor, period, count, is_wanted, None).await
+    }
+
+    /// As [`Client::payment_page`], but skips the blocks in which a search has found nothing wanted.
+    ///
+    /// # Errors
+    /// As [`Client::payment_page`].
+    #[doc(hidden)]
+    pub async fn payment_page_skipping(
+        &self,
+        account: AccountId,
+        cursor: Option<&PaymentCursor>,
+        period: &Range<TimeMs>,
+        count: usize,
+        is_wanted: &(impl Fn(&HistoryEntry) -> bool + Sync),
+        searched: Option<&SearchedBlocks>,
+    ) -> Result<PaymentPage, AskError> {
         self.following(|client| async move {
             let first = cursor.and_then(|cursor| cursor.starts.first()).map(|start| start.0);
             let (chain, client) = (first.unwrap_or(client.chain_of(account)), &client);
             let read = |epochs: Arc<Epochs>| async move {
                 cursor.map_or(Ok(()), |cursor| cursor.check(&epochs))?;
-                client.read_page(account, (cursor, &epochs), period, count, is_wanted).await
+                // After a restore, other blocks have the heights of the lost ones.
+                let searched = searched.filter(|it| it.until.check(&epochs).is_ok());
+                client
+                    .read_page(account, (cursor, &epochs), period, count, is_wanted, searched)
+                    .await
             };
             client.within_epochs(chain, read).await
         })
@@ -102,6 +128,7 @@ impl Client {
         period: &Range<TimeMs>,
         count: usize,
         is_wanted: &(impl Fn(&HistoryEntry) -> bool + Sync),
+        searched: Option<&SearchedBlocks>,
     ) -> Result<PaymentPage, AskError> {
         let first_read = u32::try_from(count).unwrap_or(u32::MAX).saturating_add(1);
         let mut parts = self.open_parts(account, cursor, period, first_read).await?;
@@ -114,7 +141,7 @@ impl Client {
                 let next = parts.iter().map(|part| (part.chain, part.start)).collect();
                 return Ok(PaymentPage { entries, next: Some(PaymentCursor::new(next, epochs)) });
             }
-            match part.take().await?.filter(|it| it.time < period.end && is_wanted(it)) {
+            match part.take(searched).await?.filter(|it| it.time < period.end && is_wanted(it)) {
                 Some(entry) => entries.push((part.chain, entry)),
                 None => skipped += 1,
             }
@@ -152,7 +179,7 @@ impl Client {
             }
             if let Some(first) = ahead.front() {
                 let start = start.unwrap_or(Start::At(first.position));
-                parts.push(Part { chain, start, pages, ahead });
+                parts.push(Part { chain, start, pages, ahead, last_skip: None });
             }
         }
         Ok(parts)
@@ -160,13 +187,36 @@ impl Client {
 }
 
 impl Part {
-    async fn take(&mut self) -> Result<Option<HistoryEntry>, AskError> {
+    async fn take(
+        &mut self,
+        searched: Option<&SearchedBlocks>,
+    ) -> Result<Option<HistoryEntry>, AskError> {
         let Some(entry) = self.ahead.pop_front() else { return Ok(None) };
         self.start = Start::Before(entry.position);
         if self.ahead.is_empty() {
-            self.ahead = self.pages.next().await?.unwrap_or_default().into();
+            let skip = searched.and_then(|it| it.skip_after(self.chain, &entry));
+            self.ahead = self.read_after(entry.position, skip).await?.into();
         }
         Ok(Some(entry))
+    }
+
+    async fn read_after(
+        &mut self,
+        last: Position,
+        skip: Option<HistoryEnd>,
+    ) -> Result<Vec<HistoryEntry>, AskError> {
+        if let Some(end) = skip
+            && self.last_skip.replace(end) != skip
+        {
+            let mut pages = self.pages.clone().ending(end);
+            let page = pages.page(ENTRIES_AFTER_SKIP).await?.unwrap_or_default();
+            // A node without marks can begin later, even among the entries that are read already.
+            if page.first().is_none_or(|it| it.position.height() < last.height()) {
+                self.pages = pages;
+                return Ok(page);
+            }
+        }
+        Ok(self.pages.next().await?.unwrap_or_default())
     }
 }
 

@@ -33,7 +33,7 @@ pub struct Entry {
     pub outcome: OutcomeCode,
     /// For a capture, its further legs and a void: their hold.
     pub hold: Option<PaymentId>,
-    /// It is the end of a pending payment. Only a restore reads it.
+    /// It is the end of a pending payment. Lists show that payment instead.
     pub(super) is_decision: bool,
     captured: Amount,
     pub(super) end: Option<HoldEnd>,

@@ -24,6 +24,8 @@ pub struct Filter {
     pub before: Option<TimeMs>,
     /// The reader is `merchant`. A payee does not learn of a payment that is refused at once.
     pub is_for_merchant: bool,
+    /// With `references`: also the events that have decided a merchant's pending payments.
+    pub has_decisions: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -75,7 +77,7 @@ impl Filter {
             && self.merchant != Some(payment.debit);
         has_status
             && !is_withheld
-            && !entry.is_decision
+            && (self.has_decisions || !entry.is_decision)
             && self.customer.is_none_or(is_party)
             && self.merchant.is_none_or(is_party)
             && self.kind.is_none_or(|kind| kind == payment.kind)
@@ -87,24 +89,34 @@ impl Filter {
             && self.before.is_none_or(|before| entry.time < before)
     }
 
-    /// The hashes of its rarest term. Each match has one of them. `None` stands for all entries.
-    pub(super) fn hashes(&self) -> Vec<Option<i64>> {
-        if !self.references.is_empty() {
-            return self.references.iter().copied().map(reference_hash).collect();
+    /// Each match has one hash of each condition. `None` stands for all entries. The condition that
+    /// is usually the rarest comes first.
+    pub(super) fn conditions(&self) -> Vec<Vec<Option<i64>>> {
+        let references: Vec<_> = self.references.iter().copied().map(reference_hash).collect();
+        let mut all = if references.is_empty() { Vec::new() } else { vec![references] };
+        if self.has_decisions {
+            return all;
         }
-        let class = rare_classes(self.hold_state, self.status, self.kind).next();
-        vec![match (self.customer, class) {
-            (Some(customer), _) => Some(Class::Any.hash(Some(customer))),
-            (None, Some(class)) => Some(class.hash(self.merchant)),
-            (None, None) => self.merchant.map(|merchant| Class::Any.hash(Some(merchant))),
-        }]
+        // A hold has this status in every state.
+        let status = self.status.filter(|it| *it != Status::Held || self.hold_state.is_none());
+        let mut classes: Vec<_> = rare_classes(self.hold_state, status, self.kind).collect();
+        if classes.is_empty() && self.merchant.is_some() {
+            classes.push(Class::Any);
+        }
+        all.extend(self.customer.map(|it| vec![Some(Class::Any.hash(Some(it)))]));
+        all.extend(classes.into_iter().map(|it| vec![Some(it.hash(self.merchant))]));
+        all
     }
 }
 
 /// The rows of `index_terms` for the entry with this number.
 pub(super) fn terms(number: i64, entry: &Entry) -> Vec<(i64, i64)> {
+    let row = |hash: i64| (first_term(number) | hash, number);
     if entry.is_decision {
-        return Vec::new();
+        // A refund that has waited enters its merchant's history in the block of this event.
+        let is_merchants = entry.payment.debit.class() == AccountClass::Hf;
+        let hash = is_merchants.then_some(entry.payment.reference).and_then(reference_hash);
+        return hash.into_iter().map(row).collect();
     }
     let (payment, hold) = (&entry.payment, entry.hold_status().map(|it| it.state));
     let parties = [payment.debit, payment.credit].into_iter();
@@ -117,7 +129,7 @@ pub(super) fn terms(number: i64, entry: &Entry) -> Vec<(i64, i64)> {
     }
     hashes.sort_unstable();
     hashes.dedup();
-    hashes.into_iter().map(|hash| (first_term(number) | hash, number)).collect()
+    hashes.into_iter().map(row).collect()
 }
 
 fn rare_classes(

@@ -1,27 +1,62 @@
 //! One page of a list, newest first. Its work has a limit, so a page can be short or empty.
+//!
+//! In a large index, most of the time goes into reading scattered entries from the disk. So a page
+//! first finds numbers, and then reads only as many of their entries as it still lacks.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use tributary_types::TimeMs;
 
-use super::{Entry, Filter, Progress, SEGMENT_BITS, SPAN_BITS, first_term, one_of};
+use super::{Entry, Filter, Progress, SEGMENT_BITS, SPAN_BITS, one_of};
 use crate::sql::{Sql, sql};
 use crate::{Database, Result};
 
-/// A page reads no further once it has looked at this many entries.
-const PAGE_ENTRIES_READ_MAX: usize = 2_000;
+/// A page reads no further once this many entries have not matched.
+const PAGE_MISSES_MAX: usize = 1_000;
+/// About 32 consecutive entries share a leaf of the table, and so one read from the disk.
+const LEAF_BITS: u32 = 5;
+const PAGE_LEAVES_MAX: usize = 256;
+const STATEMENT_ENTRIES_MAX: usize = 512;
 /// The segments that each read of a page searches: in all 110 million events. A frequent term fills
 /// the page from the first few.
 const READ_SEGMENTS: [i64; 5] = [4, 32, 128, 128, 128];
-/// Each read after the first takes at least this many entries.
-const FURTHER_ENTRIES_MIN: usize = 500;
+/// Each read after the first takes at least this many numbers.
+const FURTHER_NUMBERS_MIN: usize = 500;
 
 #[derive(Debug, Clone, Default)]
 pub struct Found {
     pub entries: Vec<Entry>,
     /// The next page has the numbers below this.
     pub next: Option<i64>,
+}
+
+/// A page that is being filled, and its work so far.
+struct Page {
+    entries: Vec<Entry>,
+    limit: usize,
+    misses: usize,
+    leaves: usize,
+}
+
+impl Page {
+    const fn may_read(&self) -> bool {
+        self.misses < PAGE_MISSES_MAX && self.leaves < PAGE_LEAVES_MAX
+    }
+
+    /// Takes the numbers to read next from the end. One match beyond the limit tells that a further
+    /// page follows. The more entries have not matched, the more it takes.
+    fn take_numbers(&mut self, numbers: &mut Vec<i64>) -> Vec<i64> {
+        let lacking = (self.limit - self.entries.len()).saturating_add(1);
+        let wanted = lacking.max(self.misses).min(STATEMENT_ENTRIES_MAX);
+        let mut start = numbers.len();
+        let leaves = numbers[start.saturating_sub(wanted)..]
+            .chunk_by(|one, next| one >> LEAF_BITS == next >> LEAF_BITS);
+        for leaf in leaves.rev().take(PAGE_LEAVES_MAX - self.leaves) {
+            start -= leaf.len();
+            self.leaves += 1;
+        }
+        numbers.split_off(start)
+    }
 }
 
 impl Database {
@@ -34,24 +69,44 @@ impl Database {
     ) -> Result<Found> {
         let mut left = self.numbers_of_period(progress, filter.from, filter.before).await?;
         left.end = left.end.min(below.unwrap_or(i64::MAX));
-        let (mut entries, mut read, mut count) = (Vec::new(), 0, limit.saturating_add(1));
+        let mut page = Page { entries: Vec::new(), limit, misses: 0, leaves: 0 };
+        let mut count = limit.saturating_add(1);
         for segments in READ_SEGMENTS {
-            if left.is_empty() || read >= PAGE_ENTRIES_READ_MAX {
+            if left.is_empty() || !page.may_read() {
                 break;
             }
             let start = (((left.end - 1) >> SEGMENT_BITS) + 1 - segments) << SEGMENT_BITS;
-            let (candidates, searched) =
-                self.candidates(filter, left.start.max(start)..left.end, count).await?;
-            read += candidates.len();
-            for (number, entry) in candidates.into_iter().rev().filter(|it| filter.matches(&it.1)) {
-                if entries.len() == limit {
-                    return Ok(Found { entries, next: Some(number + 1) });
-                }
-                entries.push(entry);
+            let found = self.candidates(filter, &(left.start.max(start)..left.end), count).await?;
+            if let Some(number) = self.fill_page(&mut page, filter, found.numbers).await? {
+                return Ok(Found { entries: page.entries, next: Some(number + 1) });
             }
-            (left.end, count) = (searched, count.max(FURTHER_ENTRIES_MIN));
+            (left.end, count) = (found.searched, count.max(FURTHER_NUMBERS_MIN));
         }
-        Ok(Found { entries, next: (!left.is_empty()).then_some(left.end) })
+        Ok(Found { entries: page.entries, next: (!left.is_empty()).then_some(left.end) })
+    }
+
+    /// Adds the matches among ascending numbers. Returns the highest that is left for the next page.
+    async fn fill_page(
+        &self,
+        page: &mut Page,
+        filter: &Filter,
+        mut numbers: Vec<i64>,
+    ) -> Result<Option<i64>> {
+        while !numbers.is_empty() && page.may_read() {
+            let select = sql!("SELECT number, entry FROM index_payments WHERE number")
+                .and(one_of(&page.take_numbers(&mut numbers)))
+                .and(sql!("ORDER BY number DESC"));
+            for (number, entry) in self.numbered_entries(select).await? {
+                if !filter.matches(&entry) {
+                    page.misses += 1;
+                } else if page.entries.len() == page.limit {
+                    return Ok(Some(number));
+                } else {
+                    page.entries.push(entry);
+                }
+            }
+        }
+        Ok(numbers.pop())
     }
 
     /// No entry of the period has another number.
@@ -80,29 +135,6 @@ impl Database {
     async fn end_of_span(&self, select: Sql) -> Result<i64> {
         self.row(select).await?.map_or(Ok(0), |row| Ok((row.get::<i64>(0)? + 1) << SPAN_BITS))
     }
-
-    /// The newest entries that have the filter's term, and the lowest number that was searched.
-    async fn candidates(
-        &self,
-        filter: &Filter,
-        numbers: Range<i64>,
-        count: usize,
-    ) -> Result<(BTreeMap<i64, Entry>, i64)> {
-        let (mut found, mut searched) = (BTreeMap::new(), numbers.start);
-        for hash in filter.hashes() {
-            let rows = self.rows(newest(hash, &numbers, count)).await?;
-            if let Some(last) = rows.last().filter(|_| rows.len() == count) {
-                searched = searched.max(last.get(0)?);
-            }
-            for row in rows {
-                // The retention removes an entry before its terms.
-                if let Some(entry) = row.optional::<Entry>(1)? {
-                    found.insert(row.get::<i64>(0)?, entry);
-                }
-            }
-        }
-        Ok((found.split_off(&searched), searched))
-    }
 }
 
 fn last_span_before(time: TimeMs) -> Sql {
@@ -110,21 +142,4 @@ fn last_span_before(time: TimeMs) -> Sql {
         "SELECT span FROM index_spans WHERE latest < ? ORDER BY latest DESC, span DESC LIMIT 1",
         time
     )
-}
-
-/// Selects number and entry. With a hash, `numbers` must not be empty.
-pub(super) fn newest(hash: Option<i64>, numbers: &Range<i64>, count: usize) -> Sql {
-    let within = sql!("WHERE number >= ? AND number < ?", numbers.start, numbers.end);
-    let count = i64::try_from(count).unwrap_or(i64::MAX);
-    let Some(hash) = hash else {
-        let all = sql!("SELECT number, entry FROM index_payments").and(within);
-        return all.and(sql!("ORDER BY number DESC LIMIT ?", count));
-    };
-    let segments = numbers.start >> SEGMENT_BITS..=(numbers.end - 1) >> SEGMENT_BITS;
-    let terms: Vec<_> = segments.map(|it| first_term(it << SEGMENT_BITS) | hash).collect();
-    sql!("SELECT number, (SELECT entry FROM index_payments p WHERE p.number = t.number)")
-        .and(sql!("FROM index_terms t"))
-        .and(within)
-        .and(sql!("AND term").and(one_of(&terms)))
-        .and(sql!("ORDER BY term DESC, number DESC LIMIT ?", count))
 }

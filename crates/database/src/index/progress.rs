@@ -15,6 +15,9 @@ pub struct Progress {
     /// After the last event that it has.
     pub cursor: String,
     pub coverage: Coverage,
+    /// Whether all its writers have stored the terms that `Filter::has_decisions` needs.
+    #[serde(default)]
+    pub finds_decisions: bool,
     pub(super) version: i64,
     /// Lists have the numbers from `first` to before `next`.
     pub(super) first: i64,
@@ -65,6 +68,10 @@ impl Progress {
         self.origin < end && end <= self.next
     }
 
+    pub const fn is_rebuilt_since(&self, earlier: &Self) -> bool {
+        self.origin != earlier.origin
+    }
+
     /// It includes those that a restore has lost.
     pub const fn event_count(&self) -> u64 {
         self.next.abs_diff(self.first)
@@ -87,7 +94,8 @@ impl Database {
         since: TimeMs,
     ) -> Result<(), WriteError> {
         let (phase, coverage) = (Phase::Following, Coverage { since, until: since });
-        let new = Progress { phase, source, cursor, coverage, ..progress.clone() };
+        let new =
+            Progress { phase, source, cursor, coverage, finds_decisions: true, ..progress.clone() };
         self.change_index(progress, new, Vec::new()).await
     }
 

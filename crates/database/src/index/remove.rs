@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use tributary_types::{ChainId, Position, TimeMs};
 
 use super::changes::{Changes, deletions};
-use super::list::newest;
 use super::{Coverage, Entry, Phase, Progress, SPAN_BITS, WriteError, first_term};
 use crate::sql::{Sql, sql};
 use crate::{Database, Result};
@@ -15,7 +14,7 @@ use crate::{Database, Result};
 const REMOVED_ROWS_MAX: i64 = 16_384;
 const REMOVED_TERMS_MAX: i64 = 131_072;
 /// Lost entries have terms all over their segment, and each of those takes a statement.
-const REWOUND_ENTRIES_MAX: usize = 1_024;
+const REWOUND_ENTRIES_MAX: i64 = 1_024;
 const DAY_MS: u64 = 86_400_000;
 
 /// An entry goes when it is beyond either limit. A hold stays until its end is, too.
@@ -115,9 +114,14 @@ impl Database {
             // The retention may have removed lost events of holds that it has kept.
             return self.reset_index(progress, lost.from).await.map(|()| false);
         }
-        let numbers = start..lost.searched.unwrap_or(progress.next);
-        let mut entries =
-            self.numbered_entries(newest(None, &numbers, REWOUND_ENTRIES_MAX)).await?;
+        let newest = sql!(
+            "SELECT number, entry FROM index_payments WHERE number >= ? AND number < ? \
+             ORDER BY number DESC LIMIT ?",
+            start,
+            lost.searched.unwrap_or(progress.next),
+            REWOUND_ENTRIES_MAX
+        );
+        let mut entries = self.numbered_entries(newest).await?;
         let searched = entries.last().map(|it| it.0);
         entries.retain(|(_, it)| {
             lost.positions.get(&it.chain).is_some_and(|first| it.position >= *first)

@@ -158,7 +158,7 @@ fn reference(number: u64) -> Reference {
 #[test]
 fn pages_have_each_match_once_across_segments_and_late_events() {
     type Case = (fn(&mut Filter), fn(u64) -> bool);
-    let cases: [Case; 8] = [
+    let cases: [Case; 10] = [
         (|_| {}, |_| true),
         (|it| it.status = None, |n| n % 7 != 1),
         (|it| it.customer = Some(account(AccountClass::User, 4)), |n| n % 11 == 4),
@@ -174,6 +174,20 @@ fn pages_have_each_match_once_across_segments_and_late_events() {
             |n| n % 3 == 2 && n % 7 != 1,
         ),
         (|it| it.kind = Some(PaymentKind::Transfer), |n| n % 13 == 1),
+        (
+            |it| {
+                (it.references, it.kind) =
+                    (vec![reference(0), reference(1)], Some(PaymentKind::Transfer))
+            },
+            |n| n % 5 < 2 && n % 13 == 1,
+        ),
+        (
+            |it| {
+                (it.references, it.merchant) =
+                    (vec![reference(2)], Some(account(AccountClass::Hf, 2)))
+            },
+            |n| n % 15 == 2,
+        ),
         (|it| it.references = vec![reference(0), reference(1)], |n| n % 5 < 2),
         (
             |it| (it.from, it.before) = (Some(TimeMs::new(310)), Some(TimeMs::new(360))),
@@ -207,6 +221,36 @@ fn pages_have_each_match_once_across_segments_and_late_events() {
         assert!(
             index.database.indexed(&[(mixed(5).payment.debit, id(5))]).await.unwrap().is_empty()
         );
+    });
+}
+
+#[test]
+fn a_page_reads_few_scattered_entries_and_none_that_a_term_excludes() {
+    crate::on_both(async |database: Database| {
+        let mut index = Index::begin(database).await;
+        let code = |height: u64| if height % 32 == 1 { InsufficientFunds } else { Committed };
+        let events = Vec::from_iter((0..32 * 270).map(|it| event(it, 1, code(it), Amount::ZERO)));
+        index.append(&events).await;
+        let Index { database, progress } = &index;
+
+        let refused = Filter { status: Some(Status::Refused), ..Filter::default() };
+        let first = database.list_index(progress, &refused, None, 1_000).await.unwrap();
+        let second = database.list_index(progress, &refused, first.next, 1_000).await.unwrap();
+        assert_eq!((first.entries.len(), second.entries.len(), second.next), (256, 14, None));
+
+        let never = Filter { kind: Some(PaymentKind::Redeem), ..refused };
+        let only = database.list_index(progress, &never, None, 100).await.unwrap();
+        assert_eq!((only.entries.len(), only.next), (0, None));
+
+        let mut waited = [refund(9_000, AwaitingFunds), refund(9_001, Committed)];
+        for event in &mut waited {
+            event.payment.reference = reference(1);
+        }
+        index.append(&waited).await;
+        let listed = Filter { references: vec![reference(1)], ..Filter::default() };
+        assert_eq!(heights(&index.list(&listed).await), [9_000]);
+        let both = Filter { has_decisions: true, ..listed };
+        assert_eq!(heights(&index.list(&both).await), [9_000, 9_001]);
     });
 }
 

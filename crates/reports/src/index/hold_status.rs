@@ -4,16 +4,14 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use tokio::time::timeout;
 use tributary_client::{AskError, EventCursor, EventFilter, HoldReport, Link, Payment, PaymentId};
 use tributary_database::index::{Entry, ExpiryPlace, HoldStatus};
 
 use super::reader::PAGE_EVENTS;
-use super::{Index, IndexError, complete_entries_of, cursor_of};
+use super::{INDEX_WAIT_MAX, Index, IndexError, complete_entries_of, cursor_of, if_in_time};
 
 /// Each covers up to 2,048 blocks.
 const EVENT_PAGES_MAX: usize = 16;
-const INDEX_WAIT_MAX: Duration = Duration::from_secs(1);
 const EVENTS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// A hold as of a cursor.
@@ -30,10 +28,11 @@ impl Index {
         if report.is_open() {
             return report.payment.amount.checked_sub(report.remaining).map(HoldStatus::open);
         }
-        let known = if_in_time(INDEX_WAIT_MAX, self.known_to_index(&report.payment)).await;
+        let what = "the end of a hold";
+        let known = if_in_time(what, INDEX_WAIT_MAX, self.known_to_index(&report.payment)).await;
         match known {
             Some(known) if !known.hold.is_open_hold() => known.hold.hold_status(),
-            known => if_in_time(EVENTS_WAIT_MAX, self.read_to_end(report, known)).await,
+            known => if_in_time(what, EVENTS_WAIT_MAX, self.read_to_end(report, known)).await,
         }
     }
 
@@ -116,17 +115,4 @@ impl Known {
             self.hold.count(event);
         }
     }
-}
-
-/// The rest of the hold's reply must not fail or wait for this part.
-async fn if_in_time<T>(
-    wait: Duration,
-    read: impl Future<Output = Result<Option<T>, IndexError>>,
-) -> Option<T> {
-    match timeout(wait, Box::pin(read)).await {
-        Ok(Ok(found)) => return found,
-        Ok(Err(error)) => tracing::debug!("the end of a hold is not read: {error}"),
-        Err(_) => tracing::debug!("the end of a hold is not read within {wait:?}"),
-    }
-    None
 }

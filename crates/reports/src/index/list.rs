@@ -10,8 +10,9 @@ use tributary_database::texts::Subject;
 
 use super::{Index, IndexError};
 
-/// Payments with the wanted metadata that one page looks at, unless its limit is higher.
-const CANDIDATES_MIN: u32 = 500;
+/// Payments with the wanted metadata that one page looks at, unless its limit is higher. Each can
+/// take two reads from the disk.
+const CANDIDATES_MIN: u32 = 128;
 
 pub struct ListPage {
     /// Newest first. There can be few or none although more follow.
