@@ -9,7 +9,7 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 33] = [
+const LAYERS: [(&str, u8); 34] = [
     ("tributary-types", 0),
     ("tributary-files", 0),
     ("tributary-keys", 1),
@@ -27,6 +27,7 @@ const LAYERS: [(&str, u8); 33] = [
     ("tributary-database", 4),
     ("tributary-testnet", 4),
     ("tributary-host", 5),
+    ("tributary-liar", 5),
     ("tributary-client", 5),
     ("tributary-import", 6),
     ("tributary-reports", 6),
