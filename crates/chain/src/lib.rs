@@ -1,6 +1,6 @@
 //! Layer 1: the data of a chain.
 //!
-//! - Consensus orders bodies.
+//! - Consensus orders bodies. Under BFT its votes are signed, and two that conflict are evidence.
 //! - Executing a body gives a header.
 //! - A certificate proves a header to other chains and to clients.
 //! - Merkle trees prove single items under a header.
@@ -16,7 +16,10 @@ pub mod certificate;
 pub mod channel;
 pub mod charter;
 pub mod clearing;
+pub mod consensus;
+pub mod engine;
 pub mod epoch;
+pub mod evidence;
 pub mod header;
 pub mod membership;
 pub mod merkle;
@@ -36,6 +39,7 @@ pub use batch::{Batch, SealedBatch};
 pub use body::{Body, ClockReport};
 pub use certificate::{Certificate, CertificateError, ValidatorSet};
 pub use channel::{ChannelLeaf, Delivery, Evidence, Inbox, InboxError, Outbox};
+pub use engine::EngineKind;
 pub use header::Header;
 pub use merkle::{DenseTree, MerklePath};
 pub use message::{Counters, Message, Statement, StatementRow};

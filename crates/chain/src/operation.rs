@@ -194,10 +194,10 @@ impl Action {
                 | ShapeChange::AddPlacement(_)
                 | ShapeChange::EndPlacement(_),
             ) => (7, Cluster, Other),
-            Self::ChangeValidators(ChangeValidators {
-                chain,
-                order: ValidatorOrder::Change(_) | ValidatorOrder::Abort(_),
-            }) => (7, Chain(*chain), Other),
+            Self::ChangeValidators(ChangeValidators { chain, order }) => match order {
+                ValidatorOrder::Change(_) | ValidatorOrder::Abort(_) => (7, Chain(*chain), Other),
+                ValidatorOrder::Engine(_) => (8, Chain(*chain), Other),
+            },
             Self::ChangeCharter(_) | Self::ChangeClearing(_) => (8, Cluster, AllowsPayments),
             Self::Clear(_) => (8, Target::Scheme, Other),
             Self::Vote(ballot) => (8, Proposals(ballot.chain), Other),

@@ -8,6 +8,7 @@ use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, e
 use tributary_types::{ChainId, Domain, Hash, PublicKey, canonical, canonical_enum};
 
 use crate::certificate::{CertificateError, VALIDATORS_MAX, ValidatorSet, Vote, check_signers};
+use crate::engine::{EngineKind, ProposerTerm};
 use crate::epoch::EpochStep;
 
 /// Most bytes of all successions of one chain, so that they fit a delivery. With three validators
@@ -88,11 +89,14 @@ pub enum ValidatorOrder {
     Change(ValidatorChange),
     /// Ends the change that adds or removes this validator, unless its next step is decided.
     Abort(u16),
+    /// `bft` orders the switch from Raft. `raft` withdraws that order, unless it is carried out.
+    Engine(EngineKind),
 }
 
 canonical_enum!(ValidatorOrder, "validator order", {
     1 => Change(ValidatorChange),
     2 => Abort(u16),
+    3 => Engine(EngineKind),
 });
 
 /// With both parts it is a replacement: the new validator joins first.
@@ -123,10 +127,16 @@ pub enum ValidatorStep {
     Switch(Succession),
     /// The validators stay, but what they signed after a backup counts no longer.
     Epoch(EpochStep),
+    /// This is the last block that Raft orders.
+    StartBft(ProposerTerm),
+    /// Under BFT, this validator proposes from the next block on.
+    Proposer(ProposerTerm),
 }
 
 canonical_enum!(ValidatorStep, "validator step", {
     1 => Decide(u64),
     2 => Switch(Succession),
     3 => Epoch(EpochStep),
+    4 => StartBft(ProposerTerm),
+    5 => Proposer(ProposerTerm),
 });

@@ -104,8 +104,9 @@ impl Ledger {
         self.core.epochs.change().epochs.awaited = Some(restore.clone());
         let body = EpochStep::Restored(restore.clone()).into_body();
         let bytes = body.to_bytes();
-        let result = self.execute_while_awaiting(&body, Body::root_of_bytes(&bytes));
-        Ok((bytes, result))
+        let body_hash = Body::root_of_bytes(&bytes);
+        self.renew_instance(body_hash);
+        Ok((bytes, self.execute_while_awaiting(&body, body_hash)))
     }
 
     /// The restore, if this is the block that [`Ledger::execute_restore`] made of it.
@@ -143,8 +144,8 @@ impl Ledger {
         }
     }
 
-    /// Only the start of the epoch has an effect. Block time stands still. An honest leader proposes
-    /// nothing else.
+    /// Only the start of the epoch and a new proposer have an effect. Block time stands still. An
+    /// honest leader proposes nothing else.
     pub(crate) fn execute_while_awaiting(&mut self, body: &Body, body_hash: Hash) -> BlockResult {
         let height = self.header.height.next();
         if let Some(ValidatorStep::Epoch(EpochStep::Begin(start))) = &body.step
@@ -153,6 +154,9 @@ impl Ledger {
             let epochs = Epochs { begun: start.epochs.clone(), awaited: None };
             *self.core.epochs.change() = EpochState { epochs, since: height };
             self.core.joining_chains().into_iter().for_each(|it| self.core.send_epochs(it));
+            self.renew_instance(body_hash);
+        } else if let Some(step) = &body.step {
+            self.take_engine_step(step, body_hash);
         }
         let count = body.batches.iter().map(Batch::outcome_count).sum();
         let receipts = vec![Receipt::refused(OutcomeCode::WrongChain, Amount::ZERO); count];

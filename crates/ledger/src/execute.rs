@@ -21,8 +21,10 @@ pub(crate) mod payment;
 mod read_ahead;
 pub(crate) mod rules_change;
 
-use tributary_chain::{Action, Batch, Body, Delivery, Header, InboxError, Message, Operation};
-use tributary_types::{Amount, Hash, OutcomeCode, Position, Receipt};
+use tributary_chain::{
+    Action, Batch, Body, ClockReport, Delivery, Header, InboxError, Message, Operation,
+};
+use tributary_types::{Amount, Hash, OutcomeCode, Position, Receipt, TimeMs};
 
 use crate::execute::block::{Block, block_time};
 use crate::execute::movement::Movement;
@@ -66,6 +68,12 @@ impl Ledger {
         self.execute_body(body, body_root, verifier, false)
     }
 
+    /// The time of a block with these clock reports, after a block of the time `previous`.
+    #[must_use]
+    pub fn time_after(&self, previous: TimeMs, clocks: &[ClockReport]) -> TimeMs {
+        block_time(previous, clocks, &self.validators().numbers, self.parameters().time_step_ms_max)
+    }
+
     fn execute_body(
         &mut self,
         body: &Body,
@@ -76,13 +84,7 @@ impl Ledger {
         if self.epochs().awaited.is_some() {
             return self.execute_while_awaiting(body, body_root);
         }
-        let rules = &self.core.rules;
-        let time = block_time(
-            self.header.time,
-            &body.clocks,
-            &self.validators().numbers,
-            rules.parameters.time_step_ms_max,
-        );
+        let time = self.time_after(self.header.time, &body.clocks);
         let body_outcomes = body.batches.iter().map(Batch::outcome_count).sum();
         let mut block = Block::new(self.header.height.next(), time, body_outcomes);
         self.core.copy_pages(time);
@@ -104,20 +106,22 @@ impl Ledger {
         let mut validator_set = self.header.validator_set;
         if let Some(step) = &body.step {
             self.core.take_validator_step(step);
+            self.take_engine_step(step, body_root);
             validator_set = self.validator_set().hash();
         }
         self.core.announce_validators();
         let has_counted = self.core.rules.version.has_clearing;
         self.core.change_rules(&block);
         self.end_clearing(&block, has_counted);
-        let has_new_rules = !block.rules_changes.is_empty();
-        let has_new_set = validator_set != self.header.validator_set;
+        let is_reconfigured = !block.rules_changes.is_empty()
+            || validator_set != self.header.validator_set
+            || self.bft().is_some_and(|bft| bft.since == block.height);
         let height = block.height;
         let outcomes = block.into_outcomes();
         let receipts = receipts_root(&outcomes.commitment(body));
         let channels_root = self.core.channels.commit();
         let is_idle = body.is_time_only() && channels_root == self.header.channels_root;
-        let state_root = if is_idle || has_new_rules || has_new_set || self.needs_state_root(time) {
+        let state_root = if is_idle || is_reconfigured || self.needs_state_root(time) {
             self.commit_state();
             self.parts.root()
         } else {

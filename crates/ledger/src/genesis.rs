@@ -10,16 +10,17 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::ValidatorSet;
 use tributary_chain::certificate::ValidatorSetError;
+use tributary_chain::engine::{BFT_VALIDATORS_MIN, EngineKind};
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
 use tributary_routing::RouteTable;
-use tributary_types::codec::{Decode, DecodeError, Encode, Reader, encode_list};
-use tributary_types::{ChainId, Domain, Hash, PublicKey, TimeMs, canonical};
+use tributary_types::codec::{Decode, DecodeError, EXTENDED, Encode, Reader, encode_list};
+use tributary_types::{ChainId, Domain, Hash, PublicKey, TimeMs};
 
 use crate::limits::{
     CHAINS_MAX, CLUSTER_NAME_BYTES_MAX, ID_WINDOW_MS_MAX, STATEMENTS_UNACKNOWLEDGED_MAX,
     WAITING_REFUNDS_MAX,
 };
-use crate::rules_version::{RULES_FIRST, RULES_MAX, RULES_OF_NEW_GENESIS};
+use crate::rules_version::{RULES_FIRST, RULES_MAX, RULES_OF_NEW_GENESIS, RULES_WITH_BFT};
 use crate::shape::AddedChain;
 use crate::state::registry::{Registry, RegistryError};
 
@@ -62,8 +63,31 @@ pub struct ChainSpec {
     /// The public keys of the validators, which sign its headers. A validator's number is its index
     /// here.
     pub validators: Vec<PublicKey>,
+    /// The engine with which the chain begins: `raft` or `bft`. `bft` needs at least four
+    /// validators, and version 8 of the rules.
+    #[serde(default, skip_serializing_if = "EngineKind::is_raft")]
+    pub engine: EngineKind,
 }
-canonical!(ChainSpec { id: ChainId, kind: ChainKind, validators: Vec<PublicKey> });
+
+/// Raft is not encoded. So clusters from before there were two engines keep their identity.
+impl Encode for ChainSpec {
+    fn encode(&self, out: &mut Vec<u8>) {
+        (self.id, self.kind).encode(out);
+        if self.engine == EngineKind::Bft {
+            EXTENDED.encode(out);
+        }
+        self.validators.encode(out);
+    }
+}
+
+impl Decode for ChainSpec {
+    const BYTES_MIN: usize = ChainId::BYTES_MIN + ChainKind::BYTES_MIN + 4;
+    fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let (id, kind) = Decode::decode(reader)?;
+        let engine = if reader.take_extended() { EngineKind::Bft } else { EngineKind::Raft };
+        Ok(Self { id, kind, validators: Vec::decode(reader)?, engine })
+    }
+}
 
 /// The rules of execution, equal on all chains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -223,6 +247,11 @@ pub enum GenesisError {
     /// The genesis has no such chain.
     #[error("the genesis has no chain {0}")]
     UnknownChain(ChainId),
+    #[error(
+        "chain {chain} has {validators} validators and rules version {rules}, but the engine bft \
+         needs at least {BFT_VALIDATORS_MIN} validators and version {RULES_WITH_BFT}"
+    )]
+    Engine { chain: ChainId, validators: usize, rules: u64 },
 }
 
 impl Genesis {
@@ -272,6 +301,12 @@ impl Genesis {
         hf.map_or(ChainId::default(), |chain| chain.id)
     }
 
+    /// The engine with which a chain begins. An added chain begins with Raft.
+    #[must_use]
+    pub fn first_engine(&self, id: ChainId) -> EngineKind {
+        self.chain(id).map_or(EngineKind::Raft, |spec| spec.engine)
+    }
+
     /// The first validator set of a chain.
     #[must_use]
     pub fn validator_set(&self, id: ChainId) -> Option<ValidatorSet> {
@@ -303,6 +338,11 @@ impl Genesis {
             ValidatorSet::new(0, chain.validators.clone())
                 .and_then(|set| set.check_keys())
                 .map_err(|error| GenesisError::Validators { chain: chain.id, error })?;
+            let (validators, rules) = (chain.validators.len(), self.parameters.rules);
+            let allows_bft = validators >= BFT_VALIDATORS_MIN && rules >= RULES_WITH_BFT;
+            if chain.engine == EngineKind::Bft && !allows_bft {
+                return Err(GenesisError::Engine { chain: chain.id, validators, rules });
+            }
         }
         Ok(())
     }

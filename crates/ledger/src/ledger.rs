@@ -17,7 +17,7 @@ use tributary_types::{
     AccountId, BlockHeight, ChainId, Hash, InstitutionId, PaymentId, Position, TimeMs,
 };
 
-pub use self::admission::AdmissionError;
+pub use self::admission::{AdmissionError, check_body_limits};
 
 use crate::collections::index_key::IndexKey;
 use crate::genesis::{ChainKind, Genesis, GenesisError, Parameters};

@@ -26,6 +26,7 @@ mod hf;
 mod user;
 
 pub mod clearing;
+pub mod engine;
 pub mod epochs;
 pub mod governance;
 mod resharding;
@@ -58,17 +59,18 @@ pub use balance::Balance;
 pub use books::{BooksError, BooksReport, BooksSummary, check_books};
 pub use collections::index_key::IndexKey;
 pub use collections::queue::QueueCommitment;
+pub use engine::{BftState, EngineState};
 pub use epochs::EpochsView;
 pub use execute::rules_change::RulesView;
 pub use genesis::{ChainKind, ChainSpec, Genesis, GenesisError, Parameters};
-pub use ledger::{AdmissionError, BlockResult, DeliveryCheck, Ledger};
+pub use ledger::{AdmissionError, BlockResult, DeliveryCheck, Ledger, check_body_limits};
 pub use outcome::BlockOutcomes;
 pub use outgoing::Outgoing;
 pub use owners::{InlineVerifier, SignatureVerifier};
 pub use page::{Page, PageBytes, PageKey};
 pub use proof::{
-    OutcomeProof, ProofError, RoutesError, RoutesProof, RoutesProofParts, ShapeProof, StateProof,
-    StateProofParts,
+    EvidenceProof, OutcomeProof, ProofError, RoutesError, RoutesProof, RoutesProofParts,
+    ShapeProof, StateProof, StateProofParts,
 };
 pub use refusal::is_remembered;
 pub use registry::Registry;

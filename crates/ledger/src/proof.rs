@@ -11,6 +11,7 @@ mod block;
 mod clearing;
 mod documents;
 mod epochs;
+mod evidence;
 mod routes;
 mod shape;
 mod trust;
@@ -19,6 +20,7 @@ pub use block::BlockProof;
 pub use clearing::{ClearingProof, ClearingProofParts, ClearingRoots};
 pub use documents::{DocumentProof, PaymentDocumentProof, RecordProof, RecordProofParts};
 pub use epochs::EpochsProof;
+pub use evidence::EvidenceProof;
 pub use routes::{RoutesError, RoutesProof, RoutesProofParts};
 pub use shape::{ShapeProof, ShapeProofParts};
 pub use trust::{TrustProof, TrustProofParts, TrustVersion};
@@ -27,6 +29,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::certificate::{DescentError, in_files};
+use tributary_chain::evidence::EvidenceError;
 use tributary_chain::merkle::{MerklePath, TreeCommitment};
 use tributary_chain::terms::ProvedPayment;
 use tributary_chain::{Body, Certificate, CertificateError, Header, Operation};
@@ -203,6 +206,8 @@ pub enum ProofError {
     RecordEntries,
     #[error("the outcome and the document are of different payments")]
     OtherPayment,
+    #[error(transparent)]
+    Evidence(#[from] EvidenceError),
 }
 
 impl StateProofParts {
@@ -232,6 +237,14 @@ impl StateProof {
             &self.descendants,
             &self.certificate,
         )?;
+        self.verify_row()
+    }
+
+    /// Verifies the row against the header. The caller must know that the header is certified.
+    ///
+    /// # Errors
+    /// [`ProofError`] for the first invalid part.
+    pub fn verify_row(&self) -> Result<(), ProofError> {
         verify_state(&self.header, &self.parts)?;
         let (leaf, tree) = match &self.leaf {
             ProvedLeaf::Account(account) if !account.is_live() => return Err(ProofError::Moved),

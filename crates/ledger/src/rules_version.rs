@@ -23,6 +23,8 @@ pub const RULES_WITH_SEALED_PAGES: u64 = 8;
 pub const RULES_WITH_CHARTERS: u64 = 8;
 /// The first version that counts what institutions owe each other.
 pub const RULES_WITH_CLEARING: u64 = 8;
+/// The first version under which a chain can run the BFT engine.
+pub const RULES_WITH_BFT: u64 = 8;
 /// The newest version.
 pub const RULES_MAX: u64 = *SETTABLE_VERSIONS.end();
 

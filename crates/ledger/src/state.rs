@@ -27,6 +27,7 @@ use crate::collections::expiring::ExpiringTable;
 use crate::collections::hashed::Hashed;
 use crate::collections::index_key::IndexKey;
 use crate::collections::table::Table;
+use crate::engine::EngineState;
 use crate::epochs::EpochState;
 use crate::genesis::{Genesis, GenesisError};
 use crate::governance::{ActLog, Governance};
@@ -50,6 +51,7 @@ pub(crate) struct Core {
     pub(crate) channels: Channels,
     pub(crate) terms: TermsState,
     pub(crate) shape: ShapeState,
+    pub(crate) engine: Hashed<Option<EngineState>>,
     pub(crate) epochs: Hashed<EpochState>,
     pub(crate) governance: Hashed<Governance>,
     pub(crate) acts: ActLog,
@@ -88,6 +90,7 @@ impl Core {
             channels: Channels::new(chain, inboxes),
             signers: ExpiringTable::default(),
             terms: TermsState::new(index_key),
+            engine: Hashed::new(EngineState::at_genesis(genesis, chain)),
             epochs: Hashed::new(EpochState::default()),
             governance: Hashed::new(Governance::default()),
             acts: ActLog::default(),

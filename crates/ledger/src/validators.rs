@@ -13,6 +13,7 @@
 
 use serde::{Deserialize, Serialize};
 use tributary_chain::certificate::VALIDATORS_MAX;
+use tributary_chain::engine::BFT_VALIDATORS_MIN;
 use tributary_chain::succession::{
     ChangeValidators, SUCCESSIONS_BYTES_MAX, Succession, ValidatorChange, ValidatorOrder,
     ValidatorStep,
@@ -20,6 +21,7 @@ use tributary_chain::succession::{
 use tributary_chain::{Outbox, ValidatorSet};
 use tributary_types::{ChainId, Encode as _, Hash, OutcomeCode, PublicKey, canonical};
 
+use crate::engine::EngineState;
 use crate::ledger::Ledger;
 use crate::limits::FORMER_SETS_BYTES_MAX;
 use crate::refusal::Refusal;
@@ -114,6 +116,14 @@ impl Validators {
         (0..).zip(&self.numbers).find_map(|(index, it)| (*it == number).then_some(index))
     }
 
+    /// The member that comes so many places after a validator, in a circle. The next member stands
+    /// in for a validator that is none.
+    #[must_use]
+    pub fn after(&self, number: u16, places: u32) -> u16 {
+        let place = self.numbers.partition_point(|it| *it < number).saturating_add(places as usize);
+        place.checked_rem(self.numbers.len()).map_or(number, |place| self.numbers[place])
+    }
+
     /// The key of a member or of the joining validator.
     #[must_use]
     pub fn key_of(&self, number: u16) -> Option<PublicKey> {
@@ -151,15 +161,21 @@ impl Validators {
         }
     }
 
-    fn check(&self, ValidatorChange { add, remove }: ValidatorChange) -> Result<(), OutcomeCode> {
+    fn check(
+        &self,
+        ValidatorChange { add, remove }: ValidatorChange,
+        engine: EngineState,
+    ) -> Result<(), OutcomeCode> {
         let keys = self.set.keys();
         if add.is_some_and(|new| new.key.is_weak()) {
             return Err(OutcomeCode::WeakKey);
         }
         let largest = keys.len() + usize::from(add.is_some());
+        let fewest = if engine.kind().is_raft() { 1 } else { BFT_VALIDATORS_MIN };
         if self.change.is_some()
+            || engine == EngineState::BftOrdered
             || add.is_some_and(|new| new.number != self.next_number || keys.contains(&new.key))
-            || remove.is_some_and(|number| !self.is_member(number) || largest == 1)
+            || remove.is_some_and(|number| !self.is_member(number) || largest <= fewest)
         {
             return Err(OutcomeCode::RegistryConflict);
         }
@@ -199,12 +215,13 @@ impl Core {
     pub(crate) fn change_validators(&mut self, order: &ChangeValidators) -> Result<(), Refusal> {
         let now = self.shape.validators.get();
         let change = match order.order {
+            ValidatorOrder::Engine(wanted) => return self.order_engine(wanted),
             ValidatorOrder::Change(change) => {
                 if now.has_ordered(change) {
                     return Ok(());
                 }
                 let rest = now.rest_of(change);
-                now.check(rest)?;
+                now.check(rest, self.engine())?;
                 Some(rest)
             }
             ValidatorOrder::Abort(number) => {

@@ -3,6 +3,7 @@
 pub mod needs;
 pub mod sealed;
 
+use tributary_chain::EngineKind;
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
 use tributary_ledger::{ChainKind, ChainSpec, Genesis, Parameters};
 use tributary_routing::RouteTable;
@@ -19,7 +20,8 @@ pub fn genesis(
     validators: impl Fn(ChainId) -> Vec<PublicKey>,
     institutions: Vec<InstitutionEntry>,
 ) -> Genesis {
-    let spec = |id, kind| ChainSpec { id, kind, validators: validators(id) };
+    let spec =
+        |id, kind| ChainSpec { id, kind, validators: validators(id), engine: EngineKind::Raft };
     let user_specs = user_chains.iter().map(|id| spec(*id, ChainKind::User));
     Genesis {
         cluster: "test".to_owned(),

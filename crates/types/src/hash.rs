@@ -220,6 +220,12 @@ domains! {
     SignersOrder = "tributary 2026 signers order v1",
     /// A payment without its id. The signers of its payer sign this hash.
     JointPayment = "tributary 2026 joint payment v1",
+    /// A prevote or precommit under BFT. A validator signs this hash.
+    RoundVote = "tributary 2026 round vote v1",
+    /// A proposal under BFT. Its proposer signs this hash.
+    RoundProposal = "tributary 2026 round proposal v1",
+    /// The run of consensus that a vote or proposal belongs to.
+    Instance = "tributary 2026 consensus instance v1",
 }
 
 static CONTEXT_KEYS: LazyLock<Vec<ContextKey>> =

@@ -18,6 +18,7 @@ mod channel;
 mod channel_faults;
 mod channel_lies;
 mod channel_model;
+mod evidence;
 mod golden;
 mod merkle;
 mod message;

@@ -1,13 +1,18 @@
-//! What a leader checks before it puts a batch into a block.
+//! What a leader checks before it puts a batch into a block, and the limits that voters check
+//! of a proposed body.
 
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 use tributary_chain::batch::{BATCH_OPERATIONS_MAX, BATCH_PAYMENTS_MAX, BATCH_TERMS_BYTES_MAX};
+use tributary_chain::body::{BODY_BYTES_MAX, BODY_PAYMENTS_MAX};
 use tributary_chain::terms::{self, SPLIT_LEGS_MAX};
-use tributary_chain::{Action, Batch};
+use tributary_chain::{Action, Batch, Body};
 use tributary_types::{ChainId, InstitutionId, OutcomeCode, PublicKey};
 
 use super::Ledger;
+
+/// More than a body needs beside its requests: for all clock reports, and the next proposer.
+const BODY_FRAME_BYTES_MAX: usize = 1 << 10;
 
 /// Why a batch is refused before it enters a block.
 #[derive(Debug, Clone, PartialEq, Eq, Error, Serialize, Deserialize)]
@@ -65,18 +70,7 @@ impl Ledger {
         if expected != found {
             return Err(AdmissionError::WrongChain { expected, found });
         }
-        if batch.outcome_count() == 0 {
-            return Err(AdmissionError::Empty);
-        }
-        check_count("operations", batch.operations.len(), BATCH_OPERATIONS_MAX)?;
-        check_count("payments", batch.payments_and_legs(), BATCH_PAYMENTS_MAX)?;
-        let mut lowest = 0;
-        for (index, entry) in (0..).zip(&batch.owner_signatures) {
-            if entry.payment < lowest || entry.payment as usize >= batch.payments.len() {
-                return Err(AdmissionError::OwnerSignature { index });
-            }
-            lowest = entry.payment + 1;
-        }
+        check_batch_limits(batch)?;
         let (institution, key) = (batch.institution, batch.key);
         if !self.registry().has_key(institution, &key) {
             return Err(AdmissionError::UnknownKey { institution, key });
@@ -121,11 +115,6 @@ impl Ledger {
         {
             return Err(AdmissionError::NoSigners);
         }
-        let verifications = batch.operations.iter().map(|it| match &it.action {
-            Action::ChangeSigners(order) => order.verifications(),
-            _ => 0,
-        });
-        check_count("keys and signatures of signers", verifications.sum(), BATCH_OPERATIONS_MAX)?;
         if !self.core.rules.version.has_documents
             && batch.terms.iter().any(|it| it.terms.document.is_some())
         {
@@ -136,13 +125,49 @@ impl Ledger {
         {
             return Err(AdmissionError::NoSplitCaptures);
         }
-        if !terms::is_in_order(&batch.terms, batch.payments.len()) {
-            return Err(AdmissionError::Terms);
-        }
-        check_count("bytes of terms", terms::bytes_max(&batch.terms), BATCH_TERMS_BYTES_MAX)?;
-        let legs = batch.terms.iter().map(|entry| entry.terms.further_legs() + 1).max();
-        check_count("legs in one split", legs.unwrap_or(0), SPLIT_LEGS_MAX)
+        Ok(())
     }
+}
+
+/// Checks the limits that an honest proposer keeps and that decoding does not. They bound the time
+/// of execution and the size of a block, and depend on no state. `bytes` is the body's length.
+///
+/// # Errors
+/// [`AdmissionError`] for the first limit that is exceeded.
+pub fn check_body_limits(body: &Body, bytes: usize) -> Result<(), AdmissionError> {
+    body.batches.iter().try_for_each(check_batch_limits)?;
+    if body.batches.len() + body.deliveries.len() <= 1 {
+        return Ok(());
+    }
+    let outcomes = body.batches.iter().map(|it| it.operations.len() + it.payments_and_legs()).sum();
+    check_count("outcomes with the rest of its block", outcomes, BODY_PAYMENTS_MAX)?;
+    check_count("bytes with the rest of its block", bytes, BODY_BYTES_MAX + BODY_FRAME_BYTES_MAX)
+}
+
+fn check_batch_limits(batch: &Batch) -> Result<(), AdmissionError> {
+    if batch.outcome_count() == 0 {
+        return Err(AdmissionError::Empty);
+    }
+    check_count("operations", batch.operations.len(), BATCH_OPERATIONS_MAX)?;
+    check_count("payments", batch.payments_and_legs(), BATCH_PAYMENTS_MAX)?;
+    let mut lowest = 0;
+    for (index, entry) in (0..).zip(&batch.owner_signatures) {
+        if entry.payment < lowest || entry.payment as usize >= batch.payments.len() {
+            return Err(AdmissionError::OwnerSignature { index });
+        }
+        lowest = entry.payment + 1;
+    }
+    let verifications = batch.operations.iter().map(|it| match &it.action {
+        Action::ChangeSigners(order) => order.verifications(),
+        _ => 0,
+    });
+    check_count("keys and signatures of signers", verifications.sum(), BATCH_OPERATIONS_MAX)?;
+    if !terms::is_in_order(&batch.terms, batch.payments.len()) {
+        return Err(AdmissionError::Terms);
+    }
+    check_count("bytes of terms", terms::bytes_max(&batch.terms), BATCH_TERMS_BYTES_MAX)?;
+    let legs = batch.terms.iter().map(|entry| entry.terms.further_legs() + 1).max();
+    check_count("legs in one split", legs.unwrap_or(0), SPLIT_LEGS_MAX)
 }
 
 fn check_count(what: &str, found: usize, limit: usize) -> Result<(), AdmissionError> {

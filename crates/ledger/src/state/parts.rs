@@ -116,6 +116,7 @@ impl Core {
             channels,
             terms,
             shape,
+            engine,
             epochs,
             governance,
             acts,
@@ -160,6 +161,7 @@ impl Core {
         visit(section::EPOCHS, epochs, Stays);
         visit(section::GOVERNANCE, governance, Stays);
         visit(section::ACTS, acts, Stays);
+        visit(section::ENGINE, engine, Stays);
     }
 }
 
@@ -275,4 +277,6 @@ pub(crate) mod section {
     pub(crate) const CLEARING_JOURNAL: u8 = 40;
     /// One page (HF chain).
     pub(crate) const CLEARING_CHAINS: u8 = 41;
+    /// One page, once BFT is ordered or runs.
+    pub(crate) const ENGINE: u8 = 42;
 }

@@ -105,6 +105,14 @@ pub(crate) struct Root {
 }
 
 impl Ledger {
+    /// The root of the present state. If the header has none, this hashes the changed rows.
+    pub fn state_root(&mut self) -> Hash {
+        if !self.header.has_state_root() {
+            self.commit_state();
+        }
+        self.parts.root()
+    }
+
     /// Whether the next header must have a state root, whatever its block contains. `time` is its
     /// block time.
     pub(crate) fn needs_state_root(&self, time: TimeMs) -> bool {

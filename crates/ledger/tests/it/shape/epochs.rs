@@ -15,7 +15,7 @@ use super::*;
 type Backup = BTreeMap<ChainId, Ledger>;
 
 impl World {
-    fn restore_from(&mut self, backup: &Backup) {
+    pub(super) fn restore_from(&mut self, backup: &Backup) {
         self.ledgers = backup.clone();
         let cut = |&Header { chain, height, time, .. }: &Header| Cut { chain, height, time };
         let cuts: Vec<_> = backup.values().map(Ledger::header).map(cut).collect();

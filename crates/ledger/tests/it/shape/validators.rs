@@ -31,7 +31,7 @@ impl World {
         self.act(chain, Action::ChangeValidators(ChangeValidators { chain, order }))
     }
 
-    fn step(&mut self, chain: ChainId, step: ValidatorStep) {
+    pub(super) fn step(&mut self, chain: ChainId, step: ValidatorStep) {
         self.block_with_step(chain, Vec::new(), Vec::new(), Some(step));
         self.restart(chain);
     }
