@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
+use tributary_client::EngineKind;
 use tributary_loadtest::Load;
 
 use crate::api::ApiCommand;
@@ -14,8 +15,9 @@ use crate::charter::CharterCommand;
 use crate::charter::voting::{BallotArguments, ProposalsCommand, ProposeArguments};
 use crate::clearing::ClearingArguments;
 use crate::clearing::reserves::ReservesArguments;
-use crate::cluster::arguments::ClusterCommand;
+use crate::cluster::arguments::{ClusterCommand, engine_parser};
 use crate::commands::database::DatabaseCommand;
+use crate::commands::evidence::EvidenceCommand;
 use crate::commands::merchants::MerchantsCommand;
 use crate::commands::pay::PayArguments;
 use crate::commands::pay::hold::HoldCommand;
@@ -162,6 +164,9 @@ pub enum UserCommand {
     /// Check the proof of a payment, a balance, a record, a window or a supply.
     #[command(subcommand)]
     Proofs(ProofsCommand),
+    /// List the validators that have signed twice, and export the proof of it.
+    #[command(subcommand)]
+    Evidence(EvidenceCommand),
     /// List the institutions, add one, or change their keys.
     #[command(subcommand, alias = "institution")]
     Institutions(InstitutionsCommand),
@@ -246,6 +251,9 @@ pub enum UserCommand {
         /// Stop after the check instead of staying up until Ctrl-C.
         #[arg(long)]
         once: bool,
+        /// The consensus of every chain: raft with three validators, or bft with four.
+        #[arg(long, default_value_t, value_parser = engine_parser())]
+        engine: EngineKind,
     },
     /// Print shell completions.
     Completions {

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
-use tributary_client::Client;
+use tributary_client::{Client, EngineKind};
 use tributary_gateway::Gateway;
 use tributary_gateway::api_keys::{ApiKeys, Rights, Scope};
 use tributary_gateway::people::{self, Grant, Role};
@@ -27,14 +27,16 @@ use crate::signals::stop_signal;
 use crate::{api, cluster};
 
 /// Runs the demo. The cluster stays up until Ctrl-C, unless `once` is set or something fails.
-pub async fn run(once: bool) -> Result<()> {
+pub async fn run(once: bool, engine: EngineKind) -> Result<()> {
     let start = Instant::now();
     let directory = tempfile::Builder::new().prefix("tributary-demo-").tempdir()?;
     let root = directory.path().join("cluster");
+    let replicas = if engine.is_raft() { 3 } else { 4 };
     let arguments = UpArguments {
         dir: Some(root.clone()),
         chains: 3,
-        replicas: 3,
+        replicas,
+        engine,
         relays: 2,
         settlement_interval: Duration::from_millis(200),
         no_shortcuts: false,
@@ -42,7 +44,10 @@ pub async fn run(once: bool) -> Result<()> {
         institutions: Vec::new(),
         charter: None,
     };
-    print_line!("Starting 3 user chains and the HF chain, 3 replicas each, in {}", root.display())?;
+    print_line!(
+        "Starting 3 user chains and the HF chain, {replicas} replicas each, in {}",
+        root.display()
+    )?;
     // Without this, a signal would end the demo and leave the cluster running.
     let mut signal = std::pin::pin!(stop_signal()?);
     let outcome = tokio::select! {

@@ -56,7 +56,7 @@ use arguments::{Arguments, Command, PaymentsCommand, UserCommand};
 use charter::voting::{self, ProposeArguments};
 use commands::merchants::MerchantsCommand;
 use commands::verify::ProofsCommand;
-use commands::{merchants, pay, payment, registry, rules, shape, users};
+use commands::{evidence, merchants, pay, payment, registry, rules, shape, users};
 use connect::connect;
 use output::{Format, print_line};
 
@@ -184,8 +184,9 @@ async fn execute(
         UserCommand::Top { once } => top::run(&root(), once).await?,
         UserCommand::Books => commands::books::run(&client().await?, format).await?,
         UserCommand::Proofs(it) => proofs(cluster, it, format).await?,
+        UserCommand::Evidence(it) => evidence::run(&client().await?, &root(), it, format).await?,
         UserCommand::Sample { payments, seed } => print_sample(payments, seed)?,
-        UserCommand::Demo { once } => demo::run(once).await?,
+        UserCommand::Demo { once, engine } => demo::run(once, engine).await?,
         UserCommand::Completions { shell } => print_completions(shell)?,
         UserCommand::Manual { directory, .. } => write_manual(directory)?,
     }

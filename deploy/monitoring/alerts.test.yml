@@ -501,3 +501,39 @@ tests:
       - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryReferencesLost",alertstate="firing"})
         eval_time: 2m
         exp_samples: [{labels: '{instance="ill",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_double_signers{instance="a",chain="1"}', values: "1 1 0"}
+      - {series: 'tributary_double_signers{instance="a",chain="2"}', values: "0 0 1"}
+      - {series: 'tributary_double_signers{instance="b",chain="2"}', values: "0x2"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryDoubleSignature",alertstate="firing"})
+        eval_time: 2m
+        exp_samples: [{labels: '{chain="2",severity="page"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_bft_failed_rounds_total{chain="1"}', values: "0+1x10"}
+      - {series: 'tributary_bft_failed_rounds_total{chain="2"}', values: "0+5x10"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryRoundsFail",alertstate="firing"})
+        eval_time: 10m
+        exp_samples: [{labels: '{chain="2",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_bft_refused_proposals_total{instance="a",chain="1",reason="time"}', values: "0+9x3"}
+      - {series: 'tributary_bft_refused_proposals_total{instance="b",chain="1",reason="time"}', values: "4x3"}
+      - {series: 'tributary_bft_refused_proposals_total{instance="a",chain="2",reason="time"}', values: "0 0 1 1"}
+      - {series: 'tributary_bft_refused_proposals_total{instance="b",chain="2",reason="time"}', values: "0 0 1 1"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryProposalsRefused",alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{chain="2",reason="time",severity="warning"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'tributary_router_refused_receipts_total{chain="1",validator="0"}', values: "3x15"}
+      - {series: 'tributary_router_refused_receipts_total{chain="1",validator="1"}', values: "_x13 1x2"}
+      - {series: 'tributary_router_refused_receipts_total{chain="1",validator="2"}', values: "1+1x15"}
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate) (ALERTS{alertname="TributaryFalseReceipts",alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{chain="1",validator="1",severity="warning"}', value: 1}, {labels: '{chain="1",validator="2",severity="warning"}', value: 1}]

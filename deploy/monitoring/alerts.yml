@@ -222,6 +222,37 @@ groups:
         annotations:
           summary: "Chain {{ $labels.chain }} keeps changing its leader."
           description: "Look for lost packets, a slow disk or a busy CPU."
+      # A metric is only its node's word, so this alert names no validator.
+      - alert: TributaryDoubleSignature
+        expr: >-
+          max by (chain) (tributary_double_signers) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "A node reports that a validator of chain {{ $labels.chain }} has signed twice."
+          description: "`tributary evidence list` verifies that, and names the validator. Export the evidence, and replace it."
+      - alert: TributaryRoundsFail
+        expr: >-
+          max by (chain) (increase(tributary_bft_failed_rounds_total[10m])) > 20
+        labels: {severity: warning}
+        annotations:
+          summary: "Chain {{ $labels.chain }} often needs further rounds for a block."
+          description: "Look for lost packets, a slow disk, a slow key device or a busy CPU."
+      - alert: TributaryProposalsRefused
+        expr: >-
+          count by (chain, reason) (increase(tributary_bft_refused_proposals_total[10m]) > 0) > 1
+        labels: {severity: warning}
+        annotations:
+          summary: "Several validators of chain {{ $labels.chain }} have refused a proposal: {{ $labels.reason }}."
+          description: "The proposer has a wrong clock, is overloaded, or lies. The logs of the nodes say which one was replaced."
+      # The series begins with the first false reply, which the second part finds.
+      - alert: TributaryFalseReceipts
+        expr: >-
+          group by (chain, validator) (increase(tributary_router_refused_receipts_total[10m]) > 0
+            or (tributary_router_refused_receipts_total unless last_over_time(tributary_router_refused_receipts_total[1h] offset 10m)))
+        labels: {severity: warning}
+        annotations:
+          summary: "A router has refused receipts of validator {{ $labels.validator }} of chain {{ $labels.chain }}."
+          description: "The router has asked the other validators instead. If this repeats, replace that one."
       - alert: TributarySettlementLate
         expr: >-
           min by (chain, peer) (tributary_channel_age_seconds) > 60

@@ -91,6 +91,7 @@ pub fn routes(api: &Arc<Api>, settings: &GatewaySettings) -> Router {
         .route("/app/search", get(search::page))
         .route("/app/proofs/accounts/{account}", get(proofs::of_account))
         .route("/app/proofs/chains/{chain}/blocks/{height}", get(proofs::of_block))
+        .route("/app/proofs/chains/{chain}/evidence/{validator}/{kind}", get(proofs::of_offence))
         .route("/app/proofs/genesis", get(proofs::genesis))
         .merge(marketplace())
         .merge(people::routes())

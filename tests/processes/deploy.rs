@@ -219,7 +219,7 @@ fn a_wrong_bundle_clock_or_disk_is_named_and_changes_nothing() {
     let init = |name| format!("tributary deploy init {name} --address 10.20.1.10");
     alpha.says(&init("alpha"), 0, "");
     bravo.says(&(init("bravo") + " --chains 2"), 0, "");
-    alpha.says(&format!("{create} alpha.json bravo.json"), 1, "2 is not 1, 3, 5 or 7");
+    alpha.says(&format!("{create} alpha.json bravo.json"), 1, "2 is not 1, 3, 4, 5 or 7");
     alpha.says(&format!("{create} alpha.json bravo.json bravo.json"), 1, "different chains");
     alpha.says(&format!("{create} alpha.json"), 0, "");
     alpha.says(&format!("{create} alpha.json"), 1, "would be another cluster");

@@ -1,5 +1,6 @@
 //! An operator sees what is wrong: by `status`, in the logs, and in Prometheus.
 
+mod engines;
 mod prometheus;
 mod refusals;
 
@@ -119,7 +120,11 @@ fn check_from_behind_a_firewall(cluster: &Cluster) {
     let changed = original.replace(&format!("\"{}\"", hidden.http), &format!("\"{closed}\""));
     fs::write(files.path().join("topology.toml"), changed).expect("written");
     let elsewhere = format!("--cluster {}", shown(files.path()));
-    let parts = ["shard-3 shard-node hidden", "warning: shard-3 cannot be asked", "3/3 2 commits"];
+    let parts = [
+        "shard-3 shard-node hidden",
+        "warning: shard-3 cannot be asked",
+        "3/3 raft 1 down 2 commits",
+    ];
     cluster.says(&format!("{elsewhere} status --wait 60"), 0, &parts);
     let listed = cluster.run_raw(&["cluster", "status", "--dir", shown(files.path())]);
     assert!(listed.status.success() && !text(&listed.stdout).contains("not running"));

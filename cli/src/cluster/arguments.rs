@@ -3,8 +3,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
-use tributary_client::{AccountName, Requirements};
+use tributary_chain::engine::BFT_VALIDATORS_MIN;
+use tributary_client::{AccountName, EngineKind, Parameters, RULES_MAX, Requirements};
 
 use crate::deploy::files::parse_name;
 use crate::exit::WrongUsage;
@@ -55,9 +57,13 @@ pub struct UpArguments {
     /// User chains, 1 to 64.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=64))]
     pub chains: u16,
-    /// Replicas of every chain: 1, 3, 5 or 7.
-    #[arg(long, default_value_t = 3, value_parser = parse_replicas)]
+    /// Replicas of every chain: 1, 3, 4, 5 or 7. With `--engine bft` at least 4, and 4 by default.
+    #[arg(long, default_value_t = 3, default_value_if("engine", "bft", "4"))]
+    #[arg(value_parser = parse_replicas)]
     pub replicas: u16,
+    /// The consensus of every chain: raft bears validators that are down, bft also ones that lie.
+    #[arg(long, default_value_t, value_parser = engine_parser())]
+    pub engine: EngineKind,
     /// Relays, 1 to 8.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=8))]
     pub relays: u16,
@@ -82,6 +88,10 @@ pub struct UpArguments {
 impl UpArguments {
     /// Checks what clap cannot. Returns the requirements of the charter, if one is wanted.
     pub fn check(&self) -> Result<Option<Requirements>, WrongUsage> {
+        check_validator_count(self.engine, self.replicas.into())?;
+        if self.old_rules && !self.engine.is_raft() {
+            return Err(WrongUsage("the engine bft does not run with --old-rules".to_owned()));
+        }
         let (names, count) = (&self.institutions, self.institutions.len());
         if let Some(name) =
             names.iter().find(|it| names.iter().filter(|other| other == it).count() > 1)
@@ -109,8 +119,29 @@ fn parse_institution(text: &str) -> Result<String, String> {
     }
 }
 
-/// An even number of replicas tolerates no more losses than the odd one below it.
+pub fn engine_parser() -> impl TypedValueParser<Value = EngineKind> {
+    PossibleValuesParser::new(["raft", "bft"]).try_map(|text| text.parse::<EngineKind>())
+}
+
+pub fn check_validator_count(engine: EngineKind, count: usize) -> Result<(), WrongUsage> {
+    match engine.is_raft() || count >= BFT_VALIDATORS_MIN {
+        true => Ok(()),
+        false => Err(WrongUsage(format!(
+            "the engine bft needs at least {BFT_VALIDATORS_MIN} validators for each chain, not {count}"
+        ))),
+    }
+}
+
+/// Raft begins with rules that every released front-end accepts. BFT needs newer ones from the start.
+pub fn first_parameters(engine: EngineKind) -> Parameters {
+    match engine {
+        EngineKind::Raft => Parameters::default(),
+        EngineKind::Bft => Parameters { rules: RULES_MAX, ..Parameters::default() },
+    }
+}
+
+/// Two or six replicas bear no more faults than one fewer. Four are for BFT, or for a switch to it.
 pub fn parse_replicas(text: &str) -> Result<u16, String> {
-    let replicas = text.parse().ok().filter(|replicas| [1, 3, 5, 7].contains(replicas));
-    replicas.ok_or_else(|| format!("{text} is not 1, 3, 5 or 7"))
+    let replicas = text.parse().ok().filter(|replicas| [1, 3, 4, 5, 7].contains(replicas));
+    replicas.ok_or_else(|| format!("{text} is not 1, 3, 4, 5 or 7"))
 }

@@ -18,7 +18,7 @@ use tributary_service::topology::{
     NodeEntry, NodeRole, RelayEntry, ReplicaPlace, RouterEntry, Topology,
 };
 
-use super::arguments::UpArguments;
+use super::arguments::{UpArguments, first_parameters};
 use super::certificates::{self, FRONT_END};
 use super::layout::{
     FRONT_END_KEY, INSTITUTION, LOCAL_CLUSTER_NAME, Layout, Process, ProcessRole, ROUTER_KEY,
@@ -130,7 +130,7 @@ fn genesis(
         let validators = (0..arguments.replicas)
             .map(|validator| Ok(new_key(layout, &validator_key_name(id, validator))?.public()))
             .collect::<anyhow::Result<_>>()?;
-        chains.push(ChainSpec { id, kind, validators });
+        chains.push(ChainSpec { id, kind, validators, engine: arguments.engine });
     }
     let assets = (1..).zip(ASSETS).map(|(number, code)| {
         Ok(AssetEntry { id: AssetId::new(number), code: code.parse()?, scale: 2 })
@@ -143,7 +143,10 @@ fn genesis(
         assets: assets.collect::<anyhow::Result<_>>()?,
         institutions,
         routes: RouteTable::even(1, &user_chains, hf_chain)?,
-        parameters: Parameters { settlement_interval_ms: interval, ..Parameters::default() },
+        parameters: Parameters {
+            settlement_interval_ms: interval,
+            ..first_parameters(arguments.engine)
+        },
         added: Vec::new(),
     };
     genesis.validate()?;

@@ -64,6 +64,9 @@ pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     let exists = layout.topology().is_file();
     if exists {
         tracing::info!(dir = %root.display(), "exists: resuming it as it was created");
+        if !arguments.engine.is_raft() {
+            tracing::warn!("--engine changes no chain that exists: `chain engine` does that");
+        }
     } else {
         create::create(root, arguments)?;
     }

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use anyhow::Result;
 use serde::Serialize;
-use tributary_client::{AskError, ChainId, ChainKind, ChannelStatus, Client};
+use tributary_client::{AskError, ChainId, ChainKind, ChannelStatus, Client, EngineKind};
 use tributary_service::Topology;
 
+use super::if_known;
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Format, Rows, print};
@@ -19,6 +20,7 @@ const CHANNELS_WAIT: Duration = Duration::from_secs(3);
 pub struct ChainState {
     chain: u16,
     kind: ChainKind,
+    engine: EngineKind,
     /// Name of the leading process.
     leader: Option<String>,
     height: u64,
@@ -34,7 +36,10 @@ pub struct ChainState {
 /// The state of every chain, without channels.
 pub async fn states(client: &Client, topology: &Topology) -> Result<Vec<ChainState>> {
     let mut states = Vec::new();
-    for overview in client.admin().chains().await? {
+    let (overviews, engines) = tokio::join!(client.admin().chains(), client.admin().engines());
+    let (overviews, engines) = (overviews?, if_known(engines)?.unwrap_or_default());
+    for overview in overviews {
+        let engine = engines.iter().find(|it| it.chain == overview.chain).map(|it| it.kind());
         let leader = overview
             .leader
             .and_then(|validator| topology.node_of(overview.chain, validator))
@@ -42,6 +47,7 @@ pub async fn states(client: &Client, topology: &Topology) -> Result<Vec<ChainSta
         states.push(ChainState {
             chain: overview.chain.get(),
             kind: overview.kind,
+            engine: engine.unwrap_or_default(),
             leader,
             height: overview.height.get(),
             certified: overview.certified.get(),

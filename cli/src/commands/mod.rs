@@ -4,6 +4,7 @@ pub mod books;
 pub mod chains;
 pub mod database;
 pub mod epochs;
+pub mod evidence;
 pub mod manage;
 pub mod merchant;
 pub mod merchants;

@@ -7,9 +7,9 @@ use clap::Subcommand;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tributary_client::{
-    BlockProof, ClearingProof, DocumentFingerprint, DocumentStatus, Genesis, OutcomeProof,
-    PaymentDocumentProof, ProofError, Record, RecordProof, StateProof, is_remembered, load_genesis,
-    verify_balance, verify_outcome,
+    BlockProof, ClearingProof, DocumentFingerprint, DocumentStatus, Epochs, EvidenceProof, Genesis,
+    OutcomeProof, PaymentDocumentProof, ProofError, Record, RecordProof, StateProof, is_remembered,
+    load_genesis, verify_balance, verify_outcome,
 };
 use tributary_gateway::record::DocumentRecord;
 use tributary_reports::InstitutionNames;
@@ -23,7 +23,7 @@ pub enum ProofsCommand {
     /// With a document, the exit code is 0 only if all its parties have confirmed it in the record, or
     /// if the payment carries it and was carried out.
     Verify {
-        /// A file that a command has written with --proof.
+        /// A file that a command has written with --proof, or one of `evidence export`.
         proof: PathBuf,
         /// The genesis file, by default that of --cluster.
         #[arg(long)]
@@ -58,6 +58,8 @@ pub enum Proof {
     Payment(Box<PaymentDocumentProof>),
     /// Of an asset's supply, or of a window.
     Clearing(Box<ClearingProof>),
+    /// That a validator has signed twice.
+    Evidence(Box<EvidenceProof>),
 }
 
 impl Proof {
@@ -71,6 +73,7 @@ impl Proof {
             Self::Record(proof) => proof.verify(genesis),
             Self::Payment(proof) => proof.verify(genesis),
             Self::Clearing(proof) => proof.verify(genesis),
+            Self::Evidence(proof) => proof.verify(genesis, &Epochs::default()),
         }
     }
 }
@@ -104,7 +107,13 @@ pub fn run(
     let genesis = load_genesis(genesis)?;
     let does_not_hold = || format!("{} does not hold", path.display());
     proof.verify(&genesis).with_context(does_not_hold)?;
+    let epochs = epochs.map(|record| super::epochs::read_record(record, &genesis)).transpose()?;
     let (header, earlier) = match &proof {
+        Proof::Evidence(proof) => {
+            ensure!(document.is_none(), "evidence against a validator has no document");
+            let facts = super::evidence::proved_facts(proof, &genesis, epochs.as_ref());
+            return facts.with_context(does_not_hold);
+        }
         Proof::Outcome(proof) => (&proof.header, None),
         Proof::Balance(proof) => (&proof.header, None),
         Proof::Block(proof) => (&proof.header, None),
@@ -112,8 +121,7 @@ pub fn run(
         Proof::Record(proof) => (&proof.block.header, None),
         Proof::Payment(proof) => (&proof.outcome.header, Some(&proof.document.block.header)),
     };
-    if let Some(record) = epochs {
-        let epochs = super::epochs::read_record(record, &genesis)?;
+    if let Some(epochs) = epochs {
         for header in earlier.into_iter().chain([header]) {
             epochs.check(header).with_context(does_not_hold)?;
         }
@@ -141,6 +149,7 @@ fn fact(proof: &Proof, names: &InstitutionNames) -> Result<String> {
             format!("{}\nIt carries the fingerprint {fingerprint}.", outcome(&proof.outcome)?)
         }
         Proof::Clearing(proof) => tributary_reports::clearing::proved_facts(proof, names),
+        Proof::Evidence(proof) => proof.evidence.to_string(),
         Proof::Record(proof) => entries(&proof.record, names),
     })
 }
@@ -195,7 +204,11 @@ fn check_document(
             let unpaid = if code.is_committed() { "" } else { " A hold or void pays nothing." };
             Ok(format!("The document matches.{unpaid}"))
         }
-        Proof::Outcome(_) | Proof::Balance(_) | Proof::Block(_) | Proof::Clearing(_) => bail!(
+        Proof::Outcome(_)
+        | Proof::Balance(_)
+        | Proof::Block(_)
+        | Proof::Clearing(_)
+        | Proof::Evidence(_) => bail!(
             "this proof has no fingerprint: take one of `records show --proof` or `payments show --document-proof`"
         ),
     }

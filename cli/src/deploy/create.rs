@@ -6,15 +6,17 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use tributary_client::{
-    AssetCode, AssetEntry, AssetId, ChainId, ChainKind, ChainSpec, Genesis, InstitutionEntry,
-    InstitutionId, Parameters, wall_clock,
+    AssetCode, AssetEntry, AssetId, ChainId, ChainKind, ChainSpec, EngineKind, Genesis,
+    InstitutionEntry, InstitutionId, wall_clock,
 };
 use tributary_routing::RouteTable;
 use tributary_service::topology::{RelayEntry, ReplicaPlace, RouterEntry, Topology};
 use tributary_transport::Role;
 
 use super::files::{Bundle, Holder, Issuer, Request, write_json};
-use crate::cluster::arguments::parse_replicas;
+use crate::cluster::arguments::{
+    check_validator_count, engine_parser, first_parameters, parse_replicas,
+};
 use crate::cluster::layout::{LOCAL_CLUSTER_NAME, Layout};
 use crate::currencies::{self, DECIMALS_MAX};
 use crate::exit::tell;
@@ -23,7 +25,7 @@ use crate::output::Format;
 
 #[derive(Debug, Args)]
 pub struct CreateArguments {
-    /// The requests of 1, 3, 5 or 7 machines. The first one's institution is the operator.
+    /// The requests of 1, 3, 4, 5 or 7 machines. The first one's institution is the operator.
     #[arg(required = true, value_name = "REQUEST")]
     requests: Vec<PathBuf>,
     /// The cluster's name, for people.
@@ -34,6 +36,9 @@ pub struct CreateArguments {
     #[arg(long = "currency", required = true, value_name = "CODE[:DECIMALS]")]
     #[arg(value_parser = parse_asset)]
     currencies: Vec<(AssetCode, Option<u8>)>,
+    /// The consensus of every chain. bft also bears a machine that lies, and needs at least four.
+    #[arg(long, default_value_t, value_parser = engine_parser())]
+    engine: EngineKind,
     #[command(flatten)]
     files: Files,
 }
@@ -58,6 +63,7 @@ pub fn run(layout: &Layout, arguments: &CreateArguments, format: Format) -> Resu
     let requests = requests.collect::<Result<Vec<_>>>()?;
     let counted = parse_replicas(&requests.len().to_string());
     counted.map_err(anyhow::Error::msg).context("the number of machines")?;
+    check_validator_count(arguments.engine, requests.len())?;
     let genesis = genesis(arguments, &requests)?;
     if genesis.cluster == LOCAL_CLUSTER_NAME {
         tell(&format!(
@@ -105,6 +111,7 @@ fn genesis(arguments: &CreateArguments, requests: &[Request]) -> Result<Genesis>
         id: *id,
         kind: if id == hf_chain { ChainKind::Hf } else { ChainKind::User },
         validators: requests.iter().map(|request| request.validator_keys[id]).collect(),
+        engine: arguments.engine,
     };
     let asset = |(number, &(code, given)): (u32, &(AssetCode, Option<u8>))| {
         let scale = currencies::decimals(code, given, &format!("--currency {code}:N"))?;
@@ -117,7 +124,7 @@ fn genesis(arguments: &CreateArguments, requests: &[Request]) -> Result<Genesis>
         assets: (1..).zip(&arguments.currencies).map(asset).collect::<Result<_>>()?,
         institutions,
         routes: RouteTable::even(1, user_chains, *hf_chain)?,
-        parameters: Parameters::default(),
+        parameters: first_parameters(arguments.engine),
         added: Vec::new(),
     };
     genesis.validate()?;

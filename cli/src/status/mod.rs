@@ -62,7 +62,7 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
             print_line!("")?;
             calm.iter().try_for_each(|it| print_line!("forecast: {}.", it.sentence()))?;
         }
-        if let Some(note) = charter_note(&view) {
+        for note in charter_note(&view).into_iter().chain(engine_note(&view)) {
             print_line!("\nnote: {note}")?;
         }
         print_line!("{}", if findings.is_empty() { "\nAll is well." } else { "" })?;
@@ -71,6 +71,13 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
         findings.iter().for_each(|finding| tell(&finding.to_string()));
     }
     Ok(if is_well { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn engine_note(view: &ClusterView) -> Option<&'static str> {
+    let is_mixed = view.has_bft() && view.chains.iter().any(|chain| chain.engine.kind.is_raft());
+    is_mixed.then_some(
+        "the bft chains believe what the raft chains sign. `tributary chain engine` switches one.",
+    )
 }
 
 /// One platform with one institution needs no charter, and so gets no note.

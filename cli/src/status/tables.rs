@@ -46,7 +46,8 @@ pub fn processes(view: &ClusterView) -> Rows {
 }
 
 pub fn chains(view: &ClusterView) -> Rows {
-    let mut rows = Rows::new(&["chain", "state", "leader", "height", "term", "ready"]);
+    let mut rows =
+        Rows::new(&["chain", "state", "leader", "height", "term", "ready", "engine", "bears"]);
     for chain in &view.chains {
         let ready = chain.voters().filter(|replica| replica.is_ready()).count();
         rows.push(cells![
@@ -56,6 +57,8 @@ pub fn chains(view: &ClusterView) -> Rows {
             chain.height.map(|height| height.to_string()),
             chain.height.map(|_| chain.term.to_string()),
             format!("{ready}/{}", chain.voters().count()),
+            chain.engine.kind.to_string(),
+            chain.engine.bears(),
         ]);
     }
     rows

@@ -161,6 +161,10 @@ pub use compat::paths::*;
 pub use admin::Admin;
 pub use admin::chains::ChainOverview;
 pub use admin::clock::ClockOffset;
+pub use admin::engines::ChainEngine;
+#[doc(hidden)]
+pub use admin::engines::highest_witnessed;
+pub use admin::evidence::{ChainEvidence, Offence};
 pub use admin::opening::NewUser;
 pub use admin::operations::{operation, status_change};
 pub use admin::rules::{RulesChanged, RulesError, UnreadyReplica};
@@ -222,6 +226,7 @@ pub use tributary_chain::clearing::{
 };
 /// Restores from a backup.
 pub use tributary_chain::epoch::{Cut, Epoch, Epochs, LostBlock, Restore, ShortId};
+pub use tributary_chain::evidence::{DoubleSignature, EvidenceError, SignedPair};
 pub use tributary_chain::membership::Departure;
 /// Operations and what they contain.
 pub use tributary_chain::operation::{
@@ -247,7 +252,7 @@ pub use tributary_chain::terms::{Leg, Purpose, SPLIT_LEGS_MAX, Terms};
 pub use tributary_chain::trust::{
     Assignment, Auditor, CaCertificate, MemberCas, PeerName, TrustChange, TrustError, TrustList,
 };
-pub use tributary_chain::{Batch, ValidatorSet};
+pub use tributary_chain::{Batch, EngineKind, ValidatorSet};
 pub use tributary_keys::{DeviceError, KeyError, KeyUri, Signer};
 pub use tributary_ledger::books::{BooksError, BooksReport, BooksSummary};
 pub use tributary_ledger::clearing::{
@@ -255,6 +260,7 @@ pub use tributary_ledger::clearing::{
     HeadroomSample, JournalPage, MemberHeadroom, Scheme, Turnover, Window, WindowLine,
     WindowReport, WindowTransfer,
 };
+pub use tributary_ledger::engine::{BftState, EngineState};
 pub use tributary_ledger::genesis::{ChainKind, ChainSpec, Genesis, Parameters};
 pub use tributary_ledger::governance::{
     Act, GovernanceView, Inventory, Needed, Proposal, RecordedVote, Standing,
@@ -262,8 +268,9 @@ pub use tributary_ledger::governance::{
 #[doc(hidden)]
 pub use tributary_ledger::party;
 pub use tributary_ledger::proof::{
-    BlockProof, ClearingProof, DocumentProof, EpochsProof, OutcomeProof, PaymentDocumentProof,
-    ProofError, RecordProof, RoutesError, RoutesProof, ShapeProof, StateProof,
+    BlockProof, ClearingProof, DocumentProof, EpochsProof, EvidenceProof, OutcomeProof,
+    PaymentDocumentProof, ProofError, RecordProof, RoutesError, RoutesProof, ShapeProof,
+    StateProof,
 };
 pub use tributary_ledger::rules_version::RULES_MAX;
 pub use tributary_ledger::shape::{
@@ -287,5 +294,8 @@ pub use tributary_wire::blocks::{
     BlockView, BlocksFrom, PAGE_BLOCKS_MAX, StatementView, WantedRows,
 };
 pub use tributary_wire::history::{HistoryTotals, MovementKind};
-pub use tributary_wire::query::{HistoryEntry, MerchantProfile, PaymentFound, ReplicaStatus};
+pub use tributary_wire::query::{
+    EngineStatus, HistoryEntry, MerchantProfile, PaymentFound, ReplicaStatus,
+};
 pub use tributary_wire::router::{Outcome, SentBatch};
+pub use tributary_wire::witness::EngineStage;

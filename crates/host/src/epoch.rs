@@ -2,7 +2,7 @@
 //!
 //! The HF chain's leader draws the random number. The leader of a user chain fetches the epoch from the
 //! HF chain's leader, and not through a relay: a relay may have kept the epoch of an earlier restore of
-//! the same backup.
+//! the same backup. Under BFT every validator does so, because it votes only for an epoch that it knows.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +56,8 @@ impl EpochStarter {
                 sleep(LOOK_INTERVAL).await;
                 continue;
             };
-            if self.chain.check_leads().is_ok()
+            let is_bft = self.chain.published.engine().bft.is_some();
+            if (is_bft || self.chain.check_leads().is_ok())
                 && let Err(reason) = self.offer(&epochs.begun, restore).await
             {
                 self.report(&reason);
@@ -76,7 +77,7 @@ impl EpochStarter {
             return;
         }
         let topology = Arc::clone(&self.topology.borrow());
-        let mut nodes = Nodes::new(&topology, self.endpoint.clone());
+        let mut nodes = Nodes::new(genesis, &topology, self.endpoint.clone());
         match nodes.epochs(genesis.hf_chain(), |found| found.awaited.is_none()).await {
             // A program that does not know the question runs no restored chain.
             Ok(view) => _ = known.get_or_init(|| view.map(|it| it.epochs).unwrap_or_default()),
@@ -105,7 +106,7 @@ impl EpochStarter {
             EpochStart { epochs, hf_block: None }
         } else {
             let topology = Arc::clone(&self.topology.borrow());
-            let mut nodes = Nodes::new(&topology, self.endpoint.clone());
+            let mut nodes = Nodes::new(genesis, &topology, self.endpoint.clone());
             fetch(&mut nodes, genesis, self.chain.chain, restore).await?
         };
         self.chain.begin_epoch(start).await.map_err(|error| error.to_string())

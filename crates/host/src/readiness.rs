@@ -37,12 +37,16 @@ impl NodeReadiness {
             let votes =
                 !now.is_some_and(|it| it.has_left) && pulse.is_none_or(|it| it.health.votes);
             let problem = why_not_ready(*chain, published);
+            let engine = published.engine();
             let report = ReplicaReport {
                 leader: status.leader,
                 term: status.term,
                 height: status.height.get(),
                 votes,
                 should_lead: pulse.is_some_and(|it| it.health.should_lead),
+                bft_round: engine.bft.map(|it| it.round),
+                awaits_bft: engine.awaits_bft,
+                double_signers: engine.double_signers,
                 ledger: published.ledger().filter(|_| votes && problem.is_none()),
                 problem,
             };
@@ -77,6 +81,7 @@ impl Readiness for NodeReadiness {
 fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
     let standstill = published.pulse().and_then(|pulse| pulse.standstill(Instant::now()));
     let wait_for_epoch = published.wait_for_epoch();
+    let is_bft = published.engine().bft.is_some();
     let Some(published) = published.get() else {
         return Some(format!("chain {chain} is starting"));
     };
@@ -98,7 +103,8 @@ fn why_not_ready(chain: ChainId, published: &Published) -> Option<String> {
         return Some(format!("chain {chain} recovers from a lost disk and has {applied} entries"));
     }
     if status.leader.is_none() {
-        return Some(format!("chain {chain} knows no leader"));
+        let cause = if is_bft { ": it must hear over two thirds of the validators" } else { "" };
+        return Some(format!("chain {chain} knows no leader{cause}"));
     }
     let applied = status.applied;
     let Some(commit) = status.leader_commit else {

@@ -35,6 +35,7 @@ use tributary_service::topology_file::TopologyFile;
 use tributary_service::{Supervisor, data_dir};
 use tributary_transport::{Endpoint, Listener, NodeLinks, Renewal, RevocationFile, UnixSockets};
 use tributary_types::ChainId;
+use tributary_wire::witness::ReadPoint;
 
 use crate::archive::backfill::{Backfill, BackfillContext};
 use crate::archive::blocks::BlockReader;
@@ -43,7 +44,9 @@ use crate::archive::marks::background::Background;
 use crate::archive::missing::MissingBlocks;
 use crate::archive::verify::{ChainRules, ValidatorSets};
 use crate::archive::{self, ArchiveJob};
-use crate::chain::{ChainDriver, ChainHandle, ChainKey, Outputs, Published, Queues, Snapshots};
+use crate::chain::{
+    ChainDriver, ChainHandle, ChainKey, EvidenceFile, Outputs, Published, Queues, Snapshots,
+};
 use crate::checked::Checked;
 use crate::cluster::HostedReplica;
 use crate::drain::Drain;
@@ -56,6 +59,7 @@ use crate::log::{self, LogJob, SharedLog};
 use crate::readiness::NodeReadiness;
 use crate::sealed::{ChainPages, SEALED_THREADS, SealedJobs};
 use crate::server::duplicates::COMPARE_THREADS;
+use crate::server::receipts::RECEIPT_THREADS;
 use crate::server::refusals::Refusals;
 use crate::server::{Peers, Server};
 use crate::signatures::SignaturePool;
@@ -250,6 +254,7 @@ impl SharedParts<'_> {
         let (store, others) = (self.storage.database.sealed(), Box::new(network.archives()));
         let refusals = Arc::clone(&self.refusals);
         let sealed = ChainPages::new(place.chain, store, others, refusals, completed.clone());
+        let evidence = data_dir::evidence(&self.checked.config.data_dir, place.chain);
         let outputs = Outputs {
             log: Arc::clone(&self.log),
             log_jobs: self.log_jobs.clone(),
@@ -267,6 +272,7 @@ impl SharedParts<'_> {
             validator_sets: ValidatorSets::default(),
             data_dir: self.checked.config.data_dir.clone(),
             drain: Arc::clone(self.drain),
+            evidence: EvidenceFile::open(evidence),
         };
         let handle = ChainHandle {
             chain: place.chain,
@@ -281,6 +287,7 @@ impl SharedParts<'_> {
             missing,
             snapshots: Arc::clone(&outputs.snapshots.kept),
             sealed: Arc::new(sealed),
+            read_point: ReadPoint::NEWEST,
         };
         let queues = Queues { completions, peers, requests, space_wanted };
         WiredChain { handle, space_wanted: space_sender, queues, outputs }
@@ -294,7 +301,7 @@ impl SharedParts<'_> {
 
 fn runtime(archive_read_threads: usize, chains: usize) -> Result<Runtime, StartError> {
     let mut builder = tributary_service::runtime::builder();
-    let others = COMPARE_THREADS + PAGE_THREADS + chains * SEALED_THREADS;
+    let others = COMPARE_THREADS + RECEIPT_THREADS + PAGE_THREADS + chains * SEALED_THREADS;
     let blocking = archive_read_threads.saturating_add(others);
     builder.thread_name("runtime").max_blocking_threads(blocking);
     Ok(builder.build()?)

@@ -6,6 +6,7 @@
 mod ask;
 mod ask_router;
 pub mod clearing;
+pub mod engine;
 pub mod findings;
 pub mod forecasts;
 pub mod gateway;

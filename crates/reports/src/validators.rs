@@ -1,15 +1,25 @@
-//! Checks a planned change of validators, and says what it leads to.
+//! Checks a planned change of validators or of the engine, and says what it leads to.
 
 use anyhow::{Result, bail, ensure};
-use tributary_client::{ChainId, Validators};
+use tributary_chain::engine::BFT_VALIDATORS_MIN;
+use tributary_client::{ChainEngine, EngineKind, EngineStage, Validators};
 
 /// Says in words what the chain would refuse with a code.
 pub fn check_plan(
-    chain: ChainId,
+    engine: &ChainEngine,
     now: &Validators,
     add: Option<u16>,
     remove: Option<u16>,
 ) -> Result<()> {
+    let chain = engine.chain;
+    ensure!(
+        engine.stage != EngineStage::BftOrdered,
+        "chain {chain} is switching its engine: wait, or withdraw that with `chain engine {chain} raft`"
+    );
+    ensure!(
+        engine.kind().is_raft() || numbers_after(now, add, remove).len() >= BFT_VALIDATORS_MIN,
+        "chain {chain} runs bft, which needs {BFT_VALIDATORS_MIN} validators: use `validator replace`"
+    );
     if let Some(number) = remove {
         ensure!(number < now.next_number, "chain {chain} has no validator {number}");
         let is_last = now.numbers == [number] && add.is_none();
@@ -25,14 +35,58 @@ pub fn check_plan(
     Ok(())
 }
 
-pub fn plan(chain: ChainId, now: &Validators, add: Option<u16>, remove: Option<u16>) -> String {
-    let mut after = now.numbers.clone();
-    after.extend(add.filter(|number| !now.is_member(*number)));
-    after.retain(|number| Some(*number) != remove);
-    let spare = after.len().saturating_sub(1) / 2;
+pub fn plan(
+    engine: &ChainEngine,
+    now: &Validators,
+    add: Option<u16>,
+    remove: Option<u16>,
+) -> String {
+    let (chain, after) = (engine.chain, numbers_after(now, add, remove));
+    let spare = engine.kind().tolerated_crashes(after.len());
     let after: Vec<_> = after.iter().map(u16::to_string).collect();
     format!(
         "Chain {chain} would have the validators {}, and go on without {spare} of them.",
         after.join(", ")
     )
+}
+
+/// Says why these validators cannot switch to BFT.
+pub fn check_switch(engine: &ChainEngine, now: &Validators) -> Result<()> {
+    let (chain, count) = (engine.chain, now.numbers.len());
+    ensure!(
+        now.change.is_none(),
+        "chain {chain} is changing its validators: wait until `operations list` no longer shows that"
+    );
+    let advice = match count < BFT_VALIDATORS_MIN {
+        true => format!("Run `validator add --chain {chain}` first"),
+        false => {
+            format!("Use `validator remove N --chain {chain}`, and add others after the switch")
+        }
+    };
+    ensure!(
+        count == BFT_VALIDATORS_MIN,
+        "the switch needs exactly {BFT_VALIDATORS_MIN} validators, and chain {chain} has {count}. {advice}"
+    );
+    for number in &now.numbers {
+        ensure!(
+            engine.replicas.iter().any(|it| it.0 == *number && it.1.is_some()),
+            "validator {number} of chain {chain} does not answer, or its program or the router's is too \
+             old for bft. All four must run: see `tributary status`"
+        );
+    }
+    Ok(())
+}
+
+/// The faults that a chain bears, such as "1 down or lying".
+pub fn faults_borne(engine: EngineKind, crashes: usize) -> String {
+    match (crashes, engine) {
+        (0, _) => "no fault".to_owned(),
+        (_, EngineKind::Raft) => format!("{crashes} down"),
+        (_, EngineKind::Bft) => format!("{crashes} down or lying"),
+    }
+}
+
+fn numbers_after(now: &Validators, add: Option<u16>, remove: Option<u16>) -> Vec<u16> {
+    let all = now.numbers.iter().copied().chain(add.filter(|number| !now.is_member(*number)));
+    all.filter(|number| Some(*number) != remove).collect()
 }

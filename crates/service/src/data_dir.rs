@@ -14,6 +14,7 @@
 //! data_dir/peers              the generations of the other nodes
 //! data_dir/cluster            hash of the genesis, once it is confirmed
 //! data_dir/drained            exists from `tributary node drain` until `node resume`
+//! data_dir/evidence/N.json    double signatures on chain N, if there are any
 //! data_dir/restoring/         the data that `tributary backup restore` is making
 //! data_dir/revocations        revoked certificates, if there are any
 //! data_dir/returning/chain-N  exists while the replica of chain N recovers from a lost
@@ -36,6 +37,7 @@ const LOG_FORMAT: &str = "format";
 const GENERATION: &str = "log/generation";
 const OUTDATED: &str = "log/outdated";
 const DRAINED: &str = "drained";
+const EVIDENCE: &str = "evidence";
 const PEERS: &str = "peers";
 const CLUSTER: &str = "cluster";
 const DATABASE: &str = "database";
@@ -313,6 +315,12 @@ pub fn returned(data_dir: &Path, chain: ChainId) -> Result<(), DataDirError> {
 #[must_use]
 pub fn revocations(data_dir: &Path) -> PathBuf {
     data_dir.join(REVOCATIONS)
+}
+
+/// The file with the double signatures of a chain's validators.
+#[must_use]
+pub fn evidence(data_dir: &Path, chain: ChainId) -> PathBuf {
+    data_dir.join(EVIDENCE).join(format!("{chain}.json"))
 }
 
 fn mark(data_dir: &Path, chain: ChainId) -> PathBuf {

@@ -120,6 +120,15 @@ pub struct ReplicaReport {
     pub votes: bool,
     /// Whether it is to lead while all is well.
     pub should_lead: bool,
+    /// The round of the block that is being decided. `None` under Raft.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bft_round: Option<u32>,
+    /// Whether the switch from Raft is ordered and has not happened.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_bft: bool,
+    /// The members against which it has evidence. This is only its word.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub double_signers: Vec<u16>,
     /// Why it is not ready.
     pub problem: Option<String>,
     /// `None` unless the replica is ready and votes: another one may have an outdated state.

@@ -144,12 +144,13 @@ async fn validators(visit: &Visit) -> Outcome<Draft> {
     }
     let add = key.map(|key| NewValidator { number: now.next_number, key });
     let joining = add.map(|it| it.number);
-    check_plan(chain, &now, joining, remove).map_err(failure)?;
+    let engine = visit.client.admin().engine(chain).await?;
+    check_plan(&engine, &now, joining, remove).map_err(failure)?;
     let order = ValidatorOrder::Change(ValidatorChange { add, remove });
     Ok(Draft {
         actions: vec![AdminAction::ChangeValidators(ChangeValidators { chain, order })],
         command: format!("validator {verb} --chain {chain}"),
-        warnings: vec![plan(chain, &now, joining, remove)],
+        warnings: vec![plan(&engine, &now, joining, remove)],
     })
 }
 

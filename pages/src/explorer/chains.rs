@@ -6,7 +6,7 @@ use tributary_client::{BlockHeight, BlockView, BlocksFrom, WantedRows};
 use tributary_gateway::api_keys::Scope;
 
 use super::list::payments;
-use super::{chain_in_path, search, settlement, show};
+use super::{chain_in_path, evidence, search, settlement, show};
 use crate::cell::{self, Cell};
 use crate::frame::Live;
 use crate::table::Table;
@@ -22,7 +22,10 @@ pub async fn all(visit: Visit) -> Outcome {
     let chains = client.chain_ids();
     let newest =
         chains.iter().map(|it| client.admin().blocks(*it, BlocksFrom::Newest, WantedRows::None, 0));
-    for (chain, answer) in chains.iter().zip(join_all(newest).await) {
+    let (newest, engines) = tokio::join!(join_all(newest), client.admin().engines());
+    // An older router refuses the question. Without any router, each row says "no answer".
+    let evidence = evidence::section(&visit, &engines.unwrap_or_default()).await;
+    for (chain, answer) in chains.iter().zip(newest) {
         let has = if *chain == client.genesis().hf_chain() {
             "merchants’ balances"
         } else {
@@ -39,6 +42,7 @@ pub async fn all(visit: Visit) -> Outcome {
     let content = html! {
         h1 { "Explorer" }
         section { h2 { "Chains" } (table) }
+        (evidence)
         p { a href="/app/records" { "Records of documents" } }
         section {
             h2 { "Newest payments" }
@@ -70,10 +74,15 @@ pub async fn one(visit: Visit) -> Outcome {
     }
     let oldest = blocks.last().map(|it| it.header.height).filter(|it| it.get() > 1);
     let title = format!("Chain {chain}");
+    let engine = visit.client.admin().engine(chain).await?;
+    let is_bft = !engine.kind().is_raft();
+    let evidence = evidence::section(&visit, &[engine]).await;
     let content = html! {
         h1 { (title) }
         p.lead { @if is_hf { "It keeps the one balance of each merchant, from the statements of the user chains." }
-            @else { "It keeps the accounts of some customers. Their payments to merchants are final here." } }
+            @else { "It keeps the accounts of some customers. Their payments to merchants are final here." }
+            @if is_bft { " It runs the engine bft, which holds while fewer than a third of its validators lie." } }
+        (evidence)
         (table.or("It has no block yet."))
         @if let Some(oldest) = oldest { p.more { a href=(visit.with("before", oldest)) { "Older" } } }
     };

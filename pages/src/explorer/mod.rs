@@ -9,6 +9,7 @@ pub mod records;
 pub mod search;
 pub mod settlement;
 
+mod evidence;
 mod hold;
 mod list;
 mod timeline;

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tributary_client::{AccountId, BlockHeight};
 use tributary_gateway::Account;
 
-use super::chain_in_path;
+use super::{chain_in_path, evidence};
 use crate::download;
 use crate::visit::{Failure, Outcome, Visit};
 
@@ -22,6 +22,16 @@ pub async fn of_block(visit: Visit) -> Outcome {
         (chain_in_path(&visit).await?, BlockHeight::new(visit.segment("height")?));
     let proof = visit.client.admin().prove_block(chain, height).await?;
     file("proof", proof.map(|proof| json!({"block": proof})))
+}
+
+pub async fn of_offence(visit: Visit) -> Outcome {
+    let chain = chain_in_path(&visit).await?;
+    let (validator, kind): (u16, String) = (visit.segment("validator")?, visit.segment("kind")?);
+    let engine = visit.client.admin().engine(chain).await?;
+    let mut proofs = evidence::offences(&visit, &[engine]).await.into_iter().map(|it| it.proof);
+    let proof =
+        proofs.find(|it| it.evidence.validator() == validator && it.evidence.kind() == kind);
+    file("evidence", proof.map(|proof| json!({"evidence": proof})))
 }
 
 pub async fn genesis(visit: Visit) -> Outcome {

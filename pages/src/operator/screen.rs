@@ -107,6 +107,7 @@ fn chains(sample: &Sample, rates: &BTreeMap<ChainId, f64>) -> Table {
         "Chain",
         "~Has",
         "State",
+        if sample.view.has_bft() { "~Engine" } else { "!Engine" },
         "Leader",
         "~>Height",
         "~>Lag",
@@ -123,6 +124,7 @@ fn chains(sample: &Sample, rates: &BTreeMap<ChainId, f64>) -> Table {
             cell::chain(chain),
             cell::text(if chain == sample.hf_chain { "merchants" } else { "customers" }),
             state(sample, view, ready),
+            cell::text(format!("{}: bears {}", view.engine.kind, view.engine.bears())),
             cell::or_none(view.leader.as_ref(), cell::text),
             cell::or_none(view.height, cell::number),
             cell::or_none(view.replicas.iter().filter_map(|it| it.lag).max(), |it| {
@@ -146,7 +148,9 @@ fn state(sample: &Sample, view: &ChainView, ready: usize) -> Cell {
     match view.commits {
         _ if is_joining => cell::state(Tone::Waiting, "joining"),
         false => cell::state(Tone::Bad, "stuck"),
-        true if ready < view.voters().count() => cell::state(Tone::Waiting, "degraded"),
+        true if ready < view.voters().count() || !view.engine.evidence.is_empty() => {
+            cell::state(Tone::Waiting, "degraded")
+        }
         true => cell::state(Tone::Good, "commits"),
     }
 }

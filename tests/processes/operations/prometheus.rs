@@ -113,7 +113,10 @@ impl Prometheus {
         }
         let rules = fs::read_to_string(file("alerts.yml")).expect("read");
         let words = rules.split(|it: char| !it.is_ascii_alphanumeric() && it != '_');
-        // The tests of devices, of clearing by HTTP and of the database check these.
+        // The tests of devices, of engines, of clearing by HTTP and of the database check these.
+        let words = words.filter(|it| !it.starts_with("tributary_bft_"));
+        // It exists only once a validator has lied.
+        let words = words.filter(|it| *it != "tributary_router_refused_receipts_total");
         let words = words.filter(|it| !it.starts_with(crate::devices::METRICS));
         let words = words.filter(|it| !it.starts_with("tributary_clearing_"));
         let words = words.filter(|it| !it.starts_with("tributary_gateway_"));

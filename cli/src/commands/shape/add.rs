@@ -4,21 +4,23 @@ use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
+use tributary_chain::engine::BFT_VALIDATORS_MIN;
 use tributary_client::{
-    AddedChain, ChainId, ChainStatus, Client, NewChain, PublicKey, ShapeChange, ShapeView,
-    ValidatorSet,
+    AddedChain, ChainId, ChainStatus, Client, EngineKind, NewChain, PublicKey, ShapeChange,
+    ShapeView, ValidatorSet,
 };
 use tributary_reports::progress;
 
 use super::drains::Drains;
+use super::engine::switch_added;
 use super::moves::{self, Wanted};
 use super::orders::{
     Options, check_rules, not_started_here, order, read, upgrade_added_chains, watch,
 };
-use crate::cluster::arguments::parse_replicas;
+use crate::cluster::arguments::{engine_parser, parse_replicas};
 use crate::cluster::grow::LocalCluster;
 use crate::directory::Kind;
-use crate::exit::tell;
+use crate::exit::{WrongUsage, tell};
 use crate::output::Format;
 
 #[derive(Debug, Args)]
@@ -26,9 +28,14 @@ pub struct AddArguments {
     /// The chain's id, above all earlier ones. With it, a repeated command never adds a second chain.
     #[arg(long)]
     id: Option<ChainId>,
-    /// Nodes to start on a local cluster: 1, 3, 5 or 7. By default as many as the first chain has.
+    /// Nodes to start on a local cluster: 1, 3, 4, 5 or 7. By default as many as the first chain has,
+    /// or 4 for bft.
     #[arg(long, value_name = "N", value_parser = parse_replicas, conflicts_with = "validators")]
     nodes: Option<u16>,
+    /// Its consensus, by default that of the HF chain. For bft it joins with four validators, and
+    /// switches before it has accounts.
+    #[arg(long, value_parser = engine_parser())]
+    engine: Option<EngineKind>,
     /// Public keys of nodes that you start yourself, in order. The command then only registers.
     #[arg(long, value_name = "KEYS", value_delimiter = ',', conflicts_with = "take_share")]
     validators: Vec<PublicKey>,
@@ -52,13 +59,10 @@ pub async fn run(
     let local = is_local.then(|| LocalCluster::open(root)?.with_context(remote));
     let local = local.transpose()?;
     let (id, known) = arguments.chain(client, &shape, local.as_ref())?;
-    let usual = known.map_or(&client.genesis().chains[0].validators[..], |it| it.validators.keys());
-    let count = match local {
-        Some(_) => arguments.nodes.unwrap_or(usual.len().try_into()?),
-        None => arguments.validators.len().try_into()?,
-    };
+    let (engine, count) = arguments.consensus(client, known).await?;
     if arguments.options.dry_run {
-        tell(&format!("Chain {id} would join. Validators: {count}."));
+        let with = if engine.is_raft() { "" } else { " Engine: bft." };
+        tell(&format!("Chain {id} would join. Validators: {count}.{with}"));
         let plan = || Wanted::Share(id).plan(&shape, &client.genesis().routes, &Drains::read(root));
         let ranges = arguments.take_share.then(plan).transpose()?;
         return moves::show_plan(client, root, &shape, &ranges.unwrap_or_default(), format).await;
@@ -80,24 +84,17 @@ pub async fn run(
         order(client, root, ShapeChange::AddChain(NewChain { id, validators })).await?;
     }
     let Some(local) = local else {
-        let next = match Kind::of(root) {
-            Kind::Deployed => {
-                "Run `deploy admit` with its machines' requests, then `deploy join` on every \
-                 machine. By hand: write"
-            }
-            _ => "Write",
-        };
-        tell(&format!(
-            "Chain {id} is registered. {next} its birth file with `chain birth FILE`, add its nodes \
-             to topology.toml on every machine, and start them."
-        ));
+        match known.is_some_and(|it| it.status == ChainStatus::Active) && !engine.is_raft() {
+            true => prepare_for_slots(client, root, id, engine).await?,
+            false => tell_next_steps(root, id, engine),
+        }
         return moves::show_slots(client, format).await;
     };
     tell(&format!("Chain {id} is registered. Its nodes are starting."));
     local.add_nodes(id, count, &birth(client).await?)?;
     local.unlock()?;
     wait_until_active(client, &local, id).await?;
-    upgrade_added_chains(client, root, &[]).await?;
+    prepare_for_slots(client, root, id, engine).await?;
     match arguments.take_share {
         true => moves::run(client, root, &Wanted::Share(id), &arguments.options, format).await?,
         false => moves::show_slots(client, format).await?,
@@ -105,7 +102,64 @@ pub async fn run(
     local.set_unfinished(None)
 }
 
+/// Gives an active chain the rules of the others, and its engine.
+async fn prepare_for_slots(
+    client: &Client,
+    root: &Path,
+    id: ChainId,
+    engine: EngineKind,
+) -> Result<()> {
+    upgrade_added_chains(client, root, &[]).await?;
+    if engine.is_raft() { Ok(()) } else { switch_added(client, root, id).await }
+}
+
+/// For a chain whose nodes the operator starts.
+fn tell_next_steps(root: &Path, id: ChainId, engine: EngineKind) {
+    let next = match Kind::of(root) {
+        Kind::Deployed => {
+            "Run `deploy admit` with its machines' requests, then `deploy join` on every machine. By \
+             hand: write"
+        }
+        _ => "Write",
+    };
+    tell(&format!(
+        "Chain {id} is registered. {next} its birth file with `chain birth FILE`, add its nodes to \
+         topology.toml on every machine, and start them."
+    ));
+    if !engine.is_raft() {
+        tell(
+            "It joins with raft. Before you move slots to it, repeat this command: that switches it to bft.",
+        );
+    }
+}
+
 impl AddArguments {
+    /// The engine, and the number of validators.
+    async fn consensus(
+        &self,
+        client: &Client,
+        known: Option<&AddedChain>,
+    ) -> Result<(EngineKind, u16)> {
+        let engine = match self.engine {
+            Some(engine) => engine,
+            None => client.admin().engine(client.genesis().hf_chain()).await?.kind(),
+        };
+        let count = match (self.validators.len(), self.nodes, known) {
+            (0, Some(nodes), _) => nodes.into(),
+            (0, None, Some(known)) => known.validators.keys().len(),
+            (0, None, None) if engine.is_raft() => client.genesis().chains[0].validators.len(),
+            (0, None, None) => BFT_VALIDATORS_MIN,
+            (keys, ..) => keys,
+        };
+        if !engine.is_raft() && count != BFT_VALIDATORS_MIN {
+            bail!(WrongUsage(format!(
+                "a bft chain joins with exactly {BFT_VALIDATORS_MIN} validators, not {count}. \
+                 `validator add` adds more later. For a Raft chain, give --engine raft"
+            )));
+        }
+        Ok((engine, count.try_into()?))
+    }
+
     /// The id, and the chain if an earlier run of this command has registered it.
     fn chain<'a>(
         &self,

@@ -4,6 +4,7 @@
 
 mod add;
 mod drains;
+mod engine;
 mod moves;
 mod operations;
 mod orders;
@@ -77,6 +78,10 @@ pub enum ChainCommand {
         #[command(flatten)]
         options: Options,
     },
+    /// Switch a chain from raft to bft while payments go on. There is no way back.
+    ///
+    /// The chain needs version 8 of the rules and exactly four validators, which all run.
+    Engine(engine::EngineArguments),
     /// Give up a chain that is still joining.
     Cancel {
         /// Its id.
@@ -109,6 +114,7 @@ async fn chain(client: &Client, root: &Path, command: ChainCommand, format: Form
     let (wanted, options) = match command {
         ChainCommand::List => return super::chains::run(client, root, format).await,
         ChainCommand::Add(it) => return add::run(client, root, &it, format).await,
+        ChainCommand::Engine(it) => return engine::run(client, root, &it, format).await,
         ChainCommand::Cancel { chain } => return add::cancel(client, root, chain).await,
         ChainCommand::Slots => return moves::show_slots(client, format).await,
         ChainCommand::Birth { file } => {

@@ -121,7 +121,8 @@ pub async fn run(
     }
     let local = LocalCluster::open(root)?;
     let number = new.as_ref().map(|new| new.number(&now, leaving)).transpose()?.flatten();
-    check_plan(chain, &now, number, leaving)?;
+    let engine = client.admin().engine(chain).await?;
+    check_plan(&engine, &now, number, leaving)?;
     if new.is_some() && number.is_none() && now.change.is_none() {
         tell(
             "That validator has left already, so this command adds none. `validator add` adds one.",
@@ -135,7 +136,7 @@ pub async fn run(
         node.as_ref().map(|name| local.check_host(name, place)).transpose()?;
     }
     if options.dry_run {
-        tell(&plan(chain, &now, number, leaving));
+        tell(&plan(&engine, &now, number, leaving));
         return Ok(());
     }
     let add = match (&joining, &local) {

@@ -6,6 +6,8 @@ pub(crate) mod chains;
 pub(crate) mod channels;
 pub(crate) mod charter;
 pub(crate) mod clock;
+pub(crate) mod engines;
+pub(crate) mod evidence;
 pub(crate) mod opening;
 pub(crate) mod operations;
 pub(crate) mod rules;
@@ -24,6 +26,7 @@ use crate::Client;
 /// | the rules of the chains | [`rules`](Self::rules), [`upgrade_rules`](Self::upgrade_rules), [`change_limits`](Self::change_limits) |
 /// | chains and slots | [`shape`](Self::shape), [`change_shape`](Self::change_shape) |
 /// | validators | [`validators`](Self::validators), [`change_validators`](Self::change_validators) |
+/// | consensus | [`engines`](Self::engines), [`evidence`](Self::evidence) |
 /// | health | [`chains`](Self::chains), [`channels`](Self::channels), [`clock_offset`](Self::clock_offset) |
 /// | audit | [`books`](Self::books), [`blocks`](Self::blocks), [`prove_block`](Self::prove_block) |
 ///

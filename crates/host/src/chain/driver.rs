@@ -10,6 +10,7 @@ use crossbeam_channel::{Receiver, Sender, never, select_biased};
 use thiserror::Error;
 use tokio::sync::watch;
 use tributary_chain::Header;
+use tributary_decisions::reads::aligned_reads::AlignedReads;
 use tributary_replica::store::StorageFault;
 use tributary_replica::{Effect, Fatality, Now, Replica, RequestId};
 use tributary_service::wall_clock;
@@ -20,8 +21,9 @@ use super::capture::Captures;
 use super::chain_metrics::ChainMetrics;
 use super::effects::Progress;
 use super::evaluate::resident_pages;
+use super::evidence::EvidenceFile;
 use super::input::{
-    AsOf, Completion, DeliveryResult, Found, PeerInput, ReplySender, Request, StateRead,
+    Completion, DeliveryResult, PeerInput, PendingRead, ReplySender, Request, Turn,
 };
 use super::ledger_report::LedgerReporter;
 use super::published::{CertifiedView, Published};
@@ -92,6 +94,7 @@ pub struct Outputs {
     /// Records whether the replica's disk was lost.
     pub data_dir: PathBuf,
     pub drain: Arc<Drain>,
+    pub evidence: EvidenceFile,
 }
 
 impl Queues {
@@ -137,6 +140,7 @@ pub struct ChainDriver {
     pub(super) outputs: Outputs,
     /// Requests that the replica has and will answer once each. The replica bounds them.
     pub(super) waiting: HashMap<RequestId, PendingRequest>,
+    pub(super) aligned_reads: AlignedReads<PendingRead>,
     /// Writes that the log's thread has and has not confirmed.
     pub(super) writes_under_way: usize,
     pub(super) captures: Captures,
@@ -171,7 +175,7 @@ pub struct ChainDriver {
 pub(super) enum PendingRequest {
     Submit { received: Instant, reply: ReplySender<Submitted> },
     Deliver { reply: ReplySender<DeliveryResult> },
-    StateRead { read: StateRead, reply: ReplySender<(AsOf, Found)> },
+    StateRead(PendingRead),
 }
 
 impl ChainDriver {
@@ -199,6 +203,7 @@ impl ChainDriver {
             queues,
             outputs,
             waiting: HashMap::new(),
+            aligned_reads: AlignedReads::default(),
             writes_under_way: 0,
             captures,
             saving: None,
@@ -222,6 +227,9 @@ impl ChainDriver {
         self.update_clock();
         self.take_inputs(Duration::ZERO);
         self.progress = self.carry_out_effects()?;
+        if self.progress == Progress::Idle {
+            self.answer_aligned_reads();
+        }
         self.publish();
         let max_wait = self.max_wait();
         self.wakes_at = Instant::now() + max_wait;
@@ -358,15 +366,22 @@ impl ChainDriver {
 
     pub(super) fn take_request(&mut self, request: Request) {
         match request {
-            Request::Submit { batch, after, received, reply } => {
+            Request::Submit { batch, turn, received, reply } => {
                 let id = self.open(PendingRequest::Submit { received, reply });
-                self.replica.handle_submit_after(id, *batch, after);
+                match turn {
+                    Turn::After(earlier) => self.replica.handle_submit_after(id, *batch, earlier),
+                    Turn::Watched(above) => self.replica.handle_watched_submit(id, *batch, above),
+                }
             }
-            Request::Deliver { delivery, reply } => {
+            Request::Deliver { delivery, is_watched, reply } => {
                 let id = self.open(PendingRequest::Deliver { reply });
-                self.replica.handle_delivery(id, *delivery);
+                match is_watched {
+                    true => self.replica.handle_watched_delivery(id, *delivery),
+                    false => self.replica.handle_delivery(id, *delivery),
+                }
             }
-            Request::StateRead { read, reply } => self.take_read(read, reply),
+            Request::StateRead(read) => self.take_read(read),
+            Request::Engine(reply) => self.answer(reply, Ok(self.engine_status())),
             Request::Owners { accounts, reply } => {
                 let ledger = self.replica.ledger();
                 let owner = |account: AccountId| ledger.account(&account)?.owner;
@@ -382,24 +397,7 @@ impl ChainDriver {
         }
     }
 
-    /// Block time moves only with blocks, so on an idle chain it falls behind the clocks. The
-    /// answer must not say that an id may still execute when the clocks no longer admit it.
-    fn take_read(&mut self, read: StateRead, reply: ReplySender<(AsOf, Found)>) {
-        let window_back_ms = self.replica.ledger().parameters().id_window_back_ms;
-        let after = match &read {
-            StateRead::Payment(id) => Some(id.time().plus_ms(window_back_ms)),
-            _ => None,
-        };
-        let proves = matches!(&read, StateRead::Proof(_));
-        let request = self.open(PendingRequest::StateRead { read, reply });
-        match after {
-            Some(after) => self.replica.handle_read_after(request, after),
-            None if proves => self.replica.handle_read_to_prove(request),
-            None => self.replica.handle_read(request),
-        }
-    }
-
-    fn open(&mut self, waiting: PendingRequest) -> RequestId {
+    pub(super) fn open(&mut self, waiting: PendingRequest) -> RequestId {
         let id = RequestId(self.next_request);
         self.next_request += 1;
         self.waiting.insert(id, waiting);
@@ -407,6 +405,10 @@ impl ChainDriver {
     }
 
     fn now(&self) -> Now {
-        Now { wall: wall_clock(), monotonic_ms: millis(self.started.elapsed()) }
+        Now { wall: wall_clock(), monotonic_ms: self.monotonic_ms() }
+    }
+
+    pub(super) fn monotonic_ms(&self) -> u64 {
+        millis(self.started.elapsed())
     }
 }

@@ -12,7 +12,6 @@ use tributary_wire::node::{NodeError, Submitted};
 use tributary_wire::peer::PeerFrame;
 
 use super::driver::{ChainDriver, End, PendingRequest};
-use super::evaluate::evaluate;
 use super::input::{MessageRange, ReplySender};
 use crate::archive::ArchiveJob;
 use crate::archive::checkpoints::CheckpointJob;
@@ -73,8 +72,7 @@ impl ChainDriver {
         match effect {
             Effect::Persist(number, write) => self.persist(number, write),
             Effect::Send { to, message } => {
-                let is_urgent = matches!(&message, PeerMessage::Raft(it) if it.is_urgent());
-                if !self.outputs.network.send(to, self.frame(&message), is_urgent) {
+                if !self.outputs.network.send(to, self.frame(&message), message.is_urgent()) {
                     self.metrics.peer_queue_full();
                     self.replica.handle_peer_unreachable(to);
                 }
@@ -130,6 +128,11 @@ impl ChainDriver {
                 }
                 Ok(())
             }
+            Effect::Evidence(pair) => {
+                let members = &self.replica.ledger().validators().numbers;
+                self.outputs.evidence.keep(*pair, members, Instant::now());
+                Ok(())
+            }
             Effect::Fatal(fatality) => Err(End::Fatal(fatality)),
         }
     }
@@ -161,6 +164,7 @@ impl ChainDriver {
         self.metrics.executed(self.replica.ledger(), &block);
         let reader = self.outputs.reader.clone();
         reader.block_is_executed(block.clone());
+        self.answer_aligned_reads();
         self.archive(ArchiveJob::Block { reader, block })
     }
 
@@ -208,13 +212,10 @@ impl ChainDriver {
                 };
                 self.answer(to, result);
             }
-            Some(PendingRequest::StateRead { read, reply: to }) => {
-                let result = match reply {
-                    Reply::ReadReady => evaluate(self.replica.ledger(), &read),
-                    other => Err(self.not_done(other)),
-                };
-                self.answer(to, result);
-            }
+            Some(PendingRequest::StateRead(read)) => match reply {
+                Reply::ReadReady => self.align_read(read),
+                other => self.answer(read.reply, Err(self.not_done(other))),
+            },
             None => tracing::error!(chain = %self.chain, ?request, "reply to an unknown request"),
         }
     }

@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use tributary_replica::{Effect, PeerMessage, Replica, Reply};
+use tributary_replica::{Effect, Replica, Reply};
 use tributary_types::Encode as _;
 
 use super::driver::{ChainDriver, End, Outputs};
@@ -17,11 +17,7 @@ impl ChainDriver {
     /// that would take long.
     pub(super) fn is_free_for(&self, input: &Input) -> bool {
         let is_small = match input {
-            Input::Peer(PeerInput::Message { message, .. }) => match message {
-                PeerMessage::Raft(message) => message.entries_bytes() <= INLINE_BYTES_MAX,
-                PeerMessage::Vote(_) | PeerMessage::Clock(_) => true,
-                _ => false,
-            },
+            Input::Peer(PeerInput::Message { message, .. }) => message.is_light(INLINE_BYTES_MAX),
             Input::Request(Request::Submit { batch, .. }) => {
                 batch.owner_signatures.is_empty() && batch.bytes_estimate() <= INLINE_BYTES_MAX
             }
@@ -34,6 +30,7 @@ impl ChainDriver {
         is_small
             && self.progress == Progress::Idle
             && self.ended.is_none()
+            && self.aligned_reads.is_empty()
             && self.stop.state() == StopState::Running
             && self.queues.are_empty()
             && has_room(archive.len(), archive.capacity())
@@ -68,7 +65,7 @@ impl ChainDriver {
     /// - everything after a reply
     /// - blocks that a follower has to execute
     /// - reads of the state
-    /// - snapshots
+    /// - snapshots and evidence
     fn carry_out_awaited(&mut self) -> Result<Progress, End> {
         loop {
             match self.replica.poll_effect_while(|replica| !takes_long(replica)) {
@@ -90,7 +87,9 @@ impl ChainDriver {
     fn needs_own_thread(&self, effect: &Effect) -> bool {
         match effect {
             Effect::Persist(..) => self.replica.is_leader(),
-            Effect::SendSnapshot { .. } | Effect::Reply { reply: Reply::ReadReady, .. } => true,
+            Effect::SendSnapshot { .. }
+            | Effect::Evidence(_)
+            | Effect::Reply { reply: Reply::ReadReady, .. } => true,
             _ => false,
         }
     }

@@ -20,7 +20,9 @@ mod capture;
 mod chain_metrics;
 mod driver;
 mod effects;
+mod engine_report;
 mod evaluate;
+mod evidence;
 mod handle;
 mod inline_run;
 mod input;
@@ -28,14 +30,16 @@ mod ledger_report;
 mod proof;
 mod published;
 mod pulse;
+mod reads;
 mod report;
 mod shared_chain;
 mod signing;
 mod snapshots;
 
 pub use driver::{ChainDriver, Outputs, Queues};
+pub use evidence::EvidenceFile;
 pub use handle::{ChainHandle, OVERLOADED_RETRY_MS};
-pub use input::{AsOf, Completion, Found, MessageRange, PeerInput, StateRead};
+pub use input::{AsOf, Completion, Found, MessageRange, PeerInput, StateRead, Turn};
 pub use proof::ProofCapture;
 #[cfg(test)]
 pub use published::PublishedStatus;

@@ -16,8 +16,10 @@ use tributary_ledger::proof::{TrustProofParts, TrustVersion};
 use tributary_replica::{Health, ReplicaStatus};
 use tributary_service::status::LedgerReport;
 use tributary_types::{ChainId, TimeMs};
+use tributary_wire::witness::Committee;
 
 use super::ProofCapture;
+use super::engine_report::EngineReport;
 use super::pulse::Pulse;
 
 /// The latest status of a chain, replaced after every round of work.
@@ -28,6 +30,8 @@ pub struct Published {
     /// In an `Arc`, so that the chain never waits for a reader's copy.
     ledger: Mutex<Option<Arc<LedgerReport>>>,
     trust: Mutex<Option<(TrustVersion, ProofCapture<TrustProofParts>)>>,
+    committee: Mutex<Option<Arc<Committee>>>,
+    engine: Mutex<EngineReport>,
     waiting_inputs: AtomicUsize,
     departed: Mutex<Vec<Departure>>,
     epochs: Mutex<Option<Arc<Epochs>>>,
@@ -62,6 +66,17 @@ impl Published {
     #[must_use]
     pub fn pulse(&self) -> Option<Pulse> {
         *self.pulse.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns whether it differs from the last one.
+    pub fn set_engine(&self, report: &EngineReport) -> bool {
+        let mut known = self.engine.lock().unwrap_or_else(PoisonError::into_inner);
+        std::mem::replace(&mut *known, report.clone()) != *report
+    }
+
+    #[must_use]
+    pub fn engine(&self) -> EngineReport {
+        self.engine.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub fn set_departed(&self, departed: &[Departure]) {
@@ -105,6 +120,19 @@ impl Published {
     ) -> Option<ProofCapture<TrustProofParts>> {
         let own = self.trust.lock().unwrap_or_else(PoisonError::into_inner);
         own.as_ref().filter(|(version, _)| Some(*version) > known).map(|(_, it)| it.clone())
+    }
+
+    pub fn capture_committee(&self, ledger: &Ledger) {
+        let mut known = self.committee.lock().unwrap_or_else(PoisonError::into_inner);
+        if !known.as_ref().is_some_and(|it| it.is_current(ledger)) {
+            *known = Some(Arc::new(Committee::of(ledger)));
+        }
+    }
+
+    /// `None` until the chain's thread has begun.
+    #[must_use]
+    pub fn committee(&self) -> Option<Arc<Committee>> {
+        self.committee.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns whether they are others than before.

@@ -5,8 +5,10 @@ use std::time::Instant;
 
 use tributary_chain::epoch::EpochStart;
 use tributary_wire::node::NodeError;
+use tributary_wire::query::EngineStatus;
 
 use super::driver::ChainDriver;
+use super::engine_report::EngineReport;
 use super::input::ReplySender;
 use super::published::PublishedStatus;
 
@@ -23,6 +25,7 @@ impl ChainDriver {
             self.outputs.published.set_departed(&charter.inactive.departed);
         }
         self.outputs.published.capture_trust(ledger);
+        self.outputs.published.capture_committee(ledger);
         if let Some(epochs) = ledger.known_epochs()
             && self.outputs.published.set_epochs(epochs)
             && !epochs.is_empty()
@@ -30,6 +33,16 @@ impl ChainDriver {
             tracing::info!("chain {} is {epochs}", self.chain);
         }
         self.outputs.published.set(PublishedStatus { status, time, restricts_reads, has_left });
+    }
+
+    pub(super) fn engine_status(&self) -> EngineStatus {
+        let ledger = self.replica.ledger();
+        EngineStatus {
+            engine: ledger.engine(),
+            validators: ledger.validators().numbers.clone(),
+            round: self.replica.bft_status().map_or(0, |it| it.round),
+            evidence: self.outputs.evidence.pairs().to_vec(),
+        }
     }
 
     pub(super) fn begin_epoch(&mut self, start: EpochStart, reply: ReplySender<()>) {
@@ -41,13 +54,18 @@ impl ChainDriver {
     pub(super) fn inspect(&mut self, now: Instant) {
         self.replica.handle_lead_policy(self.outputs.drain.policy());
         self.replica.handle_key_state(self.outputs.key.is_usable());
-        let followers = self.replica.ledger().validator_set().quorum().saturating_sub(1);
+        let followers = self.replica.commit_quorum().saturating_sub(1);
         self.replica.handle_round_trip(self.outputs.network.round_trip_of(followers));
         self.metrics.measure(&self.replica, &self.queues);
         self.outputs.published.take_pulse(self.replica.health(), self.replica.status().commit, now);
         self.outputs.published.set_waiting_inputs(self.queues.requests.len());
         self.report_unplaced_validators();
         self.inspect_snapshots(now);
+        self.outputs.evidence.save_if_due(now);
+        let engine = EngineReport::of(&self.replica, &self.outputs.evidence);
+        if self.outputs.published.set_engine(&engine) {
+            engine.measure(self.chain);
+        }
     }
 
     /// The name of a validator's node.

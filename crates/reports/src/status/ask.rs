@@ -57,9 +57,12 @@ pub async fn everyone(topology: &Topology, client: BoxFuture<'_, Option<Client>>
     Answers { processes, router: router.unwrap_or_default() }
 }
 
-/// The programs of commit 411897f have a status, but without limits.
+/// The programs of commit 411897f have a status, but without limits. Only a router brings the
+/// evidence for what a node says about others.
 fn tells_all(answer: &Answer) -> bool {
-    matches!(answer, Answer::Status(status, _) if !status.limits.is_empty())
+    let Answer::Status(status, _) = answer else { return false };
+    let mut replicas = status.node.iter().flat_map(|node| node.replicas.values());
+    !status.limits.is_empty() && replicas.all(|it| it.double_signers.is_empty())
 }
 
 /// The status of one process, or why it tells none.

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use futures_util::future::join_all;
 use tokio::time::{Instant, timeout_at};
 use tributary_client::{
-    Access, AsOf, AskError, ChainId, ChainOverview, Client, InstitutionEntry, InstitutionId,
-    RulesView,
+    Access, AsOf, AskError, ChainEngine, ChainEvidence, ChainId, ChainOverview, Client,
+    InstitutionEntry, InstitutionId, MemberCas, RulesView, TrustList,
 };
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::LedgerReport;
@@ -28,6 +28,9 @@ pub struct RouterAnswers {
     /// A limit that names no institution counts what all institutions have together.
     pub ledgers: BTreeMap<ChainId, LedgerReport>,
     pub clearing: Vec<Finding>,
+    pub engines: Vec<(ChainEngine, ChainEvidence)>,
+    /// Says whose each node is. `None` if there is only one institution.
+    pub owners: Option<TrustList>,
 }
 
 /// It stops asking about chains when `nodes_suffice` returns true.
@@ -37,7 +40,11 @@ pub async fn ask(
     nodes_suffice: impl Future<Output = bool>,
 ) -> RouterAnswers {
     let of_chains = async {
-        tokio::join!(answer(deadline, client.admin().chains()), ledgers(client, deadline))
+        tokio::join!(
+            answer(deadline, client.admin().chains()),
+            ledgers(client, deadline),
+            Box::pin(engines(client, deadline))
+        )
     };
     let of_chains = async {
         tokio::select! {
@@ -45,8 +52,8 @@ pub async fn ask(
             told = of_chains => told,
         }
     };
-    let (institutions, clearing, (chains, mut ledgers)) = tokio::join!(
-        answer(deadline, client.institutions()),
+    let ((institutions, owners), clearing, (chains, mut ledgers, engines)) = tokio::join!(
+        institutions(client, deadline),
         answer(deadline, Box::pin(clearing::findings(client))),
         of_chains
     );
@@ -62,7 +69,40 @@ pub async fn ask(
         (client.access() != Access::Auditor).then(|| client.institution()),
         chains.unwrap_or_default(),
     );
-    RouterAnswers { own, institutions, chains, ledgers, clearing: clearing.unwrap_or_default() }
+    RouterAnswers {
+        own,
+        institutions,
+        chains,
+        ledgers,
+        clearing: clearing.unwrap_or_default(),
+        engines,
+        owners,
+    }
+}
+
+/// Without a charter, only the name of a node tells whose it is.
+async fn institutions(
+    client: &Client,
+    deadline: Instant,
+) -> (Option<Vec<InstitutionEntry>>, Option<TrustList>) {
+    let all = answer(deadline, client.institutions()).await;
+    let Some(several @ [_, _, ..]) = all.as_deref() else { return (all, None) };
+    let charter = answer(deadline, client.admin().charter(client.genesis().hf_chain())).await;
+    let members =
+        several.iter().map(|it| MemberCas { institution: it.id, name: it.name, cas: Vec::new() });
+    let by_names = TrustList { members: members.collect(), ..TrustList::default() };
+    (all, Some(charter.flatten().map_or(by_names, |it| it.trust)))
+}
+
+async fn engines(client: &Client, deadline: Instant) -> Vec<(ChainEngine, ChainEvidence)> {
+    let engines = answer(deadline, client.admin().engines()).await.unwrap_or_default();
+    // A chain that does not answer must leave time to verify without it.
+    let client = &client.with_deadline(deadline.saturating_duration_since(Instant::now()) / 2);
+    let with_evidence = |engine: ChainEngine| async move {
+        let evidence = timeout_at(deadline, client.admin().evidence(&engine)).await;
+        (engine, evidence.unwrap_or_default())
+    };
+    join_all(engines.into_iter().map(with_evidence)).await
 }
 
 async fn ledgers(client: &Client, deadline: Instant) -> BTreeMap<ChainId, LedgerReport> {

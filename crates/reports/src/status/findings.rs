@@ -1,5 +1,6 @@
 //! What is wrong, and what to do about it. An error needs an operator now, a warning within days.
 
+mod engines;
 mod links;
 mod payments;
 #[cfg(test)]
@@ -75,6 +76,7 @@ pub fn of(view: &ClusterView, now: TimeMs) -> Vec<Finding> {
         findings.extend(of_devices(process));
         findings.extend(of_connections(view, process));
     }
+    findings.extend(view.chains.iter().flat_map(engines::of));
     findings.extend(links::of(view));
     findings.extend(payments::of(view));
     findings.extend(trust::of(view));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use serde::Serialize;
-use tributary_client::{ChainId, ChainOverview, InstitutionId, PublicKey};
+use tributary_client::{ChainId, ChainOverview, InstitutionId, PublicKey, highest_witnessed};
 use tributary_service::Topology;
 use tributary_service::status::{
     LedgerReport, NodeStatus, ProcessStatus, ReplicaReport, SignerStatus,
@@ -13,6 +13,7 @@ use tributary_service::status::{
 use super::Process;
 use super::ask::{Answer, Answers};
 use super::ask_router::RouterAnswers;
+use super::engine::EngineView;
 use super::findings::Finding;
 
 /// Most blocks that a ready replica may lack, if only a router tells of it.
@@ -70,6 +71,8 @@ pub struct ChainView {
     pub ledger: Option<LedgerReport>,
     /// Whether no node has told `ledger`. A router knows less.
     pub ledger_is_from_router: bool,
+    #[serde(flatten)]
+    pub engine: EngineView,
 }
 
 #[derive(Debug, Serialize)]
@@ -111,6 +114,10 @@ impl ClusterView {
 
     pub fn process(&self, name: &str) -> Option<&ProcessView> {
         self.processes.iter().find(|process| process.name == name)
+    }
+
+    pub fn has_bft(&self) -> bool {
+        self.chains.iter().any(|chain| !chain.engine.kind.is_raft())
     }
 
     /// The chains that a node leads.
@@ -197,11 +204,18 @@ impl ChainView {
         };
         let mut replicas: Vec<_> =
             nodes.iter().map(|(at, node)| replica(*at, &node.name)).collect();
+        let engine = EngineView::of(chain, &replicas, router);
         let ledgers = replicas.iter_mut().filter_map(|replica| {
             let report = replica.report.as_mut()?;
             Some((report.height, report.ledger.take()?))
         });
-        let ledger = ledgers.max_by_key(|(height, _)| *height).map(|(_, ledger)| ledger);
+        let mut ledgers: Vec<_> = ledgers.collect();
+        if !engine.kind.is_raft() {
+            let validators = commonest(ledgers.iter().map(|it| it.1.validators.clone()).collect());
+            ledgers.retain(|it| Some(&it.1.validators) == validators.as_ref());
+        }
+        let ledger =
+            ledgers.into_iter().max_by_key(|(height, _)| *height).map(|(_, ledger)| ledger);
         let ledger_is_from_router = ledger.is_none() && router.ledgers.contains_key(&chain);
         let ledger = ledger.or_else(|| router.ledgers.get(&chain).cloned());
         let reports = || replicas.iter().filter_map(|replica| replica.report.as_ref());
@@ -212,14 +226,50 @@ impl ChainView {
         let commits = leader.is_some_and(|it| it.is_ready() || it.report.is_none() && ready > 0);
         let height = reports().map(|report| report.height).max();
         let leader = leader.map(|it| it.node.clone());
-        Self { chain, commits, leader, term, height, replicas, ledger, ledger_is_from_router }
+        let mut view = Self {
+            chain,
+            commits,
+            leader,
+            term,
+            height,
+            replicas,
+            ledger,
+            ledger_is_from_router,
+            engine,
+        };
+        let nodes: Vec<_> = view.voters().map(|it| it.node.clone()).collect();
+        view.engine.count_seats(&nodes, router.owners.as_ref());
+        if !view.engine.kind.is_raft() {
+            view.outvote_liars();
+        }
+        view
+    }
+
+    /// Under BFT the highest term or block may be invented, and a proposer may say that all is well.
+    fn outvote_liars(&mut self) {
+        let count = self.replicas.len();
+        let reports = || self.replicas.iter().filter_map(|it| it.report.as_ref());
+        let leader =
+            commonest(reports().filter(|it| it.votes).map(|it| it.leader).collect()).flatten();
+        let leader = self.replicas.iter().find(|it| Some(it.validator) == leader);
+        self.leader = leader.map(|it| it.node.clone());
+        self.term = highest_witnessed(reports().map(|it| it.term), count).unwrap_or_default();
+        self.height = highest_witnessed(reports().map(|it| it.height), count);
+        let are_ready = reports().map(|it| it.votes && it.problem.is_none());
+        self.commits = highest_witnessed(are_ready, count) == Some(true);
+        for replica in &mut self.replicas {
+            let heights = self.height.zip(replica.report.as_ref());
+            replica.lag = heights.map(|(height, own)| height.saturating_sub(own.height));
+        }
     }
 
     /// The replicas that count for the quorum. One that is not known counts, unless the chain says
     /// that it is no validator.
     pub fn voters(&self) -> impl Iterator<Item = &ReplicaView> {
-        self.replicas.iter().filter(|it| {
-            it.report.as_ref().is_none_or(|report| report.votes)
+        // Under BFT a validator cannot talk itself out of the count.
+        let is_agreed = !self.engine.kind.is_raft() && self.ledger.is_some();
+        self.replicas.iter().filter(move |it| {
+            (is_agreed || it.report.as_ref().is_none_or(|report| report.votes))
                 && self
                     .ledger
                     .as_ref()
@@ -228,7 +278,7 @@ impl ChainView {
     }
 
     pub fn quorum(&self) -> usize {
-        self.voters().count() / 2 + 1
+        self.engine.kind.ordering_quorum(self.voters().count())
     }
 }
 
@@ -236,6 +286,11 @@ impl ReplicaView {
     pub fn is_ready(&self) -> bool {
         self.report.as_ref().is_some_and(|report| report.votes && report.problem.is_none())
     }
+}
+
+fn commonest<T: Ord + Clone>(mut told: Vec<T>) -> Option<T> {
+    told.sort_unstable();
+    told.chunk_by(T::eq).max_by_key(|equal| equal.len())?.first().cloned()
 }
 
 /// A replica as a router sees it, and the highest block of its chain at that moment.

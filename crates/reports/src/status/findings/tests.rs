@@ -1,6 +1,8 @@
 //! The findings for the answers of a small cluster.
 
-use tributary_client::{ChainId, InstitutionEntry, InstitutionId, SigningKey};
+use tributary_client::{
+    ChainId, InstitutionEntry, InstitutionId, MemberCas, SigningKey, TrustList,
+};
 use tributary_service::Topology;
 use tributary_service::limits::{Limit, LimitUse};
 use tributary_service::status::{
@@ -22,17 +24,31 @@ fn findings_with(
     router: RouterAnswers,
     change: impl Fn(&mut ProcessStatus, &mut i64),
 ) -> Vec<String> {
+    texts(&view_of(&["a", "b", "c"], None, router, change))
+}
+
+fn texts(view: &ClusterView) -> Vec<String> {
+    of(view, TimeMs::new(1_000)).iter().map(Finding::to_string).collect()
+}
+
+fn view_of(
+    names: &[&str],
+    bft_round: Option<u32>,
+    router: RouterAnswers,
+    change: impl Fn(&mut ProcessStatus, &mut i64),
+) -> ClusterView {
     let node = |(at, name)| {
         format!(
             "[[node]]\nname = '{name}'\nrole = 'shard-node'\naddress = '127.0.0.1:1{at}'\n\
              http = '127.0.0.1:2{at}'\nreplicas = [{{ chain = 1, validator = {at} }}]\n"
         )
     };
-    let text: String = ["a", "b", "c"].into_iter().enumerate().map(node).collect();
+    let text: String = names.iter().enumerate().map(node).collect();
     let topology: Topology = toml::from_str(&text).unwrap();
     let mut answers = Answers { router, ..Answers::default() };
     for process in processes(&topology) {
-        let report = ReplicaReport { leader: Some(0), votes: true, ..Default::default() };
+        let report =
+            ReplicaReport { leader: Some(0), votes: true, bft_round, ..Default::default() };
         let replicas = [(ChainId::new(1), report)].into();
         let node = Some(NodeStatus { replicas, ..NodeStatus::default() });
         let (mut status, mut ahead) = (ProcessStatus { node, ..Default::default() }, 3_600_000);
@@ -41,8 +57,7 @@ fn findings_with(
         }
         answers.processes.push((process, Answer::Status(Box::new(status), ahead)));
     }
-    let found = of(&ClusterView::of(&topology, answers), TimeMs::new(1_000));
-    found.iter().map(Finding::to_string).collect()
+    ClusterView::of(&topology, answers)
 }
 
 fn node(status: &mut ProcessStatus) -> &mut NodeStatus {
@@ -226,6 +241,7 @@ fn a_chain_with_slots_and_older_rules_than_another_is_a_warning() {
             replicas: Vec::new(),
             ledger: Some(LedgerReport { rules_in_use, ..LedgerReport::default() }),
             ledger_is_from_router: false,
+            engine: Default::default(),
         };
         let chains: Vec<_> = (1..).zip(versions).map(chain).collect();
         payments::of_unequal_rules(&chains).iter().map(Finding::to_string).collect::<Vec<_>>()
@@ -238,4 +254,56 @@ fn a_chain_with_slots_and_older_rules_than_another_is_a_warning() {
           newer rules. Run `tributary rules upgrade`."
         ]
     );
+}
+
+#[test]
+fn one_node_of_a_bft_chain_can_neither_frame_another_nor_claim_the_lead() {
+    let names = ["a", "b", "c", "d", "e", "f", "g"];
+    let view = view_of(&names, Some(0), RouterAnswers::default(), |status, _| {
+        let lie = ReplicaReport {
+            leader: Some(1),
+            term: 9,
+            height: 99,
+            votes: true,
+            double_signers: vec![2],
+            ..Default::default()
+        };
+        node(status).replicas.insert(ChainId::new(1), lie);
+    });
+    let chain = &view.chains[0];
+    assert_eq!((chain.leader.as_deref(), chain.term, chain.height), (Some("a"), 0, Some(0)));
+    assert_eq!((chain.engine.bears().as_str(), chain.quorum()), ("2 down or lying", 5));
+    assert_eq!(
+        texts(&view),
+        [
+            "warning: b reports a double signature on chain 1 that could not be verified. If routers \
+          and chains answer, distrust b."
+        ]
+    );
+}
+
+#[test]
+fn one_node_cannot_pass_a_raft_chain_off_as_bft() {
+    let view = view_of(&["a", "b", "c"], None, RouterAnswers::default(), |status, _| {
+        node(status).replicas.values_mut().for_each(|it| it.bft_round = Some(0));
+    });
+    assert_eq!(view.chains[0].engine.bears(), "1 down");
+}
+
+#[test]
+fn an_institution_with_more_seats_than_the_chain_bears_is_a_warning() {
+    let with = |names: &[&str], bft_round| {
+        let (institution, name) = (InstitutionId::new(1), "x".parse().unwrap());
+        let members = vec![MemberCas { institution, name, cas: Vec::new() }];
+        let owners = Some(TrustList { members, ..TrustList::default() });
+        let router = RouterAnswers { owners, ..RouterAnswers::default() };
+        texts(&view_of(names, bft_round, router, |_, _| {})).concat()
+    };
+    let five = ["x-1", "x-2", "c", "d", "e"];
+    assert_eq!([with(&five, None), with(&five[1..], Some(0))], ["", ""]);
+    assert!(
+        with(&five, Some(0))
+            .contains("x runs 2 of the 5 validators of chain 1, which bears 1 down or")
+    );
+    assert!(with(&five[..3], None).contains("So x alone can stop it."));
 }
