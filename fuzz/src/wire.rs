@@ -8,6 +8,7 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tributary_chain::epoch::CertifiedBlock;
 use tributary_chain::merkle::MerklePath;
 use tributary_chain::{Batch, Certificate, Header, Message, Operation};
 use tributary_replica::PeerMessage;
@@ -23,7 +24,9 @@ use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::{
     Answer, AnswerValue, Events, EventsFrom, HistoryEntry, PaymentFound, Query, ReplicaStatus,
 };
+use tributary_wire::receipts::{BatchConfirmation, ProvedReceipts};
 use tributary_wire::router::{Outcome, RouterError, RouterReply, RouterRequest};
+use tributary_wire::witness::ReadPoint;
 use tributary_wire::{Canonical, decode, encode};
 
 use crate::samples::{HF, ONE, TWO, WORLD, merchant, user};
@@ -57,7 +60,20 @@ pub(crate) fn node_requests() -> Vec<Vec<u8>> {
             batch: Canonical(sample_batch()),
             after: vec![sample_batch().signature],
         },
+        NodeRequest::SubmitProved {
+            batch: Canonical(sample_batch()),
+            watch_above: Some(BlockHeight::new(3)),
+        },
+        NodeRequest::ConfirmBatch { chain: ONE, first: Position::NONE },
+        NodeRequest::DeliverWatched { chain: HF, deliveries: deliveries.clone() },
         NodeRequest::Deliver { chain: HF, deliveries },
+        NodeRequest::Witness {
+            chain: HF,
+            chains: 3,
+            merchant: None,
+            query: Query::Books,
+            at: ReadPoint::NEWEST,
+        },
         NodeRequest::Outgoing { chain: ONE, peer: HF, after: 1, acknowledged: 1, wait_ms: 300 },
     ];
     requests.extend(queries().into_iter().map(|query| NodeRequest::Query { chain: HF, query }));
@@ -65,14 +81,33 @@ pub(crate) fn node_requests() -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn node_reply(bytes: &[u8]) {
-    if let Some(NodeReply::Submitted(submitted)) = one_value::<NodeReply>(bytes) {
-        submitted.receipts.iter().for_each(has_canonical);
+    match one_value::<NodeReply>(bytes) {
+        Some(NodeReply::Submitted(submitted)) => submitted.receipts.iter().for_each(has_canonical),
+        Some(NodeReply::Proved(proof)) => {
+            let (first, count) = (u64::from(proof.first_index), proof.receipts.len());
+            let tree = proof.path.tree(first, vec![proof.block.header.parent; count]);
+            assert!(tree.is_none_or(|tree| first + count as u64 <= tree.count));
+        }
+        _ => {}
     }
 }
 
 pub(crate) fn node_replies() -> Vec<Vec<u8>> {
+    let (_, body, executed) =
+        WORLD.blocks.iter().rfind(|it| !it.1.batches.is_empty()).expect("a batch");
+    let (header, receipts) = (executed.header.clone(), executed.outcomes.receipts[..1].to_vec());
+    let confirmation = BatchConfirmation::of(&header.parent, &header, &body.batches[0]);
+    let path = executed.outcomes.tree(body).range_path(0..1).expect("an outcome");
+    let block = CertifiedBlock {
+        header,
+        descendants: Vec::new(),
+        certificate: Certificate::new(Vec::new()),
+    };
+    let proof = ProvedReceipts { block, first_index: 0, receipts, path, reused: vec![0] };
     let mut replies = vec![
         NodeReply::Submitted(submitted()),
+        NodeReply::Proved(Box::new(proof)),
+        NodeReply::BatchConfirmed(confirmation),
         NodeReply::Delivered(vec![Ok(3), Err("frozen".to_owned())]),
         NodeReply::Outgoing(Some(Box::new(Canonical(WORLD.delivery(ONE, HF))))),
         NodeReply::Error(NodeError::NotLeader { chain: ONE, leader: Some(2) }),
@@ -112,6 +147,7 @@ pub(crate) fn router_requests() -> Vec<Vec<u8>> {
         RouterRequest::Operate(Canonical(operations)),
         RouterRequest::Forward(Canonical((&batch).into())),
         RouterRequest::Cluster,
+        RouterRequest::Engines,
     ];
     requests.extend(queries().into_iter().map(|query| RouterRequest::Query { chain: ONE, query }));
     requests.iter().map(encode).collect()
@@ -242,6 +278,8 @@ fn queries() -> Vec<Query> {
     let id = WORLD.blocks[0].1.batches[0].operations[0].id;
     vec![
         Query::Status,
+        Query::Committee,
+        Query::Engine,
         Query::Account(account),
         Query::Proxy(merchant("shop")),
         Query::Merchant(merchant("shop")),

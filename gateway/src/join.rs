@@ -58,11 +58,14 @@ impl Joiner {
 async fn submit_group(client: &Client, (items, senders): Group) {
     let began = Instant::now();
     let results = client.on_no_headroom(OnNoHeadroom::Return).submit(&items).await;
-    let (mut again, mut waiting) = Group::default();
+    let (mut again, mut waiting) = (Vec::new(), Vec::new());
     for ((item, sender), result) in items.into_iter().zip(senders).zip(results) {
-        if result.as_ref().is_ok_and(|it| it.receipt.code == OutcomeCode::NoHeadroom) {
+        if result
+            .as_ref()
+            .map_or_else(ItemError::lacks_headroom, |it| it.receipt.code == OutcomeCode::NoHeadroom)
+        {
             again.push(item);
-            waiting.push(sender);
+            waiting.push((sender, result.err()));
         } else {
             // The caller may have left.
             _ = sender.send(result);
@@ -72,8 +75,9 @@ async fn submit_group(client: &Client, (items, senders): Group) {
         return;
     }
     let client = client.with_deadline(client.deadline().saturating_sub(began.elapsed()));
-    for (sender, result) in waiting.into_iter().zip(client.submit(&again).await) {
-        _ = sender.send(result);
+    for ((sender, doubt), result) in waiting.into_iter().zip(client.submit(&again).await) {
+        // If the first attempt may still execute, no error of the second one says otherwise.
+        _ = sender.send(result.map_err(|error| doubt.unwrap_or(error)));
     }
 }
 

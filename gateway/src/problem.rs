@@ -149,6 +149,13 @@ pub fn unsigned() -> Problem {
         .and("repeat it, with the same id or key")
 }
 
+/// The chain has refused for a cause that can pass, and one of its validators could execute the request then.
+pub fn not_final(cause: &str) -> Problem {
+    Code::Unavailable
+        .because(format!("it is not accepted for now, but may still execute ({cause})"))
+        .and("repeat it, with the same id or key")
+}
+
 impl From<AskError> for Problem {
     fn from(error: AskError) -> Self {
         match error {
@@ -167,6 +174,9 @@ impl From<OperationError> for Problem {
         match error {
             OperationError::Refused { code, reason } => Self::new(code, reason),
             OperationError::NoOutcome(error) if error.is_unsigned() => unsigned(),
+            OperationError::NoOutcome(ref error) if let Some(cause) = error.passing_cause() => {
+                not_final(cause)
+            }
             OperationError::NoOutcome(error @ (Malformed { .. } | Refused(_))) => {
                 Code::ClusterRefused.because(error)
             }

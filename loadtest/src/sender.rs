@@ -7,7 +7,7 @@ use anyhow::Result;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tributary_client::{
-    Batch, Client, ItemResult, OnNoHeadroom, OutcomeCode, PaymentDraft, SigningKey,
+    Batch, Client, ItemError, ItemResult, OnNoHeadroom, OutcomeCode, PaymentDraft, SigningKey,
 };
 
 use crate::mixed::{Item, MixedLoad, Part};
@@ -78,7 +78,7 @@ impl Sender {
             _ => return client.submit(drafts).await,
         };
         let is_open = |it: &ItemResult| {
-            it.as_ref().is_ok_and(|it| {
+            it.as_ref().map_or_else(ItemError::lacks_headroom, |it| {
                 matches!(it.receipt.code, OutcomeCode::Moved | OutcomeCode::NoHeadroom)
             })
         };

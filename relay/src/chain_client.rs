@@ -3,6 +3,8 @@
 //! A "turn" selects a replica: number `turn` modulo the number of replicas. So the caller gets to
 //! every replica by counting on.
 
+mod watched;
+
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -10,9 +12,12 @@ use bytes::Bytes;
 use thiserror::Error;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
+use tributary_ledger::Genesis;
+use tributary_transport::witnesses::confirm_unless_raft;
 use tributary_transport::{Backoff, PeerLink};
 use tributary_types::ChainId;
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
+use tributary_wire::query::Query;
 use tributary_wire::{decode, encode};
 
 /// How long one attempt waits for a reply before another replica is asked, in ms.
@@ -76,6 +81,23 @@ impl ChainClient {
         match reply.map_err(|last| AskError::Silent { chain: self.chain, last })? {
             NodeReply::Error(error) => Err(AskError::Refused { chain: self.chain, error }),
             reply => Ok(reply),
+        }
+    }
+
+    /// For an answer that the relay cannot correct later. Unless the chain runs Raft, f + 1 validators
+    /// must confirm it.
+    pub async fn read_confirmed(
+        &self,
+        genesis: &Genesis,
+        query: Query,
+    ) -> Result<NodeReply, AskError> {
+        let deadline = Instant::now() + Duration::from_millis(LEADER_TIMEOUT_MS);
+        let (chain, links) = (self.chain, self.links.borrow().clone());
+        match confirm_unless_raft(links, genesis, chain, query.clone(), deadline).await {
+            Ok(Some(answer)) => Ok(NodeReply::Answer(answer)),
+            Ok(None) => self.ask_leader(&NodeRequest::Query { chain, query }).await,
+            Err(NodeError::Unavailable(last)) => Err(AskError::Silent { chain, last }),
+            Err(error) => Err(AskError::Refused { chain, error }),
         }
     }
 

@@ -17,7 +17,7 @@ use tributary_service::topology_file::{CHECK_INTERVAL, TopologyFile};
 use tributary_service::{Supervisor, Topology};
 use tributary_transport::{NodeLinks, PeerLink, RefusalLog};
 use tributary_types::ChainId;
-use tributary_wire::node::{NodeReply, NodeRequest};
+use tributary_wire::node::NodeReply;
 use tributary_wire::query::{AnswerValue, Query};
 
 use crate::chain_client::ChainClient;
@@ -97,8 +97,7 @@ impl Channels {
 
     async fn added_chains(&self) -> Result<Vec<AddedChain>, String> {
         let chain = self.genesis.hf_chain();
-        let request = NodeRequest::Query { chain, query: Query::Shape };
-        let reply = self.chains[&chain].client.ask_leader(&request).await;
+        let reply = self.chains[&chain].client.read_confirmed(&self.genesis, Query::Shape).await;
         if let NodeReply::Answer(answer) = reply.map_err(|error| error.to_string())?
             && let AnswerValue::Shape(Some(shape)) = answer.value
         {
@@ -128,7 +127,8 @@ impl Channels {
     fn add(&mut self, id: ChainId, validators: ValidatorSet) {
         let client = Arc::new(ChainClient::new(id, links_of(id, &self.topology, &mut self.links)));
         let (deliveries, queue) = mpsc::channel(DELIVERY_QUEUE_MAX);
-        let delivering = destination::run(Arc::clone(&client), queue);
+        let delivering =
+            destination::run_from(self.genesis.first_engine(id), Arc::clone(&client), queue);
         self.supervisor.task(&format!("delivery to chain {id}"), async move {
             delivering.await;
             Ok::<(), String>(())

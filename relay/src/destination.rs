@@ -5,10 +5,11 @@
 
 use std::sync::Arc;
 
-use tokio::sync::{mpsc, oneshot};
-use tributary_chain::Delivery;
+use tokio::sync::{mpsc, oneshot, watch};
+use tributary_chain::{Delivery, EngineKind};
 use tributary_types::Encode as _;
 use tributary_wire::node::{DELIVERIES_PER_REQUEST_MAX, NodeReply, NodeRequest};
+use tributary_wire::witness::Committee;
 use tributary_wire::{Canonical, MESSAGE_BYTES_MAX};
 
 use crate::chain_client::ChainClient;
@@ -30,8 +31,29 @@ pub struct PendingDelivery {
     pub result_sender: oneshot::Sender<DeliveryResult>,
 }
 
-/// Sends deliveries to the chain's leader until all senders are dropped.
-pub async fn run(chain: Arc<ChainClient>, mut delivery_queue: mpsc::Receiver<PendingDelivery>) {
+/// Sends deliveries to a chain that began with Raft, until all senders are dropped.
+pub async fn run(chain: Arc<ChainClient>, delivery_queue: mpsc::Receiver<PendingDelivery>) {
+    run_from(EngineKind::Raft, chain, delivery_queue).await;
+}
+
+/// As [`run`], for a chain that began with any engine.
+pub async fn run_from(
+    first_engine: EngineKind,
+    chain: Arc<ChainClient>,
+    delivery_queue: mpsc::Receiver<PendingDelivery>,
+) {
+    let watchers = watch::Sender::new(None);
+    tokio::select! {
+        never = chain.follow_engine(first_engine, &watchers) => match never {},
+        () = join_and_send(&chain, watchers.subscribe(), delivery_queue) => {}
+    }
+}
+
+async fn join_and_send(
+    chain: &Arc<ChainClient>,
+    watchers: watch::Receiver<Option<Arc<Committee>>>,
+    mut delivery_queue: mpsc::Receiver<PendingDelivery>,
+) {
     let mut left_over = None;
     while let Some(first) = match left_over.take() {
         Some(pending) => Some(pending),
@@ -49,25 +71,39 @@ pub async fn run(chain: Arc<ChainClient>, mut delivery_queue: mpsc::Receiver<Pen
             }
             joined.push(next);
         }
-        send(&chain, joined).await;
+        let watchers = watchers.borrow().clone();
+        send(chain, watchers.as_deref(), joined).await;
     }
 }
 
-async fn send(chain: &ChainClient, joined: Vec<PendingDelivery>) {
+async fn send(
+    chain: &Arc<ChainClient>,
+    watchers: Option<&Committee>,
+    joined: Vec<PendingDelivery>,
+) {
     let (deliveries, result_senders): (Vec<_>, Vec<_>) = joined
         .into_iter()
         .map(|pending| (Canonical(pending.delivery), pending.result_sender))
         .unzip();
-    let count = result_senders.len();
-    let request = NodeRequest::Deliver { chain: chain.chain(), deliveries };
-    let results = match chain.ask_leader(&request).await {
-        Ok(NodeReply::Delivered(results)) if results.len() == count => results,
-        Ok(_) => vec![Err("the reply does not match the deliveries".to_owned()); count],
-        Err(error) => vec![Err(error.to_string()); count],
+    let results = match watchers {
+        Some(committee) => chain.deliver_watched(committee, deliveries).await,
+        None => deliver_to_leader(chain, deliveries).await,
     };
     for (result_sender, result) in result_senders.into_iter().zip(results) {
         if result_sender.send(result).is_err() {
             tracing::debug!("the channel's task ended before the reply to its delivery");
         }
+    }
+}
+
+async fn deliver_to_leader(
+    chain: &ChainClient,
+    deliveries: Vec<Canonical<Delivery>>,
+) -> Vec<DeliveryResult> {
+    let count = deliveries.len();
+    match chain.ask_leader(&NodeRequest::Deliver { chain: chain.chain(), deliveries }).await {
+        Ok(NodeReply::Delivered(results)) if results.len() == count => results,
+        Ok(_) => vec![Err("the reply does not match the deliveries".to_owned()); count],
+        Err(error) => vec![Err(error.to_string()); count],
     }
 }

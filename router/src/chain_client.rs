@@ -3,7 +3,14 @@
 //! If an attempt fails, the router sends the same batch with the same ids again, to the leader
 //! known by then. After a time limit it reports `outcome unknown`. If no attempt can have executed
 //! and the last one was refused as `overloaded`, it reports that instead.
+//!
+//! That is for a leader whose word counts. The module `proved` sends batches to the other chains.
 
+mod batches;
+mod confirmed;
+mod proved;
+
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -11,20 +18,24 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
-use tributary_chain::{Batch, SealedBatch};
+use tributary_chain::Batch;
+use tributary_chain::EngineKind;
+use tributary_decisions::reads::chain_trust::{ChainTrust, Reports};
+use tributary_decisions::reads::confirmed_read::ConfirmedRead;
 use tributary_decisions::router::retry_state::{NextStep, RetryState};
-use tributary_service::wall_clock;
+use tributary_transport::witnesses::UNKNOWN_COMMITTEE;
 use tributary_transport::{Backoff, PeerLink, RequestError};
 use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
-use tributary_types::{AccountId, ChainId, Encode, OutcomeCode};
-use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf, Submitted};
-use tributary_wire::query::{Answer, AnswerValue, Query};
+use tributary_types::{AccountId, ChainId, Encode, Hash, OutcomeCode};
+use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf};
+use tributary_wire::query::{Answer, AnswerValue, Check, EngineStatus, Query};
 use tributary_wire::router::RouterError;
-use tributary_wire::{BatchOutcomes, Canonical, decode, encode, released};
+use tributary_wire::{Canonical, decode, encode, released};
 
 use crate::earlier_batches::EarlierBatches;
 use crate::metric;
 use crate::sent_batches::SentBatches;
+use crate::trust::KnownTrust;
 
 /// How long a batch is retried, in ms: longer than an election takes.
 pub const BATCH_TIMEOUT_MS: u64 = 15_000;
@@ -46,19 +57,37 @@ pub struct ChainClient {
     /// `None` while no leader is known.
     leader: watch::Sender<Option<u16>>,
     has_had_leader: AtomicBool,
+    pub(crate) known_trust: KnownTrust,
     pub sent_batches: SentBatches,
+    proved: proved::ProvedBatches,
 }
 
 impl ChainClient {
-    /// Starts without a known leader.
+    /// For a Raft chain. It starts without a known leader.
     #[must_use]
     pub fn new(id: ChainId, replicas: Replicas) -> Self {
+        Self::with_trust(id, replicas, Hash::ZERO, EngineKind::Raft, false)
+    }
+
+    /// For a chain of any engine. With `demands_proofs`, not even a Raft leader is believed.
+    #[must_use]
+    pub fn with_trust(
+        id: ChainId,
+        replicas: Replicas,
+        cluster: Hash,
+        first_engine: EngineKind,
+        demands_proofs: bool,
+    ) -> Self {
+        let reports =
+            Reports::new(first_engine, demands_proofs, replicas.keys().copied().collect());
         Self {
             id,
+            known_trust: KnownTrust::new(cluster, reports),
             replicas: watch::Sender::new(replicas),
             leader: watch::Sender::new(None),
             has_had_leader: AtomicBool::new(false),
             sent_batches: SentBatches::default(),
+            proved: proved::ProvedBatches::default(),
         }
     }
 
@@ -77,6 +106,7 @@ impl ChainClient {
     pub fn set_replicas(&self, replicas: Replicas) {
         self.leader
             .send_if_modified(|known| known.take_if(|it| !replicas.contains_key(it)).is_some());
+        self.report(|reports| reports.set_placed(replicas.keys().copied().collect()));
         self.replicas.send_replace(replicas);
     }
 
@@ -104,7 +134,7 @@ impl ChainClient {
         self.connected_link(validator).is_some()
     }
 
-    fn connected_link(&self, validator: u16) -> Option<PeerLink> {
+    pub(crate) fn connected_link(&self, validator: u16) -> Option<PeerLink> {
         self.replicas.borrow().get(&validator).filter(|link| link.is_connected()).cloned()
     }
 
@@ -114,27 +144,12 @@ impl ChainClient {
         self.leader.send_if_modified(|known| std::mem::replace(known, leader) != leader);
     }
 
-    /// Sends a batch that this router signed, and returns its outcomes.
-    ///
-    /// # Errors
-    /// Any [`RouterError`] except [`RouterError::Malformed`].
-    pub async fn submit(&self, batch: Batch) -> Result<BatchOutcomes, RouterError> {
-        self.submit_after(batch, EarlierBatches::default()).await
-    }
-
-    pub(crate) async fn submit_after(
-        &self,
-        batch: Batch,
-        earlier: EarlierBatches,
-    ) -> Result<BatchOutcomes, RouterError> {
-        let count = batch.outcome_count();
-        self.execute(&Request::Batch(&batch, earlier), count).await
-    }
-
     /// About how long a batch is on the network: to the leader, and from there to a quorum. `None` if
-    /// the leader takes only one batch at a time.
+    /// the leader takes only one batch at a time, or is not trusted to keep their order.
     pub(crate) fn network_time(&self) -> Option<Duration> {
-        let leader = self.leader().filter(|it| self.orders_batches(*it))?;
+        let leader = self
+            .leader()
+            .filter(|it| self.trust() == ChainTrust::Leader && self.orders_batches(*it))?;
         let replicas = self.replicas.borrow();
         let to_quorum = PeerLink::round_trip_of(replicas.len() / 2 + 1, replicas.values());
         Some(replicas.get(&leader)?.round_trip()? + to_quorum)
@@ -145,40 +160,7 @@ impl ChainClient {
         self.connected_link(validator).is_some_and(|link| link.is_after_second_release())
     }
 
-    /// Sends a batch that a front-end signed, and returns its outcomes.
-    ///
-    /// # Errors
-    /// As [`ChainClient::submit`].
-    pub async fn forward(&self, batch: SealedBatch) -> Result<BatchOutcomes, RouterError> {
-        let count = batch.outcome_count();
-        // `NodeRequest` would need the decoded batch. The encoded bytes are the same.
-        let bytes = encode(&NodeRequestOf::Submit(Canonical(batch)));
-        self.execute(&Request::Encoded(bytes.into()), count).await
-    }
-
-    /// Retries a batch until it is answered. `count` is the number of outcomes that the
-    /// reply must have.
-    async fn execute(
-        &self,
-        request: &Request<'_>,
-        count: usize,
-    ) -> Result<BatchOutcomes, RouterError> {
-        let (begin, sent) = (Instant::now(), wall_clock());
-        let reply = self.ask_leader(request, BATCH_TIMEOUT_MS).await;
-        let took = begin.elapsed();
-        metric::batch(self.id, count, took);
-        match reply {
-            Ok(NodeReply::Submitted(submitted)) => {
-                self.sent_batches.note(&submitted, sent, took);
-                self.check_outcomes(submitted, count)
-            }
-            Ok(_) => Err(self.unexpected_reply("it is of another type")),
-            // It becomes the error of single items, which no later step rewords for released programs.
-            Err(error) => Err(released::as_text(error)),
-        }
-    }
-
-    /// Reads from the leader.
+    /// Reads from the leader, or has the answer confirmed if the leader is not believed.
     ///
     /// # Errors
     /// [`RouterError`] if no replica answered in time.
@@ -199,12 +181,44 @@ impl ChainClient {
         }
     }
 
-    /// Reads from the leader. With a `merchant`, the answer has only what that merchant may read.
+    /// As [`ChainClient::read`]. With a `merchant`, the answer has only what that merchant may read.
     /// `chains` is the number of active chains that the client knows, if it tells.
     ///
     /// # Errors
     /// [`RouterError`] if no replica answered in time, or if the read is denied.
     pub async fn read_for(
+        &self,
+        merchant: Option<AccountId>,
+        chains: Option<u64>,
+        query: Query,
+    ) -> Result<Box<Answer>, RouterError> {
+        if query.info().check == Check::Unchecked {
+            return self.read_from_leader(merchant, chains, query).await;
+        }
+        let deadline = Instant::now() + Duration::from_millis(READ_TIMEOUT_MS);
+        loop {
+            match self.wait_for_trust(deadline).await {
+                ChainTrust::Unknown => {
+                    let reason = format!("no leader is known: {UNKNOWN_COMMITTEE}");
+                    return Err(self.read_error(&NodeError::Unavailable(reason)));
+                }
+                ChainTrust::Proofs(committee) => {
+                    let read = ConfirmedRead::new(*self.cluster(), self.id, query);
+                    let read = read.for_client(chains.unwrap_or(0), merchant);
+                    return self.read_confirmed(read, committee, deadline).await;
+                }
+                ChainTrust::Leader => {
+                    let result = self.read_from_leader(merchant, chains, query.clone()).await;
+                    // The chain may have switched its engine meanwhile.
+                    if self.trust() == ChainTrust::Leader {
+                        return result;
+                    }
+                }
+            }
+        }
+    }
+
+    async fn read_from_leader(
         &self,
         merchant: Option<AccountId>,
         chains: Option<u64>,
@@ -248,6 +262,14 @@ impl ChainClient {
         let NodeReply::Answer(answer) = reply else { return None };
         let AnswerValue::KnownRules(version) = answer.value else { return None };
         Some(version)
+    }
+
+    /// `None` if `validator` does not answer, or does not know the question.
+    pub async fn engine_status(&self, validator: u16) -> Option<EngineStatus> {
+        let reply = self.ask_replica(validator, Query::Engine).await?.ok()?;
+        let NodeReply::Answer(answer) = decode(&reply).ok()? else { return None };
+        let AnswerValue::Engine(status) = answer.value else { return None };
+        Some(*status)
     }
 
     /// Asks one replica once. `None` if it is not connected or too slow.
@@ -370,18 +392,6 @@ impl ChainClient {
         known.ok()?.ok().and_then(|leader| *leader)
     }
 
-    fn check_outcomes(
-        &self,
-        submitted: Submitted,
-        count: usize,
-    ) -> Result<BatchOutcomes, RouterError> {
-        if submitted.chain != self.id || submitted.receipts.len() != count {
-            return Err(self.unexpected_reply("the receipts do not match the batch"));
-        }
-        let bad_position = || self.unexpected_reply("an outcome has an impossible position");
-        BatchOutcomes::new(submitted).ok_or_else(bad_position)
-    }
-
     /// A node with such a reply is faulty. It may or may not have executed the request.
     fn unexpected_reply(&self, what: &str) -> RouterError {
         tracing::error!(chain = %self.id, "unexpected reply from the leader: {what}");
@@ -391,7 +401,7 @@ impl ChainClient {
 
 enum Request<'a> {
     Encoded(Bytes),
-    Batch(&'a Batch, EarlierBatches),
+    Batch(&'a Batch, &'a EarlierBatches),
 }
 
 impl Request<'_> {
@@ -406,7 +416,7 @@ impl Request<'_> {
     fn bytes(&self) -> Bytes {
         let (batch, after) = match self {
             Self::Encoded(bytes) => return bytes.clone(),
-            Self::Batch(batch, earlier) => (Canonical(BatchRef(batch)), earlier.signatures()),
+            Self::Batch(batch, earlier) => (Canonical(BatchRef(*batch)), earlier.signatures()),
         };
         Bytes::from(encode(&match after.is_empty() {
             true => NodeRequestOf::Submit(batch),
@@ -416,15 +426,19 @@ impl Request<'_> {
 }
 
 /// Spares each attempt a copy of the batch.
-struct BatchRef<'a>(&'a Batch);
+struct BatchRef<'a, B>(&'a B);
 
-impl Encode for BatchRef<'_> {
+impl<B: Encode> Encode for BatchRef<'_, B> {
     fn encode(&self, out: &mut Vec<u8>) {
         self.0.encode(out);
     }
 
     fn bytes_estimate(&self) -> usize {
         self.0.bytes_estimate()
+    }
+
+    fn held_bytes(&self) -> Cow<'_, [u8]> {
+        self.0.held_bytes()
     }
 }
 

@@ -15,7 +15,7 @@ use crate::chain_client::ChainClient;
 use crate::chain_queues::ChainQueues;
 use crate::frontend::FrontEndHandler;
 use crate::leader;
-use crate::settings::RouterLimits;
+use crate::settings::{ProofSettings, RouterLimits};
 
 pub type Chains = BTreeMap<ChainId, Arc<ChainQueues>>;
 
@@ -23,6 +23,7 @@ pub(crate) struct ChainStarter {
     pub(crate) links: NodeLinks,
     pub(crate) signer: Option<Arc<Signer>>,
     pub(crate) limits: RouterLimits,
+    pub(crate) proofs: ProofSettings,
     pub(crate) chains: watch::Sender<Chains>,
     pub(crate) handler: Arc<FrontEndHandler>,
     pub(crate) supervisor: Supervisor,
@@ -31,14 +32,29 @@ pub(crate) struct ChainStarter {
 impl ChainStarter {
     /// Starts the chains that are new, and updates the replicas and addresses of the rest.
     pub(crate) fn apply(&mut self, topology: &Topology) {
+        if let Err(error) = self.proofs.check_names(topology) {
+            tracing::warn!("{error}, so receipts no longer wait for it");
+        }
         for id in topology.chains() {
+            let mut required = topology.nodes_of(id);
+            required.retain(|(_, node)| self.proofs.required_signers.contains(&node.name));
+            let required = required.iter().map(|(number, _)| *number).collect();
             let nodes = topology.nodes_of(id).into_iter();
             let replicas =
                 nodes.map(|(number, node)| (number, self.links.to(&node.name, node.address)));
             let (replicas, known) = (replicas.collect(), self.chains.borrow().get(&id).cloned());
             match known {
-                Some(queues) => queues.chain().set_replicas(replicas),
-                None => self.start(Arc::new(ChainClient::new(id, replicas))),
+                Some(queues) => {
+                    queues.chain().set_required_signers(required);
+                    queues.chain().set_replicas(replicas);
+                }
+                None => {
+                    let (cluster, proofs) = (self.handler.cluster, self.proofs.distrusts_raft());
+                    let engine = self.handler.routes.genesis().first_engine(id);
+                    let chain = ChainClient::with_trust(id, replicas, cluster, engine, proofs);
+                    chain.set_required_signers(required);
+                    self.start(Arc::new(chain));
+                }
             }
         }
         self.links.retain(|name| topology.node(name).is_some());

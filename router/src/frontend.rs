@@ -71,6 +71,7 @@ enum WholeRequest {
     Cluster,
     Clock,
     KnownRules,
+    Engines,
     SentBatch { chain: ChainId, position: Position },
 }
 
@@ -135,6 +136,7 @@ impl FrontEndHandler {
             }
             RouterRequest::Cluster => WholeRequest::Cluster,
             RouterRequest::Clock => WholeRequest::Clock,
+            RouterRequest::Engines => WholeRequest::Engines,
             RouterRequest::SentBatch { chain, position } => {
                 WholeRequest::SentBatch { chain, position }
             }
@@ -179,6 +181,12 @@ impl FrontEndHandler {
                     |chain: Arc<ChainClient>, number| async move { chain.status(number).await };
                 Ok(RouterReply::Cluster(self.ask_replicas(ask).await))
             }
+            WholeRequest::Engines => {
+                let ask = |chain: Arc<ChainClient>, number| async move {
+                    chain.engine_status(number).await
+                };
+                Ok(RouterReply::Engines(self.ask_replicas(ask).await))
+            }
             WholeRequest::KnownRules => {
                 let ask = |chain: Arc<ChainClient>, number| async move {
                     chain.known_rules(number).await
@@ -196,21 +204,6 @@ impl FrontEndHandler {
             )),
             WholeRequest::Clock => Ok(RouterReply::Clock(wall_clock())),
         }
-    }
-
-    async fn forward(
-        &self,
-        peer: &Identity,
-        batch: SealedBatch,
-    ) -> Result<RouterReply, RouterError> {
-        let chain_queues = self.chain_queues(batch.chain())?;
-        self.admission.take_quota(peer, batch.items_and_legs())?;
-        let submitted = chain_queues.forward(batch).await?.into_submitted();
-        for version in submitted.receipts.iter().filter_map(moved_version) {
-            metric::moved(submitted.chain);
-            self.routes.report_version(version);
-        }
-        Ok(RouterReply::Submitted(submitted))
     }
 
     /// Asks all replicas at once. The answers ascend by chain and validator.
@@ -336,9 +329,10 @@ const fn kind(request: &RouterRequest) -> RequestKind {
         RouterRequest::Operate(_) => RequestKind::Operate,
         RouterRequest::Forward(_) => RequestKind::Forward,
         RouterRequest::Query { .. } | RouterRequest::QueryOfChains { .. } => RequestKind::Query,
-        RouterRequest::Cluster | RouterRequest::KnownRules | RouterRequest::SentBatch { .. } => {
-            RequestKind::Cluster
-        }
+        RouterRequest::Cluster
+        | RouterRequest::KnownRules
+        | RouterRequest::Engines
+        | RouterRequest::SentBatch { .. } => RequestKind::Cluster,
         RouterRequest::Clock => RequestKind::Clock,
     }
 }

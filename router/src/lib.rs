@@ -20,7 +20,7 @@
 //! 5. [`batch_queue`] joins the parts of many requests into one signed batch. [`chain_queues`]
 //!    holds all queues of one chain.
 //! 6. [`chain_client`] sends the batch to the chain's leader. [`retry_state`] decides after each
-//!    failed attempt whether to try again.
+//!    failed attempt whether to try again. If replies need proofs, [`submission`] decides instead.
 //! 7. [`part_outcomes`] picks the outcomes of each part from the chain's reply. [`split_request`]
 //!    puts them into the order of the request. [`redirects`] sends items after a slot that moves.
 //!
@@ -47,6 +47,7 @@
 //! [`split_request`]: tributary_decisions::router::split_request
 //! [`request_part`]: tributary_decisions::router::request_part
 //! [`retry_state`]: tributary_decisions::router::retry_state
+//! [`submission`]: tributary_decisions::router::submission
 //! [`redirects`]: tributary_decisions::router::redirects
 
 pub mod frontend;
@@ -76,6 +77,7 @@ mod earlier_batches;
 mod rate;
 mod signing_key;
 mod status;
+mod trust;
 
 pub use process::{LoadedConfig, Router, StartError};
-pub use settings::{RouterLimits, RouterSettings};
+pub use settings::{ProofSettings, RouterLimits, RouterSettings};

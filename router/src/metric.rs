@@ -18,6 +18,10 @@ pub const HELP: &[(&str, &str)] = &[
     ("tributary_router_batch_seconds", "From sending a batch to its outcomes, with all retries."),
     ("tributary_router_pipelined_batches_total", "Batches sent before the reply to the last one."),
     ("tributary_router_retries_total", "Attempts that failed and were repeated."),
+    ("tributary_router_confirmed_reads_total", "Reads that several validators had to confirm."),
+    ("tributary_router_read_rounds_total", "Times that the validators were asked for those reads."),
+    ("tributary_router_watched_batches_total", "Batches sent to all validators: the proposer failed or was late."),
+    ("tributary_router_refused_receipts_total", "Replies to batches with a false proof, or that dispute one."),
     ("tributary_router_moved_total", "Outcomes that say that the chain does not own the slot."),
     ("tributary_router_rerouted_items_total", "Items sent on after their slots had moved."),
     ("tributary_router_redirect_seconds", "Time that a request spent following moving slots."),
@@ -101,6 +105,12 @@ pub fn quota(payments_per_second: u32) {
     gauge!("tributary_router_quota_payments_per_second").set(payments_per_second);
 }
 
+pub fn confirmed_read(chain: ChainId, rounds: u32) {
+    counter!("tributary_router_confirmed_reads_total", "chain" => chain.to_string()).increment(1);
+    counter!("tributary_router_read_rounds_total", "chain" => chain.to_string())
+        .increment(rounds.into());
+}
+
 /// A front-end lacked the right.
 pub fn denied(what: &'static str) {
     counter!("tributary_router_denied_total", "what" => what).increment(1);
@@ -113,6 +123,7 @@ pub fn errors<'a>(errors: impl IntoIterator<Item = &'a RouterError>) {
         let reason = match error {
             RouterError::Overloaded { .. } => "overloaded",
             RouterError::Malformed { .. } => "malformed",
+            RouterError::NotFinal(_) => "not_final",
             RouterError::OutcomeUnknown(_) => "outcome_unknown",
             RouterError::Refused(_) | RouterError::RefusedFor(_) => "refused",
         };
@@ -130,6 +141,16 @@ pub fn batch(chain: ChainId, items: usize, took: Duration) {
 
 pub fn pipelined(chain: ChainId) {
     counter!("tributary_router_pipelined_batches_total", "chain" => label(chain)).increment(1);
+}
+
+pub fn watched(chain: ChainId) {
+    counter!("tributary_router_watched_batches_total", "chain" => label(chain)).increment(1);
+}
+
+pub fn refused_receipts(chain: ChainId, validator: u16) {
+    let (chain, validator) = (label(chain), validator.to_string());
+    counter!("tributary_router_refused_receipts_total", "chain" => chain, "validator" => validator)
+        .increment(1);
 }
 
 /// An attempt failed and is retried.

@@ -30,7 +30,7 @@ use crate::frontend::FrontEndHandler;
 
 use crate::metric::RequestMetrics;
 use crate::routes::{self, Routes};
-use crate::settings::RouterLimits;
+use crate::settings::{ProofSettings, RouterLimits};
 use crate::signing_key::KeyWatch;
 use crate::status::StatusSources;
 
@@ -50,6 +50,7 @@ pub struct LoadedConfig<Key = SigningKey> {
     /// Whether front-ends on the same machine may connect by UNIX sockets.
     pub shortcuts: UnixSockets,
     pub limits: RouterLimits,
+    pub proofs: ProofSettings,
 }
 
 /// Why a router does not start.
@@ -139,6 +140,7 @@ impl Router {
             links,
             signer,
             limits,
+            proofs: config.proofs,
             chains,
             handler: Arc::clone(&handler),
             supervisor: supervisor.clone(),

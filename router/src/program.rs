@@ -42,6 +42,7 @@ fn read_files(
 ) -> anyhow::Result<(LoadedConfig<keys::Signer>, SocketAddr)> {
     let topology = Topology::load_as(&settings.topology, &settings.name)?;
     let (listen, http) = addresses(settings, &topology)?;
+    settings.proofs.check_names(&topology)?;
     let key = settings.signing_key.as_deref().map(keys::Signer::open).transpose()?;
     let tls = &settings.tls;
     let config = LoadedConfig {
@@ -53,6 +54,7 @@ fn read_files(
         listen,
         shortcuts: UnixSockets::from_setting(settings.shortcuts),
         limits: settings.limits,
+        proofs: settings.proofs.clone(),
     };
     Ok((config, http))
 }

@@ -21,6 +21,7 @@ use std::num::NonZero;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use tributary_service::Topology;
 use tributary_service::settings::{Settings, SettingsError, resolve, resolve_key};
 use tributary_service::tls::TlsPaths;
 use tributary_types::InstitutionId;
@@ -64,6 +65,39 @@ pub struct RouterSettings {
     /// How much work the router accepts before it answers `overloaded`.
     #[serde(default)]
     pub limits: RouterLimits,
+    /// What the replies of chains must prove.
+    #[serde(default)]
+    pub proofs: ProofSettings,
+}
+
+/// The replies of a Byzantine-tolerant chain always need proofs. These settings demand more.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ProofSettings {
+    /// Whether the receipts and reads of Raft chains need proofs too. Their nodes must be of release
+    /// 0.3 or later.
+    pub on_raft: bool,
+    /// Names of nodes in the topology. A receipt counts only once each of them that is a validator of
+    /// its chain has signed or confirmed the block. While one is down, the payments of its chains
+    /// end as unknown. This includes `on_raft` for all chains.
+    pub required_signers: Vec<String>,
+}
+
+impl ProofSettings {
+    /// # Errors
+    /// [`SettingsError::Invalid`] if a required signer is no node of the topology.
+    pub fn check_names(&self, topology: &Topology) -> Result<(), SettingsError> {
+        match self.required_signers.iter().find(|name| topology.node(name).is_none()) {
+            Some(name) => {
+                invalid("proofs.required_signers", format!("the topology has no node named {name}"))
+            }
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) const fn distrusts_raft(&self) -> bool {
+        self.on_raft || !self.required_signers.is_empty()
+    }
 }
 
 /// How much work the router accepts before it answers `overloaded`.

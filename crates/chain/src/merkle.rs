@@ -8,6 +8,7 @@
 //! leaf cannot be presented as an inner node, or the other way round.
 
 mod level;
+mod range;
 
 use std::sync::LazyLock;
 
@@ -17,6 +18,7 @@ use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, e
 use tributary_types::{Domain, Hash, canonical};
 
 use self::level::Level;
+pub use self::range::RangePath;
 
 /// Most levels of a path: trees of up to 2^32 leaves.
 pub const PATH_LENGTH_MAX: usize = 32;

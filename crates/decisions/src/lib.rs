@@ -14,8 +14,24 @@ pub mod router {
     pub mod split_request;
 
     pub mod retry_state;
+    pub mod submission;
+
+    pub mod proved_batch;
 
     pub mod redirects;
+}
+
+/// From chains whose validators may lie.
+pub mod reads {
+    pub mod chain_trust;
+
+    pub mod confirmed_read;
+    mod proofs;
+
+    pub mod aligned_reads;
+
+    #[cfg(test)]
+    mod tests;
 }
 
 pub mod detour;
@@ -26,6 +42,8 @@ pub mod relay {
     pub mod cursor;
 
     pub mod verify;
+
+    pub mod delivered;
 }
 
 /// The SDK exports most of it.

@@ -35,6 +35,7 @@ impl Reader {
             | RouterRequest::QueryOfChains { .. }
             | RouterRequest::Cluster
             | RouterRequest::Clock
+            | RouterRequest::Engines
             | RouterRequest::SentBatch { .. }
             | RouterRequest::KnownRules => true,
             RouterRequest::Pay { .. }
@@ -166,6 +167,8 @@ impl Reader {
             | AnswerValue::Hold(None)
             | AnswerValue::Refunded(None)
             | AnswerValue::Status(_)
+            | AnswerValue::Committee(_)
+            | AnswerValue::Engine(_)
             | AnswerValue::Account(_)
             | AnswerValue::Proxy(_)
             | AnswerValue::Merchant(_)
@@ -184,6 +187,7 @@ impl Reader {
             | AnswerValue::ShapeProof(_)
             | AnswerValue::Blocks(_)
             | AnswerValue::BlockProof(_)
+            | AnswerValue::ReceiptPath(_)
             | AnswerValue::Assets(_)
             | AnswerValue::Institutions(_)
             | AnswerValue::KnownRules(_)

@@ -128,7 +128,12 @@ pub fn row_of(reference: &str, rows: &Rows) -> Option<usize> {
 
 /// `None` if the id can still execute.
 async fn final_outcome(client: &Client, id: PaymentId) -> Result<Option<OutcomeCode>> {
-    Ok(match client.payment(id).await.context("asking about an unfinished import")?.verdict {
+    let report = client.payment(id).await.context("asking about an unfinished import")?;
+    // Another institution has used the id. A repetition under that id tells what became of the row.
+    if report.payment.is_some_and(|it| !client.access().covers(it.debit)) {
+        return Ok(None);
+    }
+    Ok(match report.verdict {
         Verdict::Committed(_) => Some(OutcomeCode::Committed),
         Verdict::Refused(at) => Some(at.receipt.code).filter(|code| is_remembered(*code)),
         Verdict::Pending(at) => {

@@ -8,10 +8,10 @@
 //! After the outcomes, the tree has a leaf for each accepted payment that carries a document. So the
 //! proof of an outcome has the same form with and without a document.
 
-use tributary_chain::merkle::TreeCommitment;
+use tributary_chain::merkle::{RangePath, TreeCommitment};
 use tributary_chain::record::DocumentFingerprint;
 use tributary_chain::terms::legs;
-use tributary_chain::{Body, DenseTree, Operation};
+use tributary_chain::{Batch, Body, DenseTree, Header, Operation};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::payment::Payment;
 use tributary_types::{Domain, Hash, PaymentRecord, Position, Receipt};
@@ -109,6 +109,22 @@ pub fn receipts_root(tree: &TreeCommitment) -> Hash {
     Domain::Outcome.hash_value(tree)
 }
 
+/// Whether the block of this header has these outcomes, one after the other from `first_index` on.
+#[must_use]
+pub fn are_in_block<'a>(
+    header: &Header,
+    path: &RangePath,
+    first_index: u32,
+    outcomes: impl Iterator<Item = (Subject<'a>, &'a Receipt)>,
+) -> bool {
+    let mut leaves = Leaves::new(Domain::Outcome, outcomes.size_hint().0);
+    for (subject, receipt) in outcomes {
+        leaves.push(|out| encode_outcome(subject, receipt, out));
+    }
+    let tree = path.tree(first_index.into(), leaves.finish());
+    tree.is_some_and(|tree| receipts_root(&tree) == header.receipts_root)
+}
+
 /// The leaf of one outcome in the receipts tree: the hash of a tag byte, the payment record or
 /// operation, and the receipt, padded with zeros to a multiple of 64 bytes.
 #[must_use]
@@ -133,10 +149,14 @@ fn encode_document(payment: &Payment, document: DocumentFingerprint, out: &mut V
 
 /// Every item of a body, in order of execution.
 fn subjects(body: &Body) -> impl Iterator<Item = Subject<'_>> {
-    body.batches.iter().flat_map(|batch| {
-        let operations = batch.operations.iter().map(Subject::Operation);
-        operations.chain(batch.payments.iter().map(Subject::Payment))
-    })
+    body.batches.iter().flat_map(subjects_of)
+}
+
+/// Every item of a batch, in order of execution.
+#[inline]
+pub fn subjects_of(batch: &Batch) -> impl Iterator<Item = Subject<'_>> {
+    let operations = batch.operations.iter().map(Subject::Operation);
+    operations.chain(batch.payments.iter().map(Subject::Payment))
 }
 
 #[inline]

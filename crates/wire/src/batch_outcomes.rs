@@ -10,7 +10,11 @@ use crate::router::Outcome;
 /// The outcomes of a batch: those of all operations, then those of all payments. Each has a valid
 /// [`Position`].
 #[derive(Debug)]
-pub struct BatchOutcomes(Submitted);
+pub struct BatchOutcomes {
+    submitted: Submitted,
+    /// Whether the chain's validators are not trusted. One of them may execute the batch again.
+    pub may_run_again: bool,
+}
 
 impl BatchOutcomes {
     /// Checks the reply of a node. `None` if an outcome would have an index beyond the limit of a
@@ -20,18 +24,18 @@ impl BatchOutcomes {
         let count = u32::try_from(submitted.receipts.len()).ok()?;
         let end = submitted.first_index.checked_add(count)?;
         Position::new(submitted.height, end.saturating_sub(1))?;
-        Some(Self(submitted))
+        Some(Self { submitted, may_run_again: false })
     }
 
     /// The reply as the node sent it.
     #[must_use]
     pub fn into_submitted(self) -> Submitted {
-        self.0
+        self.submitted
     }
 
     /// The outcomes at these positions of the batch.
     pub fn outcomes(&self, range: Range<usize>) -> impl Iterator<Item = Outcome> {
-        let Submitted { chain, height, first_index, receipts } = &self.0;
+        let Submitted { chain, height, first_index, receipts } = &self.submitted;
         let indices = (*first_index..).skip(range.start);
         indices.zip(&receipts[range]).map(|(index, receipt)| {
             let position = Position::new(*height, index).expect("`new` checked the last position");
@@ -41,7 +45,7 @@ impl BatchOutcomes {
 
     /// All outcomes of the batch.
     pub fn all(&self) -> impl Iterator<Item = Outcome> {
-        self.outcomes(0..self.0.receipts.len())
+        self.outcomes(0..self.submitted.receipts.len())
     }
 }
 

@@ -19,9 +19,11 @@ pub mod node;
 mod outcomes;
 pub mod peer;
 pub mod query;
+pub mod receipts;
 pub mod refusal;
 pub mod released;
 pub mod router;
+pub mod witness;
 
 pub use batch_outcomes::BatchOutcomes;
 pub use canonical::Canonical;

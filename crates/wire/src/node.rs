@@ -6,11 +6,15 @@ use tributary_chain::epoch::Epochs;
 use tributary_chain::{Batch, Certificate, Delivery, Header};
 use tributary_ledger::sealed::SealedInfo;
 use tributary_types::codec::{Decode, Encode};
-use tributary_types::{AccountId, BlockHeight, ChainId, Hash, Receipt, Signature, TimeMs};
+use tributary_types::{
+    AccountId, BlockHeight, ChainId, Hash, Position, Receipt, Signature, TimeMs,
+};
 
 use crate::canonical::{self, Canonical};
 use crate::query::{Answer, Query};
+use crate::receipts::{BatchConfirmation, ProvedReceipts};
 use crate::refusal::RefusalCause;
+use crate::witness::ReadPoint;
 
 /// Most batches that one [`NodeRequest::SubmitAfter`] names.
 pub const EARLIER_BATCHES_MAX: usize = 15;
@@ -92,6 +96,25 @@ pub enum NodeRequestOf<B> {
     /// From routers: as `Submit`, but the batch executes only after the batches with these
     /// signatures. If this leader does not get them soon, it answers `Overloaded`.
     SubmitAfter { batch: Canonical<B>, after: Vec<Signature> },
+    /// As `QueryOfChains`, from a reader that compares the answers of several validators.
+    Witness {
+        chain: ChainId,
+        chains: u64,
+        merchant: Option<AccountId>,
+        query: Query,
+        at: ReadPoint,
+    },
+    /// From routers: as `Submit`. The reply comes once the block is certified, and proves the receipts.
+    SubmitProved {
+        batch: Canonical<B>,
+        /// If set, the batch is *watched*: any validator of a Byzantine-tolerant chain takes it, sees
+        /// that a block gets it, and answers from a block above this height.
+        watch_above: Option<BlockHeight>,
+    },
+    /// From routers: asks which batch of their institution begins at a position. Any replica answers.
+    ConfirmBatch { chain: ChainId, first: Position },
+    /// From relays: as `Deliver`, but watched like a batch.
+    DeliverWatched { chain: ChainId, deliveries: Vec<Canonical<Delivery>> },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,6 +144,8 @@ pub enum NodeReply {
     Epochs(Option<Epochs>),
     /// The first of the requested pages, up to one that is not here.
     SealedPages(Vec<SealedRecords>),
+    Proved(Box<ProvedReceipts>),
+    BatchConfirmed(BatchConfirmation),
 }
 
 /// A part of a snapshot, which is the canonical bytes of its pages, one after the other.

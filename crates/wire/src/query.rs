@@ -1,9 +1,11 @@
-//! Reads. A router forwards them to the chain. The leader first confirms that it still leads (raft
-//! read index), so a read never returns an older state than an earlier read.
+//! Reads. A router forwards them to the chain. A validator answers after a read barrier, so a read
+//! never returns an older state than an earlier read.
 
-use std::slice;
+mod info;
 
 use serde::{Deserialize, Serialize};
+use tributary_chain::evidence::DoubleSignature;
+use tributary_chain::merkle::RangePath;
 use tributary_chain::operation::{AccountStatus, AssetEntry, InstitutionEntry};
 use tributary_chain::record::{Record, RecordSubject};
 use tributary_ledger::clearing::{ClearingAnswer, ClearingQuery};
@@ -15,8 +17,9 @@ use tributary_ledger::proof::{
 use tributary_ledger::shape::{ShapeView, StuckSlots};
 use tributary_ledger::signers::AccountSigners;
 use tributary_ledger::{
-    AccountHolds, AccountView, BooksReport, ChannelStatus, EpochsView, Hold, KeptKey, KeyScope,
-    MerchantView, ProxyView, RefundedPayment, RulesView, SettlementStatus, ValidatorsView,
+    AccountHolds, AccountView, BooksReport, ChannelStatus, EngineState, EpochsView, Hold, KeptKey,
+    KeyScope, MerchantView, ProxyView, RefundedPayment, RulesView, SettlementStatus,
+    ValidatorsView,
 };
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -24,8 +27,10 @@ use tributary_types::{
     Position, Receipt, SlotRange, TimeMs,
 };
 
+pub use self::info::{Chains, Check, QueryInfo, Readers};
 use crate::blocks::{BlockView, BlocksFrom, WantedRows};
 use crate::history::{HistoryEnd, HistoryTotals};
+use crate::witness::Committee;
 
 /// Most entries of one page of a list.
 pub const PAGE_ENTRIES_MAX: u32 = 1_000;
@@ -182,6 +187,16 @@ pub enum Query {
         asset: AssetId,
         window: Option<u64>,
     },
+    /// The engine, validators and epochs in a replica's state. Any replica answers.
+    Committee,
+    /// What a replica's engine does, and its evidence. Any replica answers.
+    Engine,
+    /// The path of consecutive outcomes that the caller's institution has submitted, in their block's
+    /// receipts tree.
+    ReceiptPath {
+        first: Position,
+        count: u32,
+    },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -190,116 +205,6 @@ pub enum EventsFrom {
     /// Block time.
     Time(TimeMs),
     Now,
-}
-
-/// The properties of a read that nodes go by: see [`Query::info`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct QueryInfo<'a> {
-    pub readers: Readers<'a>,
-    pub chains: Chains<'a>,
-}
-
-/// Who may ask a query.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Readers<'a> {
-    /// Every caller gets the whole answer.
-    All,
-    /// Callers that may read this account.
-    OfAccount(AccountId),
-    /// Callers that may read each of these accounts.
-    OfAccounts(&'a [AccountId]),
-    /// The institution that these keys belong to, and auditors.
-    OfKeys(&'a [KeyScope]),
-    /// Every caller may ask, and gets only the part of the answer that concerns it.
-    Concerned,
-    /// This institution, and auditors.
-    OfInstitution(InstitutionId),
-}
-
-/// Which chains have the right answer to a query after slots have moved.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Chains<'a> {
-    /// The chain that is asked: the answer is about that chain alone.
-    Asked,
-    /// Clients put the answers of all chains together. A client that knows too few is refused.
-    All,
-    /// The chain that has this account now. A chain that the account has left refuses.
-    HomeOf(AccountId),
-    /// The same for each of these accounts.
-    HomeOfAll(&'a [AccountId]),
-    /// The same for the account that this key moves with.
-    HomeOfKey(&'a KeyScope),
-    /// The same for each of these keys.
-    HomeOfKeys(&'a [KeyScope]),
-}
-
-impl Query {
-    /// The table of all reads. It has no wildcard, so a new read does not compile without its row.
-    #[must_use]
-    pub const fn info(&self) -> QueryInfo<'_> {
-        use Chains::{Asked, HomeOf, HomeOfAll, HomeOfKey, HomeOfKeys};
-        use Readers::{Concerned, OfAccount, OfAccounts, OfKeys};
-        let (readers, chains) = match self {
-            Self::Account(account) | Self::ProveAccount(account) | Self::Holds { account, .. } => {
-                (OfAccount(*account), HomeOf(*account))
-            }
-            Self::Proxy(account)
-            | Self::History { account, .. }
-            | Self::HistoryWithin { account, .. }
-            | Self::Totals { merchant: account, .. }
-            | Self::Events { account: Some(account), .. } => (OfAccount(*account), Chains::All),
-            Self::AccountIds(all) => (OfAccounts(all.as_slice()), HomeOfAll(all.as_slice())),
-            Self::Signers(account) => (Concerned, HomeOf(*account)),
-            Self::Inventory { institution, .. } => {
-                (Readers::OfInstitution(*institution), Chains::All)
-            }
-            Self::Merchant(account) => (OfAccount(*account), Asked),
-            Self::Key(scope) => (OfKeys(slice::from_ref(scope)), HomeOfKey(scope)),
-            Self::Keys(scopes) => (OfKeys(scopes.as_slice()), HomeOfKeys(scopes.as_slice())),
-            Self::Hold(payer, _) | Self::Refunded(payer, _) => (Concerned, HomeOf(*payer)),
-            Self::Payment(_)
-            | Self::Outcome(_)
-            | Self::Clearing(ClearingQuery::Positions(_))
-            | Self::ProveDocument(_)
-            | Self::Events { account: None, .. } => (Concerned, Chains::All),
-            Self::ProvePayment(_)
-            | Self::ProveOutcome(_)
-            | Self::Merchants { .. }
-            | Self::Records { .. }
-            | Self::Clearing(_)
-            | Self::ProveClearing { .. }
-            | Self::ProveRecord(_)
-            | Self::Blocks { .. }
-            | Self::StuckSlots(_)
-            | Self::VoidedHolds(_) => (Concerned, Asked),
-            Self::Books | Self::Settlement => (Readers::All, Chains::All),
-            Self::Status
-            | Self::KnownRules
-            | Self::Rules
-            | Self::Assets
-            | Self::Institutions { .. }
-            | Self::MerchantProfile(_)
-            | Self::MerchantProfiles { .. }
-            | Self::Channels
-            | Self::AllChannels
-            | Self::Shape
-            | Self::Validators
-            | Self::Epochs
-            | Self::Governance(_)
-            | Self::Acts(_)
-            | Self::ProveRoutes
-            | Self::ProveShape
-            | Self::ProveBlock(_) => (Readers::All, Asked),
-        };
-        QueryInfo { readers, chains }
-    }
-
-    /// Whether clients put the answers of several chains together. The result is wrong if one of
-    /// the chains is left out.
-    #[must_use]
-    pub const fn needs_all_chains(&self) -> bool {
-        matches!(self.info().chains, Chains::All)
-    }
 }
 
 /// The answer to a [`Query`], and the block whose state was read.
@@ -371,6 +276,9 @@ pub enum AnswerValue {
     Inventory(Inventory),
     Clearing(Box<ClearingAnswer>),
     ClearingProof(Option<Box<ClearingProof>>),
+    Committee(Box<Committee>),
+    Engine(Box<EngineStatus>),
+    ReceiptPath(RangePath),
 }
 
 /// One page of events.
@@ -409,6 +317,17 @@ pub struct ReplicaStatus {
     pub term: u64,
     /// Height of the last certified header.
     pub certified: BlockHeight,
+}
+
+/// One replica's word about its engine. Only the evidence can be verified.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EngineStatus {
+    pub engine: EngineState,
+    /// The numbers of the members.
+    pub validators: Vec<u16>,
+    /// The round of the block that is being decided; 0 under Raft.
+    pub round: u32,
+    pub evidence: Vec<DoubleSignature>,
 }
 
 /// A payment or operation and its latest outcome.

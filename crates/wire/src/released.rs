@@ -11,7 +11,7 @@
 //!
 //! Those programs are also refused the proof of an operation that they could not decode. And they get
 //! `limit_reached` for `no_headroom`. No chain remembers that refusal, so no read and no proof has it:
-//! only the replies to submissions do.
+//! only the replies to submissions do. They get `OutcomeUnknown` for `NotFinal`.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -58,7 +58,10 @@ pub fn node_reply(mut reply: Vec<u8>) -> Vec<u8> {
 #[must_use]
 pub fn router_reply(mut reply: Vec<u8>) -> Vec<u8> {
     match reply.first() {
-        Some(&ROUTER_OUTCOMES_TAG) => replace_codes::<u8>(&mut reply, Outcome::BYTES_MIN),
+        Some(&ROUTER_OUTCOMES_TAG) => {
+            replace_codes::<u8>(&mut reply, Outcome::BYTES_MIN);
+            return with_known_errors(reply);
+        }
         Some(&ROUTER_SUBMITTED_TAG) => replace_codes::<SubmittedHead>(&mut reply, Receipt::BYTES),
         _ => {}
     }
@@ -76,6 +79,7 @@ pub fn router_reply(mut reply: Vec<u8>) -> Vec<u8> {
 pub fn as_text(error: RouterError) -> RouterError {
     match error {
         RouterError::RefusedFor(cause) => RouterError::Refused(cause.to_string()),
+        RouterError::NotFinal(_) => RouterError::OutcomeUnknown(error.to_string()),
         other => other,
     }
 }
@@ -111,6 +115,15 @@ fn replace_codes<Head: DeserializeOwned>(reply: &mut [u8], item_bytes: usize) {
             receipt.copy_from_slice(&older);
         }
     }
+}
+
+/// Rewords the errors of single items. Their number follows the outcomes, and is usually zero.
+fn with_known_errors(reply: Vec<u8>) -> Vec<u8> {
+    let errors = postcard::take_from_bytes::<(u8, &[u8], usize)>(&reply).map_or(0, |it| it.0.2);
+    let Some(Ok(RouterReply::Outcomes(results))) = (errors > 0).then(|| decode(&reply)) else {
+        return reply;
+    };
+    encode(&RouterReply::Outcomes(results.into_iter().map(|it| it.map_err(as_text)).collect()))
 }
 
 /// `change` returns `None` for a reply that keeps its bytes.

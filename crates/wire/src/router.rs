@@ -11,13 +11,16 @@ use tributary_types::{ChainId, Hash, PaymentRecord, Position, Receipt, TimeMs, c
 use crate::canonical::Canonical;
 use crate::node::Submitted;
 use crate::outcomes;
-use crate::query::{Answer, Query};
+use crate::query::{Answer, EngineStatus, Query};
+use crate::receipts::NotFinal;
 use crate::refusal::RefusalCause;
 
 /// Most payments of one request. They may belong to different chains.
 pub const REQUEST_PAYMENTS_MAX: usize = 8_192;
 /// Most operations of one request.
 pub const REQUEST_OPERATIONS_MAX: usize = 4_096;
+/// How the text of [`RouterError::NotFinal`] begins.
+pub const NOT_FINAL: &str = "not accepted for now: ";
 
 /// A request of a front-end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,6 +66,8 @@ pub enum RouterRequest {
         chain: ChainId,
         position: Position,
     },
+    /// Asks every replica for the status of its engine.
+    Engines,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,7 +79,8 @@ pub enum RouterReply {
         /// proof.
         routes: Option<Box<RoutesProof>>,
     },
-    /// To `Pay` and `Operate`: one result per item, in the order of the request.
+    /// To `Pay` and `Operate`: one result per item, in the order of the request. Also to `Forward`,
+    /// if an item is [`RouterError::NotFinal`].
     Outcomes(#[serde(with = "outcomes")] Vec<Result<Outcome, RouterError>>),
     /// To `Forward`.
     Submitted(Submitted),
@@ -88,6 +94,8 @@ pub enum RouterReply {
     /// Chain, validator and version; `None` if it did not answer.
     KnownRules(Vec<(ChainId, u16, Option<u64>)>),
     SentBatch(Option<SentBatch>),
+    /// Chain, validator and status; `None` if it did not answer, or does not know the question.
+    Engines(Vec<(ChainId, u16, Option<EngineStatus>)>),
 }
 
 /// What a router remembers of a batch.
@@ -134,4 +142,7 @@ pub enum RouterError {
     /// As `Refused`, with a cause that the caller acts on. Only a whole request has this error.
     #[error("refused: {0}")]
     RefusedFor(RefusalCause),
+    /// The item may still execute, but a repetition now would be refused too.
+    #[error("{NOT_FINAL}{0}")]
+    NotFinal(Box<NotFinal>),
 }

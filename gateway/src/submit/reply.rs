@@ -29,7 +29,7 @@ use crate::catalogue::Code;
 use crate::input::Text;
 use crate::parties::AccountType;
 use crate::payment::{Payment, Status, url_of};
-use crate::problem::{Problem, unanswered, unsigned};
+use crate::problem::{Problem, not_final, unanswered, unsigned};
 
 /// Enough for a usual payment.
 const PAYMENT_JSON_BYTES: usize = 512;
@@ -100,6 +100,13 @@ impl Submission {
             let problem = if error.is_unsigned() { unsigned() } else { unanswered(code, last) };
             let result = Err(self.with_url(problem));
             return Concluded { index, execution: Some(Execution::NotExecuted), result };
+        }
+        if let Some(cause) = result.as_ref().err().and_then(ItemError::passing_cause) {
+            return Concluded {
+                index,
+                execution: None,
+                result: Err(self.with_url(not_final(cause))),
+            };
         }
         let client = caller.client();
         let result = Box::pin(client.conclude(&self.request, result, deadline)).await;

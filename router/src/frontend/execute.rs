@@ -3,9 +3,12 @@
 use std::time::Instant;
 
 use tokio::sync::oneshot;
-use tributary_decisions::router::redirects::{Next, Redirects};
+use tributary_chain::SealedBatch;
+use tributary_decisions::router::proved_batch::result_of;
+use tributary_decisions::router::redirects::{Next, Redirects, moved_version};
 use tributary_decisions::router::split_request::SplitRequest;
-use tributary_wire::router::RouterError;
+use tributary_transport::Identity;
+use tributary_wire::router::{RouterError, RouterReply};
 
 use super::FrontEndHandler;
 use crate::batch_queue::{PartResult, Urgency};
@@ -21,6 +24,26 @@ impl FrontEndHandler {
         if Redirects::are_needed(request) {
             Box::pin(self.follow_moved(request)).await;
         }
+    }
+
+    pub(super) async fn forward(
+        &self,
+        peer: &Identity,
+        batch: SealedBatch,
+    ) -> Result<RouterReply, RouterError> {
+        let chain = batch.chain();
+        let chain_queues = self.chain_queues(chain)?;
+        self.admission.take_quota(peer, batch.items_and_legs())?;
+        let outcomes = chain_queues.forward(batch).await?;
+        let results = || outcomes.all().map(result_of);
+        let has_errors = outcomes.may_run_again && results().any(|it| it.is_err());
+        let results = has_errors.then(|| results().collect());
+        let submitted = outcomes.into_submitted();
+        for version in submitted.receipts.iter().filter_map(moved_version) {
+            metric::moved(chain);
+            self.routes.report_version(version);
+        }
+        Ok(results.map_or(RouterReply::Submitted(submitted), RouterReply::Outcomes))
     }
 
     async fn follow_moved(&self, request: &mut SplitRequest) {
@@ -44,6 +67,9 @@ impl FrontEndHandler {
         for (items, result) in self.enqueue(request, urgency) {
             let stopped = |_| Err(RouterError::OutcomeUnknown("the router is stopping".to_owned()));
             match result.await.unwrap_or_else(stopped) {
+                Ok(part) if part.batch.may_run_again => {
+                    request.handle_results(&items, part.outcomes().map(result_of))
+                }
                 Ok(part) => request.handle_outcomes(&items, part.outcomes()),
                 Err(error) => request.handle_error(&items, &error),
             }

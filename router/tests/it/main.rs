@@ -5,6 +5,9 @@
 
 mod admission;
 mod leaders;
+mod lying_nodes;
+mod lying_reads;
+mod lying_receipts;
 mod node;
 mod order;
 mod reads;

@@ -236,8 +236,13 @@ impl Handler for Node {
             NodeRequest::SubmitAfter { batch, after } => self.submit(batch.0, after).await,
             NodeRequest::Query { chain, query }
             | NodeRequest::QueryOfChains { chain, query, .. }
+            | NodeRequest::Witness { chain, query, .. }
             | NodeRequest::MerchantQuery { chain, query, .. } => self.query(chain, &query),
+            NodeRequest::SubmitProved { .. } | NodeRequest::ConfirmBatch { .. } => {
+                return Err("these nodes prove nothing".to_owned());
+            }
             NodeRequest::Deliver { .. }
+            | NodeRequest::DeliverWatched { .. }
             | NodeRequest::Outgoing { .. }
             | NodeRequest::SnapshotPart { .. }
             | NodeRequest::Cluster

@@ -83,6 +83,7 @@ impl Cluster {
             listen: loopback(),
             shortcuts: UnixSockets::On,
             limits,
+            proofs: Default::default(),
         };
         let (supervisor, _) = Supervisor::new();
         let router = Router::start(config, &supervisor).unwrap();
@@ -209,12 +210,12 @@ fn genesis(key: &SigningKey) -> Genesis {
     }
 }
 
-fn issue(authority: &CertificateAuthority, role: Role, name: &str) -> Credentials {
+pub fn issue(authority: &CertificateAuthority, role: Role, name: &str) -> Credentials {
     let issued = authority.issue(&Identity { role, name: name.to_owned() }, 1).unwrap();
     let ca = authority.certificate_pem();
     Credentials::from_pem(ca, &issued.certificate_pem, &issued.key_pem).unwrap()
 }
 
-fn loopback() -> SocketAddr {
+pub fn loopback() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], 0))
 }

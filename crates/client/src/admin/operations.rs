@@ -7,6 +7,7 @@
 use tributary_chain::operation::{FloatPolicy, OpenAccount, OpenMerchant, SetStatus};
 use tributary_chain::{AccountStatus, Action, Operation};
 use tributary_decisions::sdk::undecided::Undecided;
+use tributary_ledger::outcome::Subject;
 use tributary_types::{AccountClass, AccountId, AccountName, AssetId, OutcomeCode, PublicKey};
 use tributary_wire::router::{Outcome, REQUEST_OPERATIONS_MAX, RouterRequest};
 use tributary_wire::{Canonical, encode};
@@ -63,10 +64,14 @@ impl Admin<'_> {
             encode(&RouterRequest::Operate(Canonical(chosen.collect()))).into()
         };
         let finish = |items: Undecided| (items.refused_in_doubt().to_vec(), items.finish());
-        let (in_doubt, results) = self
+        let (in_doubt, mut results) = self
             .client
             .submit_rounds(times, Some(REQUEST_OPERATIONS_MAX), request, |_| None, finish)
             .await;
+        if self.client.checks_proofs {
+            let subjects: Vec<_> = operations.iter().map(Subject::Operation).collect();
+            Box::pin(self.client.check_receipts(&subjects, &mut results)).await;
+        }
         for (operation, result) in operations.iter().zip(&results) {
             if let Some(asset) = operation.action.new_asset()
                 && result.as_ref().is_ok_and(|outcome| outcome.receipt.code.is_committed())

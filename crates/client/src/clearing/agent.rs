@@ -76,6 +76,7 @@ impl Clearing<'_> {
         try_join_all(creditors.into_iter().map(|member| async move {
             match self.order(asset, AgentStep::Release((window, member))).await {
                 Err(OperationError::Refused { code: OutcomeCode::NoHeadroom, .. }) => Ok(()),
+                Err(OperationError::NoOutcome(error)) if error.lacks_headroom() => Ok(()),
                 result => result,
             }
         }))

@@ -47,6 +47,7 @@ pub struct Client {
     deadline: Duration,
     retries: bool,
     pub(crate) on_no_headroom: OnNoHeadroom,
+    pub(crate) checks_proofs: bool,
     /// Set within [`Client::following`].
     pinned: Option<Arc<Pinned>>,
 }
@@ -130,6 +131,7 @@ impl Client {
             deadline,
             retries: true,
             on_no_headroom: OnNoHeadroom::default(),
+            checks_proofs: false,
             pinned: None,
         };
         // A client must be able to connect while no chain answers, and to older routers. It then
@@ -158,6 +160,17 @@ impl Client {
     #[must_use]
     pub fn on_no_headroom(&self, choice: OnNoHeadroom) -> Self {
         Self { on_no_headroom: choice, ..self.clone() }
+    }
+
+    /// The same client, but it verifies against the genesis that a certified block has each final or
+    /// pending receipt. Without that proof the outcome is unknown. This costs two reads for each batch
+    /// that has items of the call, and needs routers and nodes of release 0.3.
+    ///
+    /// It also verifies the proof of each balance that [`Client::account`] and
+    /// [`Client::settled_merchant`] return. That a balance is the newest remains the router's word.
+    #[must_use]
+    pub fn with_own_checks(&self) -> Self {
+        Self { checks_proofs: true, ..self.clone() }
     }
 
     pub(crate) const fn retries(&self) -> bool {

@@ -148,6 +148,7 @@ impl Routers {
                         (error.to_string(), retry_after_ms)
                     }
                     RouterError::OutcomeUnknown(reason) => (reason, 0),
+                    error @ RouterError::NotFinal(_) => (error.to_string(), 0),
                     RouterError::RefusedFor(RefusalCause::Denied(reason)) => {
                         return Err(AskError::Denied(reason));
                     }

@@ -5,6 +5,7 @@ use tributary_chain::batch::BATCH_PAYMENTS_MAX;
 use tributary_chain::{Batch, SealedBatch};
 use tributary_decisions::sdk::undecided::Undecided;
 use tributary_keys::{DeviceError, Signer};
+use tributary_ledger::outcome::subjects_of;
 use tributary_routing::{RouteError, route};
 use tributary_types::{OutcomeCode, PaymentId, SigningKey, TimeMs};
 use tributary_wire::router::{Outcome, RouterRequest};
@@ -88,9 +89,13 @@ impl Client {
     #[must_use = "each result can be a refusal"]
     pub async fn submit_batch(&self, batch: &Batch) -> Vec<ItemResult> {
         let request = encode_batch(batch);
-        let results = self
+        let mut results = self
             .submit_rounds(times_in(batch), None, |_| request.clone(), |_| None, Undecided::finish)
             .await;
+        if self.checks_proofs {
+            let subjects: Vec<_> = subjects_of(batch).collect();
+            Box::pin(self.check_receipts(&subjects, &mut results)).await;
+        }
         let is_moved = |it: &Outcome| it.receipt.code == OutcomeCode::Moved;
         if self.retries() && results.iter().flatten().any(is_moved) {
             // For the next batches. If this fails, they are refused as `moved` and it is tried again.

@@ -7,6 +7,7 @@ pub(crate) mod send;
 pub(crate) mod status;
 pub(crate) mod submit;
 
+mod own_checks;
 mod request_status;
 
 // What requests are made from.

@@ -48,10 +48,18 @@ impl Client {
         result: ItemResult,
         deadline: Instant,
     ) -> Result<Done, PayError> {
-        match request.has_terms() {
+        let fresh = result.as_ref().ok().filter(|it| !it.receipt.replay).copied();
+        let done = match request.has_terms() {
             false => self.conclude_plain(request.payment(), result, deadline).await,
             true => self.conclude_with_terms(request, result, deadline).await,
+        }?;
+        // `submit` has checked a fresh receipt already.
+        let is_checked = fresh == Some(done.outcome)
+            && done.outcome.receipt.link() == request.terms().link(done.id);
+        if self.checks_proofs && !is_checked {
+            return Box::pin(self.check_done(request, done, deadline)).await;
         }
+        Ok(done)
     }
 
     async fn conclude_plain(

@@ -26,6 +26,7 @@ use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
 use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_decisions::sdk::headroom::{HeadroomWait, Next, OnNoHeadroom};
 use tributary_decisions::sdk::undecided::{ItemError, ItemResult, RoundFailure, Undecided};
+use tributary_ledger::outcome::Subject;
 use tributary_transport::Backoff;
 use tributary_types::{OutcomeCode, PaymentRecord, TimeMs};
 use tributary_wire::router::{REQUEST_PAYMENTS_MAX, RouterError, RouterReply, RouterRequest};
@@ -57,11 +58,24 @@ impl Client {
     /// [`HEADROOM_WAIT`](crate::HEADROOM_WAIT), and as long as others of the call get through. Then its
     /// code is `no_headroom`, and its id and key are still free. See [`Client::on_no_headroom`].
     ///
+    /// On a Byzantine-tolerant chain such a refusal, whose cause can pass, is no receipt but an
+    /// [`ItemError`] with a [`passing_cause`](ItemError::passing_cause).
+    ///
     /// The requests of one payer execute in the order given, if all of them
     /// [have terms](crate::Request::has_terms) or none has. Otherwise those without terms go first,
     /// and each of the two groups has the client's deadline.
     #[must_use = "each result can be a refusal"]
     pub async fn submit(&self, requests: &[impl Submittable]) -> Vec<ItemResult> {
+        let mut results = self.submit_by_form(requests).await;
+        if self.checks_proofs {
+            let records = split(requests.iter()).0;
+            let subjects: Vec<_> = records.iter().map(Subject::Payment).collect();
+            Box::pin(self.check_receipts(&subjects, &mut results)).await;
+        }
+        results
+    }
+
+    async fn submit_by_form(&self, requests: &[impl Submittable]) -> Vec<ItemResult> {
         let count_with_terms = requests.iter().filter(has_terms).count();
         if count_with_terms == 0 || count_with_terms == requests.len() {
             return self.submit_one_form(requests).await;

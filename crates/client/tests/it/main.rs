@@ -2,12 +2,14 @@
 
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod balances;
 mod connect;
 mod forms;
 mod headroom;
 mod keys;
 mod paid;
 mod reads;
+mod receipts;
 mod released;
 mod renamed;
 mod router;

@@ -163,7 +163,7 @@ pub fn read(request: &RouterRequest) -> (ChainId, &Query) {
 }
 
 /// The key of the only validator of a chain.
-fn validator_key(chain: ChainId) -> SigningKey {
+pub fn validator_key(chain: ChainId) -> SigningKey {
     SigningKey::from_seed([chain.get().to_le_bytes()[0]; 32])
 }
 

@@ -84,8 +84,17 @@ impl SplitRequest {
         items: &[usize],
         outcomes: impl IntoIterator<Item = Outcome>,
     ) {
-        for (index, outcome) in items.iter().zip(outcomes) {
-            self.results[*index] = Some(Ok(outcome));
+        self.handle_results(items, outcomes.into_iter().map(Ok));
+    }
+
+    /// As [`SplitRequest::handle_outcomes`], if some items may have errors.
+    pub fn handle_results(
+        &mut self,
+        items: &[usize],
+        results: impl IntoIterator<Item = Result<Outcome, RouterError>>,
+    ) {
+        for (index, result) in items.iter().zip(results) {
+            self.results[*index] = Some(result);
         }
     }
 

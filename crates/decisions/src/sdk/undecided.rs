@@ -14,7 +14,8 @@
 use thiserror::Error;
 use tributary_ledger::is_remembered;
 use tributary_types::{OutcomeCode, TimeMs};
-use tributary_wire::router::{Outcome, RouterError};
+use tributary_wire::receipts::NotFinal;
+use tributary_wire::router::{NOT_FINAL, Outcome, RouterError};
 
 /// How long to wait for a chain whose clock is behind, in ms.
 const CLOCK_RETRY_MS: u64 = 200;
@@ -41,10 +42,7 @@ pub enum ItemError {
     Refused(String),
     /// There was no definite answer before the deadline. If `may_have_executed` is true, submit it
     /// again under the same id, or ask `Client::status`.
-    #[error(
-        "no answer after {attempts} attempts (last: {last}); {}",
-        if *may_have_executed { "submit again with the same id" } else { "nothing was done" }
-    )]
+    #[error("{}", unanswered_text(*attempts, last, *may_have_executed))]
     Unanswered {
         /// How many times it was submitted.
         attempts: u32,
@@ -68,6 +66,29 @@ impl ItemError {
         matches!(self, Self::Unanswered { last, may_have_executed: false, .. }
             if RouterError::is_unsigned_reason(last))
     }
+
+    /// Why the chain has not accepted it, if a dishonest validator can still execute it once that
+    /// cause has passed. Only a router that demands proofs of the chain reports this.
+    #[must_use]
+    pub fn passing_cause(&self) -> Option<&str> {
+        let Self::Unanswered { last, .. } = self else { return None };
+        last.strip_prefix(NOT_FINAL)
+    }
+
+    /// Whether its [passing cause](Self::passing_cause) is `no_headroom`.
+    #[must_use]
+    pub fn lacks_headroom(&self) -> bool {
+        self.passing_cause().is_some_and(|it| it.starts_with(OutcomeCode::NoHeadroom.as_str()))
+    }
+}
+
+fn unanswered_text(attempts: u32, last: &str, may_have_executed: bool) -> String {
+    if last.starts_with(NOT_FINAL) {
+        return format!("{last}; it may still execute, so submit it again only with the same id");
+    }
+    let advice =
+        if may_have_executed { "submit again with the same id" } else { "nothing was done" };
+    format!("no answer after {attempts} attempts (last: {last}); {advice}")
 }
 
 /// The result for one payment or operation: its outcome, or the reason why there is none.
@@ -192,7 +213,7 @@ impl Undecided {
                     }
                     _ => self.decide(*index, outcome),
                 },
-                Err(error) => wait_ms = wait_ms.max(self.record_error(*index, error)),
+                Err(error) => wait_ms = wait_ms.max(self.record_error(*index, error, now)),
             }
         }
         wait_ms
@@ -263,7 +284,7 @@ impl Undecided {
 
     /// Records the error for an item. If the item must be submitted again, returns how long to wait
     /// before that, in ms.
-    fn record_error(&mut self, index: usize, error: RouterError) -> Option<u64> {
+    fn record_error(&mut self, index: usize, error: RouterError, now: TimeMs) -> Option<u64> {
         match error {
             RouterError::Overloaded { retry_after_ms } => {
                 self.leave_open(index, OVERLOADED.to_owned(), false);
@@ -272,6 +293,26 @@ impl Undecided {
             RouterError::OutcomeUnknown(reason) => {
                 self.leave_open(index, reason, true);
                 return Some(0);
+            }
+            RouterError::NotFinal(ref cause) => {
+                self.leave_open(index, error.to_string(), true);
+                match (&**cause, &mut self.postponed) {
+                    (NotFinal::Receipt(it), Some(postponed))
+                        if it.receipt.code == OutcomeCode::NoHeadroom =>
+                    {
+                        postponed.push((index, *it));
+                    }
+                    (NotFinal::Receipt(it), _) => {
+                        match self.is_chain_clock_behind(index, it, now) {
+                            true => return Some(CLOCK_RETRY_MS),
+                            false => self.decide(index, *it),
+                        }
+                    }
+                    (NotFinal::Batch(reason), _) => {
+                        self.items[index] =
+                            Item::Decided(Err(self.refusal_error(index, reason.clone())));
+                    }
+                }
             }
             // This router does not know a chain that an earlier attempt may have reached.
             RouterError::Malformed { field, rule }
@@ -319,6 +360,11 @@ impl Undecided {
     /// executed all the same.
     fn refusal_error(&self, index: usize, reason: String) -> ItemError {
         match self.items[index] {
+            Item::Open { attempts, last: Some(ref last), .. }
+                if last.strip_prefix(NOT_FINAL).is_some_and(|it| it.starts_with(&reason)) =>
+            {
+                ItemError::Unanswered { attempts, last: last.clone(), may_have_executed: true }
+            }
             Item::Open { attempts, may_have_executed: true, .. } => ItemError::Unanswered {
                 attempts: attempts + 1,
                 last: format!("refused: {reason}"),

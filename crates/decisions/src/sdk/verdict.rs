@@ -150,7 +150,8 @@ pub fn judge(
     let known_outcome = |answer: &ChainAnswer| {
         answer.found.clone().map(|found| KnownOutcome { chain: answer.chain, found })
     };
-    let known: Vec<KnownOutcome> = answers.iter().filter_map(known_outcome).collect();
+    let mut known: Vec<KnownOutcome> = answers.iter().filter_map(known_outcome).collect();
+    known.retain(|it| !it.is_stray(answers, routes, id.time().plus_ms(window_back_ms)));
     let is_wanted =
         |known: &&KnownOutcome| wanted.is_none_or(|it| known.found.payment == Some(*it));
     // A payer may have moved since. So ranks decide only among the outcomes of one content. And its
@@ -204,6 +205,17 @@ struct KnownOutcome {
 }
 
 impl KnownOutcome {
+    /// Whether this is a refusal that any institution can get for the payment on any chain, while the
+    /// payment's own chain can still execute it. `until` is the end of the id's window.
+    fn is_stray(&self, answers: &[ChainAnswer], routes: &RouteTable, until: TimeMs) -> bool {
+        use OutcomeCode::{AmountZero, KindMismatch, SameAccount};
+        let own = self.found.payment.and_then(|payment| route(&payment, routes).ok());
+        matches!(self.found.receipt.code, AmountZero | KindMismatch | SameAccount)
+            && answers
+                .iter()
+                .any(|it| Some(it.chain) == own && it.found.is_none() && it.time <= until)
+    }
+
     /// The outcome with the lowest rank decides.
     ///
     /// - The chain that executes the payment comes first. If several chains have different payments
@@ -326,6 +338,14 @@ mod tests {
         use OutcomeCode::{Committed, KindMismatch};
         let (chain, verdict) = check([Some(KindMismatch), Some(Committed), None], 0);
         assert!(matches!((chain, verdict), (Some(2), Verdict::Committed(_))));
+    }
+
+    #[test]
+    fn a_refused_copy_on_another_chain_is_not_final_while_the_payment_can_execute() {
+        let (copy, until) = (Some(OutcomeCode::KindMismatch), ID_TIME.get() + WINDOW_BACK_MS);
+        assert!(matches!(check([None, copy, None], until).1, Verdict::NotSeen { .. }));
+        assert!(matches!(check([None, copy, None], until + 1).1, Verdict::Refused(_)));
+        assert!(matches!(check([copy, None, None], until).1, Verdict::Refused(_)));
     }
 
     #[test]

@@ -85,6 +85,14 @@ impl Block {
         terms::find(&batch.terms, offset.checked_sub(batch.operations.len())?.try_into().ok()?)
     }
 
+    /// The batch whose first outcome has this index, and its receipts.
+    #[must_use]
+    pub fn batch_from(&self, index: u32) -> Option<(&Batch, &[Receipt])> {
+        let index = index as usize;
+        let (batch, 0) = self.batch_of(index)? else { return None };
+        Some((batch, self.outcomes.receipts.get(index..index + batch.outcome_count())?))
+    }
+
     /// The batch of an item of the body, and the item's index in it.
     fn batch_of(&self, index: usize) -> Option<(&Batch, usize)> {
         let number = self.batch_starts.partition_point(|start| *start <= index).checked_sub(1)?;

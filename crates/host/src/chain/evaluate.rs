@@ -196,6 +196,8 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::Refunded(..)
         | Query::Merchants { .. }
         | Query::KnownRules
+        | Query::Committee
+        | Query::Engine
         | Query::Outcome(_)
         | Query::ProveOutcome(_)
         | Query::Payment(_)
@@ -213,6 +215,7 @@ fn state(ledger: &Ledger, query: &Query) -> Result<AnswerValue, NodeError> {
         | Query::ProveDocument(_)
         | Query::Blocks { .. }
         | Query::ProveBlock(_)
+        | Query::ReceiptPath { .. }
         | Query::VoidedHolds(_)
         | Query::ProveRoutes => {
             return Err(NodeError::Refused("not a query of the state".to_owned()));

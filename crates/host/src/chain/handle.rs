@@ -9,11 +9,14 @@ use tributary_chain::channel::OutboxSlice;
 use tributary_chain::epoch::EpochStart;
 use tributary_chain::{Batch, Delivery};
 use tributary_ledger::sealed::{SealedInfo, SealedPage};
-use tributary_types::{AccountId, ChainId, PublicKey, Signature};
+use tributary_types::{AccountId, ChainId, PublicKey};
 use tributary_wire::node::{NodeError, Submitted};
+use tributary_wire::query::EngineStatus;
+use tributary_wire::witness::ReadPoint;
 
 use super::input::{
-    AsOf, DeliveryResult, Found, MessageRange, PeerInput, ReplySender, Request, StateRead,
+    AsOf, DeliveryResult, Found, MessageRange, PeerInput, PendingRead, ReplySender, Request,
+    StateRead, Turn,
 };
 use super::published::{CertifiedView, Published};
 use super::shared_chain::{Input, SharedChain};
@@ -50,6 +53,8 @@ pub struct ChainHandle {
     pub missing: Arc<MissingBlocks>,
     pub snapshots: Arc<KeptSnapshots>,
     pub sealed: Arc<ChainPages>,
+    /// The state that [`ChainHandle::read_state`] reads.
+    pub read_point: ReadPoint,
 }
 
 impl ChainHandle {
@@ -70,12 +75,12 @@ impl ChainHandle {
     pub async fn submit(
         &self,
         batch: Batch,
-        after: Vec<Signature>,
+        turn: Turn,
         received: Instant,
     ) -> Result<Submitted, NodeError> {
         let batch = Box::new(batch);
         let unknown = NodeError::OutcomeUnknown;
-        self.call(|reply| Request::Submit { batch, after, received, reply }, unknown).await
+        self.call(|reply| Request::Submit { batch, turn, received, reply }, unknown).await
     }
 
     /// The owner keys of accounts, as of a moment ago.
@@ -91,14 +96,19 @@ impl ChainHandle {
     pub fn begin_deliver(
         &self,
         delivery: Delivery,
+        is_watched: bool,
     ) -> Result<ReplyReceiver<DeliveryResult>, NodeError> {
         let delivery = Box::new(delivery);
-        self.begin(|reply| Request::Deliver { delivery, reply })
+        self.begin(|reply| Request::Deliver { delivery, is_watched, reply })
     }
 
-    /// Reads the state, after a check that this replica still leads.
     pub async fn read_state(&self, read: StateRead) -> Result<(AsOf, Found), NodeError> {
-        self.call(|reply| Request::StateRead { read, reply }, stopping()).await
+        let at = self.read_point;
+        self.call(|reply| Request::StateRead(PendingRead { read, at, reply }), stopping()).await
+    }
+
+    pub async fn engine_status(&self) -> Result<EngineStatus, NodeError> {
+        self.call(Request::Engine, stopping()).await
     }
 
     /// Unacknowledged messages. Any replica answers. `None` if there is no such peer.

@@ -26,7 +26,8 @@ use tributary_types::{
     TimeMs,
 };
 use tributary_wire::node::{NodeError, Submitted};
-use tributary_wire::query::{AnswerValue, Query};
+use tributary_wire::query::{AnswerValue, EngineStatus, Query};
+use tributary_wire::witness::ReadPoint;
 
 use super::proof::ProofCapture;
 
@@ -79,21 +80,19 @@ pub enum Request {
     /// Execute a batch whose signatures are verified.
     Submit {
         batch: Box<Batch>,
-        /// Of the batches that must execute first.
-        after: Vec<Signature>,
+        turn: Turn,
         received: Instant,
         /// Sent when the batch is final.
         reply: ReplySender<Submitted>,
     },
     Deliver {
         delivery: Box<Delivery>,
+        is_watched: bool,
         reply: ReplySender<DeliveryResult>,
     },
-    /// Read the state, after a read barrier.
-    StateRead {
-        read: StateRead,
-        reply: ReplySender<(AsOf, Found)>,
-    },
+    StateRead(PendingRead),
+    /// There is no barrier.
+    Engine(ReplySender<EngineStatus>),
     /// The owner keys of accounts. There is no barrier: the keys only predict what
     /// execution will ask for.
     Owners {
@@ -133,6 +132,23 @@ pub struct MessageRange {
     pub after: u64,
     /// The last message of the range. It may come as a hash only.
     pub through: u64,
+}
+
+/// A read of the state with its caller.
+#[derive(Debug)]
+pub struct PendingRead {
+    pub read: StateRead,
+    pub at: ReadPoint,
+    pub reply: ReplySender<(AsOf, Found)>,
+}
+
+/// How a batch gets into a block.
+#[derive(Debug)]
+pub enum Turn {
+    /// This replica leads, and executes it after the batches with these signatures.
+    After(Vec<Signature>),
+    /// This replica sees that a block above this height has it, whoever proposes.
+    Watched(BlockHeight),
 }
 
 /// A read of the state.

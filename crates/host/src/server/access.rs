@@ -2,7 +2,7 @@
 //!
 //! | request | role |
 //! | --- | --- |
-//! | submit | router, for its own institution's batches |
+//! | submit, confirmation of a batch | router, for its own institution's batches |
 //! | deliver, outgoing | relay |
 //! | query | router, relay, node, auditor; [`Reader`] limits the answer |
 //! | merchant's query | router, for its own institution's merchants |
@@ -22,7 +22,9 @@ use tributary_wire::peer::PeerFrame;
 pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeError> {
     match (request, peer.role) {
         (
-            NodeRequest::Submit(batch) | NodeRequest::SubmitAfter { batch, .. },
+            NodeRequest::Submit(batch)
+            | NodeRequest::SubmitAfter { batch, .. }
+            | NodeRequest::SubmitProved { batch, .. },
             Role::Router(institution),
         ) => {
             let signer = batch.0.institution;
@@ -32,9 +34,17 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
             let sentence = format!("batch of institution {signer} from a router of {institution}");
             Err(NodeError::Refused(sentence))
         }
-        (NodeRequest::Deliver { .. } | NodeRequest::Outgoing { .. }, Role::Relay)
+        (NodeRequest::ConfirmBatch { .. }, Role::Router(_))
         | (
-            NodeRequest::Query { .. } | NodeRequest::QueryOfChains { merchant: None, .. },
+            NodeRequest::Deliver { .. }
+            | NodeRequest::DeliverWatched { .. }
+            | NodeRequest::Outgoing { .. },
+            Role::Relay,
+        )
+        | (
+            NodeRequest::Query { .. }
+            | NodeRequest::QueryOfChains { merchant: None, .. }
+            | NodeRequest::Witness { merchant: None, .. },
             Role::Router(_) | Role::Relay | Role::Node | Role::Auditor,
         )
         | (NodeRequest::Blocks { .. }, Role::Node | Role::Auditor)
@@ -46,7 +56,8 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
         ) => Ok(()),
         (
             NodeRequest::MerchantQuery { merchant, .. }
-            | NodeRequest::QueryOfChains { merchant: Some(merchant), .. },
+            | NodeRequest::QueryOfChains { merchant: Some(merchant), .. }
+            | NodeRequest::Witness { merchant: Some(merchant), .. },
             Role::Router(institution),
         ) if Reader::Institution(institution).covers(*merchant) => Ok(()),
         _ => Err(NodeError::Forbidden(peer.role.kind().to_string())),

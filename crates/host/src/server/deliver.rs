@@ -18,6 +18,7 @@ pub async fn deliver(
     chain: &ChainHandle,
     genesis: &Genesis,
     deliveries: Vec<Canonical<Delivery>>,
+    is_watched: bool,
 ) -> Result<Vec<Result<u64, String>>, NodeError> {
     if deliveries.len() > DELIVERIES_PER_REQUEST_MAX {
         let found = deliveries.len();
@@ -25,12 +26,14 @@ pub async fn deliver(
         return Err(NodeError::Refused(rule));
     }
     if genesis.added_chain(chain.chain).is_some() {
-        chain.check_leads()?;
+        if !is_watched {
+            chain.check_leads()?;
+        }
         deliveries.iter().try_for_each(|it| check_epoch(&chain.published, &it.0.header))?;
     }
     let mut answers = Vec::with_capacity(deliveries.len());
     for delivery in deliveries {
-        answers.push(chain.begin_deliver(delivery.0)?);
+        answers.push(chain.begin_deliver(delivery.0, is_watched)?);
     }
     let mut results = Vec::with_capacity(answers.len());
     for answer in answers {

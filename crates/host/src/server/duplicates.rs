@@ -15,8 +15,9 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tributary_chain::Batch;
 use tributary_chain::terms::{Purpose, Terms};
+use tributary_decisions::router::request_part::payment_index;
 use tributary_ledger::outcome::Subject;
-use tributary_types::{Amount, BlockHeight, OutcomeCode, Position, Receipt};
+use tributary_types::{BlockHeight, Position};
 use tributary_wire::node::{NodeError, Submitted};
 
 use super::archive_reads::{ArchiveReads, Wanted};
@@ -55,25 +56,28 @@ impl DuplicateCheck {
         Self { reads: ArchiveReads::new(batches_max, COMPARE_THREADS) }
     }
 
-    /// The outcome of a batch, with `id_reused` for every duplicate of different content.
+    /// The indexes of a batch's duplicates of different content, ascending.
     ///
     /// # Errors
     /// [`NodeError::NotCompared`] if the blocks cannot be read, or not in time.
     pub async fn compare(
         &self,
         chain: &ChainHandle,
-        submitted: Submitted,
+        submitted: &Submitted,
         keyed: &[usize],
-    ) -> Result<Submitted, NodeError> {
-        let mut duplicates = duplicates_of(&submitted);
+    ) -> Result<Vec<u32>, NodeError> {
+        let mut duplicates = duplicates_of(submitted);
         duplicates.retain(|duplicate| keyed.binary_search(&duplicate.receipt).is_err());
         if duplicates.is_empty() {
-            return Ok(submitted);
+            return Ok(Vec::new());
         }
         let (reader, height) = (chain.reader.clone(), submitted.height);
         let read = move |wanted: &Wanted| with_other_content(&reader, height, &duplicates, wanted);
         let reason = match timeout(COMPARE_WAIT, self.reads.run(chain, read)).await {
-            Ok(Ok(other)) => return Ok(mark_id_reused(submitted, &other)),
+            Ok(Ok(mut other)) => {
+                other.sort_unstable();
+                return Ok(other.into_iter().map(payment_index).collect());
+            }
             Ok(Err(error)) => error.to_string(),
             Err(_) => format!("the check takes longer than {COMPARE_WAIT:?}"),
         };
@@ -88,14 +92,6 @@ impl DuplicateCheck {
 pub fn keyed_items(batch: &Batch) -> Vec<usize> {
     let keyed = batch.terms.iter().filter(|entry| entry.terms.key.is_some());
     keyed.map(|entry| batch.operations.len() + entry.payment as usize).collect()
-}
-
-/// Replaces these receipts by `id_reused`.
-fn mark_id_reused(mut submitted: Submitted, receipts: &[usize]) -> Submitted {
-    for receipt in receipts {
-        submitted.receipts[*receipt] = Receipt::refused(OutcomeCode::IdReused, Amount::ZERO);
-    }
-    submitted
 }
 
 /// The duplicates of a batch, in the order of their originals, so that each block is read once.
@@ -160,7 +156,7 @@ fn subject(block: &Block, index: u32) -> Option<Subject<'_>> {
 #[cfg(test)]
 mod tests {
     use tributary_types::payment::Payment;
-    use tributary_types::{ChainId, PaymentId, TimeMs};
+    use tributary_types::{Amount, ChainId, OutcomeCode, PaymentId, Receipt, TimeMs};
 
     use super::*;
     use crate::archive::block::samples::{

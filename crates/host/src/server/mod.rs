@@ -14,9 +14,11 @@ pub mod outgoing;
 pub mod payment;
 pub mod prove;
 pub mod query;
+pub mod receipts;
 pub mod refusals;
 pub mod searches;
 pub mod submit;
+mod writes;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -24,15 +26,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::watch;
-use tributary_chain::Batch;
 use tributary_decisions::rights::Reader;
 use tributary_ledger::sealed::SealedInfo;
 use tributary_replica::PeerMessage;
 use tributary_service::limits::Limit;
 use tributary_service::{Topology, wall_clock};
 use tributary_transport::{Endpoint, FairLimit, FairPermit, Handler, Identity, Role, Trust};
+use tributary_types::ChainId;
 use tributary_types::codec::decode_shared;
-use tributary_types::{ChainId, Signature};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, SealedRecords};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::Query;
@@ -48,6 +49,7 @@ use crate::measure;
 use crate::server::archive_reads::ArchiveReads;
 use crate::server::outgoing::{ChannelCursor, outgoing};
 use crate::server::query::Queries;
+use crate::server::receipts::ReceiptProofs;
 use crate::server::refusals::Refusals;
 use crate::server::submit::Admission;
 use crate::signatures::SignaturePool;
@@ -97,6 +99,7 @@ impl Server {
         let parameters = cluster.genesis.parameters;
         let queries = Queries {
             archive: ArchiveReads::new(limits.archive_reads_max, limits.archive_read_threads),
+            receipts: ReceiptProofs::new(limits.submissions_max),
             window: IdWindow {
                 back_ms: parameters.id_window_back_ms,
                 ahead_ms: parameters.id_window_ahead_ms,
@@ -139,10 +142,15 @@ impl Server {
         match request {
             NodeRequest::Submit(batch) => self.submit(caller, batch.0, Vec::new()).await,
             NodeRequest::SubmitAfter { batch, after } => self.submit(caller, batch.0, after).await,
+            NodeRequest::SubmitProved { batch, watch_above } => {
+                self.submit_proved(caller, batch.0, watch_above).await
+            }
+            NodeRequest::ConfirmBatch { chain, first } => self.confirm(caller, chain, first).await,
             NodeRequest::Deliver { chain, deliveries } => {
-                let results =
-                    deliver::deliver(self.chain(chain)?, &self.cluster.genesis, deliveries).await?;
-                Ok(NodeReply::Delivered(results))
+                self.deliver(chain, deliveries, false).await
+            }
+            NodeRequest::DeliverWatched { chain, deliveries } => {
+                self.deliver(chain, deliveries, true).await
             }
             NodeRequest::Outgoing { chain, peer, after, acknowledged, wait_ms } => {
                 let chain = self.chain(chain)?;
@@ -152,14 +160,19 @@ impl Server {
                 Ok(NodeReply::Outgoing(found.map(|delivery| Box::new(Canonical(delivery)))))
             }
             NodeRequest::Query { chain, query } => {
-                self.query(caller, access::reader(caller.role), 0, chain, query).await
+                self.query(caller, access::reader(caller.role), 0, self.chain(chain)?, query).await
             }
             NodeRequest::MerchantQuery { chain, merchant, query } => {
-                self.query(caller, Reader::Merchant(merchant), 0, chain, query).await
+                self.query(caller, Reader::Merchant(merchant), 0, self.chain(chain)?, query).await
             }
             NodeRequest::QueryOfChains { chain, chains, merchant, query } => {
                 let reader = merchant.map_or(access::reader(caller.role), Reader::Merchant);
-                self.query(caller, reader, chains, chain, query).await
+                self.query(caller, reader, chains, self.chain(chain)?, query).await
+            }
+            NodeRequest::Witness { chain, chains, merchant, query, at } => {
+                let reader = merchant.map_or(access::reader(caller.role), Reader::Merchant);
+                let chain = ChainHandle { read_point: at, ..self.chain(chain)?.clone() };
+                self.query(caller, reader, chains, &chain, query).await
             }
             NodeRequest::SnapshotPart { chain, index, offset } => {
                 self.snapshot_part(caller, self.chain(chain)?, index, offset).await
@@ -195,16 +208,6 @@ impl Server {
         }
     }
 
-    async fn submit(
-        &self,
-        caller: &Arc<Identity>,
-        batch: Batch,
-        after: Vec<Signature>,
-    ) -> Result<NodeReply, NodeError> {
-        let (chain, share) = (self.chain(batch.chain)?, self.trust.share_of(caller));
-        Ok(NodeReply::Submitted(self.admission.submit(&share, chain, batch, after).await?))
-    }
-
     async fn sealed(
         &self,
         caller: &Arc<Identity>,
@@ -231,13 +234,12 @@ impl Server {
         caller: &Arc<Identity>,
         reader: Reader,
         chains: u64,
-        chain: ChainId,
+        chain: &ChainHandle,
         query: Query,
     ) -> Result<NodeReply, NodeError> {
-        let chain = self.chain(chain)?;
         // A status costs nothing, and routers need it to find a leader.
         let _permit = match query {
-            Query::Status | Query::KnownRules => None,
+            Query::Status | Query::KnownRules | Query::Committee => None,
             _ => Some(self.waiter(caller, chain.chain)?),
         };
         Ok(NodeReply::Answer(Box::new(self.queries.answer(chain, reader, chains, query).await?)))

@@ -18,6 +18,7 @@ use tributary_types::{AccountId, BlockHeight, PaymentId, Position};
 use tributary_wire::node::NodeError;
 use tributary_wire::query::{AnswerValue, Query};
 
+use super::archive_reads::ArchiveReads;
 use super::payment::locate;
 use super::query::{Queries, newest, wrong_reply_kind};
 use crate::archive::blocks::BlockReader;
@@ -105,7 +106,7 @@ async fn complete<Parts, Proof>(
 ) -> Result<Option<Box<Proof>>, NodeError> {
     let Some(capture) = capture else { return Ok(None) };
     let Certified { header, descendants, certificate } =
-        certified(queries, chain, capture.header.height).await?;
+        certified(&queries.archive, chain, capture.header.height).await?;
     Ok(Some(Box::new(join(capture.parts, header, descendants, certificate))))
 }
 
@@ -118,7 +119,8 @@ pub async fn block(
     if height.get() == 0 || height > as_of.height {
         return Ok((as_of, AnswerValue::BlockProof(None)));
     }
-    let Certified { header, descendants, certificate } = certified(queries, chain, height).await?;
+    let Certified { header, descendants, certificate } =
+        certified(&queries.archive, chain, height).await?;
     let proof = BlockProof { header, descendants, certificate, shape: None };
     Ok((as_of, AnswerValue::BlockProof(Some(Box::new(proof)))))
 }
@@ -131,7 +133,7 @@ pub async fn payment(
 ) -> Result<(AsOf, AnswerValue), NodeError> {
     let (as_of, position) = locate(queries, chain, id).await?;
     let Some(position) = position else { return Ok((as_of, AnswerValue::OutcomeProof(None))) };
-    let certified = certified(queries, chain, position.height()).await?;
+    let certified = certified(&queries.archive, chain, position.height()).await?;
     let reader = chain.reader.clone();
     let proof = queries.archive.run(chain, move |_| outcome(&reader, position, certified.clone()));
     Ok((as_of, AnswerValue::OutcomeProof(proof.await?.map(Box::new))))
@@ -156,7 +158,7 @@ pub async fn document(
     });
     let Some((block, index)) = found.await? else { return none };
     let Certified { header, descendants, certificate } =
-        certified(queries, chain, block.header.height).await?;
+        certified(&queries.archive, chain, block.header.height).await?;
     let signed = BlockProof { header, descendants, certificate, shape: None };
     let proof = queries.archive.run(chain, move |_| {
         Ok(DocumentProof::from_block(signed.clone(), &block.body, &block.outcomes, index))
@@ -177,8 +179,8 @@ fn outcome(
 }
 
 /// The certificate for the block at a height. Asks for signatures if needed, and waits for them.
-async fn certified(
-    queries: &Queries,
+pub(super) async fn certified(
+    reads: &ArchiveReads,
     chain: &ChainHandle,
     height: BlockHeight,
 ) -> Result<Certified, NodeError> {
@@ -188,7 +190,7 @@ async fn certified(
         // Marked before the read, so that a certificate that comes during it is not missed.
         changes.mark_unchanged();
         let reader = chain.reader.clone();
-        let known = queries.archive.run(chain, move |_| descent::certified(&reader, height));
+        let known = reads.run(chain, move |_| descent::certified(&reader, height));
         if let Some(found) = known.await? {
             return Ok(found);
         }

@@ -1,5 +1,5 @@
-//! Queries. The leader answers all but the status, after a read barrier, so reads never go back in
-//! time.
+//! Queries. They are answered after a read barrier, so reads never go back in time: under Raft by the
+//! leader, and under the Byzantine-tolerant engine by any member. A replica's status needs none.
 
 use tributary_decisions::rights::Reader;
 use tributary_ledger::rules_version::RULES_MAX;
@@ -10,6 +10,7 @@ use tributary_wire::node::NodeError;
 use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query, ReplicaStatus};
 
 use super::archive_reads::ArchiveReads;
+use super::receipts::ReceiptProofs;
 use super::{first_release, history, payment, prove, searches};
 use crate::archive::search::IdWindow;
 use crate::archive::{events, views, voids};
@@ -20,6 +21,7 @@ use crate::measure;
 #[derive(Debug)]
 pub struct Queries {
     pub archive: ArchiveReads,
+    pub receipts: ReceiptProofs,
     /// The cluster's id window.
     pub window: IdWindow,
 }
@@ -80,6 +82,13 @@ impl Queries {
         Ok(match query {
             Query::Status => status(chain)?,
             Query::KnownRules => (status(chain)?.0, AnswerValue::KnownRules(RULES_MAX)),
+            Query::Committee => {
+                let committee = chain.published.committee().ok_or_else(starting)?;
+                (status(chain)?.0, AnswerValue::Committee(Box::new((*committee).clone())))
+            }
+            Query::Engine => {
+                (status(chain)?.0, AnswerValue::Engine(Box::new(chain.engine_status().await?)))
+            }
             Query::Merchants { from, limit } => {
                 state(chain, StateRead::Merchants { reader, from, limit }).await?
             }
@@ -116,6 +125,9 @@ impl Queries {
                 (as_of, AnswerValue::Blocks(self.archive.run(chain, read).await?))
             }
             Query::VoidedHolds(positions) => self.voided_holds(chain, reader, positions).await?,
+            Query::ReceiptPath { first, count } => {
+                self.receipts.path(chain, reader, first, count).await?
+            }
             Query::ProveBlock(height) => prove::block(self, chain, height).await?,
             Query::Records { before, limit } => {
                 state(chain, StateRead::Records { reader, before, limit }).await?
@@ -180,10 +192,12 @@ pub(super) fn wrong_reply_kind() -> NodeError {
     NodeError::Unavailable("the chain's reply is of the wrong kind".to_owned())
 }
 
+fn starting() -> NodeError {
+    NodeError::Unavailable("the node is starting".to_owned())
+}
+
 fn status(chain: &ChainHandle) -> Result<(AsOf, AnswerValue), NodeError> {
-    let published = chain.published.get();
-    let published =
-        published.ok_or_else(|| NodeError::Unavailable("the node is starting".to_owned()))?;
+    let published = chain.published.get().ok_or_else(starting)?;
     let status = published.status;
     let value = AnswerValue::Status(ReplicaStatus {
         validator: chain.validator,

@@ -10,10 +10,10 @@ use std::time::Instant;
 use tokio::sync::oneshot;
 use tributary_chain::Batch;
 use tributary_transport::{FairLimit, Identity};
-use tributary_types::{AccountId, Encode as _, Hash, PublicKey, Signature};
+use tributary_types::{AccountId, Encode as _, Hash, PublicKey};
 use tributary_wire::node::{EARLIER_BATCHES_MAX, NodeError, Submitted};
 
-use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS};
+use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, Turn};
 use crate::measure;
 use crate::server::duplicates::{DuplicateCheck, keyed_items};
 use crate::signatures::SignaturePool;
@@ -29,7 +29,7 @@ pub struct Admission {
     signatures: Arc<SignaturePool>,
     /// Bounds the batches that are being verified or executed; each is held in memory.
     pub(super) in_progress: Arc<FairLimit>,
-    duplicates: DuplicateCheck,
+    pub(super) duplicates: DuplicateCheck,
 }
 
 impl Admission {
@@ -40,22 +40,27 @@ impl Admission {
         Self { cluster, signatures, in_progress, duplicates: DuplicateCheck::new(batches_max) }
     }
 
-    /// Verifies and executes a batch.
+    /// Verifies and executes a batch. Returns its receipts as the block has them, and the indexes for
+    /// [`Submitted::with_reused`].
     pub async fn submit(
         &self,
         peer: &Arc<Identity>,
         chain: &ChainHandle,
         batch: Batch,
-        after: Vec<Signature>,
-    ) -> Result<Submitted, NodeError> {
-        if after.len() > EARLIER_BATCHES_MAX {
+        turn: Turn,
+    ) -> Result<(Submitted, Vec<u32>), NodeError> {
+        if let Turn::After(after) = &turn
+            && after.len() > EARLIER_BATCHES_MAX
+        {
             let (found, limit) = (after.len(), EARLIER_BATCHES_MAX);
             return Err(NodeError::Refused(format!(
                 "{found} earlier batches, at most {limit} are allowed"
             )));
         }
         let received = Instant::now();
-        chain.check_leads()?;
+        if matches!(turn, Turn::After(_)) {
+            chain.check_leads()?;
+        }
         let _permit = self.in_progress.acquire(peer, 1).ok_or_else(|| {
             measure::overloaded(chain.chain);
             NodeError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS }
@@ -64,8 +69,9 @@ impl Admission {
         let owners = if debited.is_empty() { Vec::new() } else { chain.owners(debited).await? };
         let batch = self.verify(batch, owners).await?;
         let keyed = keyed_items(&batch);
-        let submitted = chain.submit(batch, after, received).await?;
-        self.duplicates.compare(chain, submitted, &keyed).await
+        let submitted = chain.submit(batch, turn, received).await?;
+        let reused = self.duplicates.compare(chain, &submitted, &keyed).await?;
+        Ok((submitted, reused))
     }
 
     /// Returns the batch if its institution has signed it.

@@ -1,0 +1,144 @@
+//! Refusals that are not final, and the client's own check of a router that lies.
+
+use tributary_chain::certificate::Vote;
+use tributary_chain::{Batch, Body, Certificate, Header};
+use tributary_client::{
+    Amount, BlockHeight, ChainId, Genesis, ItemError, OnNoHeadroom, Outcome, OutcomeCode, PayError,
+    Payment, Position, Receipt,
+};
+use tributary_ledger::outcome::{BlockOutcomes, receipts_root};
+use tributary_ledger::proof::{BlockProof, OutcomeProof};
+use tributary_wire::query::{AnswerValue, Query};
+use tributary_wire::receipts::NotFinal;
+use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
+
+use crate::router::{
+    HF_CHAIN, INSTITUTION, Setup, USER_CHAINS, answer, committed, prove_routes, validator_key,
+};
+use crate::submit::draft;
+
+const CHAIN: ChainId = USER_CHAINS[0];
+
+fn receipt(code: OutcomeCode) -> Receipt {
+    Receipt::refused(code, Amount::ZERO)
+}
+
+fn not_final(code: OutcomeCode) -> Result<Outcome, RouterError> {
+    let outcome = Outcome { receipt: receipt(code), ..committed()? };
+    Err(RouterError::NotFinal(Box::new(NotFinal::Receipt(outcome))))
+}
+
+/// A router that reports `told` from index 0 of block 1 on. That block has `executed`, and the
+/// validator of `signer` has signed it.
+fn script(
+    genesis: &Genesis,
+    executed: &[(Payment, Receipt)],
+    signer: ChainId,
+    told: Vec<Receipt>,
+) -> impl FnMut(&RouterRequest) -> Option<RouterReply> + use<> {
+    let payments = executed.iter().map(|it| (&it.0).into()).collect();
+    let body = Body {
+        batches: vec![Batch { payments, ..Batch::empty(CHAIN, INSTITUTION) }],
+        ..Body::default()
+    };
+    let outcomes =
+        BlockOutcomes { receipts: executed.iter().map(|it| it.1).collect(), late: vec![] };
+    let header = Header {
+        chain: CHAIN,
+        validator_set: genesis.validator_set(CHAIN).unwrap().hash(),
+        receipts_root: receipts_root(&outcomes.commitment(&body)),
+        ..prove_routes(genesis, genesis.routes.clone(), HF_CHAIN).header
+    };
+    let vote = Vote::sign(0, &validator_key(signer), &header.hash(&genesis.hash()));
+    move |request| {
+        let RouterRequest::Query { query, .. } = request else {
+            let at = |index| Position::new(BlockHeight::new(1), index).unwrap();
+            let outcome =
+                |(index, receipt)| Ok(Outcome { chain: CHAIN, position: at(index), receipt });
+            return Some(RouterReply::Outcomes((0..).zip(told.clone()).map(outcome).collect()));
+        };
+        let (header, descendants, certificate) =
+            (header.clone(), vec![], Certificate::new(vec![vote]));
+        let value = match query {
+            Query::ReceiptPath { count, .. } => {
+                AnswerValue::ReceiptPath(outcomes.tree(&body).range_path(0..*count as usize)?)
+            }
+            Query::ProveBlock(_) => AnswerValue::BlockProof(Some(Box::new(BlockProof {
+                header,
+                descendants,
+                certificate,
+                shape: None,
+            }))),
+            _ => {
+                let proof =
+                    OutcomeProof::from_block(header, descendants, certificate, &body, &outcomes, 1);
+                AnswerValue::OutcomeProof(proof.map(Box::new))
+            }
+        };
+        answer(CHAIN, 1, value)
+    }
+}
+
+#[tokio::test]
+async fn with_own_checks_only_a_certified_receipt_counts() {
+    let (setup, own) = (Setup::new(), *draft(0).payment());
+    let other = Payment { amount: Amount::new(2), ..own };
+    let (paid, unpaid) = (receipt(OutcomeCode::Committed), receipt(OutcomeCode::InsufficientFunds));
+    let replay = Receipt::repeating(OutcomeCode::Committed, Position::NONE);
+    let cases: [(&[_], _, _, _); 8] = [
+        (&[(own, paid)], CHAIN, paid, "paid"),
+        (&[(own, unpaid)], CHAIN, unpaid, "refused"),
+        (&[(own, replay), (own, paid)], CHAIN, replay, "paid"),
+        (&[(own, unpaid)], CHAIN, paid, "unknown"),
+        (&[(own, paid)], CHAIN, unpaid, "unknown"),
+        (&[(other, paid)], CHAIN, paid, "unknown"),
+        (&[(own, paid)], HF_CHAIN, paid, "unknown"),
+        (&[(own, replay), (other, paid)], CHAIN, replay, "unknown"),
+    ];
+    for (executed, signer, told, expected) in cases {
+        let (listener, _) = setup.router(script(&setup.genesis, executed, signer, vec![told]));
+        let result = setup.client(&[&listener]).await.with_own_checks().send(own).await;
+        let status = result.as_ref().map_or_else(PayError::status, |done| done.status());
+        assert_eq!(status.as_str(), expected, "{executed:?}: {result:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_receipts_of_one_batch_share_a_proof() {
+    let (setup, paid) = (Setup::new(), receipt(OutcomeCode::Committed));
+    let drafts: Vec<_> = (0..50).map(draft).collect();
+    let executed: Vec<_> = drafts.iter().map(|it| (*it.payment(), paid)).collect();
+    let (listener, router) = setup.router(script(&setup.genesis, &executed, CHAIN, vec![paid; 50]));
+    let results = setup.client(&[&listener]).await.with_own_checks().submit(&drafts).await;
+    assert!(results.iter().all(Result::is_ok));
+    assert_eq!(router.asked().len(), 3);
+}
+
+#[tokio::test]
+async fn a_refusal_that_is_not_final_ends_the_call_at_once_as_unknown() {
+    let batch = Err(RouterError::NotFinal(Box::new(NotFinal::Batch("no such key".to_owned()))));
+    let codes =
+        [OutcomeCode::TooManyKeys, OutcomeCode::NoHeadroom].map(|it| (not_final(it), it.reason()));
+    for (told, cause) in codes.into_iter().chain([(batch, "no such key")]) {
+        let setup = Setup::new();
+        let (listener, router) =
+            setup.router(move |_| Some(RouterReply::Outcomes(vec![told.clone()])));
+        let client = setup.client(&[&listener]).await.on_no_headroom(OnNoHeadroom::Return);
+        let error = client.submit(&[draft(0)]).await.remove(0).unwrap_err();
+        assert!(matches!(error, ItemError::Unanswered { may_have_executed: true, .. }));
+        assert!(error.passing_cause().unwrap().contains(cause), "{error}");
+        assert_eq!(error.lacks_headroom(), cause.contains("headroom"));
+        let sent = client.send(draft(0)).await;
+        assert!(matches!(sent, Err(PayError::Unknown { reason, .. }) if reason.contains(cause)));
+        assert_eq!(router.asked().len(), 2);
+    }
+}
+
+#[tokio::test]
+async fn headroom_and_a_late_clock_are_still_waited_for() {
+    let mut told =
+        vec![committed(), not_final(OutcomeCode::FromFuture), not_final(OutcomeCode::NoHeadroom)];
+    let setup = Setup::new();
+    let (listener, _) = setup.router(move |_| Some(RouterReply::Outcomes(vec![told.pop()?])));
+    assert!(setup.client(&[&listener]).await.send(draft(0)).await.is_ok());
+}

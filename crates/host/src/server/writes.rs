@@ -1,0 +1,66 @@
+//! The requests with which routers and relays get something executed.
+
+use std::sync::Arc;
+
+use tributary_chain::{Batch, Delivery};
+use tributary_transport::Identity;
+use tributary_types::{BlockHeight, ChainId, Position, Signature};
+use tributary_wire::Canonical;
+use tributary_wire::node::{NodeError, NodeReply};
+
+use super::{Server, access, deliver};
+use crate::chain::Turn;
+
+impl Server {
+    pub(super) async fn submit(
+        &self,
+        caller: &Arc<Identity>,
+        batch: Batch,
+        after: Vec<Signature>,
+    ) -> Result<NodeReply, NodeError> {
+        let (chain, share) = (self.chain(batch.chain)?, self.trust.share_of(caller));
+        let (submitted, reused) =
+            self.admission.submit(&share, chain, batch, Turn::After(after)).await?;
+        Ok(NodeReply::Submitted(submitted.with_reused(&reused)))
+    }
+
+    pub(super) async fn submit_proved(
+        &self,
+        caller: &Arc<Identity>,
+        batch: Batch,
+        watch_above: Option<BlockHeight>,
+    ) -> Result<NodeReply, NodeError> {
+        let (chain, share) = (self.chain(batch.chain)?, self.trust.share_of(caller));
+        let turn = watch_above.map_or(Turn::After(Vec::new()), Turn::Watched);
+        let (submitted, reused) = self.admission.submit(&share, chain, batch, turn).await?;
+        let proved =
+            self.queries.receipts.prove(chain, submitted, reused).await.map_err(|error| {
+                NodeError::Unavailable(format!("the batch is executed, but has no proof: {error}"))
+            })?;
+        Ok(NodeReply::Proved(Box::new(proved)))
+    }
+
+    pub(super) async fn confirm(
+        &self,
+        caller: &Arc<Identity>,
+        chain: ChainId,
+        first: Position,
+    ) -> Result<NodeReply, NodeError> {
+        let (chain, reader) = (self.chain(chain)?, access::reader(caller.role));
+        let _permit = self.waiter(caller, chain.chain)?;
+        let checks = (self.cluster.hash, &self.admission.duplicates);
+        Ok(NodeReply::BatchConfirmed(
+            self.queries.receipts.confirm(checks, chain, reader, first).await?,
+        ))
+    }
+
+    pub(super) async fn deliver(
+        &self,
+        chain: ChainId,
+        deliveries: Vec<Canonical<Delivery>>,
+        is_watched: bool,
+    ) -> Result<NodeReply, NodeError> {
+        let (chain, genesis) = (self.chain(chain)?, &self.cluster.genesis);
+        Ok(NodeReply::Delivered(deliver::deliver(chain, genesis, deliveries, is_watched).await?))
+    }
+}
