@@ -45,6 +45,13 @@ impl Clocks {
     }
 }
 
+/// The median; of two middle reports the earlier one.
+pub(crate) fn median(clocks: &[ClockReport]) -> TimeMs {
+    let mut times: Vec<TimeMs> = clocks.iter().map(|report| report.time).collect();
+    times.sort_unstable();
+    times.get(times.len().saturating_sub(1) / 2).copied().unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

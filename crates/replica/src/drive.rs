@@ -1,7 +1,8 @@
 //! Carries out what the engine asks for: sends messages, writes the log, executes blocks.
 //!
 //! One piece of work is finished before the engine is asked for the next, unless execution waits for
-//! sealed pages ([`crate::sealed`]). Then the committed entries queue up, and the engine goes on.
+//! sealed pages ([`crate::sealed`]). Then the committed entries queue up, and the engine goes on. The
+//! BFT engine always comes before execution, so that the next block is ordered meanwhile.
 //!
 //! Work is done in small steps. The next step begins only when all effects of the earlier ones are
 //! taken. So messages and writes do not wait for the execution of a block, and the callers of a
@@ -13,12 +14,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tributary_chain::Body;
 use tributary_ledger::{BlockResult, Ledger};
-use tributary_types::BlockHeight;
 use tributary_types::codec::decode_exact;
+use tributary_types::{BlockHeight, Hash};
 
 use crate::effect::{Effect, ExecutedBlock, Fatality, Reply};
 use crate::engine::{Committed, LogPosition, Outgoing, Role, Tail, Work};
-use crate::pending::Requests;
+use crate::pending::{InFlight, Requests};
 use crate::recovery::check_replay;
 use crate::replica::Replica;
 use crate::snapshot::SnapshotQueue;
@@ -27,32 +28,31 @@ use crate::store::Checkpoint;
 /// The part of the engine's work that is not done yet.
 #[derive(Debug, Default)]
 pub(crate) struct UnfinishedWork {
-    /// The next entry with its body, if that had to wait for sealed pages.
-    waiting: Option<(Committed, Option<Body>)>,
-    /// Further entries to execute.
+    /// The entries to execute.
     committed: VecDeque<Result<Committed, Fatality>>,
     /// Read barriers that hold once the entries are executed, as context and index.
     reads: Vec<(u64, u64)>,
     /// Whether reads may have become ready.
     is_unanswered: bool,
+    /// Whether callers wait for the certificate of the last executed block.
+    owes_proofs: bool,
 }
 
 impl UnfinishedWork {
     pub(crate) fn executes(&self) -> bool {
-        self.waiting.is_some() || !self.committed.is_empty()
+        !self.committed.is_empty()
     }
 
     /// The waiting entries up to this one. `None` if it is not among them.
     pub(crate) fn through(&self, position: LogPosition) -> Option<Vec<&Committed>> {
-        let later = self.committed.iter().map_while(|entry| entry.as_ref().ok());
-        let all = self.waiting.iter().map(|(entry, _)| entry).chain(later);
+        let all = self.committed.iter().map_while(|entry| entry.as_ref().ok());
         let entries: Vec<_> = all.take_while(|it| it.position.index <= position.index).collect();
         (entries.last()?.position == position).then_some(entries)
     }
 
-    /// Drops the first `count` waiting entries, at least one.
+    /// Drops the first `count` waiting entries.
     pub(crate) fn skip(&mut self, count: usize) {
-        self.committed.drain(..count - usize::from(self.waiting.take().is_some()));
+        self.committed.drain(..count);
     }
 }
 
@@ -71,10 +71,12 @@ impl Replica {
             self.finish_block();
         } else if self.snapshot_queue.take_due() {
             self.send_due_snapshots();
-        } else if self.sealed.has_backlog()
+        } else if (self.sealed.has_backlog() || self.engine.is_bft())
             && let Some(work) = self.engine.poll()
         {
             self.start_work(work);
+        } else if self.engine.is_bft() && self.take_turn() {
+            self.ask_for_signature();
         } else if self.unfinished_work.executes() && !self.sealed.blocks_execution() {
             if let Err(fatality) = self.commit_next() {
                 self.stop(fatality);
@@ -83,6 +85,8 @@ impl Replica {
             self.confirm_reads();
         } else if let Some(work) = self.engine.poll() {
             self.start_work(work);
+        } else if self.is_switching() {
+            return self.finish_switch();
         } else {
             return self.lead();
         }
@@ -107,6 +111,9 @@ impl Replica {
         self.unfinished_work.committed.extend(work.committed);
         self.unfinished_work.reads.extend(work.reads);
         self.unfinished_work.is_unanswered = true;
+        if self.engine.is_bft() {
+            self.ask_for_signature();
+        }
     }
 
     fn confirm_reads(&mut self) {
@@ -129,21 +136,45 @@ impl Replica {
 
     fn change_role(&mut self, role: Role) {
         self.emit(Effect::LeaderChanged { leader: role.leader, term: role.term });
-        let proposed = self.in_flight.len();
+        self.handover.role_changed(role.leads);
+        self.send_clock_notice_soon();
+        if self.engine.is_bft() {
+            // Reads need no particular proposer, and a later round may still decide an own body.
+            return if role.leader.is_some() {
+                self.refuse_queued()
+            } else {
+                self.abandon_in_flight()
+            };
+        }
         // This replica cannot know whether blocks that it proposed in an earlier term will commit.
-        while let Some(lost) =
-            self.in_flight.pop_front_if(|block| !role.leads || block.position.term != role.term)
+        let has_lost = self.abandon_blocks(|it| !role.leads || !it.place.is_of_term(role.term));
+        if !role.leads || has_lost {
+            self.refuse_waiting();
+        }
+        self.forget_followers();
+    }
+
+    pub(crate) fn forget_followers(&mut self) {
+        self.snapshot_queue = SnapshotQueue::default();
+        self.forget_offers();
+    }
+
+    /// Gives up all own blocks, and refuses what waits.
+    pub(crate) fn abandon_in_flight(&mut self) {
+        self.abandon_blocks(|_| true);
+        self.refuse_waiting();
+    }
+
+    /// Returns whether any own block was lost.
+    fn abandon_blocks(&mut self, is_lost: impl Fn(&InFlight) -> bool) -> bool {
+        let proposed = self.in_flight.len();
+        while let Some(place) = self.in_flight.iter().position(&is_lost)
+            && let Some(lost) = self.in_flight.remove(place)
         {
             self.pending.finish(&lost.body);
             self.abandon(&lost.requests);
         }
-        if !role.leads || self.in_flight.len() < proposed {
-            self.refuse_waiting();
-        }
-        self.handover.role_changed(role.leads);
-        self.snapshot_queue = SnapshotQueue::default();
-        self.forget_offers();
-        self.send_clock_notice_soon();
+        self.in_flight.len() < proposed
     }
 
     fn abandon(&mut self, requests: &Requests) {
@@ -162,54 +193,57 @@ impl Replica {
     /// Executes the next entry's block, if it has one, and tells the engine. If the block needs
     /// sealed pages, it asks for them instead.
     fn commit_next(&mut self) -> Result<(), Fatality> {
-        let work = &mut self.unfinished_work;
-        work.is_unanswered = true;
-        let (entry, decoded) = match work.waiting.take() {
-            Some(waiting) => waiting,
-            None => match work.committed.pop_front() {
-                Some(entry) => (entry?, None),
-                None => return Ok(()),
-            },
-        };
+        self.unfinished_work.is_unanswered = true;
+        let Some(entry) = self.unfinished_work.committed.pop_front() else { return Ok(()) };
+        if self.is_switching() {
+            return Ok(());
+        }
+        let (mut entry, height) = (entry?, self.ledger.header().height.next());
         let index = entry.position.index;
-        let proposed = self.in_flight.pop_front_if(|block| block.position == entry.position);
+        if self.engine.is_bft() && self.abandon_blocks(|it| it.place.has_lost_to(&entry, height)) {
+            // Later batches may depend on those.
+            self.refuse_queued();
+        }
+        let proposed = self.in_flight.pop_front_if(|block| block.place.is(&entry, height));
         match (&entry.body, proposed) {
             (None, _) => {}
             (Some(bytes), Some(own)) => {
                 if !self.supply_sealed(&own.body)? {
                     // Its callers are told if the leadership is lost meanwhile.
                     self.in_flight.push_front(own);
-                    self.unfinished_work.waiting = Some((entry, None));
+                    self.unfinished_work.committed.push_front(Ok(entry));
                     return Ok(());
                 }
-                self.execute(bytes, &own.body, &own.requests, true)?;
+                self.execute(bytes, entry.root, &own.body, &own.requests, true)?;
             }
             (Some(bytes), None) => {
-                let body = decoded.map_or_else(|| decode_exact(bytes), Ok);
+                let body = entry.decoded.take().map_or_else(|| decode_exact(bytes), Ok);
                 let body = body.map_err(|error| Fatality::Undecodable { index, error })?;
                 if !self.supply_sealed(&body)? {
-                    self.unfinished_work.waiting = Some((entry, Some(body)));
+                    entry.decoded = Some(body);
+                    self.unfinished_work.committed.push_front(Ok(entry));
                     return Ok(());
                 }
-                self.execute(bytes, &body, &Requests::default(), false)?;
+                self.execute(bytes, entry.root, &body, &Requests::default(), false)?;
             }
         }
         if !self.is_stopped() {
-            self.engine.applied(index);
+            self.engine.applied(index, &self.ledger);
         }
         Ok(())
     }
 
-    /// Executes a block. If this replica proposed it (`is_own`), the host has already verified the
-    /// signatures of its batches.
+    /// Executes a block. If this replica proposed it (`is_own`), the signatures of its batches
+    /// were verified when they arrived.
     fn execute(
         &mut self,
         bytes: &Bytes,
+        root: Option<Hash>,
         body: &Body,
         requests: &Requests,
         is_own: bool,
     ) -> Result<(), Fatality> {
-        let body_root = Body::root_of_bytes(bytes);
+        let body_root = root.unwrap_or_else(|| Body::root_of_bytes(bytes));
         let verifier = self.config.verifier.as_ref();
         let execute = if is_own { Ledger::execute_own } else { Ledger::execute_with };
         let BlockResult { header, outcomes, deliveries } =
@@ -218,11 +252,17 @@ impl Replica {
         // The host stores the block for readers before the callers get their replies.
         let block = Arc::new(ExecutedBlock { header, body: bytes.clone(), outcomes });
         self.emit(Effect::Executed(block.clone()));
+        if self.engine.is_bft() {
+            self.note_work_done(body, &block, &deliveries);
+        }
         for (request, result) in requests.deliveries.iter().zip(deliveries) {
-            self.reply(*request, Reply::Delivered(result));
+            if let Some(request) = request {
+                self.reply(*request, Reply::Delivered(result));
+            }
         }
         self.reply_with_receipts(requests, &block);
         self.is_header_unrecorded = true;
+        self.unfinished_work.owes_proofs = self.engine.is_bft() && !body.batches.is_empty();
         self.checkpoints.executed(bytes.len());
         self.examine_parked(body);
         self.follow_validators();
@@ -231,12 +271,11 @@ impl Replica {
 
     /// Sends each caller the receipts of its batch.
     fn reply_with_receipts(&mut self, requests: &Requests, block: &ExecutedBlock) {
-        let (height, all) = (block.header.height, &block.outcomes.receipts);
         let mut first = 0;
         for (request, count) in &requests.batches {
-            let receipts = all.get(first..first + count).unwrap_or_default().to_vec();
-            let first_index = u32::try_from(first).unwrap_or(u32::MAX);
-            self.reply(*request, Reply::Receipts { height, first_index, receipts });
+            if let Some(request) = request {
+                self.reply(*request, block.receipts_from(first, *count));
+            }
             first += count;
         }
     }
@@ -245,12 +284,19 @@ impl Replica {
     /// and saves a checkpoint if one is due.
     fn finish_block(&mut self) {
         let header = self.ledger.header().clone();
+        if self.is_switching() {
+            self.abandon_in_flight();
+        }
         self.record_executed(&header);
+        if self.unfinished_work.owes_proofs || self.is_switching() {
+            self.handle_certificate_wanted();
+        }
         if !self.is_stopped() {
             self.snapshot_queue.set_due();
             self.answer_reads();
             self.release_sealed();
             self.ledger.work_ahead(self.config.limits.large_table_rows);
+            self.note_state();
             if !self.reserves_checkpoint() {
                 self.save_checkpoint_if_due();
             }
@@ -258,7 +304,7 @@ impl Replica {
     }
 
     pub(crate) fn save_checkpoint_if_due(&mut self) {
-        if self.checkpoints.is_due() {
+        if self.checkpoints.is_due() && self.engine.may_checkpoint() {
             self.save_checkpoint();
         }
     }
@@ -277,7 +323,7 @@ impl Replica {
 
     /// Drops entries before the durable checkpoint at `index`.
     pub(crate) fn cut_log(&mut self, index: u64, tail: Tail) {
-        let through = self.droppable_through(index);
+        let (through, tail) = (self.droppable_through(index), self.tail_for_state_sync(tail));
         if let Some((number, write)) = self.engine.checkpointed(index, through, tail) {
             self.emit(Effect::Persist(number, write));
         }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thiserror::Error;
 use tributary_chain::certificate::Vote;
+use tributary_chain::evidence::DoubleSignature;
 use tributary_chain::{Certificate, CertificateError, Header, InboxError};
 use tributary_ledger::sealed::SealedError;
 use tributary_ledger::{AdmissionError, BlockOutcomes};
@@ -88,6 +89,8 @@ pub enum Effect {
     /// A replica whose disk was lost has recovered everything that it may have confirmed. Clear
     /// [`recovering_lost_disk`](crate::Restored::recovering_lost_disk) in storage.
     DiskRecovered,
+    /// A validator has signed two things that exclude each other. It is verified, and may come again.
+    Evidence(Box<DoubleSignature>),
     /// The replica has stopped for good. Always the last effect.
     Fatal(Fatality),
 }
@@ -135,6 +138,16 @@ pub struct ExecutedBlock {
     /// Canonical bytes of the body, as consensus ordered it.
     pub body: Bytes,
     pub outcomes: BlockOutcomes,
+}
+
+impl ExecutedBlock {
+    /// The reply to the batch whose `count` outcomes begin at `first`.
+    pub(crate) fn receipts_from(&self, first: usize, count: usize) -> Reply {
+        let receipts =
+            self.outcomes.receipts.get(first..first + count).unwrap_or_default().to_vec();
+        let first_index = u32::try_from(first).unwrap_or(u32::MAX);
+        Reply::Receipts { height: self.header.height, first_index, receipts }
+    }
 }
 
 /// Why a replica stopped for good. The fields are evidence for operators.
@@ -189,6 +202,9 @@ pub enum Fatality {
         /// Raft index.
         index: u64,
     },
+    /// A bug, or more validators lie than the chain bears.
+    #[error("the consensus engine failed: {0}")]
+    Engine(String),
 }
 
 /// Why a message of a peer was refused. The replica is unharmed. Hosts count these errors per peer.
@@ -225,6 +241,11 @@ pub enum PeerError {
         "no quorum has signed the state at height {0}, and accept_unproved_snapshots is not set"
     )]
     UnprovedSnapshot(BlockHeight),
+    /// No honest peer sends this to the BFT engine.
+    #[error("consensus message: {0}")]
+    Bft(&'static str),
+    #[error("forwarded request: {0}")]
+    Forwarded(&'static str),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -263,4 +284,22 @@ pub struct ReplicaStatus {
     pub missing_sealed_pages: u64,
     /// Whether execution waits for such pages, or for seconds now for a read of one.
     pub lacks_sealed_pages: bool,
+}
+
+/// What a replica under BFT reports besides its [`ReplicaStatus`]. The counters begin at its start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct BftStatus {
+    /// The round of the open height. It is 0 while all is well.
+    pub round: u32,
+    pub failed_rounds: u64,
+    /// Watched requests that wait for their block.
+    pub watched_requests: usize,
+    /// Those that the proposer has had for [`OVERDUE_MS`](crate::OVERDUE_MS).
+    pub overdue_requests: usize,
+    /// Bodies that this validator voted against because of their time.
+    pub refused_for_time: u64,
+    /// The same for bodies that omitted overdue work.
+    pub refused_for_omission: u64,
+    /// The same for bodies with a wrong step or size.
+    pub refused_for_step: u64,
 }

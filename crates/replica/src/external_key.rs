@@ -3,15 +3,19 @@
 //!
 //! The replica asks for one signature at a time, and goes on meanwhile. It chooses the next message
 //! only once the answer is there, so a slow device skips headers and builds up no backlog. Without
-//! signatures the replica still commits, and gets its certificates from the votes of the others.
+//! signatures the replica still commits, and gets its certificates from the votes of the others. Under
+//! BFT it then only follows, because votes and proposals need the key too.
 
 use tributary_types::{BlockHeight, Hash, Signature};
 
+use crate::bft;
 use crate::effect::Effect;
 use crate::replica::Replica;
 
 /// Milliseconds without a request after one has failed.
 const RETRY_PAUSE_MS: u64 = 100;
+/// Signatures for the BFT engine come first. After those of one block, a header gets its turn.
+const CONSENSUS_IN_A_ROW_MAX: u32 = 3;
 
 #[derive(Debug, Default)]
 pub(crate) struct ExternalKey {
@@ -19,6 +23,7 @@ pub(crate) struct ExternalKey {
     /// The open request.
     asked: Option<(Subject, Hash)>,
     paused_until_ms: u64,
+    consensus_in_a_row: u32,
     /// The message about the next validator set, and its signature once that has come.
     succession: Option<(Hash, Option<Signature>)>,
 }
@@ -27,6 +32,7 @@ pub(crate) struct ExternalKey {
 enum Subject {
     Header(BlockHeight),
     Succession,
+    Consensus,
 }
 
 impl Replica {
@@ -46,6 +52,12 @@ impl Replica {
             (Subject::Succession, Some(_)) => {
                 key.succession = Some((message, signature));
                 self.send_clock_notice_soon();
+            }
+            (Subject::Consensus, Some(signature)) => {
+                if let Some(engine) = self.engine.bft_mut() {
+                    engine.signed(message, signature);
+                }
+                self.ask_for_signature();
             }
             (Subject::Header(height), Some(signature)) => {
                 let counted = self.votes.signed(height, message, signature);
@@ -78,11 +90,18 @@ impl Replica {
         {
             return;
         }
+        let header = self.votes.next_to_sign().map(|(at, hash)| (Subject::Header(at), hash));
+        let consensus = self.engine.bft().and_then(bft::Engine::next_to_sign);
+        let consensus = consensus.map(|message| (Subject::Consensus, message));
         self.external_key.asked = match key.succession {
             Some((message, None)) => Some((Subject::Succession, message)),
-            _ => self.votes.next_to_sign().map(|(height, hash)| (Subject::Header(height), hash)),
+            _ if key.consensus_in_a_row < CONSENSUS_IN_A_ROW_MAX => consensus.or(header),
+            _ => header.or(consensus),
         };
-        if let Some((_, message)) = self.external_key.asked {
+        if let Some((subject, message)) = self.external_key.asked {
+            let count = &mut self.external_key.consensus_in_a_row;
+            *count =
+                if matches!(subject, Subject::Consensus) { count.saturating_add(1) } else { 0 };
             self.emit(Effect::Sign(message));
             // So the others sign the header at the same time, and also if this key fails.
             self.engine.broadcast_commit();

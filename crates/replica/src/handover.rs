@@ -6,6 +6,8 @@
 //! The leader proposes nothing until its blocks in flight are committed and the successor has them
 //! all. Only then it hands over, so no outcome becomes unknown. Requests that wait get `NotLeader`.
 //!
+//! Under BFT the proposer names its successor in a block instead ([`crate::duties`]).
+//!
 //! Elections do not change: a drained replica votes, and leads if no other one can.
 
 use crate::engine::Offer;
@@ -72,6 +74,10 @@ impl Replica {
     /// Call once for each tick.
     pub(crate) fn plan_handover(&mut self) {
         let offer = self.own_offer();
+        if self.engine.is_bft() {
+            self.duties.own_offer = if self.can_sign() { offer } else { Offer::Declines };
+            return;
+        }
         self.engine.set_offer(offer);
         if self.resigning {
             self.hand_over();
@@ -152,7 +158,7 @@ impl Replica {
         }
     }
 
-    fn successor(&self) -> Option<u16> {
+    pub(crate) fn successor(&self) -> Option<u16> {
         let (policy, validators) = (self.handover.policy, self.ledger.validators());
         let preferred = self.preferred()?;
         if !policy.is_drained {
@@ -177,11 +183,11 @@ impl Replica {
     /// A follower that is silent or lacks entries declines, whatever it has said.
     fn offer_of(&self, validator: u16) -> Offer {
         let is_near = |matched: u64| matched + BACKLOG_ENTRIES_MAX >= self.engine.commit();
-        match self.engine.offer_of(validator) {
+        let has_log = self.engine.confirmed_by(validator).is_some_and(is_near);
+        let of_raft = self.engine.offer_of(validator).filter(|_| has_log);
+        match of_raft.or_else(|| self.standing_offer_of(validator)) {
             Some((offer, at_ms))
-                if self.now_ms() <= at_ms + OFFER_AGE_MS_MAX
-                    && !self.gone.contains(&validator)
-                    && self.engine.confirmed_by(validator).is_some_and(is_near) =>
+                if self.now_ms() <= at_ms + OFFER_AGE_MS_MAX && !self.gone.contains(&validator) =>
             {
                 offer
             }

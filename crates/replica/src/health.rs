@@ -31,9 +31,14 @@ impl Replica {
         };
         let confirming = validators.numbers.iter().filter(can_confirm).count();
         let clocks = self.now.zip(self.present());
+        // The log of the BFT engine also has votes, and it knows no leader without a quorum.
+        let (is_open, lacks_quorum) = match self.bft_status() {
+            Some(it) => (it.round > 0 || it.watched_requests + self.in_flight.len() > 0, false),
+            None => (self.engine.last_index() > commit, confirming < validators.set.quorum()),
+        };
         Health {
-            has_uncommitted: self.engine.last_index() > commit || !self.pending.is_queue_empty(),
-            lacks_quorum: self.is_leader() && confirming < validators.set.quorum(),
+            has_uncommitted: is_open || !self.pending.is_queue_empty(),
+            lacks_quorum: self.is_leader() && lacks_quorum,
             votes: validators.numbers.contains(&self.config.validator),
             should_lead: self.should_lead(),
             clock_offset_ms: clocks

@@ -1,4 +1,5 @@
-//! The leader's side: accepts requests, and decides when to propose what.
+//! The leader's side: accepts requests, and decides when to propose what. Under BFT,
+//! [`crate::duties`] decides that, and any member takes reads. Under Raft:
 //!
 //! - If no block is in flight, the leader proposes at once what waits. Otherwise it gathers
 //!   requests until they fill a whole block. If its followers are far away, it gathers only for a
@@ -27,10 +28,11 @@ use tributary_types::codec::Encode;
 use tributary_types::{Signature, TimeMs};
 
 use crate::batch_order::EarlyBatch;
+use crate::clock::median;
 use crate::effect::{Reply, RequestId};
 use crate::engine::ENTRY_BYTES_MAX;
 use crate::membership::Duty;
-use crate::pending::{Gathered, InFlight, Item};
+use crate::pending::{Gathered, InFlight, Item, Proposed, Requests};
 use crate::reads::Reads;
 use crate::replica::Replica;
 
@@ -72,7 +74,8 @@ impl Replica {
     /// call [`Replica::handle_tick`] then.
     #[must_use]
     pub fn next_block_in(&self) -> Option<Duration> {
-        let last = self.in_flight.back().filter(|_| !self.pending.is_queue_empty())?;
+        let waits = !self.pending.is_queue_empty() && !self.engine.is_bft();
+        let last = self.in_flight.back().filter(|_| waits)?;
         let interval = BLOCK_INTERVAL_MIN.max(self.round_trip / BLOCKS_PER_ROUND_TRIP_MAX);
         let waited = Duration::from_millis(self.now_ms().saturating_sub(last.proposed_ms));
         (self.round_trip >= 2 * interval).then(|| interval.saturating_sub(waited))
@@ -154,7 +157,7 @@ impl Replica {
         if self.is_stopped() {
             return;
         }
-        if !self.accepts_requests() {
+        if !self.accepts_reads() {
             return self.refuse(request);
         }
         if self.reads.len() >= self.config.limits.pending_reads_max {
@@ -168,7 +171,7 @@ impl Replica {
 
     /// Does what is due for a leader. Returns whether it replied, or gave the engine something to do.
     pub(crate) fn lead(&mut self) -> bool {
-        if !self.accepts_requests() {
+        if !self.accepts_requests() && !self.engine.is_bft() {
             return false;
         }
         if let Some(request) = self.batch_order.take_overdue(self.now_ms()) {
@@ -186,14 +189,22 @@ impl Replica {
             self.engine.read_index(barrier);
             gave = true;
         }
+        if self.engine.is_bft() {
+            return self.ask_for_block() || gave;
+        }
         self.continue_handover().unwrap_or_else(|| self.propose_next()) || gave
     }
 
     /// Refuses everything that was not proposed, because this replica does not lead any longer.
     pub(crate) fn refuse_waiting(&mut self) {
+        self.refuse_queued();
+        self.reads.clear().into_iter().for_each(|request| self.refuse(request));
+    }
+
+    /// The same without the reads.
+    pub(crate) fn refuse_queued(&mut self) {
         let mut requests = self.pending.clear();
         requests.extend(self.batch_order.clear());
-        requests.extend(self.reads.clear());
         for request in requests {
             self.refuse(request);
         }
@@ -209,16 +220,22 @@ impl Replica {
     }
 
     pub(crate) fn accepts_requests(&self) -> bool {
-        self.is_leader() && !self.resigning
+        self.is_leader() && !self.resigning && !self.is_switching()
     }
 
-    fn lacks_certificates(&self) -> bool {
+    /// Under BFT, a replica that is far behind leaves reads to the others.
+    fn accepts_reads(&self) -> bool {
+        let follows = || self.engine.role().leader.is_some() && !self.engine.is_catching_up();
+        self.accepts_requests() || self.watches() && follows()
+    }
+
+    pub(crate) fn lacks_certificates(&self) -> bool {
         self.votes.uncertified() >= self.config.limits.uncertified_blocks_max
     }
 
     /// A follower that waits for a snapshot may be needed for the next certificate, so a few
     /// blocks are kept for that.
-    fn awaits_certificate(&self) -> bool {
+    pub(crate) fn awaits_certificate(&self) -> bool {
         let limit = self.config.limits.uncertified_blocks_max;
         let is_needed = self.snapshot_queue.needs_block_after(self.ledger.header());
         let for_snapshot = if is_needed { limit / 16 } else { 0 };
@@ -256,7 +273,7 @@ impl Replica {
         match self.validator_duty() {
             Some(Duty::Propose(step)) => {
                 let Some((present, clocks)) = self.present() else { return false };
-                return self.propose(without_requests(clocks, Some(step)), present);
+                return self.propose(Gathered::without_requests(clocks, Some(step)), present);
             }
             Some(Duty::HoldBlocksBack) => return false,
             None if self.awaits_certificate() => return false,
@@ -273,7 +290,7 @@ impl Replica {
         let Some((present, clocks)) = self.present() else { return false };
         let step_ms_max = self.ledger.parameters().time_step_ms_max;
         if needs_provable || waits && present > self.expected_time.plus_ms(step_ms_max) {
-            return self.propose(without_requests(clocks, None), present);
+            return self.propose(Gathered::without_requests(clocks, None), present);
         }
         let is_paced = self.next_block_in() == Some(Duration::ZERO);
         if waits && (idle || is_paced || self.pending.fills_a_block()) {
@@ -282,7 +299,7 @@ impl Replica {
         }
         let due = self.ledger.next_due().is_some_and(|due| due <= present);
         if idle && (due || self.reads.want_later()) && present > self.expected_time {
-            return self.propose(without_requests(clocks, None), present);
+            return self.propose(Gathered::without_requests(clocks, None), present);
         }
         false
     }
@@ -291,44 +308,39 @@ impl Replica {
     pub(crate) fn present(&self) -> Option<(TimeMs, Vec<ClockReport>)> {
         let mut clocks = self.clocks.reports(self.now?);
         clocks.retain(|report| self.ledger.validators().is_member(report.validator));
-        let are_enough = clocks.len() >= self.ledger.validator_set().quorum();
+        let are_enough = clocks.len() >= self.commit_quorum();
         are_enough.then(|| (median(&clocks), clocks))
     }
 
     pub(crate) fn propose(&mut self, gathered: Gathered, present: TimeMs) -> bool {
         let Gathered { body, bytes, requests } = gathered;
         let position = match body.step {
-            Some(ValidatorStep::Switch(_)) => self.engine.propose_switch(bytes),
+            Some(ValidatorStep::Switch(_) | ValidatorStep::StartBft(_)) => {
+                self.engine.propose_switch(bytes)
+            }
             _ => self.engine.propose(bytes),
         };
         let Some(position) = position else {
-            self.pending.finish(&body);
-            for request in requests.ids() {
-                self.refuse(request);
-            }
-            if !requests.batches.is_empty() {
-                // Later batches may depend on these.
-                self.refuse_waiting();
-            }
+            self.refuse_unproposed(&body, &requests);
             return false;
         };
         let step_ms_max = self.ledger.parameters().time_step_ms_max;
         let reached = present.min(self.expected_time.plus_ms(step_ms_max));
         self.expected_time = self.expected_time.max(reached);
-        self.in_flight.push_back(InFlight { position, proposed_ms: self.now_ms(), body, requests });
+        let (place, proposed_ms) = (Proposed::InLog(position), self.now_ms());
+        self.in_flight.push_back(InFlight { place, proposed_ms, body, requests });
         true
     }
-}
 
-fn without_requests(clocks: Vec<ClockReport>, step: Option<ValidatorStep>) -> Gathered {
-    let body = Body { clocks, step, ..Body::default() };
-    let bytes = body.to_bytes();
-    Gathered { body, bytes, requests: Default::default() }
-}
-
-/// The median; of two middle reports the earlier one.
-fn median(clocks: &[ClockReport]) -> TimeMs {
-    let mut times: Vec<TimeMs> = clocks.iter().map(|report| report.time).collect();
-    times.sort_unstable();
-    times.get(times.len().saturating_sub(1) / 2).copied().unwrap_or_default()
+    /// The engine has not taken this body.
+    pub(crate) fn refuse_unproposed(&mut self, body: &Body, requests: &Requests) {
+        self.pending.finish(body);
+        for request in requests.ids() {
+            self.refuse(request);
+        }
+        if !requests.batches.is_empty() {
+            // Later batches may depend on these.
+            self.refuse_waiting();
+        }
+    }
 }

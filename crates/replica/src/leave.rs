@@ -22,9 +22,10 @@ impl Replica {
             return;
         }
         self.resigning = true;
-        if self.is_leader() {
+        if self.is_leader() || self.engine.is_bft() {
             self.refuse_waiting();
         }
+        self.watch_proposer();
         self.hand_over();
         self.drive();
         for to in self.others() {
@@ -38,7 +39,7 @@ impl Replica {
     pub fn can_reach_quorum(&self) -> bool {
         let validators = self.ledger.validators();
         let reachable = validators.numbers.iter().filter(|number| !self.gone.contains(number));
-        reachable.count() >= validators.set.quorum()
+        reachable.count() >= self.commit_quorum()
     }
 
     /// Saves a checkpoint now, and after every block that is still executed. The log keeps its tail

@@ -1,5 +1,6 @@
 //! Layer 3: one replicated chain, without IO. It joins consensus and ledger in one state
-//! machine. `engine.rs` is the border between the two, and Raft lies behind it in `raft/`.
+//! machine. `engine.rs` is the border between the two, and the engines lie behind it in `raft/`
+//! and `bft/`. The ledger's state says which one runs.
 //!
 //! The replica opens no file or socket, reads no clock and draws no random numbers. The host calls
 //! it with inputs and carries out the effects that it returns:
@@ -12,6 +13,8 @@
 //! handle_submit(RequestId, Batch)               the host has verified the signature
 //! handle_submit_after(.., Vec<Signature>)       the same, but only after those batches
 //! handle_delivery(RequestId, Delivery)
+//! handle_watched_submit(.., BlockHeight)        under BFT at any validator, against censorship
+//! handle_watched_delivery(RequestId, Delivery)  the same
 //! handle_read(RequestId)
 //! handle_read_after(RequestId, TimeMs)          reads a state with a later block time
 //! handle_read_to_prove(RequestId)               reads a state whose header has a state root
@@ -40,6 +43,7 @@
 //! poll_effect_while(may_go_on) -> Option<Effect>
 //! ledger() -> &Ledger    status() -> ReplicaStatus    health() -> Health
 //! is_behind() -> bool    is_leader() -> bool    leader_hint() -> Option<u16>
+//! bft_status() -> Option<BftStatus>
 //! ```
 
 pub mod replica;
@@ -48,6 +52,7 @@ mod batch_order;
 mod checkpoints;
 mod clock;
 mod drive;
+mod duties;
 mod epoch;
 mod external_key;
 mod handover;
@@ -61,12 +66,16 @@ mod reads;
 mod recovery;
 mod sealed;
 mod snapshot;
+mod status;
 mod stream;
+mod switch;
 mod validators;
 mod votes;
 
 pub mod signing;
+pub mod state_sync;
 
+pub mod bft;
 mod engine;
 mod raft;
 
@@ -76,18 +85,20 @@ pub mod peer;
 pub mod store;
 
 pub use config::{Limits, ReplicaConfig, Restored, StartError};
+pub use duties::{OVERDUE_MS, TIME_TOLERANCE_MS};
 pub use effect::{
-    Effect, ExecutedBlock, Fatality, Now, PeerError, ReplicaStatus, Reply, RequestId,
+    BftStatus, Effect, ExecutedBlock, Fatality, Now, PeerError, ReplicaStatus, Reply, RequestId,
 };
 pub use engine::RaftMessage;
 pub use handover::{LeadPolicy, PROBATION_MS};
 pub use health::Health;
 pub use lead::{ITEM_BYTES_MAX, RETRY_AFTER_MS};
 pub use peer::{
-    CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, DiskRecoveryRequest, HeaderVote,
-    KnownMembers, PeerMessage, RaftStatus, ShutdownNotice, SnapshotMessage, SnapshotOffer,
-    SnapshotProgress, SnapshotRequest,
+    CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, DiskRecoveryRequest, Forwarded,
+    HeaderVote, KnownMembers, PeerMessage, RaftStatus, ShutdownNotice, SnapshotMessage,
+    SnapshotOffer, SnapshotProgress, SnapshotRequest, Standing,
 };
+pub use pending::Item;
 pub use replica::Replica;
 pub use sealed::{Retained, SealedJob};
 pub use stream::{FetchedSnapshot, ReceivedPages, SnapshotFetch};

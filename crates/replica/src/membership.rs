@@ -14,11 +14,15 @@
 //! proved. So a quorum of the next set must be able to get there by the log alone: the leader holds
 //! blocks back until that quorum has its whole log, and again until the switch is executed. Every
 //! replica keeps the switch in its log until the new set has certified a header.
+//!
+//! Under BFT the quorum of the next set is one for ordering, and every validator checks it. No blocks
+//! are held back, because any peer serves decided blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::succession::{Succession, ValidatorStep};
+use tributary_ledger::EngineState;
 
 use crate::effect::{Effect, Fatality, PeerError};
 use crate::peer::{ChangeNotice, PeerMessage};
@@ -150,9 +154,13 @@ impl Replica {
         index.saturating_sub(u64::from(validators.is_decided))
     }
 
+    /// For Raft's leader.
     pub(crate) fn validator_duty(&mut self) -> Option<Duty> {
-        if self.ledger.epochs().awaited.is_some() {
+        if self.awaits_epoch() {
             return Some(Duty::HoldBlocksBack);
+        }
+        if self.ledger.engine() == EngineState::BftOrdered {
+            return self.switch_duty();
         }
         let validators = self.ledger.validators();
         let (next, numbers) = validators.next()?;
@@ -162,41 +170,59 @@ impl Replica {
         if self.in_flight.iter().any(|block| block.body.step.is_some()) {
             return None;
         }
-        let (now_ms, joining) = (self.now_ms(), validators.joining());
-        let needs_blocks = joining.is_none() && !validators.is_decided;
+        if !numbers.contains(&self.config.validator) {
+            self.hand_over_to(&self.ready_validators()?);
+            return None;
+        }
+        let step = self.due_step()?;
+        if !validators.is_decided {
+            return Some(Duty::Propose(step));
+        }
+        if !self.engine.may_switch() {
+            return None;
+        }
+        if numbers.iter().filter(|it| self.engine.has_whole_log(**it)).count() >= next.quorum() {
+            return Some(Duty::Propose(step));
+        }
+        self.hold_blocks_back_briefly()
+    }
+
+    /// From time to time, lets the followers take the rest of the log.
+    pub(crate) fn hold_blocks_back_briefly(&mut self) -> Option<Duty> {
+        let age_ms = self.membership.attempt(self.now_ms());
+        age_ms.is_none_or(|age_ms| age_ms <= HOLD_BACK_MS_MAX).then_some(Duty::HoldBlocksBack)
+    }
+
+    /// The validators of the next set that are ready, if they are enough to commit.
+    pub(crate) fn ready_validators(&self) -> Option<BTreeSet<u16>> {
+        let validators = self.ledger.validators();
+        let (next, numbers) = validators.next()?;
+        let needs_blocks = validators.joining().is_none() && !validators.is_decided;
         let is_ready = |number: &u16| {
             self.membership.notices.get(number).is_some_and(|(notice, at_ms)| {
-                now_ms <= at_ms.saturating_add(NOTICE_AGE_MS_MAX)
+                self.now_ms() <= at_ms.saturating_add(NOTICE_AGE_MS_MAX)
                     && !(needs_blocks && notice.lacks_blocks)
             })
         };
-        let ready: BTreeSet<u16> = numbers.iter().copied().filter(is_ready).collect();
-        if ready.len() < next.quorum() {
-            return None;
-        }
-        if !numbers.contains(&self.config.validator) {
-            self.hand_over_to(&ready);
-            return None;
-        }
+        let ready: BTreeSet<u16> = numbers.into_iter().filter(is_ready).collect();
+        (ready.len() >= self.commit_quorum_of(&next)).then_some(ready)
+    }
+
+    /// The next step of the open change, if the notices allow it.
+    pub(crate) fn due_step(&self) -> Option<ValidatorStep> {
+        let (ready, validators) = (self.ready_validators()?, self.ledger.validators());
         if !validators.is_decided {
+            let joining = validators.joining();
             let has_caught_up = joining.is_none_or(|number| ready.contains(&number));
-            return has_caught_up
-                .then_some(Duty::Propose(ValidatorStep::Decide(validators.revision)));
+            return has_caught_up.then_some(ValidatorStep::Decide(validators.revision));
         }
         let vote = |(validator, number)| {
             Some(Vote { validator, signature: self.membership.notices.get(number)?.0.signature? })
         };
         let votes = (0..).zip(&validators.numbers).filter_map(vote);
         let votes: Vec<_> = votes.take(validators.set.quorum()).collect();
-        if votes.len() < validators.set.quorum() || !self.engine.may_switch() {
-            return None;
-        }
-        if numbers.iter().filter(|it| self.engine.has_whole_log(**it)).count() >= next.quorum() {
-            return Some(Duty::Propose(ValidatorStep::Switch(Succession { next, votes })));
-        }
-        let is_over =
-            self.membership.attempt(now_ms).is_some_and(|age_ms| age_ms > HOLD_BACK_MS_MAX);
-        (!is_over).then_some(Duty::HoldBlocksBack)
+        let (next, _) = validators.next().filter(|_| votes.len() == validators.set.quorum())?;
+        Some(ValidatorStep::Switch(Succession { next, votes }))
     }
 
     fn hand_over_to(&mut self, ready: &BTreeSet<u16>) {

@@ -9,7 +9,10 @@ use tributary_ledger::Page;
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 use tributary_types::{BlockHeight, Hash, Signature, TimeMs, canonical, canonical_enum};
 
+use crate::bft::BftMessage;
 use crate::engine::RaftMessage;
+use crate::pending::Item;
+use crate::state_sync::StateSyncMessage;
 
 /// Most pages of one snapshot.
 pub const SNAPSHOT_PAGES_MAX: usize = 1 << 20;
@@ -44,6 +47,11 @@ pub enum PeerMessage {
     SnapshotProgress(SnapshotProgress),
     /// A follower cannot execute its log, because no replica has a sealed page that it needs.
     SnapshotRequest(SnapshotRequest),
+    /// This one and those after it are sent only once a chain runs under BFT.
+    Bft(BftMessage),
+    Forward(Box<Forwarded>),
+    Standing(Standing),
+    StateSync(StateSyncMessage),
 }
 canonical_enum!(PeerMessage, "peer message", {
     1 => Raft(RaftMessage),
@@ -59,7 +67,53 @@ canonical_enum!(PeerMessage, "peer message", {
     11 => SnapshotOffer(Box<SnapshotOffer>),
     12 => SnapshotProgress(SnapshotProgress),
     13 => SnapshotRequest(SnapshotRequest),
+    14 => Bft(BftMessage),
+    15 => Forward(Box<Forwarded>),
+    16 => Standing(Standing),
+    17 => StateSync(StateSyncMessage),
 });
+
+impl PeerMessage {
+    /// Whether it should overtake the messages with bodies.
+    #[must_use]
+    pub fn is_urgent(&self) -> bool {
+        match self {
+            Self::Raft(message) => message.is_urgent(),
+            Self::Bft(message) => message.is_urgent(),
+            _ => false,
+        }
+    }
+
+    /// Whether a replica takes it in little time, and it has at most `bytes_max` of bodies.
+    #[must_use]
+    pub fn is_light(&self, bytes_max: usize) -> bool {
+        match self {
+            Self::Raft(message) => message.entries_bytes() <= bytes_max,
+            Self::Bft(message) => message.body_bytes() <= bytes_max,
+            Self::Vote(_) | Self::Clock(_) | Self::Standing(_) => true,
+            _ => false,
+        }
+    }
+}
+
+/// A watched request. The sender will vote against a proposer that omits it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Forwarded {
+    /// The sender's height. A later block that has the item already meets the demand.
+    pub executed: BlockHeight,
+    pub item: Item,
+}
+canonical!(Forwarded { executed: BlockHeight, item: Item });
+
+/// What a validator under BFT reports with each clock notice, and when it needs a block.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Standing {
+    /// Whether it would take over as the proposer: 1 declines, 2 accepts, 3 asks for it.
+    pub offer: u8,
+    /// It needs a block without requests above this height.
+    pub wants_block_after: Option<BlockHeight>,
+}
+canonical!(Standing { offer: u8, wants_block_after: Option<BlockHeight> });
 
 /// A validator stops. Until its next clock notice it takes over no leadership and does not vote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -245,9 +299,10 @@ canonical!(SnapshotRequest { applied: u64 });
 
 #[cfg(test)]
 mod tests {
+    use tributary_chain::Batch;
     use tributary_ledger::PageKey;
     use tributary_types::codec::decode_exact;
-    use tributary_types::{ChainId, Domain, SigningKey};
+    use tributary_types::{ChainId, Domain, InstitutionId, SigningKey};
 
     use super::*;
 
@@ -270,10 +325,11 @@ mod tests {
         Vote::sign(1, &SigningKey::from_seed([1; 32]), &header().hash(&Hash::ZERO))
     }
 
-    fn samples() -> [PeerMessage; 13] {
+    fn samples() -> [PeerMessage; 15] {
         let height = BlockHeight::new(2);
         let header_hash = header().hash(&Hash::ZERO);
         let page = Page { key: PageKey { section: 1, number: 2 }, bytes: vec![3; 100].into() };
+        let item = Item::Batch(Batch::empty(ChainId::new(1), InstitutionId::new(1)));
         let snapshot = |certificate| {
             let (raft, header, pages) =
                 (RaftMessage::sample_heartbeat(), header(), vec![page.clone()]);
@@ -284,6 +340,8 @@ mod tests {
             PeerMessage::Vote(HeaderVote { height, header_hash, vote: vote() }),
             PeerMessage::Clock(ClockNotice { wall: TimeMs::new(5), certified_through: height }),
             snapshot(None),
+            PeerMessage::Standing(Standing { offer: 2, wants_block_after: Some(height) }),
+            PeerMessage::Forward(Box::new(Forwarded { executed: height, item })),
             PeerMessage::SnapshotOffer(Box::new(SnapshotOffer {
                 raft: RaftMessage::sample_heartbeat(),
                 header: header(),

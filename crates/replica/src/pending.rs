@@ -10,66 +10,84 @@
 //! source are parked and examined again after the block. By then most of them contain nothing new.
 //! The number and the bytes of all waiting requests are limited.
 
+mod item;
+
 use std::collections::{BTreeSet, VecDeque};
 
-use tributary_chain::body::{
-    BODY_BATCHES_MAX, BODY_BYTES_MAX, BODY_DELIVERIES_MAX, BODY_PAYMENTS_MAX,
-};
-use tributary_chain::{Batch, Body, ClockReport, Delivery};
-use tributary_types::ChainId;
-use tributary_types::codec::{Encode, encode_list};
+use tributary_chain::body::{BODY_BYTES_MAX, BODY_PAYMENTS_MAX};
+use tributary_chain::succession::ValidatorStep;
+use tributary_chain::{Body, ClockReport, Delivery};
+use tributary_types::codec::{EXTENDED, Encode, encode_list};
+use tributary_types::{BlockHeight, ChainId, Hash};
 
+pub(crate) use self::item::BodySize;
+pub use self::item::Item;
 use crate::config::Limits;
 use crate::effect::RequestId;
-use crate::engine::LogPosition;
-
-/// What a request puts into a block.
-#[derive(Debug, Clone)]
-pub(crate) enum Item {
-    Batch(Batch),
-    Delivery(Box<Delivery>),
-}
+use crate::engine::{Committed, LogPosition};
 
 #[derive(Debug)]
 struct Queued {
-    request: RequestId,
+    request: Option<RequestId>,
     item: Item,
     /// Canonical bytes of the item, as the body will hold them.
     bytes: Vec<u8>,
 }
 
-impl Queued {
-    fn outcomes(&self) -> usize {
-        match &self.item {
-            Item::Batch(batch) => batch.operations.len() + batch.payments_and_legs(),
-            Item::Delivery(_) => 0,
-        }
-    }
-}
-
-/// The requests that a block in flight will answer.
+/// The requests that a block in flight will answer. An item that is only watched has `None`.
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
     /// In the order of the body's deliveries.
-    pub deliveries: Vec<RequestId>,
+    pub deliveries: Vec<Option<RequestId>>,
     /// In the order of the body's batches, each with its number of outcomes.
-    pub batches: Vec<(RequestId, usize)>,
+    pub batches: Vec<(Option<RequestId>, usize)>,
 }
 
 impl Requests {
     pub fn ids(&self) -> impl Iterator<Item = RequestId> {
         let batches = self.batches.iter().map(|(request, _)| *request);
-        self.deliveries.iter().copied().chain(batches)
+        self.deliveries.iter().copied().chain(batches).flatten()
     }
 }
 
 /// A block that was proposed and is not executed yet.
 #[derive(Debug)]
 pub(crate) struct InFlight {
-    pub position: LogPosition,
+    pub place: Proposed,
     pub proposed_ms: u64,
     pub body: Body,
     pub requests: Requests,
+}
+
+/// How a replica finds its own block among the committed ones.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Proposed {
+    /// Under Raft.
+    InLog(LogPosition),
+    /// Under BFT, with the body's root.
+    ForHeight(BlockHeight, Hash),
+}
+
+impl Proposed {
+    /// Whether this is the entry, whose block will have this height.
+    pub fn is(self, entry: &Committed, height: BlockHeight) -> bool {
+        match self {
+            Self::InLog(position) => position == entry.position,
+            Self::ForHeight(at, root) => at == height && entry.root == Some(root),
+        }
+    }
+
+    pub fn has_lost_to(self, entry: &Committed, height: BlockHeight) -> bool {
+        entry.body.is_some() && self.is_below(height.next()) && !self.is(entry, height)
+    }
+
+    pub fn is_below(self, height: BlockHeight) -> bool {
+        matches!(self, Self::ForHeight(at, _) if at < height)
+    }
+
+    pub const fn is_of_term(self, term: u64) -> bool {
+        matches!(self, Self::InLog(position) if position.term == term)
+    }
 }
 
 /// A body ready to be proposed.
@@ -79,6 +97,12 @@ pub(crate) struct Gathered {
     /// Its canonical bytes.
     pub bytes: Vec<u8>,
     pub requests: Requests,
+}
+
+impl Gathered {
+    pub fn without_requests(clocks: Vec<ClockReport>, step: Option<ValidatorStep>) -> Self {
+        assemble(clocks, step, Vec::new())
+    }
 }
 
 /// See the module head.
@@ -141,8 +165,8 @@ impl Pending {
         if let Item::Delivery(delivery) = &item {
             self.busy.insert(delivery.source());
         }
-        let queued = Queued { request, item, bytes };
-        self.queue_outcomes += queued.outcomes();
+        let queued = Queued { request: Some(request), item, bytes };
+        self.queue_outcomes += queued.item.outcomes();
         self.queue_bytes += queued.bytes.len();
         self.queue.push_back(queued);
     }
@@ -177,33 +201,53 @@ impl Pending {
 
     /// Takes as many items from the front of the queue as fit one block.
     pub fn gather(&mut self, clocks: Vec<ClockReport>) -> Gathered {
-        let (mut deliveries, mut batches) = (Vec::new(), Vec::new());
-        let (mut outcomes, mut bytes) = (0, 0);
-        while let Some(next) = self.queue.front() {
-            let first = deliveries.is_empty() && batches.is_empty();
-            let fits = outcomes + next.outcomes() <= BODY_PAYMENTS_MAX
-                && bytes + next.bytes.len() <= BODY_BYTES_MAX
-                && deliveries.len() < BODY_DELIVERIES_MAX
-                && batches.len() < BODY_BATCHES_MAX;
-            if !first && !fits {
-                break;
+        self.gather_with(clocks, None, 0, std::iter::empty())
+    }
+
+    /// The same, but all `watched` items that fit come after the `first` few of the queue. Each comes
+    /// with its size in bytes. If the queue has it too, the block has it once.
+    pub fn gather_with<'a>(
+        &mut self,
+        clocks: Vec<ClockReport>,
+        step: Option<ValidatorStep>,
+        first: usize,
+        watched: impl Iterator<Item = (&'a Item, usize)>,
+    ) -> Gathered {
+        let mut size = BodySize::default();
+        let mut taken: Vec<_> =
+            std::iter::from_fn(|| self.take(0, &mut size)).take(first).collect();
+        for (item, bytes) in watched {
+            if !size.has_room(item, bytes) || taken.iter().take(first).any(|it| it.item == *item) {
+                continue;
             }
-            let Some(next) = self.queue.pop_front() else { break };
-            outcomes += next.outcomes();
-            bytes += next.bytes.len();
-            match next.item {
-                Item::Delivery(_) => deliveries.push(next),
-                Item::Batch(_) => batches.push(next),
+            if let Some(place) = self.queue.iter().position(|it| it.item == *item) {
+                taken.extend(self.take(place, &mut size));
+            } else {
+                size.add(item, bytes);
+                taken.push(Queued {
+                    request: None,
+                    item: item.clone(),
+                    bytes: item.bytes_in_body(),
+                });
             }
         }
-        self.queue_outcomes -= outcomes;
-        self.queue_bytes -= bytes;
-        assemble(clocks, deliveries, batches)
+        taken.extend(std::iter::from_fn(|| self.take(0, &mut size)));
+        assemble(clocks, step, taken)
+    }
+
+    /// Takes the item at this place of the queue, if a body of that size has room for it.
+    fn take(&mut self, place: usize, size: &mut BodySize) -> Option<Queued> {
+        self.queue.get(place).filter(|it| size.has_room(&it.item, it.bytes.len()))?;
+        let queued = self.queue.remove(place)?;
+        size.add(&queued.item, queued.bytes.len());
+        self.queue_outcomes -= queued.item.outcomes();
+        self.queue_bytes -= queued.bytes.len();
+        Some(queued)
     }
 
     /// Empties the queue and returns all requests, parked ones too.
     pub fn clear(&mut self) -> Vec<RequestId> {
-        let queued = self.queue.drain(..).map(|queued| queued.request);
+        let queued = self.queue.drain(..).filter_map(|queued| queued.request);
         let parked = self.parked.drain(..).map(|(request, _, _)| request);
         let requests = queued.chain(parked).collect();
         *self = Self::new(self.limits);
@@ -212,10 +256,20 @@ impl Pending {
 }
 
 /// Builds a body and its canonical bytes without encoding the items again.
-fn assemble(clocks: Vec<ClockReport>, deliveries: Vec<Queued>, batches: Vec<Queued>) -> Gathered {
+fn assemble(
+    clocks: Vec<ClockReport>,
+    step: Option<ValidatorStep>,
+    mut batches: Vec<Queued>,
+) -> Gathered {
+    let is_delivery = |it: &mut Queued| matches!(it.item, Item::Delivery(_));
+    let deliveries: Vec<_> = batches.extract_if(.., is_delivery).collect();
     let mut bytes = Vec::new();
+    if let Some(step) = &step {
+        EXTENDED.encode(&mut bytes);
+        step.encode(&mut bytes);
+    }
     encode_list(&clocks, &mut bytes);
-    let mut body = Body { clocks, ..Body::default() };
+    let mut body = Body { clocks, step, ..Body::default() };
     let mut requests = Requests::default();
     append_count(deliveries.len(), &mut bytes);
     for queued in &deliveries {
@@ -247,7 +301,8 @@ fn append_count(count: usize, bytes: &mut Vec<u8>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tributary_types::{Hash, InstitutionId, PaymentRecord, SigningKey, TimeMs};
+    use tributary_chain::Batch;
+    use tributary_types::{InstitutionId, PaymentRecord, SigningKey, TimeMs};
 
     fn record() -> PaymentRecord {
         tributary_types::codec::decode_exact(&[0; PaymentRecord::BYTES]).unwrap()
@@ -274,7 +329,7 @@ mod tests {
         let clocks = vec![ClockReport { validator: 0, time: TimeMs::new(5) }];
         let gathered = pending.gather(clocks);
         assert_eq!(gathered.bytes, gathered.body.to_bytes());
-        assert_eq!(gathered.requests.batches, [(RequestId(1), 3), (RequestId(2), 1)]);
+        assert_eq!(gathered.requests.batches, [(Some(RequestId(1)), 3), (Some(RequestId(2)), 1)]);
         assert_eq!((pending.len(), pending.bytes()), (0, 0));
     }
 
@@ -289,6 +344,18 @@ mod tests {
         assert_eq!(ids(pending.gather(vec![])), [1, 2]);
         assert_eq!(ids(pending.gather(vec![])), [3, 4]);
         assert!(pending.is_queue_empty());
+    }
+
+    #[test]
+    fn watched_items_that_fit_overtake_the_queue_and_are_gathered_once() {
+        let mut pending = Pending::new(Limits::default());
+        (1..=3).zip(1..).for_each(|(request, payments)| push(&mut pending, request, payments));
+        let watched = [1, BODY_PAYMENTS_MAX, 3, 4].map(|payments| Item::Batch(batch(payments)));
+        let watched = watched.iter().map(|it| (it, it.bytes_in_body().len()));
+        let gathered = pending.gather_with(vec![], Some(ValidatorStep::Decide(1)), 1, watched);
+        assert_eq!(gathered.bytes, gathered.body.to_bytes());
+        let id = |number| Some(RequestId(number));
+        assert_eq!(gathered.requests.batches, [(id(1), 1), (id(3), 3), (None, 4), (id(2), 2)]);
     }
 
     #[test]

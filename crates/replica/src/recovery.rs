@@ -1,10 +1,11 @@
 //! Restores the ledger from a checkpoint, and checks that replay gives the certified header again.
 
-use tributary_chain::{Body, Header};
+use tributary_chain::{Body, Certificate, Header};
 use tributary_ledger::{Genesis, IndexKey, Ledger};
 use tributary_types::codec::decode_exact;
 use tributary_types::{BlockHeight, ChainId, Hash};
 
+use crate::bft;
 use crate::config::StartError;
 use crate::effect::Fatality;
 use crate::store::{Checkpoint, LoadedLog};
@@ -21,6 +22,15 @@ pub(crate) fn recover_ledger(
     let height = checkpoint.header.height;
     Ledger::restore_keyed(genesis, chain, checkpoint.header, &checkpoint.pages, index_key)
         .map_err(|error| StartError::Checkpoint { height, error })
+}
+
+/// The highest certified header. The archive may have lost that of the switch, which the log keeps.
+pub(crate) fn last_certified(
+    archived: Option<(Header, Certificate)>,
+    log: &LoadedLog,
+) -> Option<(Header, Certificate)> {
+    let logged = bft::Engine::start_certificate(log).map(|it| (it.header, it.certificate));
+    logged.into_iter().chain(archived).max_by_key(|(header, _)| header.height)
 }
 
 /// Decodes the committed entries after the one with the index `executed`. A replica that must first load

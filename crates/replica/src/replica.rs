@@ -7,7 +7,7 @@
 //!                 Pending                     Reads
 //!           gather   │                          │ barrier
 //!                    ▼                          ▼
-//!  handle_peer ──▶ Engine (raft) ◀───────── handle_tick
+//!  handle_peer ──▶ Engine ◀──────────────── handle_tick
 //!       ▲            │  │  └─ writes ──▶ Persist ──▶ handle_persisted
 //!       │            │  └─ messages ──▶ Send, SendSnapshot
 //!       │            ▼ committed
@@ -25,8 +25,8 @@
 //! Guarantees:
 //! - A receipt is sent only once its block is durable on a quorum and executed here.
 //! - Every request gets exactly one reply, unless the replica stops.
-//! - A leader that loses its leadership acknowledges nothing more: requests that it had in flight
-//!   get `Unknown`.
+//! - Under Raft, a leader that loses its leadership acknowledges nothing more: requests that it had
+//!   in flight get `Unknown`. Under BFT they get that if another body is decided at their height.
 //! - Equal inputs give equal effects: nothing depends on a clock, random numbers or hash order.
 //! - After [`Effect::Fatal`] the replica does nothing more.
 //!
@@ -46,16 +46,18 @@ use crate::checkpoints::Checkpoints;
 use crate::clock::Clocks;
 use crate::config::{ReplicaConfig, Restored, StartError};
 use crate::drive::UnfinishedWork;
-use crate::effect::{Effect, Fatality, Now, ReplicaStatus, Reply, RequestId};
+use crate::duties::Duties;
+use crate::effect::{Effect, Fatality, Now, Reply, RequestId};
 use crate::engine::{Engine, LogPosition, Tail};
 use crate::external_key::ExternalKey;
 use crate::handover::Handover;
 use crate::membership::Membership;
 use crate::pending::{InFlight, Pending};
 use crate::reads::Reads;
-use crate::recovery::{check_bodies, check_replay, recover_ledger};
+use crate::recovery::{check_replay, last_certified, recover_ledger};
 use crate::sealed::SealedWork;
 use crate::snapshot::{SnapshotQueue, VerifiedSnapshot};
+use crate::state_sync::StateSync;
 use crate::stream::Streams;
 use crate::votes::Votes;
 
@@ -63,8 +65,6 @@ use crate::votes::Votes;
 /// slept or was busy reads its messages before it concludes from missing heartbeats that the leader
 /// is dead.
 const TICKS_PER_CALL_MAX: u64 = 2;
-/// The time of a block in progress is usually at most this far ahead of this replica's clock.
-const SOON_MS: u64 = 20;
 
 /// See the module head.
 pub struct Replica {
@@ -73,6 +73,9 @@ pub struct Replica {
     pub(crate) cluster: Hash,
     pub(crate) ledger: Ledger,
     pub(crate) engine: Engine,
+    pub(crate) duties: Duties,
+    /// When this replica, under Raft, first got a message of the BFT engine.
+    pub(crate) heard_bft_at_ms: Option<u64>,
     pub(crate) clocks: Clocks,
     pub(crate) votes: Votes,
     pub(crate) external_key: ExternalKey,
@@ -89,6 +92,7 @@ pub struct Replica {
     /// States that this leader has to send to followers.
     pub(crate) snapshot_queue: SnapshotQueue,
     pub(crate) streams: Streams,
+    pub(crate) state_sync: StateSync,
     /// Validators that reported a lost disk, with the monotonic time of their last report.
     pub(crate) lost_disks: BTreeMap<u16, u64>,
     /// The certified header at start; replay must reproduce it.
@@ -107,14 +111,14 @@ pub struct Replica {
     pub(crate) unfinished_work: UnfinishedWork,
     pub(crate) sealed: SealedWork,
     /// Until [`Effect::DiskRecovered`]. The engine may have recovered earlier.
-    recovering_lost_disk: bool,
+    pub(crate) recovering_lost_disk: bool,
     /// Whether the last block is executed but its header is not yet passed to `votes`.
     pub(crate) is_header_unrecorded: bool,
     /// When the last header was passed to `votes`.
     pub(crate) executed_at_ms: u64,
     /// When the last header was certified; before that, when this replica started.
     pub(crate) certified_at_ms: u64,
-    effects: VecDeque<Effect>,
+    pub(crate) effects: VecDeque<Effect>,
     stopped: Option<Fatality>,
 }
 
@@ -137,18 +141,15 @@ impl Replica {
             recover_ledger(genesis, config.chain, restored.checkpoint, config.index_key())?;
         let validators = ledger.validators();
         config.check_identity(validators, restored.recovering_lost_disk)?;
-        let certified = restored.certified.as_ref().map(|(header, _)| header);
+        let last = last_certified(restored.certified, &restored.log);
+        let certified = last.as_ref().map(|(header, _)| header);
         let (log, lost_disk) = (restored.log, restored.recovering_lost_disk);
-        if ledger.has_missing_sealed() {
-            check_bodies(&log, executed.index)?;
-        }
         let (engine, repair) =
             Engine::restore(&config, &ledger, executed, log, certified, lost_disk)?;
         let cluster = *ledger.cluster();
         let certified_before = certified.map(|header| (header.height, header.hash(&cluster)));
         let (key, height) = (config.own_key(), ledger.header().height);
-        let votes =
-            Votes::new(validators.clone(), config.validator, key, height, restored.certified);
+        let votes = Votes::new(validators.clone(), config.validator, key, height, last);
         let checkpoints = Checkpoints::in_turn(&config, validators.numbers.len(), saved);
         let membership = Membership::at(validators.revision);
         let mut replica = Self {
@@ -156,6 +157,8 @@ impl Replica {
             cluster,
             ledger,
             engine,
+            duties: Duties::default(),
+            heard_bft_at_ms: None,
             clocks: Clocks::default(),
             votes,
             external_key: ExternalKey::default(),
@@ -170,6 +173,7 @@ impl Replica {
             verified_snapshot: None,
             snapshot_queue: SnapshotQueue::default(),
             streams: Streams::default(),
+            state_sync: StateSync::default(),
             lost_disks: BTreeMap::new(),
             certified_before,
             now: None,
@@ -188,9 +192,7 @@ impl Replica {
             stopped: None,
             config,
         };
-        if let Some(repair) = repair {
-            replica.emit(Effect::Persist(0, repair));
-        }
+        replica.effects.extend(repair.map(|write| Effect::Persist(0, write)));
         replica.replay()?;
         Ok(replica)
     }
@@ -234,7 +236,10 @@ impl Replica {
         self.clocks.hear(self.config.validator, now.wall, now);
         let due = now.monotonic_ms.saturating_sub(self.ticked_at_ms) / self.config.tick_ms;
         let ticks = due.min(TICKS_PER_CALL_MAX);
-        (0..ticks).for_each(|_| self.engine.tick());
+        if ticks > 0 {
+            self.watch_proposer();
+        }
+        (0..ticks).for_each(|_| self.engine.tick(now.wall));
         // Of the ticks that are left over, those beyond one election timeout are dropped.
         let skipped = (due - ticks).saturating_sub(u64::from(self.config.election_ticks));
         self.ticked_at_ms += (ticks + skipped) * self.config.tick_ms;
@@ -265,6 +270,10 @@ impl Replica {
         if !self.is_stopped() {
             self.engine.persisted(number);
             self.engine.take_released().into_iter().for_each(|message| self.send(message));
+            // A checkpoint may have waited for this write.
+            if self.engine.is_bft() && !self.is_header_unrecorded && !self.reserves_checkpoint() {
+                self.save_checkpoint_if_due();
+            }
         }
     }
 
@@ -324,78 +333,6 @@ impl Replica {
     #[must_use]
     pub fn ledger(&self) -> &Ledger {
         &self.ledger
-    }
-
-    /// Whether so much of the log waits to be executed that the host should pass no more inputs:
-    /// they would only wait in memory. A replica that waits for sealed pages needs its inputs,
-    /// also while it executes what has queued up meanwhile.
-    #[must_use]
-    pub fn is_behind(&self) -> bool {
-        self.engine.unapplied_bytes() > self.config.limits.unexecuted_bytes_max
-            && !(self.sealed.blocks_execution() || self.sealed.has_backlog())
-    }
-
-    /// Whether little work is due: at most `bytes` of the log wait to be executed, no checkpoint is
-    /// near, and no state root over many changes is due.
-    #[must_use]
-    pub fn is_at_rest(&self, bytes: usize) -> bool {
-        let soon = self.now.map_or(TimeMs::default(), |now| now.wall.plus_ms(SOON_MS));
-        self.engine.unapplied_bytes() <= bytes
-            && !self.checkpoints.is_near()
-            && !self.reads.want_provable()
-            && !self.ledger.has_much_to_hash(soon)
-    }
-
-    /// Whether the next step executes a block, or signs one.
-    #[must_use]
-    pub fn is_about_to_execute(&self) -> bool {
-        let executes = self.unfinished_work.executes() && !self.sealed.blocks_execution();
-        self.effects.is_empty() && (self.is_header_unrecorded || executes)
-    }
-
-    /// Whether the next step looks for a state to send. That may copy the whole state.
-    #[must_use]
-    pub fn is_about_to_send_state(&self) -> bool {
-        self.effects.is_empty() && self.snapshot_queue.is_due()
-    }
-
-    /// Whether this replica leads, as far as it knows.
-    #[must_use]
-    pub fn is_leader(&self) -> bool {
-        self.engine.role().leads
-    }
-
-    /// The leader's validator number, if known.
-    #[must_use]
-    pub fn leader_hint(&self) -> Option<u16> {
-        self.engine
-            .role()
-            .leader
-            .filter(|leader| !self.resigning || *leader != self.config.validator)
-    }
-
-    #[must_use]
-    pub fn status(&self) -> ReplicaStatus {
-        let role = self.engine.role();
-        ReplicaStatus {
-            term: role.term,
-            leader: role.leader,
-            commit: self.engine.commit(),
-            leader_commit: self.engine.leader_commit(),
-            is_catching_up: self.engine.is_catching_up(),
-            applied: self.engine.last_applied().index,
-            height: self.ledger.header().height,
-            last_certified: self.votes.last_certified(),
-            log_first: self.engine.first_index(),
-            log_last: self.engine.last_index(),
-            pending_requests: self.pending.len(),
-            pending_bytes: self.pending.bytes(),
-            in_flight_blocks: self.in_flight.len(),
-            pending_reads: self.reads.len(),
-            recovering_lost_disk: self.recovering_lost_disk,
-            missing_sealed_pages: self.sealed.missing(),
-            lacks_sealed_pages: self.sealed.lacks_pages(),
-        }
     }
 
     pub(crate) fn emit(&mut self, effect: Effect) {

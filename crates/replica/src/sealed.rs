@@ -151,6 +151,11 @@ impl SealedWork {
         self.has_backlog
     }
 
+    /// Whether a received state is not durable yet.
+    pub const fn is_installing(&self) -> bool {
+        self.installing.is_some()
+    }
+
     pub const fn missing(&self) -> u64 {
         self.missing
     }

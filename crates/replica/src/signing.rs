@@ -11,6 +11,8 @@
 //! - The header is the first in a span of block time ([`SIGNED_SPAN_MS`]).
 //! - Its height is a multiple of [`SIGNED_HEIGHTS`].
 //!
+//! Under BFT every header of a block with batches is signed too, because their receipts need a proof.
+//!
 //! The last header before a chain becomes idle is signed a moment later ([`IDLE_MS`]). Any other
 //! header is signed when a peer has signed it, or when a reader needs a proof
 //! (`Replica::handle_certificate_wanted`).

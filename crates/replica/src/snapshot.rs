@@ -1,4 +1,5 @@
 //! Snapshots: whole states for followers that need entries which the leader's log no longer has.
+//! This is how Raft does it. For BFT, see [`crate::state_sync`].
 //!
 //! The engine decides when to send a snapshot and whether to install it. It sees only index and
 //! term; the state is sent beside the engine's announcement. The receiver restores the state and
@@ -31,7 +32,7 @@ use tributary_types::BlockHeight;
 
 use crate::effect::{Effect, Fatality, PeerError};
 use crate::engine::{LogPosition, RaftMessage};
-use crate::peer::{DISK_RECOVERY_INTERVAL_MS, PeerMessage, SnapshotMessage, SnapshotOffer};
+use crate::peer::{PeerMessage, SnapshotMessage, SnapshotOffer};
 use crate::replica::Replica;
 use crate::store::Checkpoint;
 
@@ -50,9 +51,6 @@ const PROOF_WAIT_MS: u64 = 20_000;
 const MISSED_PROOFS_MAX: u32 = 2;
 /// Most milliseconds for which it does so.
 const HOLD_BACK_MS_MAX: u64 = 5_000;
-/// Milliseconds after which a validator's report of a lost disk expires. Until it has recovered, it
-/// repeats the report.
-const LOST_DISK_REPORT_MS: u64 = 4 * DISK_RECOVERY_INTERVAL_MS;
 
 /// The followers that wait for a snapshot, and the state to send.
 #[derive(Debug, Default)]
@@ -257,25 +255,6 @@ impl Replica {
         self.emit(Effect::SendSnapshot { to, message: PeerMessage::Snapshot(message) });
     }
 
-    /// Whether a snapshot between this replica and `other` may be a forgery.
-    ///
-    /// A validator set tolerates only a limited number of faults, and a lost disk is one. If that
-    /// many of the remaining validators have lost their disks, both of these two are honest. A set
-    /// of two validators tolerates no fault, so there both are always honest. What `other` reports
-    /// of its own disk does not count.
-    fn may_be_dishonest(&self, other: u16) -> bool {
-        let validators = self.ledger.validators();
-        if !validators.is_member(other) || !validators.is_member(self.config.validator) {
-            return true;
-        }
-        let set = &validators.set;
-        let spare = set.keys().len().saturating_sub(set.quorum());
-        let is_lost =
-            |reported_ms: u64| self.now_ms() <= reported_ms.saturating_add(LOST_DISK_REPORT_MS);
-        let rest = self.lost_disks.iter().filter(|(validator, _)| **validator != other);
-        rest.filter(|(_, reported_ms)| is_lost(**reported_ms)).count() < spare
-    }
-
     /// Verifies a state, then passes its announcement to the engine.
     pub(crate) fn receive_snapshot(
         &mut self,
@@ -309,7 +288,7 @@ impl Replica {
         from: u16,
         offer: &SnapshotOffer,
     ) -> Result<Option<LogPosition>, PeerError> {
-        if !self.engine.admits_snapshot(from, &offer.raft)? {
+        if self.is_fetching_state() || !self.engine.admits_snapshot(from, &offer.raft)? {
             return Ok(None);
         }
         if self.sealed.has_backlog() && self.wanted_snapshot(&offer.raft)?.is_none() {
@@ -341,6 +320,11 @@ impl Replica {
         pages: Vec<Page>,
     ) -> Result<(), PeerError> {
         let (certificate, header) = (offer.votes(), offer.header);
+        if ledger.bft().is_some() {
+            self.want_state();
+            let reason = "BFT runs in it, so other validators must confirm it".to_owned();
+            return Err(PeerError::Snapshot { height: header.height, reason });
+        }
         self.check_later_validators(&ledger, certificate.as_ref())?;
         self.check_epochs_of(&ledger)?;
         let result = self.engine.receive_snapshot(offer.raft, ledger.validators());
@@ -363,11 +347,26 @@ impl Replica {
             self.stop(Fatality::SnapshotMissing { index: position.index });
             return;
         };
-        let VerifiedSnapshot { header, certificate, ledger, pages, .. } = verified_snapshot;
+        let VerifiedSnapshot { certificate, ledger, pages, .. } = verified_snapshot;
+        self.replace_ledger(ledger);
+        self.save_installed(position, pages, certificate);
+    }
+
+    pub(crate) fn replace_ledger(&mut self, ledger: Ledger) {
         let mut replaced = std::mem::replace(&mut self.ledger, ledger);
         // Loading all pages again could take so long that the replica needs the next snapshot.
         self.ledger.take_loaded_sealed(&mut replaced);
         self.streams.replaced = self.config.streams_snapshots.then_some(replaced);
+    }
+
+    /// Goes on from the ledger that has just replaced the old one, and saves its pages.
+    pub(crate) fn save_installed(
+        &mut self,
+        position: LogPosition,
+        pages: Vec<Page>,
+        certificate: Option<Certificate>,
+    ) {
+        let header = self.ledger.header().clone();
         self.follow_validators();
         if self.is_stopped() {
             return;

@@ -115,12 +115,16 @@ impl Replica {
     /// time, so under load the one for a snapshot might never get its turn.
     pub(crate) fn reserves_checkpoint(&self) -> bool {
         self.snapshot_queue.needs_provable_state() && self.streams_snapshots()
+            || self.is_state_requested()
     }
 
     /// Has the host save and keep the executed state. False while another checkpoint is being saved.
     pub(crate) fn keep_checkpoint(&mut self) -> bool {
         let index = self.engine.last_applied().index;
-        if self.streams.kept != Some(index) && !self.checkpoints.is_saving() {
+        if self.streams.kept != Some(index)
+            && !self.checkpoints.is_saving()
+            && self.engine.may_checkpoint()
+        {
             self.streams.kept = Some(index);
             self.emit(Effect::KeepCheckpoint { index });
             self.save_checkpoint();
@@ -204,28 +208,37 @@ impl Replica {
             return Ok(());
         };
         self.check_proof(from, &offer)?;
-        self.streams.fetches += 1;
-        self.emit(Effect::FetchSnapshot(Box::new(SnapshotFetch {
-            from,
-            index,
-            header: offer.header.clone(),
-            bytes_max: self.config.limits.snapshot_bytes_max,
-            number: self.streams.fetches,
-            genesis: Arc::clone(&self.genesis),
-            index_key: self.config.index_key(),
-        })));
+        self.fetch_pages(from, index, offer.header.clone());
         let (offer, reported_at_ms) = (Some(offer), self.now_ms());
         self.streams.incoming = Some(Incoming { from, index, offer, reported_at_ms });
         self.report_progress(from, SnapshotProgress { index, has_failed: false });
         Ok(())
     }
 
+    /// Has the host fetch a peer's checkpoint, instead of any that it fetches now.
+    pub(crate) fn fetch_pages(&mut self, from: u16, index: u64, header: Header) {
+        self.streams.incoming = None;
+        self.streams.fetches += 1;
+        self.emit(Effect::FetchSnapshot(Box::new(SnapshotFetch {
+            from,
+            index,
+            header,
+            bytes_max: self.config.limits.snapshot_bytes_max,
+            number: self.streams.fetches,
+            genesis: Arc::clone(&self.genesis),
+            index_key: self.config.index_key(),
+        })));
+    }
+
     /// Answers [`Effect::FetchSnapshot`]. The result of an earlier fetch than the last is ignored.
     ///
     /// # Errors
-    /// [`PeerError`] if the state did not come or is refused. The leader then offers another one.
+    /// [`PeerError`] if the state did not come or is refused. Another one follows then.
     pub fn handle_snapshot_fetched(&mut self, fetched: FetchedSnapshot) -> Result<(), PeerError> {
         let is_last = fetched.number == self.streams.fetches && !self.is_stopped();
+        if is_last && self.is_fetching_state() {
+            return self.take_fetched_state(fetched.state);
+        }
         let Some(incoming) = self.streams.incoming.as_mut().filter(|_| is_last) else {
             return Ok(());
         };
@@ -260,6 +273,7 @@ impl Replica {
     #[must_use]
     pub fn is_fetching_snapshot(&self) -> bool {
         self.streams.incoming.as_ref().is_some_and(|incoming| incoming.offer.is_some())
+            || self.is_fetching_state()
     }
 
     /// The state that a snapshot has replaced. Freeing a large one takes long, so the host should take
@@ -270,6 +284,8 @@ impl Replica {
 
     /// Ticks have passed.
     pub(crate) fn continue_streams(&mut self) {
+        self.note_state();
+        self.continue_state_fetch();
         self.send_due_offers();
         let now_ms = self.now_ms();
         let incoming = self.streams.incoming.take();

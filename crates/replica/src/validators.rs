@@ -9,7 +9,8 @@ use tributary_chain::Header;
 
 use crate::effect::{Effect, Now, PeerError};
 use crate::peer::{
-    CertifiedHeader, ClockNotice, DiskRecoveryRequest, HeaderVote, PeerMessage, ShutdownNotice,
+    CertifiedHeader, ClockNotice, DiskRecoveryReply, DiskRecoveryRequest, HeaderVote, KnownMembers,
+    PeerMessage, ShutdownNotice,
 };
 use crate::replica::Replica;
 use crate::signing::IDLE_MS;
@@ -23,7 +24,7 @@ impl Replica {
     /// authenticated.
     ///
     /// # Errors
-    /// [`PeerError`] if the message is refused. Nothing has changed then.
+    /// [`PeerError`] if the message is refused. It may still be reported as evidence.
     pub fn handle_peer(&mut self, from: u16, message: PeerMessage) -> Result<(), PeerError> {
         if self.is_stopped() {
             return Ok(());
@@ -46,20 +47,21 @@ impl Replica {
             PeerMessage::SnapshotRequest(request) => self.receive_snapshot_request(from, request),
             PeerMessage::ShutdownNotice(ShutdownNotice) => {
                 self.gone.insert(from);
+                if self.engine.is_bft() {
+                    self.engine.peer_ended(from);
+                }
             }
             PeerMessage::Certified(message) => self.receive_certificate(message)?,
             PeerMessage::DiskRecovery(request) => self.answer_disk_recovery(from, request),
-            PeerMessage::DiskRecoveryReply(reply) => self.engine.receive_disk_recovery_reply(
-                from,
-                reply,
-                None,
-                self.ledger.validators(),
-            )?,
+            PeerMessage::DiskRecoveryReply(reply) => self.receive_recovery(from, reply, None)?,
             PeerMessage::DiskRecoveryMembers((reply, members)) => {
-                let validators = self.ledger.validators();
-                self.engine.receive_disk_recovery_reply(from, reply, Some(members), validators)?
+                self.receive_recovery(from, reply, Some(members))?;
             }
             PeerMessage::Change(notice) => self.receive_change_notice(from, notice)?,
+            PeerMessage::Bft(message) => self.receive_bft(from, message)?,
+            PeerMessage::Forward(forwarded) => self.receive_forwarded(from, *forwarded)?,
+            PeerMessage::Standing(standing) => self.receive_standing(from, standing),
+            PeerMessage::StateSync(message) => self.receive_state_sync(from, message)?,
         }
         Ok(())
     }
@@ -67,6 +69,7 @@ impl Replica {
     /// A validator that has left is not heard. One that was added after this replica's state may
     /// lead by now, or may have lost its disk too, so it is heard as far as these take.
     fn hears(&mut self, from: u16, message: &PeerMessage) -> bool {
+        self.state_sync.hear(from, self.now_ms());
         let validators = self.ledger.validators();
         if from < validators.next_number {
             return !validators.has_left(from);
@@ -75,6 +78,8 @@ impl Replica {
         matches!(
             message,
             PeerMessage::Raft(_)
+                | PeerMessage::Bft(_)
+                | PeerMessage::StateSync(_)
                 | PeerMessage::Snapshot(_)
                 | PeerMessage::SnapshotOffer(_)
                 | PeerMessage::DiskRecovery(_)
@@ -113,8 +118,20 @@ impl Replica {
         if validators.is_member(from) {
             self.lost_disks.insert(from, self.now_ms());
         }
-        let message = self.engine.answer_disk_recovery(from, request, validators);
+        // Under BFT the sender learns of the switch from the engine's messages.
+        let Some(engine) = self.engine.raft_mut() else { return };
+        let message = engine.answer_disk_recovery(from, request, validators);
         self.emit(Effect::Send { to: from, message });
+    }
+
+    fn receive_recovery(
+        &mut self,
+        from: u16,
+        reply: DiskRecoveryReply,
+        members: Option<KnownMembers>,
+    ) -> Result<(), PeerError> {
+        let Some(engine) = self.engine.raft_mut() else { return Ok(()) };
+        engine.receive_disk_recovery_reply(from, reply, members, self.ledger.validators())
     }
 
     fn receive_vote(&mut self, from: u16, vote: &HeaderVote) -> Result<(), PeerError> {
@@ -133,6 +150,9 @@ impl Replica {
         // A lost header is certified too, and would look like this replica's divergence.
         if self.ledger.epochs().check(&message.header).is_err() {
             return Ok(());
+        }
+        for evidence in self.votes.double_signatures(&self.ledger, &message) {
+            self.emit(Effect::Evidence(Box::new(evidence)));
         }
         let height = message.header.height;
         let tallied = self
@@ -195,6 +215,7 @@ impl Replica {
                 self.emit(Effect::Send { to, message: PeerMessage::Clock(notice) });
             }
             self.send_change_notice();
+            self.send_standing();
         }
     }
 

@@ -9,6 +9,8 @@
 //! Only votes for recent heights are kept, from the last certified one on. Votes that come too
 //! early or too late are dropped. A [`crate::ClockNotice`] makes the peers send them again.
 
+mod evidence;
+
 use std::collections::BTreeMap;
 
 use tributary_chain::certificate::Vote;
@@ -240,6 +242,11 @@ impl Votes {
             true => 0,
             false => self.executed.get().saturating_sub(self.last_certified().get()),
         }
+    }
+
+    /// Whether the last header has no certificate, and was only installed.
+    pub fn needs_block_to_sign(&self) -> bool {
+        self.heights.get(&self.executed).is_some_and(|last| last.installed && !last.certified)
     }
 
     /// The last certified header with its certificate.

@@ -29,7 +29,7 @@ use super::compaction::SilentTicks;
 use super::disk_recovery::DiskRecovery;
 use super::handover::Offers;
 use super::leader_commit::{self, LeaderCommit, Progress};
-use super::log::{CommittedEntries, MemoryLog};
+use super::log::{MemoryLog, committed};
 use super::messages::add_outgoing;
 use super::sent_snapshots::SentSnapshots;
 use super::unpersisted::{Step, Unpersisted};
@@ -272,7 +272,7 @@ impl Engine {
         leader_commit::add_commit(&mut messages, self.commit());
         add_outgoing(&mut work.messages, messages, &self.offers);
         let write = self.stage_write(&mut ready, work);
-        work.committed = CommittedEntries::new(ready.take_committed_entries());
+        work.committed = ready.take_committed_entries().into_iter().map(committed).collect();
         work.reads = ready.take_read_states().into_iter().filter_map(read_state).collect();
         self.unpersisted.push(Step {
             number: ready.number(),

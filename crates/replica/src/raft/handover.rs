@@ -20,30 +20,18 @@ pub(super) struct Offers {
 impl Offers {
     pub(super) fn add_own(&self, message: &mut Message) {
         if message.msg_type == MessageType::MsgHeartbeatResponse {
-            message.index = number_of(self.own);
+            message.index = self.own.number().into();
         }
     }
 
     pub(super) fn note(&mut self, from: u16, message: &Message, now_ms: u64) {
         if message.msg_type == MessageType::MsgHeartbeatResponse {
-            let known = [Offer::Unknown, Offer::Accepts, Offer::Asks];
-            let offer = known.into_iter().find(|offer| number_of(*offer) == message.index);
-            self.followers.insert(from, (offer.unwrap_or(Offer::Declines), now_ms));
+            self.followers.insert(from, (Offer::of_number(message.index), now_ms));
         }
     }
 
     pub(super) fn forget_followers(&mut self) {
         self.followers.clear();
-    }
-}
-
-/// The number in a message. It never changes.
-const fn number_of(offer: Offer) -> u64 {
-    match offer {
-        Offer::Unknown => 0,
-        Offer::Declines => 1,
-        Offer::Accepts => 2,
-        Offer::Asks => 3,
     }
 }
 

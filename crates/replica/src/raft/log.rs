@@ -213,32 +213,14 @@ impl Storage for MemoryLog {
     }
 }
 
-/// The entries that one step of raft has committed, in their order.
-#[derive(Debug, Default)]
-pub(crate) struct CommittedEntries(std::vec::IntoIter<Entry>);
-
-impl CommittedEntries {
-    pub(super) fn new(entries: Vec<Entry>) -> Self {
-        Self(entries.into_iter())
+/// A committed entry as the replica gets it.
+pub(super) fn committed(entry: Entry) -> Result<Committed, Fatality> {
+    let (index, term) = (entry.index, entry.term);
+    if !holds_a_body(&entry) {
+        return Err(Fatality::UnknownEntry { index, kind: kind_of(entry.entry_type) });
     }
-
-    pub fn is_empty(&self) -> bool {
-        self.0.as_slice().is_empty()
-    }
-}
-
-impl Iterator for CommittedEntries {
-    type Item = Result<Committed, Fatality>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let entry = self.0.next()?;
-        let (index, term) = (entry.index, entry.term);
-        if !holds_a_body(&entry) {
-            return Some(Err(Fatality::UnknownEntry { index, kind: kind_of(entry.entry_type) }));
-        }
-        let body = Some(entry.data).filter(|data| !data.is_empty());
-        Some(Ok(Committed { position: LogPosition { index, term }, body }))
-    }
+    let body = Some(entry.data).filter(|data| !data.is_empty());
+    Ok(Committed { position: LogPosition { index, term }, body, root: None, decoded: None })
 }
 
 #[cfg(test)]
@@ -320,7 +302,7 @@ mod tests {
     fn committed_entries_are_bodies_or_empty_and_another_kind_is_fatal() {
         let other =
             Entry { entry_type: raft::eraftpb::EntryType::EntryConfChange, ..entry(3, 2, 5) };
-        let committed = CommittedEntries::new(vec![entry(1, 2, 0), entry(2, 2, 5), other]);
+        let committed = [entry(1, 2, 0), entry(2, 2, 5), other].into_iter().map(committed);
         let shown = |it: Committed| (it.position.index, it.body.map(|body| body.len()));
         let unknown = Fatality::UnknownEntry { index: 3, kind: 1 };
         let found: Vec<_> = committed.map(|entry| entry.map(shown)).collect();

@@ -30,4 +30,3 @@ mod voters;
 
 pub use codec::{CONTEXT_BYTES_MAX, ENTRIES_MAX, ENTRY_BYTES_MAX, RaftMessage, VOTERS_MAX};
 pub(crate) use engine::Engine;
-pub(crate) use log::CommittedEntries;

@@ -4,9 +4,13 @@ use tributary_chain::{Certificate, Header, ValidatorSet};
 use tributary_ledger::Ledger;
 
 use crate::effect::PeerError;
-use crate::peer::SnapshotOffer;
+use crate::peer::{DISK_RECOVERY_INTERVAL_MS, SnapshotOffer};
 use crate::recovery::check_replay;
 use crate::replica::Replica;
+
+/// Milliseconds after which a validator's report of a lost disk expires. Until it has recovered, it
+/// repeats the report.
+const LOST_DISK_REPORT_MS: u64 = 4 * DISK_RECOVERY_INTERVAL_MS;
 
 impl Replica {
     /// Refuses a state without a proof if its sender may be dishonest.
@@ -19,7 +23,26 @@ impl Replica {
         Err(PeerError::UnprovedSnapshot(header.height))
     }
 
-    pub(super) fn check_header(
+    /// Whether a snapshot between this replica and `other` may be a forgery.
+    ///
+    /// A validator set tolerates only a limited number of faults, and a lost disk is one. If that
+    /// many of the remaining validators have lost their disks, both of these two are honest. A set
+    /// of two validators tolerates no fault, so there both are always honest. What `other` reports
+    /// of its own disk does not count.
+    pub(super) fn may_be_dishonest(&self, other: u16) -> bool {
+        let validators = self.ledger.validators();
+        if !validators.is_member(other) || !validators.is_member(self.config.validator) {
+            return true;
+        }
+        let set = &validators.set;
+        let spare = set.keys().len().saturating_sub(set.quorum());
+        let is_lost =
+            |reported_ms: u64| self.now_ms() <= reported_ms.saturating_add(LOST_DISK_REPORT_MS);
+        let rest = self.lost_disks.iter().filter(|(validator, _)| **validator != other);
+        rest.filter(|(_, reported_ms)| is_lost(**reported_ms)).count() < spare
+    }
+
+    pub(crate) fn check_header(
         &self,
         header: &Header,
         certificate: Option<&Certificate>,
@@ -48,7 +71,7 @@ impl Replica {
     /// Only the restored state can show the signers of a header of a later set. Its successions, which
     /// the ledger has verified, must continue those that this replica knows: otherwise validators
     /// that have left could sign a state.
-    pub(super) fn check_later_validators(
+    pub(crate) fn check_later_validators(
         &self,
         restored: &Ledger,
         certificate: Option<&Certificate>,

@@ -14,6 +14,9 @@ impl Replica {
     pub fn handle_sealed_unavailable(&mut self) {
         let is_stuck =
             self.sealed.is_stalled() && !self.is_fetching_snapshot() && !self.is_stopped();
+        if is_stuck && self.engine.is_bft() {
+            return self.want_state();
+        }
         if let Some(to) = self.engine.role().leader.filter(|_| is_stuck && !self.is_leader()) {
             let request = SnapshotRequest { applied: self.engine.last_applied().index };
             self.emit(Effect::Send { to, message: PeerMessage::SnapshotRequest(request) });
@@ -50,7 +53,7 @@ impl Replica {
             return Err(PeerError::Snapshot { height: header.height, reason });
         }
         self.unfinished_work.skip(entries.len());
-        self.engine.applied(position.index);
+        self.engine.applied(position.index, &self.ledger);
         self.install(position);
         Ok(())
     }

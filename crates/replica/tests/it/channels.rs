@@ -17,19 +17,19 @@ use crate::fixture::{
 const DELIVERY_BYTES: usize = 100_000;
 
 /// The HF chain, executed without consensus. Its only validator signs.
-struct HfChain {
+pub struct HfChain {
     ledger: Ledger,
     genesis: Genesis,
 }
 
 impl HfChain {
-    fn new(genesis: &Genesis) -> Self {
+    pub fn new(genesis: &Genesis) -> Self {
         let ledger = Ledger::genesis(genesis, HF_CHAIN).unwrap();
         Self { ledger, genesis: genesis.clone() }
     }
 
     /// Executes a block that opens a merchant, and so sends a merchant notice.
-    fn open_merchant(&mut self, number: u64) {
+    pub fn open_merchant(&mut self, number: u64) {
         let open = OpenMerchant {
             account: merchant(number),
             name: merchant_name(number),
@@ -46,7 +46,7 @@ impl HfChain {
     }
 
     /// The delivery for the user chain with the messages after number `after`.
-    fn delivery(&self, after: u64) -> Delivery {
+    pub fn delivery(&self, after: u64) -> Delivery {
         let header = self.ledger.header().clone();
         let vote = Vote::sign(0, &validator_key(0), &header.hash(&self.genesis.hash()));
         let outgoing = self.ledger.outgoing(CHAIN, after, DELIVERY_BYTES).unwrap();

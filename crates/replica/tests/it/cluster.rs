@@ -7,16 +7,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tributary_chain::evidence::DoubleSignature;
 use tributary_chain::{Batch, Delivery};
 use tributary_ledger::{Genesis, Page};
 use tributary_replica::store::Checkpoint;
 use tributary_replica::{
-    Fatality, Replica, ReplicaConfig, Reply, RequestId, SealedJob, SnapshotFetch, StartError,
+    Fatality, PeerMessage, Replica, ReplicaConfig, Reply, RequestId, SealedJob, SnapshotFetch,
+    StartError,
 };
 use tributary_types::{BlockHeight, Hash, TimeMs};
 
 use crate::disk::Disk;
-use crate::fixture::{START, config, genesis, open_and_issue};
+use crate::fixture::{START, bft_config, bft_genesis, config, genesis, open_and_issue};
 
 /// The faults of the network.
 #[derive(Clone, Copy)]
@@ -26,6 +28,9 @@ pub struct Network {
     /// Lost messages of a thousand.
     pub loss_permille: u64,
 }
+
+/// Changes or drops a message from the first validator to the second.
+pub type Filter = Box<dyn FnMut(u16, u16, PeerMessage) -> Option<PeerMessage>>;
 
 pub enum Event {
     Tick,
@@ -51,6 +56,7 @@ pub struct Node {
     /// How long an external key takes.
     pub sign_ms: u64,
     pub is_key_usable: bool,
+    pub evidence: Vec<DoubleSignature>,
     pub fatality: Option<Fatality>,
     /// All certified header hashes, also from before a crash.
     pub certified: BTreeMap<BlockHeight, Hash>,
@@ -78,6 +84,9 @@ pub struct Cluster {
     pub refused_fetches: u32,
     /// If set, records every sent message: from, to, bytes.
     pub tap: Option<Vec<(u16, u16, Vec<u8>)>>,
+    pub filter: Option<Filter>,
+    /// The validators whose messages may be refused.
+    pub liars: BTreeSet<u16>,
     /// A running hash over all events.
     pub trace: u64,
 }
@@ -85,6 +94,10 @@ pub struct Cluster {
 impl Cluster {
     pub fn new(validators: u16, seed: u64) -> Self {
         Self::with_configs((0..validators).map(config).collect(), seed)
+    }
+
+    pub fn bft(validators: u16, seed: u64) -> Self {
+        Self::with_genesis(bft_genesis(validators), (0..validators).map(bft_config).collect(), seed)
     }
 
     pub fn with_configs(configs: Vec<ReplicaConfig>, seed: u64) -> Self {
@@ -110,6 +123,8 @@ impl Cluster {
             fetches: 0,
             refused_fetches: 0,
             tap: None,
+            filter: None,
+            liars: BTreeSet::new(),
             trace: 0,
         };
         configs.into_iter().for_each(|config| cluster.add_node(config));
@@ -129,6 +144,7 @@ impl Cluster {
             wall_skew_ms: 0,
             sign_ms: 30,
             is_key_usable: true,
+            evidence: Vec::new(),
             fatality: None,
             certified: BTreeMap::new(),
         });
@@ -248,6 +264,10 @@ impl Cluster {
 
     pub fn submit_batch(&mut self, validator: u16, batch: Batch) -> RequestId {
         self.request(validator, |replica, request| replica.handle_submit(request, batch))
+    }
+
+    pub fn watch(&mut self, validator: u16, batch: Batch) -> RequestId {
+        self.request(validator, |it, id| it.handle_watched_submit(id, batch, BlockHeight::new(0)))
     }
 
     pub fn deliver(&mut self, validator: u16, delivery: Delivery) -> RequestId {

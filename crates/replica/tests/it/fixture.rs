@@ -1,8 +1,9 @@
 //! A genesis, its keys, and batches to submit.
 
-use tributary_chain::Batch;
 use tributary_chain::operation::{Action, OpenAccount, Operation};
+use tributary_chain::{Batch, EngineKind};
 use tributary_ledger::Genesis;
+use tributary_ledger::rules_version::RULES_WITH_BFT;
 use tributary_replica::{Limits, ReplicaConfig};
 use tributary_types::payment::Payment;
 use tributary_types::{
@@ -35,6 +36,18 @@ pub fn genesis(validators: u16) -> Genesis {
     };
     let bank = tributary_testing::institution(BANK, "bank", bank_key().public());
     Genesis { created: START, ..tributary_testing::genesis(&[CHAIN], HF_CHAIN, keys, vec![bank]) }
+}
+
+/// The same, but the user chain begins under BFT.
+pub fn bft_genesis(validators: u16) -> Genesis {
+    let mut genesis = genesis(validators);
+    genesis.parameters.rules = RULES_WITH_BFT;
+    genesis.chains.iter_mut().find(|it| it.id == CHAIN).unwrap().engine = EngineKind::Bft;
+    genesis
+}
+
+pub fn bft_config(validator: u16) -> ReplicaConfig {
+    ReplicaConfig { streams_snapshots: true, election_ticks: 30, ..config(validator) }
 }
 
 pub fn config(validator: u16) -> ReplicaConfig {

@@ -53,8 +53,10 @@ impl Cluster {
             }
             Event::Arrive { from, bytes } => {
                 let message: PeerMessage = decode_exact(&bytes).unwrap();
+                let lies = self.liars.contains(&from);
                 self.act(validator, |replica| match replica.handle_peer(from, message) {
                     Err(PeerError::UnprovedSnapshot(_)) => {}
+                    Err(_) if lies => {}
                     result => result.unwrap(),
                 });
             }
@@ -152,6 +154,7 @@ impl Cluster {
                 }
                 Effect::LeaderChanged { term, .. } => self.note(term),
                 Effect::DiskRecovered => self.disk(validator).recovering_lost_disk = false,
+                Effect::Evidence(evidence) => self.node(validator).evidence.push(*evidence),
                 Effect::Fatal(fatality) => self.node(validator).fatality = Some(fatality),
             }
         }
@@ -194,7 +197,11 @@ impl Cluster {
     }
 
     fn send(&mut self, from: u16, to: u16, message: &PeerMessage) {
-        let bytes = message.to_bytes();
+        let bytes = match &mut self.filter {
+            Some(filter) => filter(from, to, message.clone()).map(|it| it.to_bytes()),
+            None => Some(message.to_bytes()),
+        };
+        let Some(bytes) = bytes else { return };
         if let Some(tap) = &mut self.tap {
             tap.push((from, to, bytes.clone()));
         }

@@ -35,22 +35,22 @@ fn upgraded(validators: u16, seed: u64, config: fn(u16) -> ReplicaConfig) -> Clu
     cluster
 }
 
-fn change(add: Option<u16>, remove: Option<u16>) -> Action {
+pub fn change(add: Option<u16>, remove: Option<u16>) -> Action {
     let add = add.map(|number| NewValidator { number, key: validator_key(number).public() });
     order(ValidatorOrder::Change(ValidatorChange { add, remove }))
 }
 
-const fn order(order: ValidatorOrder) -> Action {
+pub const fn order(order: ValidatorOrder) -> Action {
     Action::ChangeValidators(ChangeValidators { chain: CHAIN, order })
 }
 
 impl Cluster {
-    fn batch_of(&self, action: &Action) -> Batch {
+    pub fn batch_of(&self, action: &Action) -> Batch {
         let operation = Operation { id: id(self.next_request, START, 9), action: action.clone() };
         Batch::sign(&self.genesis.hash(), CHAIN, BANK, &bank_key(), vec![operation], vec![], vec![])
     }
 
-    fn operate(&mut self, action: &Action) -> OutcomeCode {
+    pub fn operate(&mut self, action: &Action) -> OutcomeCode {
         for _ in 0..50 {
             let Some(leader) = self.await_leader() else { continue };
             let request = self.submit_batch(leader, self.batch_of(action));
@@ -70,14 +70,14 @@ impl Cluster {
     }
 
     #[track_caller]
-    fn await_members(&mut self, numbers: &[u16]) {
+    pub fn await_members(&mut self, numbers: &[u16]) {
         self.run_until(&format!("the members are {numbers:?}"), |cluster| {
             let now = cluster.present();
             now.numbers == numbers && now.change.is_none()
         });
     }
 
-    fn replace(&mut self, old: u16, config: fn(u16) -> ReplicaConfig) {
+    pub fn replace(&mut self, old: u16, config: fn(u16) -> ReplicaConfig) {
         let Validators { mut numbers, next_number: new, .. } = self.present();
         assert_eq!(self.operate(&change(Some(new), Some(old))), OutcomeCode::Committed);
         self.add_node(config(new));
@@ -88,7 +88,7 @@ impl Cluster {
 
     /// Every live member has these customers, and a certificate of the present set.
     #[track_caller]
-    fn check_members_have(&mut self, customers: &[u64]) {
+    pub fn check_members_have(&mut self, customers: &[u64]) {
         let members = self.present().numbers;
         self.run_until("every member has all customers and a certificate", |cluster| {
             cluster.live().into_iter().filter(|it| members.contains(it)).all(|number| {

@@ -28,10 +28,14 @@ fn limits() -> Limits {
 
 /// Three replicas whose first keys are on disk, and their leader.
 fn with_keys_on_disk(limits: Limits, seed: u64) -> (Cluster, u16) {
+    with_keys_on_disks_of(3, limits, seed)
+}
+
+fn with_keys_on_disks_of(validators: u16, limits: Limits, seed: u64) -> (Cluster, u16) {
     let (keeps_sealed_on_disk, streams_snapshots) = (true, true);
     let of =
         |node| ReplicaConfig { limits, keeps_sealed_on_disk, streams_snapshots, ..config(node) };
-    let mut cluster = Cluster::with_configs((0..3).map(of).collect(), seed);
+    let mut cluster = Cluster::with_configs((0..validators).map(of).collect(), seed);
     cluster.commit(0);
     let limits = Some(TermLimits { keys_max: 1_024, ..TermLimits::default() });
     let action = Action::SetRules(SetRules { chain: CHAIN, version: 8, limits });
@@ -93,7 +97,7 @@ fn pass_blocks(cluster: &mut Cluster, count: u64) {
 }
 
 fn pass_to(cluster: &mut Cluster, minutes: i64) {
-    (0..3).for_each(|node| cluster.set_wall_skew_ms(node, minutes * 60_000));
+    cluster.validators().for_each(|node| cluster.set_wall_skew_ms(node, minutes * 60_000));
     cluster.run(1_000);
     pass_blocks(cluster, 9);
 }
@@ -270,15 +274,19 @@ fn dropped_pages_are_deleted_after_their_grace() {
 
 #[test]
 fn a_follower_skips_to_a_later_state_if_all_have_lost_a_page_that_is_dropped_by_now() {
-    for loses_a_disk in [false, true] {
+    for (validators, loses_a_disk) in [(3, false), (3, true), (4, false), (4, true)] {
         let limits = Limits { log_lag_bytes: 1 << 20, ..limits() };
-        let (mut cluster, leader) = with_keys_on_disk(limits, 8);
+        let (mut cluster, leader) = with_keys_on_disks_of(validators, limits, 8);
+        if validators == 4 {
+            cluster.switch_to_bft();
+        }
         let (waiting, other) = ((leader + 1) % 3, (leader + 2) % 3);
         cluster.crash(waiting);
         cluster.disk(waiting).is_sealed_slow = true;
         cluster.restart(waiting);
         pass_to(&mut cluster, 61);
-        (0..3).for_each(|node| cluster.disk(node).sealed.prune(LogId::Keys, u64::MAX, START));
+        (0..validators)
+            .for_each(|node| cluster.disk(node).sealed.prune(LogId::Keys, u64::MAX, START));
         cluster.disk(waiting).is_sealed_slow = false;
         if loses_a_disk {
             cluster.lose_disk(other);

@@ -1,0 +1,169 @@
+//! What a validator demands of a new body before it prevotes for it.
+//!
+//! A verdict only chooses this validator's prevote. A body that a quorum decides is executed in any
+//! case. No body is refused before all earlier blocks are executed, because they may have done the
+//! work that it omits. If a verdict stays open, the engine's timeout refuses the body.
+
+use tributary_chain::Body;
+use tributary_chain::epoch::EpochStep;
+use tributary_chain::succession::ValidatorStep;
+use tributary_ledger::check_body_limits;
+use tributary_types::TimeMs;
+
+use super::EMPTY_BLOCK_INTERVAL_MS;
+use crate::bft::{self, Candidate, Turn};
+use crate::clock::median;
+use crate::pending::BodySize;
+use crate::replica::Replica;
+
+/// Most milliseconds between the time of a new body and the median of the clocks that a validator hears.
+pub const TIME_TOLERANCE_MS: u64 = 2_000;
+/// With each round, a body may be older by this many milliseconds: the network may be that slow.
+const TOLERANCE_PER_ROUND_MS: u64 = 1_000;
+/// A demand may cross this many proposals on its way.
+const CROSSING_BLOCKS: u64 = 1;
+/// An honest proposer needs at most this many full blocks for all that one validator has forwarded.
+const FULL_BLOCKS_PER_VALIDATOR: u64 = 8;
+
+/// Why a body gets no prevote now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Objection {
+    /// It may become acceptable.
+    TooEarly,
+    Time,
+    Omission,
+    /// No honest proposer makes a body with this step or of this size.
+    Form,
+}
+
+const fn require(condition: bool, otherwise: Objection) -> Result<(), Objection> {
+    if condition { Ok(()) } else { Err(otherwise) }
+}
+
+impl Replica {
+    /// Returns whether the engine got a verdict.
+    pub(super) fn judge_next(&mut self) -> bool {
+        let Some(candidate) = self.engine.bft().and_then(bft::Engine::next_to_judge) else {
+            return false;
+        };
+        let (round, verdict) = (candidate.turn.round, self.judge(&candidate));
+        match verdict {
+            Ok(()) => {}
+            Err(_) if !self.has_executed_all() => return false,
+            Err(Objection::TooEarly) => return false,
+            Err(Objection::Time) => self.duties.counters.refused_for_time += 1,
+            Err(Objection::Omission) => self.duties.counters.refused_for_omission += 1,
+            Err(Objection::Form) => self.duties.counters.refused_for_step += 1,
+        }
+        if round > 0 {
+            self.note_failed_proposer();
+        }
+        self.engine.bft_mut().map(|engine| engine.judged(verdict.is_ok())).is_some()
+    }
+
+    fn judge(&self, candidate: &Candidate<'_>) -> Result<(), Objection> {
+        let (turn, body) = (candidate.turn, candidate.body);
+        let needs_state = body.step.is_some() || body.is_time_only();
+        require(!needs_state || self.has_executed_all(), Objection::TooEarly)?;
+        if self.awaits_epoch() {
+            return self.judge_epoch_start(turn, body);
+        }
+        let size = BodySize::of(body, candidate.bytes.len());
+        require(check_body_limits(body, candidate.bytes.len()).is_ok(), Objection::Form)?;
+        let mut clocks = body.clocks.clone();
+        clocks.retain(|report| self.ledger.validators().is_member(report.validator));
+        let time = median(&clocks);
+        self.judge_time(turn, time)?;
+        self.judge_step(turn, body)?;
+        if self.is_out_of_reach(time) {
+            return require(body.is_time_only(), Objection::Time);
+        }
+        if matches!(body.step, Some(ValidatorStep::Decide(_) | ValidatorStep::Switch(_))) {
+            return Ok(());
+        }
+        require(!self.omits_work(turn, body, size), Objection::Omission)?;
+        // Half of the proposer's interval, which may have executed the last block earlier.
+        let is_hasty = self.had_empty_block_within(EMPTY_BLOCK_INTERVAL_MS / 2);
+        require(!(is_hasty && self.is_needless(turn, body, time)), Objection::TooEarly)
+    }
+
+    fn judge_time(&self, turn: Turn, time: TimeMs) -> Result<(), Objection> {
+        let (present, _) = self.present().ok_or(Objection::TooEarly)?;
+        let age_ms_max = TIME_TOLERANCE_MS + u64::from(turn.round) * TOLERANCE_PER_ROUND_MS;
+        require(time <= present.plus_ms(TIME_TOLERANCE_MS), Objection::Time)?;
+        require(time.plus_ms(age_ms_max) >= present, Objection::Time)
+    }
+
+    /// Only a step with an effect is accepted, so steps cannot excuse a proposer for ever.
+    fn judge_step(&self, turn: Turn, body: &Body) -> Result<(), Objection> {
+        let (validators, is_first) = (self.ledger.validators(), turn.round == 0);
+        let fits = match &body.step {
+            None => is_first,
+            Some(ValidatorStep::Proposer(next)) => {
+                validators.is_member(next.proposer)
+                    && (next.proposer != turn.proposer) == is_first
+                    && Some(next.term) == self.term_after(turn)
+            }
+            Some(ValidatorStep::Decide(revision)) => {
+                require(self.ready_validators().is_some(), Objection::TooEarly)?;
+                is_first && !validators.is_decided && *revision == validators.revision
+            }
+            Some(ValidatorStep::Switch(succession)) => {
+                is_first
+                    && validators.is_decided
+                    && validators.next().is_some_and(|(next, _)| next == succession.next)
+                    && succession.verify(&self.cluster, self.config.chain, &validators.set).is_ok()
+            }
+            Some(ValidatorStep::Epoch(_) | ValidatorStep::StartBft(_)) => false,
+        };
+        require(fits, Objection::Form)
+    }
+
+    /// The ledger would also take the start that followed an earlier restore of the same backup. On the
+    /// HF chain its time gives it away. A user chain compares it with what the HF chain says now.
+    fn judge_epoch_start(&self, turn: Turn, body: &Body) -> Result<(), Objection> {
+        let Some(ValidatorStep::Epoch(EpochStep::Begin(start))) = &body.step else {
+            return Err(Objection::Form);
+        };
+        let is_alone = body.is_time_only() && body.clocks.is_empty();
+        require(is_alone && self.ledger.admit_epoch(start).is_ok(), Objection::Form)?;
+        if start.hf_block.is_none() {
+            return self.judge_time(turn, start.epochs.last().ok_or(Objection::Form)?.began);
+        }
+        let own = self.duties.epoch_start.as_ref().ok_or(Objection::TooEarly)?;
+        require(own.epochs == start.epochs, Objection::Form)
+    }
+
+    fn omits_work(&self, turn: Turn, body: &Body, size: BodySize) -> bool {
+        let (members, now_ms) = (self.ledger.validators().numbers.len() as u64, self.now_ms());
+        // Every member has failed at this height, so the fault is not the proposer's.
+        if u64::from(turn.round) >= members {
+            return false;
+        }
+        if turn.round == 0 && self.is_step_overdue() {
+            return true;
+        }
+        let wanted = self.duties.wanted_block.filter(|_| !body.is_time_only());
+        if wanted.is_some_and(|it| it.is_overdue(turn.height, CROSSING_BLOCKS, now_ms)) {
+            return true;
+        }
+        // A reader at the proposer may need this block. The next one must have the requests.
+        if body.is_time_only() && !self.follows_empty_block(turn.height) {
+            return false;
+        }
+        self.duties.pool.demanded().any(|(kept, demand)| {
+            let has_room = size.has_room(&kept.item, kept.bytes);
+            let blocks =
+                if has_room { CROSSING_BLOCKS } else { FULL_BLOCKS_PER_VALIDATOR * members };
+            demand.is_overdue(turn.height, blocks, now_ms) && kept.item.place_in(body).is_none()
+        })
+    }
+
+    /// Whether neither a request nor the ledger needs the block.
+    fn is_needless(&self, turn: Turn, body: &Body, time: TimeMs) -> bool {
+        turn.round == 0
+            && body.is_time_only()
+            && self.ledger.header().has_state_root()
+            && !self.is_ledger_due(0, time)
+    }
+}

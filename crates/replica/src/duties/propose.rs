@@ -1,0 +1,99 @@
+//! The proposer's next body under BFT. [`super::judge`] accepts every body that is chosen here.
+//!
+//! Requests are proposed as soon as the block before them is decided. Everything else depends on the
+//! state, so it waits until that block is executed.
+
+use tributary_chain::ClockReport;
+use tributary_chain::engine::ProposerTerm;
+use tributary_chain::succession::ValidatorStep;
+use tributary_types::TimeMs;
+
+use super::EMPTY_BLOCK_INTERVAL_MS;
+use crate::bft::{self, Turn};
+use crate::pending::{Gathered, InFlight, Item, Proposed};
+use crate::replica::Replica;
+
+impl Replica {
+    /// Returns whether it proposed.
+    pub(super) fn propose_in_turn(&mut self) -> bool {
+        let Some(turn) = self.engine.bft().and_then(bft::Engine::wants_body) else { return false };
+        let Some(Gathered { body, bytes, requests }) = self.next_body(turn) else { return false };
+        if turn.round > 0 {
+            self.note_failed_proposer();
+        }
+        let Some(root) = self.engine.bft_mut().and_then(|it| it.propose(bytes, &body)) else {
+            self.refuse_unproposed(&body, &requests);
+            return false;
+        };
+        let (place, proposed_ms) = (Proposed::ForHeight(turn.height, root), self.now_ms());
+        self.in_flight.push_back(InFlight { place, proposed_ms, body, requests });
+        true
+    }
+
+    fn next_body(&mut self, turn: Turn) -> Option<Gathered> {
+        let (present, clocks) = self.present()?;
+        let is_current = self.has_executed_all();
+        if self.awaits_epoch() {
+            return self.epoch_body(present).filter(|_| is_current);
+        }
+        if turn.round == 0
+            && let Some(step) = self.due_step()
+        {
+            return is_current.then(|| Gathered::without_requests(clocks, Some(step)));
+        }
+        let step = self.proposer_step(turn);
+        if step.is_some() && !is_current || step.is_none() && self.awaits_certificate() {
+            return None;
+        }
+        let waits = !self.pending.is_queue_empty() || self.unproposed(turn).next().is_some();
+        let is_empty = match waits {
+            // Requests and wanted blocks take turns, so that neither can keep the other waiting.
+            true => {
+                self.is_out_of_reach(present)
+                    || self.grants_wanted_block(turn) && !self.follows_empty_block(turn.height)
+            }
+            false => self.needs_empty_block(turn, present) || step.is_some(),
+        };
+        if is_empty {
+            return is_current.then(|| Gathered::without_requests(clocks, step));
+        }
+        waits.then(|| self.gather_with_watched(turn, clocks, step))
+    }
+
+    fn needs_empty_block(&self, turn: Turn, present: TimeMs) -> bool {
+        self.grants_wanted_block(turn) || self.is_ledger_due(0, present)
+    }
+
+    fn grants_wanted_block(&self, turn: Turn) -> bool {
+        let is_in_pace = turn.round > 0 || !self.had_empty_block_within(EMPTY_BLOCK_INTERVAL_MS);
+        self.reads.want_provable() || self.duties.wanted_block.is_some() && is_in_pace
+    }
+
+    /// The proposer of a later round stays. That of the first round may hand over.
+    fn proposer_step(&self, turn: Turn) -> Option<ValidatorStep> {
+        let proposer = if turn.round > 0 { turn.proposer } else { self.successor()? };
+        Some(ValidatorStep::Proposer(ProposerTerm { proposer, term: self.term_after(turn)? }))
+    }
+
+    /// The term that a change of the proposer in this turn begins.
+    pub(super) fn term_after(&self, turn: Turn) -> Option<u64> {
+        Some(self.ledger.bft()?.term.saturating_add(turn.round.max(1).into()))
+    }
+
+    /// The kept requests that no decided block of this proposer has, with their sizes in bytes.
+    fn unproposed(&self, turn: Turn) -> impl Iterator<Item = (&Item, usize)> {
+        self.duties.pool.unproposed(&self.in_flight, turn.height)
+    }
+
+    fn gather_with_watched(
+        &mut self,
+        turn: Turn,
+        clocks: Vec<ClockReport>,
+        step: Option<ValidatorStep>,
+    ) -> Gathered {
+        let watched = self.duties.pool.unproposed(&self.in_flight, turn.height);
+        // In every second block the oldest plain request comes first, so watched ones cannot starve it.
+        let plain_first = usize::from(turn.height.get().is_multiple_of(2));
+        self.pending.gather_with(clocks, step, plain_first, watched)
+    }
+}

@@ -1,0 +1,82 @@
+//! What a request puts into a block, and how much of it fits.
+
+use tributary_chain::body::{
+    BODY_BATCHES_MAX, BODY_BYTES_MAX, BODY_DELIVERIES_MAX, BODY_PAYMENTS_MAX,
+};
+use tributary_chain::{Batch, Body, Delivery};
+use tributary_types::{Encode as _, canonical_enum};
+
+/// What a request puts into a block.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Item {
+    Batch(Batch),
+    Delivery(Box<Delivery>),
+}
+canonical_enum!(Item, "request", { 1 => Batch(Batch), 2 => Delivery(Box<Delivery>) });
+
+impl Item {
+    pub(crate) fn bytes_in_body(&self) -> Vec<u8> {
+        match self {
+            Self::Batch(batch) => batch.to_bytes(),
+            Self::Delivery(delivery) => delivery.to_bytes(),
+        }
+    }
+
+    pub(super) fn outcomes(&self) -> usize {
+        match self {
+            Self::Batch(batch) => outcomes_of(batch),
+            Self::Delivery(_) => 0,
+        }
+    }
+
+    /// Its place among the batches or the deliveries of a body. A copy that differs at all does not count.
+    pub(crate) fn place_in(&self, body: &Body) -> Option<usize> {
+        match self {
+            Self::Batch(batch) => {
+                body.batches.iter().position(|it| it.signature == batch.signature && it == batch)
+            }
+            Self::Delivery(delivery) => body.deliveries.iter().position(|it| *it == **delivery),
+        }
+    }
+}
+
+fn outcomes_of(batch: &Batch) -> usize {
+    batch.operations.len() + batch.payments_and_legs()
+}
+
+/// How full a body is. A single item may exceed the limits.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct BodySize {
+    deliveries: usize,
+    batches: usize,
+    outcomes: usize,
+    bytes: usize,
+}
+
+impl BodySize {
+    pub fn of(body: &Body, bytes: usize) -> Self {
+        let outcomes = body.batches.iter().map(outcomes_of).sum();
+        Self { deliveries: body.deliveries.len(), batches: body.batches.len(), outcomes, bytes }
+    }
+
+    pub const fn items(self) -> usize {
+        self.deliveries + self.batches
+    }
+
+    pub fn add(&mut self, item: &Item, bytes: usize) {
+        match item {
+            Item::Batch(_) => self.batches += 1,
+            Item::Delivery(_) => self.deliveries += 1,
+        }
+        self.outcomes += item.outcomes();
+        self.bytes += bytes;
+    }
+
+    pub fn has_room(self, item: &Item, bytes: usize) -> bool {
+        let fits = self.outcomes + item.outcomes() <= BODY_PAYMENTS_MAX
+            && self.bytes + bytes <= BODY_BYTES_MAX
+            && self.deliveries < BODY_DELIVERIES_MAX
+            && self.batches < BODY_BATCHES_MAX;
+        self.items() == 0 || fits
+    }
+}

@@ -1,0 +1,187 @@
+//! Under BFT, a proposer that withholds work is replaced, and an honest one is not.
+
+use tributary_chain::Batch;
+use tributary_replica::bft::BftMessage;
+use tributary_replica::{
+    Forwarded, Item, PeerError, PeerMessage, Replica, Reply, RequestId, Standing,
+};
+use tributary_types::{BlockHeight, Signature};
+
+use crate::channels::HfChain;
+use crate::cluster::Cluster;
+use crate::fixture::{START, open_and_issue, pay};
+use crate::proposers::at_rest;
+
+impl Cluster {
+    pub fn all_but(&self, validator: u16) -> Vec<u16> {
+        self.validators().filter(|it| *it != validator).collect()
+    }
+
+    #[track_caller]
+    pub fn await_reply(&mut self, request: RequestId) -> Reply {
+        self.run_until("the request is answered", |it| it.replies.contains_key(&request));
+        self.replies[&request].clone()
+    }
+
+    /// The validator ignores what the others demand of it.
+    fn make_censor(&mut self, censor: u16) {
+        self.filter = Some(Box::new(move |_, to, message| {
+            let demands = matches!(message, PeerMessage::Forward(_) | PeerMessage::Standing(_));
+            (to != censor || !demands).then_some(message)
+        }));
+    }
+
+    /// Waits two seconds for the reply. A busy proposer makes other blocks meanwhile.
+    #[track_caller]
+    fn reply_despite(&mut self, proposer: u16, is_busy: bool, request: RequestId) -> Reply {
+        for number in 100..140 {
+            if is_busy {
+                self.submit(proposer, number);
+            }
+            self.run_while(50, |it| !it.replies.contains_key(&request));
+        }
+        self.replies.get(&request).cloned().unwrap_or_else(|| panic!("{}", self.describe()))
+    }
+}
+
+#[test]
+fn a_censored_batch_is_executed_by_the_next_proposer() {
+    for is_busy in [false, true] {
+        let (mut cluster, censor) = at_rest(4, 1);
+        cluster.make_censor(censor);
+        let (batch, others) = (open_and_issue(&cluster.genesis, 1, START), cluster.all_but(censor));
+        let requests: Vec<_> = others.iter().map(|it| cluster.watch(*it, batch.clone())).collect();
+        let reply = cluster.reply_despite(censor, is_busy, requests[0]);
+        assert!(matches!(reply, Reply::Receipts { .. }), "{reply:?}");
+        cluster.settle();
+        assert!(requests.iter().all(|request| cluster.replies[request] == reply));
+        assert_ne!(cluster.leader(), Some(censor));
+        let refused = cluster.replica(others[0]).bft_status().unwrap().refused_for_omission;
+        assert_eq!(refused > 0, is_busy);
+    }
+}
+
+#[test]
+fn a_spoiled_copy_does_not_answer_a_watched_batch() {
+    let (mut cluster, censor) = at_rest(4, 2);
+    cluster.make_censor(censor);
+    let batch = open_and_issue(&cluster.genesis, 1, START);
+    let requests: Vec<_> =
+        cluster.all_but(censor).iter().map(|it| cluster.watch(*it, batch.clone())).collect();
+    // The censor takes its own block as verified, so it diverges.
+    cluster.node(censor).genesis.created = START.plus_ms(1);
+    cluster.submit_batch(censor, Batch { operations: Vec::new(), ..batch });
+    let Reply::Receipts { receipts, .. } = cluster.await_reply(requests[0]) else { panic!() };
+    assert_eq!(receipts.len(), 2);
+}
+
+#[test]
+fn a_censored_delivery_is_executed() {
+    let (mut cluster, censor) = at_rest(4, 3);
+    cluster.make_censor(censor);
+    let mut hf = HfChain::new(&cluster.genesis);
+    hf.open_merchant(1);
+    let others = cluster.all_but(censor).into_iter();
+    let deliver = |to| cluster.request(to, |it, id| it.handle_watched_delivery(id, hf.delivery(0)));
+    let requests: Vec<_> = others.map(deliver).collect();
+    assert_eq!(cluster.reply_despite(censor, true, requests[0]), Reply::Delivered(Ok(1)));
+}
+
+#[test]
+fn one_validator_gets_a_later_block_time_from_a_censor() {
+    let (mut cluster, censor) = at_rest(4, 4);
+    cluster.make_censor(censor);
+    let (reader, after) = (cluster.all_but(censor)[0], cluster.wall());
+    cluster.run(100);
+    let request = cluster.read_after(reader, after);
+    assert_eq!(cluster.reply_despite(censor, false, request), Reply::ReadReady);
+    assert!(cluster.replica(reader).ledger().header().time > after);
+}
+
+#[test]
+fn a_proposer_that_withholds_a_settlement_is_replaced() {
+    let (mut cluster, liar) = at_rest(4, 5);
+    let mut hf = HfChain::new(&cluster.genesis);
+    hf.open_merchant(1);
+    cluster.deliver(liar, hf.delivery(0));
+    cluster.commit(1);
+    for customer in [0, 1] {
+        let paid = cluster.submit_batch(liar, pay(&cluster.genesis, customer, 1, 250, START));
+        cluster.await_reply(paid);
+    }
+    let unsettled = cluster.replica(liar).ledger().settlement_status();
+    cluster.filter = Some(Box::new(move |from, _, message| {
+        let proposes = matches!(message, PeerMessage::Bft(BftMessage::Proposal(_)));
+        (from != liar || !proposes).then_some(message)
+    }));
+    cluster.run(2_000);
+    assert_ne!(cluster.replica(liar).ledger().settlement_status(), unsettled);
+    assert_ne!(cluster.leader(), Some(liar));
+}
+
+#[test]
+fn copies_of_a_batch_execute_once_but_a_deliberate_repeat_executes_again() {
+    let (mut cluster, proposer) = at_rest(4, 6);
+    for (number, delay_ms) in (1..).zip([0, 5, 15, 30, 300]) {
+        let batch = open_and_issue(&cluster.genesis, number, START);
+        let plain = cluster.submit_batch(proposer, batch.clone());
+        cluster.run(delay_ms);
+        let copies: Vec<_> = (0..4).map(|it| cluster.watch(it, batch.clone())).collect();
+        let first = cluster.await_reply(plain);
+        copies.into_iter().for_each(|copy| assert_eq!(cluster.await_reply(copy), first));
+        cluster.run(400);
+        let (Reply::Receipts { height, .. }, before) = (first, cluster.height(0)) else { panic!() };
+        let repeat = cluster.request(0, |it, id| it.handle_watched_submit(id, batch, height));
+        let again = cluster.await_reply(repeat);
+        assert!(matches!(again, Reply::Receipts { height, .. } if height.get() > before));
+    }
+}
+
+#[test]
+fn a_backlog_of_watched_batches_deposes_no_honest_proposer() {
+    let (mut cluster, proposer) = at_rest(4, 7);
+    (cluster.network.delay_ms_min, cluster.network.delay_ms_max) = (60, 70);
+    let (mut requests, began_ms) = (Vec::new(), cluster.now_ms);
+    for number in 1..=500 {
+        let batch = open_and_issue(&cluster.genesis, number, START);
+        requests
+            .extend(cluster.all_but(proposer).iter().map(|it| cluster.watch(*it, batch.clone())));
+    }
+    for request in requests {
+        assert!(matches!(cluster.await_reply(request), Reply::Receipts { .. }));
+    }
+    assert!(cluster.now_ms > began_ms + tributary_replica::OVERDUE_MS);
+    assert_eq!(cluster.replica(0).bft_status().unwrap().failed_rounds, 0);
+}
+
+#[test]
+fn a_forged_batch_is_not_taken_from_a_validator() {
+    let (mut cluster, proposer) = at_rest(4, 8);
+    let (liar, height) = (cluster.all_but(proposer)[0], cluster.height(proposer));
+    let signature = Signature::from_bytes([7; 64]);
+    let item = Item::Batch(Batch { signature, ..open_and_issue(&cluster.genesis, 1, START) });
+    let forged =
+        PeerMessage::Forward(Box::new(Forwarded { executed: BlockHeight::new(height), item }));
+    let refused = Err(PeerError::Forwarded("its signature is wrong"));
+    cluster.act(proposer, |replica| assert_eq!(replica.handle_peer(liar, forged), refused));
+    cluster.run(500);
+    assert_eq!(cluster.height(proposer), height);
+}
+
+#[test]
+fn a_liar_that_keeps_asking_gets_ten_blocks_a_second_and_deposes_no_proposer() {
+    for tells_proposer in [true, false] {
+        let (mut cluster, proposer) = at_rest(4, 9);
+        let (liar, height) = (cluster.all_but(proposer)[0], cluster.height(proposer));
+        let standing = Standing { offer: 1, wants_block_after: Some(BlockHeight::new(u64::MAX)) };
+        let ask = |it: &mut Replica| it.handle_peer(liar, PeerMessage::Standing(standing)).unwrap();
+        for _ in 0..200 {
+            let told =
+                cluster.all_but(liar).into_iter().filter(|it| tells_proposer || *it != proposer);
+            told.for_each(|to| cluster.act(to, ask));
+            cluster.run(10);
+        }
+        assert!((1..=20).contains(&(cluster.height(proposer) - height)), "{}", cluster.describe());
+        assert_eq!(cluster.replica(0).bft_status().unwrap().failed_rounds, 0);
+    }
+}
