@@ -20,6 +20,7 @@ use super::choices::Choices;
 use super::clearing::Clearing;
 use super::current_rules::CurrentRules;
 use super::difference::Difference;
+use super::engine::Engine;
 use super::growth::{Item, Plan, Question, Shape};
 use super::holder::{Account, Merchant, Proxy};
 use super::ids::{Content, Ids};
@@ -131,7 +132,7 @@ impl Chain {
             current: CurrentRules::new(version),
             terms: TermsState::default(),
             registry: Registry::default(),
-            validators: Validators::new(validators),
+            validators: Validators::new(validators, Engine::first(&rules, id)),
             shape: Shape::new(rules.routes.clone(), added.is_some()),
             plan: Plan::default(),
             governance: Governance::default(),

@@ -11,12 +11,15 @@ mod terms;
 use tributary_chain::channel::DELIVERY_BYTES_MAX;
 use tributary_chain::{AccountStatus, Body, Header};
 use tributary_ledger::merchant::MerchantChain;
-use tributary_ledger::{BlockOutcomes, ChannelStatus, Genesis, Ledger, MerchantView, ProxyView};
+use tributary_ledger::{
+    BftState, BlockOutcomes, ChannelStatus, EngineState, Genesis, Ledger, MerchantView, ProxyView,
+};
 use tributary_types::{AccountId, Amount, AssetId, Position, PublicKey};
 
 use super::chain::Chain;
 use super::choices::Choices;
 use super::difference::expect;
+use super::engine::Engine;
 use super::holder::{Account, Merchant, Proxy};
 use super::signers::Keys;
 use super::{Difference, Model, Rules};
@@ -29,6 +32,7 @@ impl From<&Genesis> for Rules {
             first_version: parameters.rules,
             cluster: genesis.hash(),
             created: genesis.created,
+            bft_chains: ids.clone().filter(|id| !genesis.first_engine(*id).is_raft()).collect(),
             chains: ids.filter_map(|id| Some((id, genesis.validator_set(id)?))).collect(),
             hf_chain: genesis.hf_chain(),
             assets: genesis.assets.clone(),
@@ -40,6 +44,18 @@ impl From<&Genesis> for Rules {
             time_step_ms_max: parameters.time_step_ms_max,
             statements_unacknowledged_max: parameters.statements_unacknowledged_max,
             waiting_refunds_max: parameters.waiting_refunds_max,
+        }
+    }
+}
+
+impl From<EngineState> for Engine {
+    fn from(state: EngineState) -> Self {
+        match state {
+            EngineState::Raft => Self::Raft,
+            EngineState::BftOrdered => Self::Ordered,
+            EngineState::Bft(BftState { since, proposer, term, .. }) => {
+                Self::Bft { since, proposer, term }
+            }
         }
     }
 }
@@ -110,6 +126,7 @@ impl Model {
         };
         expect(here, "the height", &chain.block.height, &ledger.header().height)?;
         expect(here, "the block time", &chain.block.time, &ledger.header().time)?;
+        expect(here, "the engine", &chain.validators.engine, &ledger.engine().into())?;
         chain.compare_registry(ledger)?;
         chain.compare_charter(ledger)?;
         chain.compare_clearing(ledger)?;

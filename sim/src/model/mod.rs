@@ -25,6 +25,7 @@ mod clearing;
 pub mod compare;
 mod current_rules;
 mod difference;
+mod engine;
 mod growth;
 pub mod holder;
 pub mod ids;

@@ -7,6 +7,7 @@ use tributary_chain::operation::{
     Action, FloatPolicy, OpenMerchant, RegistryChange, SetFloat, SetStatus,
 };
 use tributary_chain::placement::PlaceAccount;
+use tributary_chain::succession::ValidatorOrder;
 use tributary_chain::{AccountStatus, Message};
 use tributary_types::{AccountClass, AccountId, InstitutionId, OutcomeCode, Position};
 
@@ -53,6 +54,11 @@ impl Chain {
             (Action::ChangeShape(change), true) => {
                 check_right(has_right)?;
                 self.change_shape(change)
+            }
+            (Action::ChangeValidators(it), _)
+                if matches!(it.order, ValidatorOrder::Engine(_)) && !self.version().has_engines =>
+            {
+                Err(OutcomeCode::Malformed.into())
             }
             (Action::ChangeValidators(order), _) if order.chain == self.id => {
                 check_right(has_right)?;

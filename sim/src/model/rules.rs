@@ -62,6 +62,8 @@ pub struct Version {
     pub(super) has_signers: bool,
     /// Payments between institutions are counted.
     pub(super) has_clearing: bool,
+    /// The chain can switch to BFT.
+    pub(super) has_engines: bool,
 }
 
 impl Version {
@@ -83,6 +85,7 @@ impl Version {
             has_charters: number >= 8,
             has_signers: number >= 8,
             has_clearing: number >= 8,
+            has_engines: number >= 8,
         }
     }
 }
@@ -97,6 +100,8 @@ pub struct Rules {
     /// Block time of every chain at height 0.
     pub created: TimeMs,
     pub chains: BTreeMap<ChainId, ValidatorSet>,
+    /// The chains that begin with BFT.
+    pub bft_chains: Vec<ChainId>,
     pub hf_chain: ChainId,
     pub assets: Vec<AssetEntry>,
     pub institutions: Vec<InstitutionEntry>,

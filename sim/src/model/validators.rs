@@ -8,6 +8,7 @@ use tributary_types::{ChainId, Hash, OutcomeCode, PublicKey};
 
 use super::chain::{Chain, Refused};
 use super::channel::is_signed_by_quorum;
+use super::engine::Engine;
 
 #[derive(Debug, Clone)]
 pub(super) struct Validators {
@@ -20,19 +21,23 @@ pub(super) struct Validators {
     revision: u64,
     change: Option<ValidatorChange>,
     is_decided: bool,
+    pub(super) engine: Engine,
 }
 
 impl Validators {
-    pub(super) fn new(first: ValidatorSet) -> Self {
+    pub(super) fn new(first: ValidatorSet, engine: Engine) -> Self {
         let members: BTreeMap<_, _> = (0..).zip(first.keys().iter().copied()).collect();
         let next_number = members.keys().last().map_or(0, |last| last + 1);
         let (revision, change, is_decided) = Default::default();
-        Self { members, sets: vec![first], next_number, revision, change, is_decided }
+        Self { members, sets: vec![first], next_number, revision, change, is_decided, engine }
     }
 
     pub(super) fn order(&mut self, order: ValidatorOrder) -> Result<(), Refused> {
         let joining = self.change.and_then(|it| it.add).map(|new| new.number);
         match order {
+            ValidatorOrder::Engine(wanted) => {
+                return self.engine.order(wanted, self.members.len() == 4 && self.change.is_none());
+            }
             ValidatorOrder::Abort(number) => {
                 if joining != Some(number) && self.change.and_then(|it| it.remove) != Some(number) {
                     return Ok(());
@@ -78,8 +83,10 @@ impl Validators {
             return Err(OutcomeCode::WeakKey);
         }
         let has_key = |key| self.members.values().any(|known| *known == key);
-        let is_last = self.members.len() == 1 && add.is_none();
+        let fewest = if self.engine == Engine::Raft { 1 } else { 4 };
+        let is_last = self.members.len() == fewest && add.is_none();
         let conflicts = self.change.is_some()
+            || self.engine == Engine::Ordered
             || add.is_some_and(|new| new.number != self.next_number || has_key(new.key))
             || remove.is_some_and(|number| is_last || !self.members.contains_key(&number));
         if conflicts { Err(OutcomeCode::RegistryConflict) } else { Ok(()) }
@@ -90,6 +97,7 @@ impl Chain {
     /// A step that does not fit has no effect. A replacement adds first, and removes afterwards.
     pub(super) fn take_step(&mut self, step: &ValidatorStep) {
         let own = &mut self.validators;
+        own.engine.take_step(step, &own.members, self.block.height);
         let (Some(change), Some(present)) = (own.change, own.sets.last()) else { return };
         let mut next = own.members.clone();
         match change.add {
@@ -106,6 +114,7 @@ impl Chain {
                 let remove = change.remove.filter(|_| change.add.is_some());
                 own.change = remove.map(|_| ValidatorChange { add: None, remove });
                 own.members = next;
+                own.engine.follow_members(&own.members);
                 own.sets.push(succession.next.clone());
             }
             _ => return,
