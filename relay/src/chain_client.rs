@@ -24,6 +24,7 @@ use tributary_wire::{decode, encode};
 const ATTEMPT_MS_MAX: u64 = 4_000;
 /// How long a request to the leader is retried, in ms: longer than an election takes.
 const LEADER_TIMEOUT_MS: u64 = 10_000;
+const OVERLOAD_PAUSE_MS_MAX: u64 = 100;
 
 /// What errors say of a chain without an answer.
 pub const SILENT: &str = "does not answer";
@@ -130,7 +131,7 @@ impl ChainClient {
                             return Err(AskError::Refused { chain: self.chain, error });
                         }
                         NodeError::Overloaded { retry_after_ms } => {
-                            (next, hint_ms) = (turn, *retry_after_ms);
+                            hint_ms = OVERLOAD_PAUSE_MS_MAX.min(*retry_after_ms);
                         }
                         NodeError::NotLeader { leader, .. } => {
                             next = leader.and_then(|leader| self.turn_of(leader)).unwrap_or(next);
@@ -148,7 +149,9 @@ impl ChainClient {
                 }
                 Err(reason) => reason,
             };
-            turn = next;
+            // No replica is asked twice in a row, or a liar could keep the relay to itself.
+            let is_same = next == turn % self.links.borrow().len().max(1);
+            turn = if is_same { turn + 1 } else { next };
             if Instant::now() >= deadline {
                 return Err(AskError::Silent { chain: self.chain, last });
             }

@@ -11,9 +11,10 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep};
 use tributary_chain::Delivery;
-use tributary_decisions::relay::cursor::Cursor;
+use tributary_decisions::relay::cursor::{Cursor, SlowSource};
 use tributary_decisions::relay::verify::{Verdict, Verifier};
 use tributary_ledger::ChannelStatus;
+use tributary_service::wall_clock;
 use tributary_transport::Backoff;
 use tributary_types::ChainId;
 use tributary_wire::node::{NodeReply, NodeRequest};
@@ -69,10 +70,11 @@ impl ChannelRelay {
     ) -> Result<Infallible, String> {
         let mut destination_turn = *source_turn;
         let mut cursor = self.read_cursor(Some(destination_turn)).await?;
+        let mut slow_source = SlowSource::default();
         let mut leader_checked = Instant::now();
         loop {
             let offered = self.outgoing(cursor, *source_turn).await?;
-            if offered.is_none() {
+            if offered.as_ref().is_none_or(|it| slow_source.handle_delivery(it, wall_clock())) {
                 // Another replica of the source may have more.
                 *source_turn = source_turn.wrapping_add(1);
             }

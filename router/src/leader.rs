@@ -11,6 +11,8 @@
 //!   [`SEARCH_INTERVAL_MS`].
 //! - A leader that stops answering stays known until another replica says that it leads, its
 //!   connection is lost, or [`SILENCE_MS_MAX`] has passed.
+//! - All that holds while the leader is believed. Otherwise the leader is the one that enough validators
+//!   name, whatever it says itself.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -20,11 +22,12 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
+use tributary_decisions::reads::chain_trust::ChainTrust;
 use tributary_transport::PeerLink;
 use tributary_wire::query::{Answer, AnswerValue};
 
 use crate::chain_client::ChainClient;
-use crate::metric;
+use crate::{metric, trust};
 
 /// Pause between two status requests to a replica while no leader answers, in ms.
 const SEARCH_INTERVAL_MS: u64 = 25;
@@ -44,6 +47,7 @@ pub async fn follow(chain: Arc<ChainClient>) -> Infallible {
         let mut pollers = JoinSet::new();
         for validator in replicas.borrow_and_update().keys().copied() {
             let (chain, last_contact) = (Arc::clone(&chain), Arc::clone(&last_contact));
+            pollers.spawn(trust::follow(Arc::clone(&chain), validator));
             pollers.spawn(StatusPoller { chain, validator, last_contact }.run());
         }
         // The pollers run until the replicas change. If one panics, this task panics too.
@@ -80,7 +84,16 @@ impl StatusPoller {
         loop {
             let asked = Instant::now();
             let answer = self.chain.status(self.validator).await;
-            if let Some(term) = answer.as_ref().and_then(leader_term) {
+            if let Some(Answer { value: AnswerValue::Status(status), .. }) = &answer {
+                self.chain
+                    .report(|it| it.handle_status(self.validator, status.leader, status.term));
+            }
+            if self.chain.trust() != ChainTrust::Leader {
+                if self.is_known_leader() && answer.as_ref().and_then(leader_term).is_some() {
+                    self.last_contact.lock().unwrap_or_else(PoisonError::into_inner).at =
+                        Instant::now();
+                }
+            } else if let Some(term) = answer.as_ref().and_then(leader_term) {
                 silent_since = None;
                 self.confirm_leader(term);
             } else if self.is_known_leader() {
@@ -121,7 +134,7 @@ impl StatusPoller {
     }
 }
 
-fn set_leader(chain: &ChainClient, leader: Option<u16>) {
+pub(crate) fn set_leader(chain: &ChainClient, leader: Option<u16>) {
     if chain.leader() != leader {
         let (id, replicas) = (chain.id(), chain.replicas());
         match leader.and_then(|leader| replicas.borrow().get(&leader).map(PeerLink::name)) {

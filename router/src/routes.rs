@@ -80,6 +80,10 @@ impl Routes {
         Self { genesis, in_use, reported_version: watch::Sender::new(version) }
     }
 
+    pub(crate) const fn genesis(&self) -> &Genesis {
+        &self.genesis
+    }
+
     /// Whether payments can depend on this chain. A chain that only joins is not needed.
     pub fn needs(&self, chain: ChainId) -> bool {
         self.genesis.chain(chain).is_some()

@@ -62,6 +62,7 @@ pub mod trust;
 mod unix_sockets;
 mod validity;
 mod verifier;
+pub mod witnesses;
 
 /// What the fuzz targets use. It may change at any time.
 #[doc(hidden)]

@@ -1,5 +1,6 @@
 //! Reads accounts and merchants.
 
+use tributary_ledger::proof::ProvedLeaf;
 use tributary_ledger::{AccountView, MerchantView, ProxyView};
 use tributary_types::{AccountId, ChainId};
 use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query};
@@ -39,6 +40,13 @@ impl Client {
             client.read_unless_placed(client.chain_of(account), Query::Account(account)).await
         });
         match read.await? {
+            Ok(Answer { value: AnswerValue::Account(Some(_)), .. }) if self.checks_proofs => {
+                let view = self.verified_row(account, |row| match row {
+                    ProvedLeaf::Account(row) => Some(row.view()),
+                    _ => None,
+                });
+                view.await.map(Ok)
+            }
             Ok(Answer { chain, height, time, value: AnswerValue::Account(value) }) => {
                 Ok(Ok(AsOf { chain, height, time, value }.transpose()))
             }
@@ -55,6 +63,13 @@ impl Client {
         &self,
         account: AccountId,
     ) -> Result<Option<AsOf<MerchantView>>, AskError> {
+        if self.checks_proofs {
+            let view = self.verified_row(account, |row| match row {
+                ProvedLeaf::Merchant(row) => Some(row.view()),
+                _ => None,
+            });
+            return view.await;
+        }
         let query = Query::Merchant(account);
         let answer =
             self.read_as(self.chain_of(account), query, "a merchant", |value| match value {

@@ -4,11 +4,13 @@
 use tributary_chain::Header;
 use tributary_chain::succession::Succession;
 use tributary_ledger::genesis::Genesis;
-use tributary_ledger::proof::{BlockProof, OutcomeProof, ProofError, ShapeProof, StateProof};
+use tributary_ledger::proof::{
+    BlockProof, OutcomeProof, ProofError, ProvedLeaf, ShapeProof, StateProof,
+};
 use tributary_types::{AccountId, ChainId, PaymentId};
 use tributary_wire::query::{AnswerValue, Query};
 
-use crate::connect::client::Client;
+use crate::connect::client::{AsOf, Client};
 use crate::errors::AskError;
 
 /// # Proofs
@@ -77,6 +79,22 @@ impl Client {
             Ok(Some(proof))
         })
         .await
+    }
+
+    /// The view of a row whose proof holds against the genesis. Height and time are the proved ones.
+    /// The proof cannot show that there is no later block.
+    pub(crate) async fn verified_row<T>(
+        &self,
+        account: AccountId,
+        view: fn(ProvedLeaf) -> Option<T>,
+    ) -> Result<Option<AsOf<T>>, AskError> {
+        // Boxed, so that the futures of all reads without this check stay small.
+        let Some(proof) = Box::pin(self.prove_balance(account)).await? else { return Ok(None) };
+        if proof.verify(self.genesis()).is_err() {
+            return Err(AskError::OtherAnswer { asked: "a valid proof of the balance" });
+        }
+        let Header { chain, height, time, .. } = proof.header;
+        Ok(view(proof.leaf).map(|value| AsOf { chain, height, time, value }))
     }
 
     /// Adds what leads from the genesis to the validators that signed the block.

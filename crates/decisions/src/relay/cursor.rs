@@ -69,6 +69,28 @@ impl OldestUndelivered {
     }
 }
 
+/// Notices a replica of the source that draws a channel out. Its deliveries are genuine, and each
+/// comes just in time, but they are old or short.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct SlowSource {
+    late_since: Option<TimeMs>,
+}
+
+impl SlowSource {
+    /// A delivery is late if its first message is older, or if it leaves out messages of its header.
+    const AGE_MS_MAX: u64 = 1_000;
+    /// An honest replica with a backlog is late too, and the next one may be down.
+    const LATE_MS_MAX: u64 = 10_000;
+
+    /// Returns whether to ask the next replica from now on.
+    pub fn handle_delivery(&mut self, delivery: &Delivery, now: TimeMs) -> bool {
+        let is_late = now.since_ms(sent_at(delivery)) > Self::AGE_MS_MAX
+            || delivery.last_sequence() < delivery.leaf.sent_sequence;
+        self.late_since = is_late.then(|| self.late_since.unwrap_or(now));
+        self.late_since.take_if(|since| now.since_ms(*since) >= Self::LATE_MS_MAX).is_some()
+    }
+}
+
 /// When the first message of a delivery was sent. Only statements contain their time. For other
 /// messages this is the time of the delivery's header.
 fn sent_at(delivery: &Delivery) -> TimeMs {
@@ -88,6 +110,22 @@ mod tests {
     fn sample(after: u64, sent: u128) -> Delivery {
         let outbox = outbox((1..=sent).map(message));
         delivery(&outbox, after, usize::MAX, &set(0, &keys(1)), &keys(1))
+    }
+
+    #[test]
+    fn a_source_is_left_once_its_deliveries_have_been_late_for_long() {
+        let outbox = outbox((1..=3).map(message));
+        let short = delivery(&outbox, 0, 1, &set(0, &keys(1)), &keys(1));
+        let leaves = |mut offered: Delivery, age_ms| {
+            let mut source = SlowSource::default();
+            [0, 9_000, 10_000, 11_000].map(|at| {
+                offered.header.time = TimeMs::new(at);
+                source.handle_delivery(&offered, TimeMs::new(at + age_ms))
+            })
+        };
+        assert_eq!(leaves(sample(0, 3), 10), [false; 4]);
+        assert_eq!(leaves(sample(0, 3), 1_500), [false, false, true, false]);
+        assert_eq!(leaves(short, 10), [false, false, true, false]);
     }
 
     #[test]

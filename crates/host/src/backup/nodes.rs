@@ -1,4 +1,7 @@
 //! Asks a chain's nodes in turn, until one gives an answer that holds.
+//!
+//! Under the Byzantine-tolerant engine f + 1 validators must confirm the answer to a query. One alone
+//! could name an old block as the newest, or hide a chain or an epoch.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,6 +12,7 @@ use tributary_chain::succession::Succession;
 use tributary_ledger::proof::BlockProof;
 use tributary_ledger::{EpochsView, Genesis, ShapeProof};
 use tributary_service::Topology;
+use tributary_transport::witnesses::confirm_unless_raft;
 use tributary_transport::{Endpoint, NodeLinks, PeerLink, RequestError};
 use tributary_types::{BlockHeight, ChainId, Hash};
 use tributary_wire::node::{ArchivedBlock, NodeError, NodeReply, NodeRequest};
@@ -21,18 +25,21 @@ use crate::archive::verify::{ChainRules, ValidatorSets};
 const ANSWER_WAIT: Duration = Duration::from_secs(8);
 /// Enough for an election, and for a node that hangs.
 const ASK_LIMIT: Duration = Duration::from_secs(20);
+/// After a slower reply with blocks the next node is asked, so that none can draw a backup out.
+const SLOW_REPLY: Duration = Duration::from_secs(2);
 const ROUND_PAUSE: Duration = Duration::from_millis(100);
 const WRONG_KIND: &str = "its reply is of another kind";
 const TOO_OLD: &str = "its program is too old for backups";
 
 pub struct Nodes<'a> {
+    genesis: &'a Genesis,
     topology: &'a Topology,
     links: NodeLinks,
     /// The place of the node that answered last, for queries and for blocks.
     turns: BTreeMap<(ChainId, bool), usize>,
 }
 
-/// A chain as its leader sees it.
+/// The newest state of a chain.
 pub struct Head {
     /// Every payment that was acknowledged before the question is at or below it.
     pub height: BlockHeight,
@@ -41,8 +48,8 @@ pub struct Head {
 }
 
 impl<'a> Nodes<'a> {
-    pub fn new(topology: &'a Topology, endpoint: Endpoint) -> Self {
-        Self { topology, links: NodeLinks::new(endpoint), turns: BTreeMap::new() }
+    pub fn new(genesis: &'a Genesis, topology: &'a Topology, endpoint: Endpoint) -> Self {
+        Self { genesis, topology, links: NodeLinks::new(endpoint), turns: BTreeMap::new() }
     }
 
     pub async fn head(&mut self, genesis: &Genesis, chain: ChainId) -> Result<Head, BackupError> {
@@ -174,17 +181,38 @@ impl<'a> Nodes<'a> {
         if nodes.is_empty() {
             return unavailable("topology.toml has no node of it: get the newest file".into());
         }
+        while let NodeRequest::Query { query, .. } = request {
+            let links =
+                nodes.iter().map(|(number, it)| (*number, self.links.to(&it.name, it.address)));
+            let read =
+                confirm_unless_raft(links.collect(), self.genesis, chain, query.clone(), deadline);
+            let accepted = match read.await {
+                Ok(None) => break,
+                Ok(Some(answer)) => accept(Some(NodeReply::Answer(answer))),
+                Err(error) => Err(error.to_string()),
+            };
+            match accepted {
+                Ok(found) => return Ok(found),
+                Err(reason) if Instant::now() + SLOW_REPLY >= deadline => {
+                    return unavailable(reason);
+                }
+                Err(_) => sleep(ROUND_PAUSE).await,
+            }
+        }
         let is_for_blocks = matches!(request, NodeRequest::Blocks { .. });
         let turn = self.turns.entry((chain, is_for_blocks)).or_default();
         loop {
             let mut reasons = Vec::new();
             for _ in 0..nodes.len() {
-                let (_, node) = nodes[*turn % nodes.len()];
+                let ((_, node), asked) = (nodes[*turn % nodes.len()], Instant::now());
                 match ask_one(&self.links.to(&node.name, node.address), request)
                     .await
                     .and_then(&accept)
                 {
-                    Ok(found) => return Ok(found),
+                    Ok(found) => {
+                        *turn += usize::from(is_for_blocks && asked.elapsed() > SLOW_REPLY);
+                        return Ok(found);
+                    }
                     Err(reason) => reasons.push(format!("{}: {reason}", node.name)),
                 }
                 *turn += 1;

@@ -61,7 +61,7 @@ pub fn take(
     let (tips, shape) = runtime.block_on(async {
         let endpoint = Endpoint::client(credentials).map_err(system)?;
         let (nodes, (rules, epochs, goals)) =
-            (Nodes::new(topology, endpoint.clone()), Default::default());
+            (Nodes::new(genesis, topology, endpoint.clone()), Default::default());
         let mut run = Run { backup, nodes, genesis: genesis.clone(), rules, epochs, tips, goals };
         let shape = run.set_goals().await?;
         while let Some((_, goal)) = run.goals.pop_first() {
