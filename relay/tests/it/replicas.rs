@@ -38,13 +38,13 @@ fn credentials(authority: &CertificateAuthority, role: Role) -> Credentials {
     Credentials::from_pem(ca, &issued.certificate_pem, &issued.key_pem).unwrap()
 }
 
-#[tokio::test]
-async fn a_claimed_leader_is_used_until_the_relay_searches_again() {
+fn leads(cursor: u64) -> NodeReply {
+    NodeReply::Delivered(vec![Ok(cursor)])
+}
+
+fn start(replies: [NodeReply; 3]) -> (ChainClient, [Listener; 3]) {
     let authority = CertificateAuthority::create("test", 1).unwrap();
     let (node, relay) = (credentials(&authority, Role::Node), credentials(&authority, Role::Relay));
-    let leads = |cursor| NodeReply::Delivered(vec![Ok(cursor)]);
-    let follows = NodeReply::Error(NodeError::NotLeader { chain: CHAIN, leader: Some(2) });
-    let replies = [leads(99), follows, leads(5)];
     let listen = |reply| {
         let handler = Arc::new(Parrot(reply));
         Listener::bind("127.0.0.1:0".parse().unwrap(), &node, UnixSockets::Off, handler).unwrap()
@@ -55,6 +55,22 @@ async fn a_claimed_leader_is_used_until_the_relay_searches_again() {
         endpoint.connect(listener.local_addr().unwrap(), Expected::any(RoleKind::Node))
     };
     let replicas = ChainClient::new(CHAIN, (0..).zip(listeners.iter().map(link)).collect());
+    (replicas, listeners)
+}
+
+#[tokio::test]
+async fn no_error_keeps_the_relay_at_one_replica() {
+    let overloaded = NodeReply::Error(NodeError::Overloaded { retry_after_ms: u64::MAX });
+    let names_itself = NodeReply::Error(NodeError::NotLeader { chain: CHAIN, leader: Some(1) });
+    let (replicas, _nodes) = start([overloaded, names_itself, leads(5)]);
+    let request = NodeRequest::Query { chain: CHAIN, query: Query::Channels };
+    assert_eq!(replicas.ask_leader(&request).await, Ok(leads(5)));
+}
+
+#[tokio::test]
+async fn a_claimed_leader_is_used_until_the_relay_searches_again() {
+    let follows = NodeReply::Error(NodeError::NotLeader { chain: CHAIN, leader: Some(2) });
+    let (replicas, _nodes) = start([leads(99), follows, leads(5)]);
     let request = NodeRequest::Query { chain: CHAIN, query: Query::Channels };
     assert_eq!(replicas.ask_leader(&request).await, Ok(leads(99)));
     assert_eq!(replicas.ask_leader(&request).await, Ok(leads(99)));
