@@ -24,9 +24,11 @@ pub mod samples;
 pub mod target;
 
 mod archive;
+mod bft_messages;
 mod canonical;
 mod configuration;
 mod credentials;
+mod evidence;
 mod execution;
 mod folder;
 mod frames;

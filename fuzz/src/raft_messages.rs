@@ -2,6 +2,7 @@
 
 use tributary_chain::Certificate;
 use tributary_chain::certificate::Vote;
+use tributary_replica::state_sync::{StateId, StateOffer, StateSyncMessage};
 use tributary_replica::{
     CertifiedHeader, ChangeNotice, ClockNotice, DiskRecoveryReply, HeaderVote, KnownMembers,
     PeerMessage, RaftMessage, ReceivedPages, ShutdownNotice, SnapshotOffer, SnapshotProgress,
@@ -54,10 +55,21 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
     let members = KnownMembers { revision: 2, members: vec![0, 2], joining: Some(3) };
     samples.push(PeerMessage::DiskRecoveryMembers((reply, members)).to_bytes());
     samples.extend(snapshots().into_iter().flatten());
+    samples.extend(crate::bft_messages::samples());
     let progress = SnapshotProgress { index: 12, has_failed: false };
     samples.push(PeerMessage::SnapshotProgress(progress).to_bytes());
     samples.push(PeerMessage::SnapshotRequest(SnapshotRequest { applied: 12 }).to_bytes());
+    samples.extend(state_sync().map(|message| PeerMessage::StateSync(message).to_bytes()));
     samples
+}
+
+fn state_sync() -> [StateSyncMessage; 4] {
+    use StateSyncMessage::{Ask, Confirm, Offer, Request};
+    let header = WORLD.ledgers[&HF].header().clone();
+    let (height, state_root) = (header.height, header.state_root);
+    let state = StateId { height, header_hash: header.hash(&Hash::ZERO), state_root };
+    let offer = StateOffer { index: 12, header, state_root, is_saved: true };
+    [Request(height), Offer(Box::new(offer)), Ask(state), Confirm(state)]
 }
 
 /// An encoded raft message. It is written by hand, because its type belongs to the raft library.

@@ -83,7 +83,7 @@ pub fn subject() -> RecordSubject {
     RecordSubject { owner: BANK, name: "deal".parse().expect("a name") }
 }
 
-fn bank_key() -> SigningKey {
+pub(crate) fn bank_key() -> SigningKey {
     SigningKey::from_seed([2; 32])
 }
 

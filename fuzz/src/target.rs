@@ -1,9 +1,9 @@
 //! All fuzz targets by name.
 
 use crate::{
-    archive, canonical, configuration, credentials, execution, frames, import, import_forms,
-    import_journal, log_rule, opening_sums, proof_file, proofs, raft_messages, state, storage,
-    texts, wire,
+    archive, canonical, configuration, credentials, evidence, execution, frames, import,
+    import_forms, import_journal, log_rule, opening_sums, proof_file, proofs, raft_messages, state,
+    storage, texts, wire,
 };
 
 /// A decoder, with a property that must hold for any input.
@@ -28,7 +28,7 @@ const TEXT: usize = 2_048;
 /// Largest input that is a whole state.
 const STATE: usize = 16_384;
 
-pub const TARGETS: [Target; 42] = [
+pub const TARGETS: [Target; 43] = [
     target("frames", frames::check, frames::samples, MESSAGE),
     target("node_request", wire::node_request, wire::node_requests, MESSAGE),
     target("node_reply", wire::node_reply, wire::node_replies, MESSAGE),
@@ -47,6 +47,7 @@ pub const TARGETS: [Target; 42] = [
     target("record", canonical::record, canonical::records, TEXT),
     target("outcomes", canonical::outcomes, canonical::outcome_samples, MESSAGE),
     target("proofs", proofs::check, proofs::samples, STATE),
+    target("evidence", evidence::check, evidence::samples, MESSAGE),
     target("texts", texts::check, texts::samples, TEXT),
     target("rows", import::check, import::samples, TEXT),
     target("http_headers", crate::http_headers::check, crate::http_headers::samples, TEXT),

@@ -66,7 +66,7 @@ smoke_tests! {
     frames, node_request, node_reply, router_request, router_reply, peer_frame, serde_values,
     peer_message, body, trust_proof, batch, delivery, message, header, certificate, record,
     outcomes,
-    proofs, texts, rows, http_headers, topology, settings, genesis, client_file, log_rule, state,
+    proofs, evidence, texts, rows, http_headers, topology, settings, genesis, client_file, log_rule, state,
     execution, stored_value, stored_block, served_blocks, log_mark, format_file, journal, rows_gz,
     statement, workbook, opening_sums, proof_file, credentials, key_file, key_uri,
 }
