@@ -135,6 +135,7 @@ impl History {
     fn order(&mut self, order: ValidatorOrder, tally: &mut Tally) -> Result<(), String> {
         let (numbers, open) = (&self.present.numbers, self.open.map(|(change, _)| change));
         match order {
+            ValidatorOrder::Engine(_) => return Ok(()),
             ValidatorOrder::Change(change) => {
                 let add = change.add.filter(|new| !numbers.contains(&new.number));
                 let remove = change.remove.filter(|old| numbers.contains(old));

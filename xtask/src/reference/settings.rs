@@ -130,6 +130,7 @@ fn default(
             "Option" => NONE,
             "Vec" => "[]",
             "bool" => "false",
+            "EngineKind" => "\"raft\"",
             "u8" | "u16" | "u32" | "u64" | "usize" => "0",
             other => anyhow::bail!("the default of {other} is unknown"),
         }

@@ -5,8 +5,8 @@ use std::fmt::Display;
 
 use tributary_client::{
     ActionClass, AdminAction, Assignment, Auditor, ChainId, ChangeValidators, Charter,
-    CharterChange, InstitutionId, MemberKeys, Placement, RegistryChange, Requirement, Requirements,
-    SetRules, ShapeChange, TermLimits, TrustChange, ValidatorOrder,
+    CharterChange, EngineKind, InstitutionId, MemberKeys, Placement, RegistryChange, Requirement,
+    Requirements, SetRules, ShapeChange, TermLimits, TrustChange, ValidatorOrder,
 };
 
 use crate::times::{iso, period_text};
@@ -149,6 +149,10 @@ fn of_placement(rule: &Placement, charter: Option<&Charter>) -> String {
 
 fn of_validators(ChangeValidators { chain, order }: &ChangeValidators) -> String {
     let steps = match order {
+        ValidatorOrder::Engine(EngineKind::Bft) => "switch to the engine bft, for good".to_owned(),
+        ValidatorOrder::Engine(EngineKind::Raft) => {
+            "withdraw the order to switch to bft".to_owned()
+        }
         ValidatorOrder::Abort(number) => format!("abort the change of validator {number}"),
         ValidatorOrder::Change(change) => {
             let add =
