@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 use tributary_decisions::sdk::undecided::{ItemError, ItemResult, RoundFailure, Undecided};
 use tributary_types::{Detail, OutcomeCode};
+use tributary_wire::receipts::NotFinal;
+use tributary_wire::router::RouterError;
 
 use crate::check::names::reserved_id;
 use crate::clock::true_time;
@@ -65,6 +67,8 @@ struct Progress {
     retries_elsewhere_healing: u32,
     /// The known outcome, if the order was only submitted again.
     known: Option<OutcomeCode>,
+    /// The last refusal is not final. A front-end that gives up on it concludes nothing.
+    may_execute: bool,
 }
 
 impl Client {
@@ -95,6 +99,7 @@ impl Client {
         let mut orders = self.workload.operator_orders(context);
         orders.extend(self.workload.shape_order(context));
         orders.extend(self.workload.validator_order(context));
+        orders.extend(self.workload.engine_orders(context));
         if !context.healing && !sleeps && self.open.len() < OPEN_ORDERS_MAX {
             orders.extend(self.workload.new_orders(context));
         }
@@ -131,7 +136,17 @@ impl Client {
                     self.open.insert(*order, Progress { next_us, ..progress });
                     self.calls.insert(*order, Call { undecided, awaits_answer: false });
                 }
-                None => self.handle_result(*order, progress, undecided.finish().remove(0), context),
+                None => {
+                    let decided = undecided.finish().remove(0);
+                    let refusal = passing_refusal(result).filter(|_| {
+                        matches!(
+                            decided,
+                            Err(ItemError::Unanswered { may_have_executed: true, .. })
+                        )
+                    });
+                    let progress = Progress { may_execute: refusal.is_some(), ..progress };
+                    self.handle_result(*order, progress, refusal.unwrap_or(decided), context);
+                }
             }
         }
     }
@@ -189,6 +204,10 @@ impl Client {
         code: Option<OutcomeCode>,
         context: &mut Context,
     ) {
+        if progress.may_execute {
+            self.open.remove(&order);
+            return context.trace.count("bft: order given up");
+        }
         let what = code.map_or("not admitted", OutcomeCode::as_str);
         context.note(Place::Client(self.number), 0, what, [u64::from(order), 0]);
         if let Some(content) = context.orders.get(order) {
@@ -244,4 +263,12 @@ impl Client {
 fn may_depend_on_router(code: OutcomeCode) -> bool {
     use OutcomeCode::{Expired, FromFuture, Malformed};
     !is_kept(code) && !matches!(code, Expired | FromFuture | Malformed)
+}
+
+fn passing_refusal(result: &OrderResult) -> Option<ItemResult> {
+    let Err(RouterError::NotFinal(cause)) = result else { return None };
+    Some(match &**cause {
+        NotFinal::Receipt(outcome) => Ok(*outcome),
+        NotFinal::Batch(reason) => Err(ItemError::Refused(reason.clone())),
+    })
 }

@@ -1,17 +1,18 @@
 //! Keys, genesis, and the topology: which node hosts which replicas.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
-use tributary_chain::ValidatorSet;
 use tributary_chain::operation::InstitutionEntry;
+use tributary_chain::{EngineKind, ValidatorSet};
 use tributary_ledger::Genesis;
 use tributary_ledger::limits::CHAINS_MAX;
 use tributary_replica::ReplicaConfig;
-use tributary_types::{AssetId, ChainId, Hash, InstitutionId, SigningKey};
+use tributary_types::{AssetId, ChainId, Hash, InstitutionId, PublicKey, SigningKey};
 
 use crate::clock::START;
 use crate::prng::{Chance, Prng};
-use crate::scenario::Scenario;
+use crate::scenario::{Engine, Scenario};
 
 /// The asset of most accounts.
 pub const POUND: AssetId = AssetId::new(1);
@@ -49,6 +50,10 @@ pub struct Cluster {
     /// The first set of each chain.
     sets: BTreeMap<ChainId, ValidatorSet>,
     replicas: u16,
+    /// The Byzantine validators of each chain.
+    byzantine: BTreeMap<ChainId, Range<u16>>,
+    /// The node of a validator's second process.
+    twins: BTreeMap<(ChainId, u16), u16>,
 }
 
 #[must_use]
@@ -90,6 +95,28 @@ fn key(purpose: u8, number: u32, part: u16) -> SigningKey {
     SigningKey::from_seed(seed)
 }
 
+fn first_keys(scenario: &Scenario, chain: ChainId) -> Vec<PublicKey> {
+    (0..scenario.replicas).map(|index| validator_key(chain, index).public()).collect()
+}
+
+fn genesis(scenario: &Scenario, users: &[ChainId], hf: ChainId) -> Genesis {
+    let institution =
+        |id, name| tributary_testing::institution(id, name, institution_key(id, 0).public());
+    let shops = InstitutionEntry { operator: false, ..institution(SHOPS, "shops") };
+    let institutions = vec![institution(BANK, "bank"), shops];
+    let mut genesis = Genesis {
+        cluster: format!("simulation {}", scenario.seed),
+        created: START,
+        assets: vec![tributary_testing::asset(POUND, "GBP"), tributary_testing::asset(EURO, "EUR")],
+        parameters: scenario.parameters,
+        ..tributary_testing::genesis(users, hf, |chain| first_keys(scenario, chain), institutions)
+    };
+    if scenario.engine == Engine::Bft {
+        genesis.chains.iter_mut().for_each(|chain| chain.engine = EngineKind::Bft);
+    }
+    genesis
+}
+
 impl Cluster {
     /// The cluster of a scenario.
     pub fn new(scenario: &Scenario) -> Result<Self, String> {
@@ -99,24 +126,9 @@ impl Cluster {
         let users: Vec<_> = (1..=scenario.user_chains()).map(ChainId::new).collect();
         let hf = ChainId::new(scenario.chains);
         let chains: Vec<_> = users.iter().copied().chain([hf]).collect();
-        let validators = |chain| {
-            let keys = (0..scenario.replicas).map(|index| validator_key(chain, index).public());
-            keys.collect()
-        };
-        let institution =
-            |id, name| tributary_testing::institution(id, name, institution_key(id, 0).public());
-        let shops = InstitutionEntry { operator: false, ..institution(SHOPS, "shops") };
-        let institutions = vec![institution(BANK, "bank"), shops];
-        let genesis = Genesis {
-            cluster: format!("simulation {}", scenario.seed),
-            created: START,
-            assets: vec![
-                tributary_testing::asset(POUND, "GBP"),
-                tributary_testing::asset(EURO, "EUR"),
-            ],
-            parameters: scenario.parameters,
-            ..tributary_testing::genesis(&users, hf, validators, institutions)
-        };
+        scenario.check_engine()?;
+        let validators = |chain| first_keys(scenario, chain);
+        let genesis = genesis(scenario, &users, hf);
         genesis.validate().map_err(|error| error.to_string())?;
         let mut prng = Prng::new(scenario.seed).fork("planned");
         let count = if scenario.growth { prng.between(1, PLANNED_MAX) } else { 0 };
@@ -142,7 +154,16 @@ impl Cluster {
         let (hash, replicas) = (genesis.hash(), scenario.replicas);
         let placed =
             chains.iter().chain(&planned).map(|it| (*it, (0..replicas).collect())).collect();
+        let byzantine = |chain: &ChainId| {
+            let switches = scenario.has_bft() && genesis.first_engine(*chain).is_raft();
+            (
+                *chain,
+                replicas - scenario.byzantine.min(if switches { 1 } else { replicas })..replicas,
+            )
+        };
         Ok(Self {
+            byzantine: chains.iter().chain(&planned).map(byzantine).collect(),
+            twins: BTreeMap::new(),
             genesis,
             hash,
             hf,
@@ -171,6 +192,42 @@ impl Cluster {
         self.homes.insert((chain, validator), node);
         self.placed.entry(chain).or_default().push(validator);
         node
+    }
+
+    #[must_use]
+    pub fn is_byzantine(&self, chain: ChainId, validator: u16) -> bool {
+        self.byzantine.get(&chain).is_some_and(|numbers| numbers.contains(&validator))
+    }
+
+    #[must_use]
+    pub fn is_byzantine_node(&self, node: u16) -> bool {
+        self.hosted(node).iter().any(|(chain, validator)| self.is_byzantine(*chain, *validator))
+    }
+
+    /// Gives a validator a second node, and returns its number.
+    pub fn add_twin(&mut self, chain: ChainId, validator: u16) -> u16 {
+        let node = self.node_count();
+        self.nodes.push(vec![(chain, validator)]);
+        self.twins.insert((chain, validator), node);
+        node
+    }
+
+    /// Returns their nodes.
+    pub fn remove_twins(&mut self, is_chosen: impl Fn(ChainId, u16) -> bool) -> Vec<u16> {
+        let removed = self.twins.extract_if(.., |it, _| is_chosen(it.0, it.1));
+        let nodes: Vec<_> = removed.map(|(_, node)| node).collect();
+        nodes.iter().for_each(|node| self.nodes[usize::from(*node)].clear());
+        nodes
+    }
+
+    #[must_use]
+    pub fn twin(&self, chain: ChainId, validator: u16) -> Option<u16> {
+        self.twins.get(&(chain, validator)).copied()
+    }
+
+    #[must_use]
+    pub fn is_twin(&self, node: u16) -> bool {
+        self.twins.values().any(|twin| *twin == node)
     }
 
     pub fn remove_replica(&mut self, chain: ChainId, validator: u16) {

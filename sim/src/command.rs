@@ -8,7 +8,7 @@ use clap::Parser;
 
 use crate::profile::{PROFILES, Profile};
 use crate::run::{Report, run};
-use crate::scenario::{Overrides, Scenario};
+use crate::scenario::{Attack, Engine, Overrides, Scenario};
 use crate::swarm::{Bounds, Outcome, swarm};
 
 const MS_PER_HOUR: u64 = 3_600_000;
@@ -26,6 +26,15 @@ struct Args {
     /// Replicas of each chain.
     #[arg(long)]
     replicas: Option<u16>,
+    /// The consensus engine. Any other than Raft implies upgrades.
+    #[arg(long, value_enum, default_value_t)]
+    engine: Engine,
+    /// Byzantine validators of each chain; unless given, as many as BFT tolerates in most of its runs.
+    #[arg(long)]
+    byzantine: Option<u16>,
+    /// What Byzantine validators do, such as `twins,censor`; a random mix unless given.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    attacks: Vec<Attack>,
     /// Relays; each serves all channels.
     #[arg(long)]
     relays: Option<u16>,
@@ -99,6 +108,9 @@ pub fn main() -> ExitCode {
     let given = Overrides {
         chains: args.chains,
         replicas: args.replicas,
+        engine: args.engine,
+        byzantine: args.byzantine,
+        attacks: args.attacks.clone(),
         relays: args.relays,
         profile: args.faults.as_deref().and_then(Profile::named),
         faulty_ms: args.virtual_time.map(|seconds| seconds * 1_000),

@@ -7,6 +7,7 @@ use tributary_ledger::Validators;
 use tributary_types::ChainId;
 
 use crate::archive::Archive;
+use crate::byzantine::Plan;
 use crate::check::Checks;
 use crate::cluster::Cluster;
 use crate::disk::Disk;
@@ -48,6 +49,7 @@ pub struct Context {
     /// Random choices of participants that lie.
     pub liar_prng: Prng,
     pub lies: Memory,
+    pub(crate) plans: BTreeMap<ChainId, Plan>,
     /// The last number of a call.
     calls: u64,
 }
@@ -79,6 +81,7 @@ impl Context {
             process_prng: root.fork("processes"),
             liar_prng: root.fork("liars"),
             lies: Memory::default(),
+            plans: BTreeMap::new(),
             calls: 0,
             scenario,
             cluster,
@@ -91,7 +94,11 @@ impl Context {
     }
 
     /// Sends an event over the network. It arrives once, twice or never.
-    pub fn send(&mut self, from: Place, to: Place, mut event: Event) {
+    pub fn send(&mut self, from: Place, mut to: Place, mut event: Event) {
+        if let Event::Call { node, chain, .. } = &mut event {
+            *node = self.called_node(*chain, *node, from);
+            to = Place::Node(*node);
+        }
         if let Some(broken) = &mut self.broken_link {
             broken.progress.sent(&event, self.now_us);
             let Some(admitted) = broken.admit(from, to, event) else { return };

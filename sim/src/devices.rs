@@ -8,6 +8,7 @@ use crate::context::Context;
 use crate::event::Event;
 use crate::node::Node;
 use crate::prng::{Chance, Prng};
+use crate::scenario::Scenario;
 
 const RUN_HAS_DEVICES: Chance = Chance::percent(15);
 /// Drawn at each start, so keys also move between files and devices.
@@ -17,11 +18,13 @@ const HANGS: Chance = Chance::percent(2);
 const SIGN_US_MAX: u64 = 10_000;
 const HANG_US_MAX: u64 = 1_000_000;
 
+pub fn has_devices(scenario: &Scenario) -> bool {
+    Prng::new(scenario.seed).fork("devices").happens(RUN_HAS_DEVICES)
+}
+
 impl Node {
     pub(crate) fn choose_key(&self, config: &mut ReplicaConfig, context: &mut Context) {
-        if Prng::new(context.scenario.seed).fork("devices").happens(RUN_HAS_DEVICES)
-            && context.process_prng.happens(KEY_IS_IN_DEVICE)
-        {
+        if has_devices(&context.scenario) && context.process_prng.happens(KEY_IS_IN_DEVICE) {
             context.note(self.place(), config.chain.get(), "key in a device", [self.life, 0]);
             config.external_key = Some(config.key.public());
             config.key = strangers_key(9);

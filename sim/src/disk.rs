@@ -10,6 +10,7 @@
 //! have no checksum here, although the real ones do: restoring a state must detect changed bytes by
 //! itself.
 
+mod bft;
 mod record;
 mod sealed;
 
@@ -29,6 +30,7 @@ use self::record::{
 use self::sealed::Sealed;
 use crate::prng::Prng;
 
+pub use self::bft::BFT_ENTRY;
 pub use self::sealed::Corrupt;
 
 /// Certified headers that the archive keeps for each chain.
@@ -60,7 +62,7 @@ pub struct ActiveDiskFaults {
 }
 
 /// The data of one chain.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Stored {
     /// A [`LogRecord`].
     record: Option<Sealed>,

@@ -4,17 +4,18 @@ use tributary_chain::{Certificate, CertificateError, Header, InboxError};
 use tributary_decisions::relay::cursor::Cursor;
 use tributary_replica::store::Checkpoint;
 use tributary_replica::{Effect, PeerMessage, Reply, RequestId};
-use tributary_types::{ChainId, Encode, Hash};
+use tributary_types::{BlockHeight, ChainId, Hash};
 use tributary_wire::node::{NodeError, Submitted};
 
+use crate::byzantine;
 use crate::check::{SentReceipts, Witness};
 use crate::clock::true_time;
 use crate::context::Context;
 use crate::event::{Answer, Event};
 use crate::hosted::{Caller, HostedReplica, Purpose, with_successions};
-use crate::liars;
 use crate::node::Node;
 use crate::prng::Chance;
+use crate::receipts::Wanted;
 use crate::trace::Place;
 
 /// A chain's thread writes to the log itself, if it may.
@@ -37,6 +38,11 @@ impl Node {
         while let Some(effect) =
             self.hosted.get_mut(&chain).and_then(|hosted| hosted.replica.poll_effect())
         {
+            // It changes nothing, so a crash before it is the same as one after it.
+            if matches!(effect, Effect::Evidence(_)) {
+                self.carry_out(chain, effect, context);
+                continue;
+            }
             let crashes = context.scenario.profile.crash_between_effects;
             if !context.healing && context.process_prng.happens(crashes) {
                 context.note(self.place(), chain.get(), "killed between effects", [0, 0]);
@@ -72,7 +78,7 @@ impl Node {
                     self.sync_next(context);
                 }
             }
-            Effect::Send { to, message } => self.send(chain, to, message, context),
+            Effect::Send { to, message } => hosted.send_own(to, message, context),
             Effect::SendSnapshot { to, message } => self.send_snapshot(chain, to, message, context),
             Effect::KeepCheckpoint { index } => hosted.snapshots.to_keep = Some(index),
             Effect::FetchSnapshot(task) => self.fetch_snapshot(*task, context),
@@ -94,6 +100,7 @@ impl Node {
                 }
                 context.observe_shape(ledger);
                 context.observe_validators(ledger);
+                hosted.answer_aligned_reads(context);
             }
             Effect::Certified { header, certificate } => {
                 hosted.certified(place, header, certificate, context);
@@ -111,6 +118,7 @@ impl Node {
                 context.note(place, chain.get(), "disk recovered", [0, 0]);
                 context.disk(node).recovered(chain);
             }
+            Effect::Evidence(evidence) => context.check_evidence(hosted, &evidence),
             Effect::Fatal(fatality) => {
                 let text = format!("node {node} chain {chain}: {fatality}");
                 context.checks.violate("agreement", text);
@@ -134,8 +142,8 @@ impl Node {
         let life = self.life;
         context.after(delay_us, Event::SnapshotSent { node, life, chain, to, succeeded });
         context.note(place, chain.get(), "sends snapshot", [u64::from(to), u64::from(succeeded)]);
-        if succeeded {
-            self.send(chain, to, message, context);
+        if succeeded && let Some(hosted) = self.hosted.get_mut(&chain) {
+            hosted.send_own(to, message, context);
         }
     }
 
@@ -175,48 +183,6 @@ impl Node {
             self.save_next(context);
         }
     }
-
-    /// Sends a message to another validator. A lying validator may replace it.
-    fn send(&mut self, chain: ChainId, to: u16, message: PeerMessage, context: &mut Context) {
-        let Some(hosted) = self.hosted.get_mut(&chain) else { return };
-        let from = hosted.validator;
-        let home = context.cluster.home(chain, to);
-        let message = liars::validators::message(hosted, message, context);
-        let names_sender = matches!(
-            message,
-            PeerMessage::Raft(_) | PeerMessage::Snapshot(_) | PeerMessage::SnapshotOffer(_)
-        );
-        if let PeerMessage::Change(notice) = &message {
-            context.checks.change_notice(chain, notice);
-        }
-        if let PeerMessage::SnapshotRequest(request) = &message {
-            let place = Place::Node(self.number);
-            context.note(place, chain.get(), "requests snapshot", [request.applied, 0]);
-        }
-        let bytes = message.to_bytes();
-        context.checks.sent(chain, self.number, &bytes, &context.disks);
-        let (here, there) = (Place::Node(self.number), Place::Node(home));
-        // A sender sometimes notices that its connection is gone. It may also be told, perhaps
-        // wrongly, that its peer has ended.
-        if context.network.is_cut(here, there) {
-            match context.process_prng.below(32) {
-                0 => hosted.replica.handle_peer_ended(to),
-                1..4 => hosted.replica.handle_peer_unreachable(to),
-                _ => {}
-            }
-        }
-        let (mut from, mut bytes) = (from, bytes);
-        let mut garbled = context.network.garbles();
-        if garbled && names_sender && context.process_prng.below(2) == 0 {
-            // The sender field contradicts the certificate of the connection, which must be
-            // noticed.
-            (from, garbled) = ((from + 1) % (context.cluster.replicas() + 1), false);
-        }
-        if garbled {
-            context.network.garble(&mut bytes);
-        }
-        context.send(here, there, Event::Peer { node: home, chain, from, bytes, garbled });
-    }
 }
 
 impl HostedReplica {
@@ -240,6 +206,7 @@ impl HostedReplica {
         context.archive.certified(&header, &certificate);
         context.observe_births(&header, &from_genesis, ledger);
         self.publish(&header, &certificate);
+        self.prove_with(&header, &certificate, context);
         context.disk(node).certified(header, certificate);
         for (to, call, answer) in self.answer_outgoing_calls() {
             context.answer(place, to, call, answer);
@@ -257,14 +224,25 @@ impl HostedReplica {
         match purpose {
             Purpose::Later { after } => return self.answered_later_read(after, &reply, context),
             Purpose::Proof => return self.answered_proof(&reply, context),
-            Purpose::Submit | Purpose::Deliver | Purpose::Cursor { .. } => {}
+            Purpose::Witness { align_ms, acknowledged } if matches!(reply, Reply::ReadReady) => {
+                self.check_read(acknowledged, context);
+                return self.align_read(call, align_ms, context);
+            }
+            _ => {}
         }
         let answer = match reply {
             Reply::Receipts { height, first_index, receipts } => {
                 let (chain, told) = (self.chain, receipts.clone());
                 let told = SentReceipts { chain, height, first_index, receipts: told };
                 context.checks.acknowledged(told, &context.disks);
-                Answer::Receipts(Submitted { chain, height, first_index, receipts })
+                let submitted = Submitted { chain, height, first_index, receipts };
+                if to == Place::World {
+                    return context.checks.executed_after_denial(&submitted);
+                }
+                if purpose == Purpose::SubmitProved {
+                    return self.await_certificate((to, call), Wanted::Proof(submitted), context);
+                }
+                Answer::Receipts(submitted)
             }
             Reply::Delivered(result) => {
                 let what = result.as_ref().map_or_else(refusal, |_| "delivered");
@@ -287,8 +265,24 @@ impl HostedReplica {
             Reply::Refused(error) => Answer::refused(error),
             Reply::TooLarge { .. } => Answer::refused("too large"),
         };
+        self.answer((to, call), answer, context);
+    }
+
+    pub(crate) fn answer(
+        &self,
+        (to, call): (Place, u64),
+        mut answer: Answer,
+        context: &mut Context,
+    ) {
+        byzantine::replies::falsify(self, &mut answer, context);
         context.trace.count(kind_of(&answer));
-        context.answer(place, to, call, answer);
+        context.answer(Place::Node(self.node), to, call, answer);
+    }
+
+    fn check_read(&self, acknowledged: BlockHeight, context: &mut Context) {
+        if !context.cluster.is_byzantine(self.chain, self.validator) {
+            context.checks.read(self.chain, acknowledged, self.replica.ledger().header().height);
+        }
     }
 
     fn cursor(&self, purpose: Purpose, context: &mut Context) -> Answer {
@@ -297,7 +291,7 @@ impl HostedReplica {
             return Answer::Error(NodeError::OutcomeUnknown);
         };
         let ledger = self.replica.ledger();
-        context.checks.read(self.chain, acknowledged, ledger.header().height);
+        self.check_read(acknowledged, context);
         let channels = ledger.channel_status();
         match channels.iter().find(|channel| channel.peer == peer) {
             Some(it) => {
@@ -328,6 +322,10 @@ const fn kind_of(answer: &Answer) -> &'static str {
         Answer::Outgoing(_) => "answer: outgoing",
         Answer::Cursor(_) => "answer: cursor",
         Answer::Routes(_) => "answer: routes",
+        Answer::Proved(_) => "answer: proved receipts",
+        Answer::BatchConfirmed(_) => "answer: batch confirmed",
+        Answer::Committee(..) => "answer: committee",
+        Answer::Read(_) => "answer: read",
         Answer::Error(NodeError::NotLeader { .. }) => "answer: not leader",
         Answer::Error(NodeError::OutcomeUnknown) => "answer: unknown",
         Answer::Error(NodeError::Overloaded { .. }) => "answer: overloaded",

@@ -6,9 +6,12 @@ use tributary_chain::Delivery;
 use tributary_decisions::relay::cursor::Cursor;
 use tributary_ledger::RoutesProof;
 use tributary_replica::SealedJob;
-use tributary_types::{ChainId, Hash, Signature};
+use tributary_types::{BlockHeight, ChainId, Hash, Position, Signature};
 use tributary_wire::node::{NodeError, Submitted};
+use tributary_wire::query;
+use tributary_wire::receipts::{BatchConfirmation, ProvedReceipts};
 use tributary_wire::router::{Outcome, RouterError};
+use tributary_wire::witness::Committee;
 
 use crate::faults::TemporaryFault;
 use crate::orders::OrderNumber;
@@ -159,6 +162,14 @@ pub enum Event {
     Inspect,
     /// The links of all processes choose their way, while one is broken.
     LinkTick,
+    /// The Byzantine validators of a chain change their plan.
+    Plan {
+        chain: ChainId,
+    },
+    /// The honest validators, which a plan has drained, may lead again.
+    DrainEnds {
+        chain: ChainId,
+    },
 }
 
 impl Event {
@@ -209,6 +220,8 @@ impl Event {
             Self::FaultEnds(_) => (16, 0),
             Self::Inspect => (17, 0),
             Self::LinkTick => (17, 1),
+            Self::Plan { chain } => (21, place(0, chain.get())),
+            Self::DrainEnds { chain } => (22, place(0, chain.get())),
             Self::SaveBeforeStop { node, .. } => (18, place(*node, 0)),
             Self::PeerEnded { node, chain, .. } => (19, place(*node, chain.get())),
             Self::SwitchOff { chain, validator } => (20, place(*validator, chain.get())),
@@ -236,9 +249,21 @@ pub enum Ask {
         acknowledged: u64,
     },
     /// Tell how far the channel with another chain is.
-    Cursor { peer: ChainId },
+    Cursor {
+        peer: ChainId,
+    },
     /// Send the route table with its proof.
     Routes,
+    /// Execute this encoded batch, and prove its receipts. With a height, watch it.
+    SubmitProved(Arc<[u8]>, Option<BlockHeight>),
+    /// Tell which batch begins here.
+    ConfirmBatch(Position),
+    DeliverWatched(Arc<[u8]>),
+    Committee,
+    /// List the channels, as of a block that other validators choose too.
+    Witness {
+        align_ms: u16,
+    },
 }
 
 /// A node's answer.
@@ -251,6 +276,11 @@ pub enum Answer {
     Cursor(Cursor),
     /// The route table with its proof; `None` if no header with it is certified yet.
     Routes(Option<Arc<RoutesProof>>),
+    Proved(Box<ProvedReceipts>),
+    BatchConfirmed(BatchConfirmation),
+    /// With the leader and its term.
+    Committee(Box<Committee>, Option<u16>, u64),
+    Read(Box<query::Answer>),
     Error(NodeError),
 }
 

@@ -17,6 +17,7 @@ use crate::liars::has_lying_validators;
 use crate::mistakes::has_same_state;
 use crate::node::Node;
 use crate::profile::{Fault, Profile};
+use crate::scenario::Attack;
 use crate::trace::Place;
 use crate::world::World;
 
@@ -55,6 +56,7 @@ impl World {
         for index in 0..self.context.scenario.profile.faults.len() {
             self.schedule_next(index);
         }
+        self.schedule_plans();
     }
 
     fn schedule_next(&mut self, index: usize) {
@@ -164,7 +166,9 @@ impl World {
     /// state. The operator then does what the guide says.
     pub(crate) fn allow_unproved_snapshots(&mut self) {
         let replicas = || self.nodes.iter().flat_map(|node| node.hosted.values());
-        let lost = replicas().filter(|it| it.replica.status().recovering_lost_disk);
+        let lost = replicas().filter(|it| {
+            it.replica.status().recovering_lost_disk && !self.context.checks.runs_bft(it.chain)
+        });
         let lost: Vec<_> = lost.map(|it| (it.chain, it.validator)).collect();
         let lost_in = |chain: ChainId| lost.iter().filter(move |it| it.0 == chain).map(|it| it.1);
         let refusing = replicas().filter(|it| lost_in(it.chain).next().is_some()).filter(|it| {
@@ -253,7 +257,8 @@ impl World {
                 |other: &&u16| cluster.hosted(**other).iter().any(|(hosted, _)| *hosted == chain);
             self.wrong_clocks.iter().filter(hosts_chain).count()
         };
-        let may = cluster.hosted(node).iter().all(|(chain, _)| wrong_clocks_in(*chain) == 0);
+        let may = cluster.hosted(node).iter().all(|(chain, _)| wrong_clocks_in(*chain) == 0)
+            && !self.context.scenario.attacks.contains(&Attack::Clock);
         if cluster.spare() > 0 && may && self.wrong_clocks.insert(node) {
             let most_ms = self.context.scenario.profile.clock.jump_ms_max;
             let mut prng = self.fault_prng.fork_nth("clock", self.context.now_us);
@@ -325,18 +330,33 @@ impl World {
         let Context { cluster, rosters, .. } = &self.context;
         let has_liars = has_lying_validators(&self.context);
         let tolerates = |(chain, validator): &(ChainId, u16)| {
-            let is_faulty =
-                |other: &&u16| *other != validator && self.is_lost(cluster.home(*chain, **other));
-            let lies = has_liars && rosters[chain].liar != *validator;
+            let is_faulty = |other: &&u16| {
+                *other != validator
+                    && (cluster.is_byzantine(*chain, **other)
+                        || self.is_lost(cluster.home(*chain, **other)))
+            };
+            let liar = rosters[chain].liar;
+            let lies = has_liars && liar != *validator && !cluster.is_byzantine(*chain, liar);
             rosters[chain].coming_sets().iter().all(|set| {
                 set.iter().filter(is_faulty).count() + usize::from(lies)
-                    < set.len().saturating_sub(1) / 2
+                    < self.faults_max(*chain, set.len())
             })
         };
         // A replica with an empty disk judges by the first set whether it can recover.
         self.context.exists(node)
             && cluster.spare() > 0
+            && !cluster.is_twin(node)
             && cluster.hosted(node).iter().all(tolerates)
+    }
+
+    fn faults_max(&self, chain: ChainId, validators: usize) -> usize {
+        let others = validators.saturating_sub(1);
+        match self.context.checks.runs_bft(chain) {
+            true => others / 3,
+            // It will have four validators.
+            false if self.context.scenario.has_bft() => (others / 2).min(1),
+            false => others / 2,
+        }
     }
 
     /// Whether a node lacks data that was on its disk.

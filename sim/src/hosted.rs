@@ -11,11 +11,13 @@ use std::sync::Arc;
 
 use tributary_chain::channel::OutboxSlice;
 use tributary_chain::{Certificate, Delivery, Header};
+use tributary_decisions::reads::aligned_reads::AlignedReads;
 use tributary_ledger::{Ledger, Outgoing, RoutesProof, RoutesProofParts};
 use tributary_replica::{Replica, RequestId};
 use tributary_types::{BlockHeight, ChainId, TimeMs};
 
 use crate::event::Answer;
+use crate::receipts::ReceiptProofs;
 use crate::snapshots::Snapshots;
 use crate::trace::Place;
 
@@ -25,11 +27,15 @@ const CAPTURES_MAX: usize = 256;
 const OUTGOING_CALLS_MAX: usize = 256;
 
 pub struct HostedReplica {
+    pub node: u16,
     pub chain: ChainId,
     /// Its number among the chain's validators.
     pub validator: u16,
     pub replica: Replica,
     pub(crate) snapshots: Snapshots,
+    pub(crate) proofs: ReceiptProofs,
+    /// The calls of the confirmed reader.
+    pub(crate) aligned_reads: AlignedReads<u64>,
     /// The caller of each open request.
     pub waiting: BTreeMap<RequestId, Caller>,
     /// When the replica was last told the time.
@@ -56,12 +62,18 @@ pub struct Caller {
 pub enum Purpose {
     /// A batch.
     Submit,
+    SubmitProved,
     Deliver,
     /// The cursor of a channel. The answer must include everything acknowledged before the
     /// question.
     Cursor {
         peer: ChainId,
         /// The highest acknowledged block when the question came.
+        acknowledged: BlockHeight,
+    },
+    /// One answer of a confirmed read, which must be as fresh as a cursor.
+    Witness {
+        align_ms: u16,
         acknowledged: BlockHeight,
     },
     /// A state with a later block time than this.
@@ -97,11 +109,14 @@ struct View {
 
 impl HostedReplica {
     #[must_use]
-    pub fn new(chain: ChainId, validator: u16, replica: Replica) -> Self {
+    pub fn new(node: u16, chain: ChainId, validator: u16, replica: Replica) -> Self {
         let mut hosted = Self {
+            node,
             chain,
             validator,
             snapshots: Snapshots::default(),
+            proofs: ReceiptProofs::default(),
+            aligned_reads: AlignedReads::default(),
             waiting: BTreeMap::new(),
             told_at_us: None,
             wake_at_us: 0,

@@ -20,7 +20,7 @@ const PROOFS: Chance = Chance::percent(50);
 const AHEAD_MS_MAX: u64 = 3_000;
 
 impl Node {
-    /// Sends a read to the leaders in this process.
+    /// Sends a read to the leaders in this process, and to all its replicas that run BFT.
     pub fn read_idle_chains(&mut self, context: &mut Context) {
         if self.paused_until_us > context.now_us {
             return;
@@ -33,7 +33,9 @@ impl Node {
             let ahead_ms =
                 if context.healing { 0 } else { context.process_prng.below(AHEAD_MS_MAX) };
             self.input(chain, context, |hosted, context| {
-                if !hosted.replica.is_leader() {
+                let takes_reads =
+                    hosted.replica.is_leader() || hosted.replica.bft_status().is_some();
+                if !takes_reads || context.cluster.is_byzantine(chain, hosted.validator) {
                     return;
                 }
                 if context.process_prng.happens(PROOFS) {

@@ -2,8 +2,8 @@
 //!
 //! Each does only what its role allows. A relay delivers anything. A validator signs anything with
 //! its own key. A router sends batches to any chain. A client reuses signatures. No liar has
-//! another participant's key. No liar tampers with consensus messages, because raft trusts the
-//! validators of a chain. A lie is counted only if it differs from the truth.
+//! another participant's key. These liars leave consensus alone, so Raft survives them too. Those of
+//! `byzantine` do not. A lie is counted only if it differs from the truth.
 
 pub mod clients;
 mod messages;
@@ -16,6 +16,7 @@ use std::sync::Arc;
 use tributary_chain::Delivery;
 
 use crate::context::Context;
+use crate::restore::SentVotes;
 
 pub use validators::{has_lying_validators, lying_validator};
 
@@ -29,6 +30,7 @@ const NEAR_BYTES: usize = 400;
 pub struct Memory {
     deliveries: Vec<Arc<Delivery>>,
     seen: clients::Seen,
+    pub(crate) votes: SentVotes,
 }
 
 impl Memory {

@@ -30,11 +30,14 @@ pub mod node;
 mod devices;
 mod effects;
 mod idle_reads;
+mod peers;
+mod receipts;
 mod serve;
 mod snapshots;
 
 pub mod archive;
 pub mod client;
+mod confirmed_reads;
 pub mod growth;
 pub mod orders;
 mod readers;
@@ -44,6 +47,7 @@ mod routes;
 pub mod validators;
 pub mod workload;
 
+mod byzantine;
 pub mod faults;
 pub mod liars;
 mod links;

@@ -11,6 +11,7 @@ use crate::check::broken_link::Progress;
 use crate::context::Context;
 use crate::event::Event;
 use crate::prng::Chance;
+use crate::scenario::Engine;
 use crate::trace::Place;
 use crate::world::World;
 
@@ -145,9 +146,12 @@ impl World {
                 context.send(from, to, event);
             }
         }
-        // With growth validators change, and with sealing pages go missing. Both make work wait.
+        // With growth validators change, and with sealing pages go missing. Both make work wait, as
+        // a switch and Byzantine validators do.
         if !context.scenario.growth
             && !context.scenario.sealing
+            && context.scenario.engine != Engine::Switch
+            && context.scenario.byzantine == 0
             && let Some(text) = broken.progress.violation(&self.nodes, context.now_us)
         {
             context.checks.violate("broken link", text);

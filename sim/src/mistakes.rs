@@ -6,7 +6,7 @@
 use tributary_chain::Certificate;
 use tributary_chain::operation::{AssetEntry, InstitutionEntry};
 use tributary_ledger::{ChainKind, Genesis, IndexKey, Ledger};
-use tributary_replica::store::Checkpoint;
+use tributary_replica::store::{Checkpoint, LoadedLog};
 use tributary_replica::{ReplicaConfig, Restored};
 use tributary_routing::RouteTable;
 use tributary_routing::placement::{PLACEMENT_RULES_MAX, PlacementRule};
@@ -14,6 +14,7 @@ use tributary_types::{AccountClass, BlockHeight, ChainId, Slot};
 
 use crate::clock::START;
 use crate::cluster::strangers_key;
+use crate::disk::BFT_ENTRY;
 use crate::prng::Prng;
 
 const START_MISTAKES: u64 = 18;
@@ -58,12 +59,15 @@ fn in_checkpoint(
             if has_same_state(genesis, &whole, checkpoint) {
                 return None;
             }
+            return Some("a checkpoint that lacks a page");
         }
         8 => {
             let twice = checkpoint.pages.get(page)?.clone();
             checkpoint.pages.push(twice);
         }
         9 => checkpoint.pages.get_mut(page)?.key.section = 99,
+        // The log's record of the switch has a later certificate, which is the one that counts.
+        _ if has_switch_after(checkpoint.index, &restored.log) => return None,
         _ => {
             let mut other = checkpoint.header.clone();
             other.time = other.time.plus_ms(1);
@@ -71,6 +75,11 @@ fn in_checkpoint(
         }
     }
     Some("another checkpoint")
+}
+
+fn has_switch_after(index: u64, log: &LoadedLog) -> bool {
+    let later = || log.entries.iter().filter(|it| it.index > index);
+    later().any(|it| it.kind != BFT_ENTRY) && later().any(|it| it.kind == BFT_ENTRY)
 }
 
 /// Whether both can be restored, and then have the same rows. A page or a patch may have outdated rows,
@@ -86,6 +95,8 @@ pub fn has_same_state(genesis: &Genesis, one: &Checkpoint, other: &Checkpoint) -
 
 fn in_log(drawn: u64, restored: &mut Restored, prng: &mut Prng) -> Option<&'static str> {
     let saved = restored.checkpoint.as_ref().map_or(0, |checkpoint| checkpoint.index);
+    let is_bft = restored.checkpoint.as_ref().is_some_and(|it| it.term == 0 && it.index > 0)
+        || restored.log.entries.iter().any(|it| it.kind == BFT_ENTRY);
     let log = &mut restored.log;
     let commit = log.hard_state.commit;
     let place = prng.index(log.entries.len());
@@ -94,7 +105,7 @@ fn in_log(drawn: u64, restored: &mut Restored, prng: &mut Prng) -> Option<&'stat
             let last = log.entries.last().filter(|last| last.index > saved + 1)?.clone();
             log.entries = vec![last];
         }
-        12 => {
+        12 if !is_bft => {
             // The remaining entries must follow the checkpoint. Otherwise all of them are dropped.
             log.entries.first().filter(|first| first.index == saved + 1 && commit > saved)?;
             log.entries.retain(|entry| entry.index < commit);
@@ -102,6 +113,14 @@ fn in_log(drawn: u64, restored: &mut Restored, prng: &mut Prng) -> Option<&'stat
         13 => {
             log.entries.get(place + 1)?;
             log.entries.swap(place, place + 1);
+        }
+        _ if is_bft => {
+            let entry =
+                log.entries.get_mut(place).filter(|it| it.kind == BFT_ENTRY && it.index > saved)?;
+            match drawn {
+                15 => entry.kind = 9,
+                _ => (entry.term, entry.data) = (0, vec![7; 3].into()),
+            }
         }
         14 => {
             log.entries.last().filter(|last| last.term > 0)?;

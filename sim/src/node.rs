@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tributary_ledger::Genesis;
 use tributary_replica::store::Checkpoint;
-use tributary_replica::{LeadPolicy, Replica, ReplicaConfig, Restored};
+use tributary_replica::{LeadPolicy, Now, Replica, ReplicaConfig, Restored};
 use tributary_types::ChainId;
 
 use crate::clock::Clock;
@@ -50,7 +50,7 @@ pub struct Node {
     pub accepts_unproved_snapshots: BTreeSet<ChainId>,
     /// Its replicas; empty while the process does not run.
     pub hosted: BTreeMap<ChainId, HostedReplica>,
-    lead_policy: LeadPolicy,
+    pub(crate) lead_policy: LeadPolicy,
     began_us: u64,
     /// Number of writes in the current sync.
     pub(crate) syncing: usize,
@@ -115,6 +115,10 @@ impl Node {
             let restored = context.disk(self.number).restored(chain);
             if let Ok(restored) = &restored {
                 self.start_wrongly(config.clone(), restored, context);
+                if restored.recovering_lost_disk && context.disk(self.number).last_index(chain) == 0
+                {
+                    context.checks.starts_empty(chain, validator);
+                }
             }
             self.choose_key(&mut config, context);
             let replica = restored.map_err(|corrupt| corrupt.to_string()).and_then(|restored| {
@@ -126,7 +130,8 @@ impl Node {
                     replica.handle_lead_policy(self.lead_policy);
                     replica.handle_key_state(true);
                     context.checks.started(self.number, chain);
-                    self.hosted.insert(chain, HostedReplica::new(chain, validator, replica));
+                    self.hosted
+                        .insert(chain, HostedReplica::new(self.number, chain, validator, replica));
                 }
                 Err(error) => {
                     self.hosted.clear();
@@ -384,7 +389,8 @@ impl Node {
             // In every other second a leader has several small blocks in flight.
             let is_distant = (context.now_us / 1_000_000).is_multiple_of(2);
             hosted.replica.handle_round_trip(Duration::from_millis(if is_distant { 8 } else { 0 }));
-            hosted.replica.handle_tick(now);
+            hosted.replica.handle_tick(Now { wall: context.told_time(hosted, now.wall), ..now });
+            hosted.answer_aligned_reads(context);
             self.carry_out_effects(chain, context);
         }
     }

@@ -6,6 +6,8 @@
 //!       ▲────────────── any failure ─────┘
 //! ```
 
+mod watched;
+
 use std::sync::Arc;
 
 use tributary_chain::Delivery;
@@ -15,6 +17,7 @@ use tributary_decisions::relay::verify::Verifier;
 use tributary_types::{ChainId, Encode};
 use tributary_wire::node::NodeError;
 
+use self::watched::Watched;
 use crate::context::Context;
 use crate::event::{Answer, Ask, Event};
 use crate::liars;
@@ -57,6 +60,8 @@ struct ChannelRelay {
     turn: u16,
     /// The open call; zero for none.
     call: u64,
+    /// The calls that stand in its place, for a delivery to a BFT chain.
+    watched: Option<Watched>,
     carried: Option<Arc<Delivery>>,
     /// The last delivery was forged, so its answer says nothing about the true channel.
     was_forged: bool,
@@ -79,6 +84,7 @@ impl Relay {
                 redirects: 0,
                 turn: number % cluster.replicas(),
                 call: 0,
+                watched: None,
                 carried: None,
                 was_forged: false,
                 step: 0,
@@ -95,6 +101,7 @@ impl Relay {
         self.life += 1;
         for (channel, channel_relay) in self.channel_relays.iter_mut().enumerate() {
             (channel_relay.cursor, channel_relay.call, channel_relay.carried) = (None, 0, None);
+            channel_relay.watched = None;
             channel_relay.verifier = channel_relay.fresh_verifier.clone();
             channel_relay.step += 1;
             let pause_us = context.process_prng.below(PAUSE_US_MAX);
@@ -114,6 +121,7 @@ impl Relay {
             return;
         }
         let channel_relay = &mut self.channel_relays[channel];
+        channel_relay.watched = None;
         let ChannelRelay { from, to, leader, turn, .. } = *channel_relay;
         if !context.is_relayed(from) || !context.is_relayed(to) {
             return self.pause(channel, NEW_CHAINS_US_MAX, context);
@@ -134,6 +142,20 @@ impl Relay {
     }
 
     pub fn answer(&mut self, call: u64, answer: &Answer, context: &mut Context) {
+        for channel_relay in &mut self.channel_relays {
+            if let Some(watched) =
+                channel_relay.watched.as_mut().filter(|it| it.calls.contains(&call))
+            {
+                let Some(joint) = watched.answer(call, answer, context) else { return };
+                channel_relay.watched = None;
+                let call = channel_relay.call;
+                return self.take_answer(call, &joint, context);
+            }
+        }
+        self.take_answer(call, answer, context);
+    }
+
+    fn take_answer(&mut self, call: u64, answer: &Answer, context: &mut Context) {
         let Some(channel) =
             self.channel_relays.iter().position(|channel_relay| channel_relay.call == call)
         else {
@@ -211,8 +233,15 @@ impl Relay {
         let mut bytes = brought.to_bytes();
         let is_garbled = liars::garble(&mut bytes, context);
         self.channel_relays[channel].was_forged = is_garbled || brought != *delivery;
+        if context.checks.runs_bft(to) {
+            self.open_call(channel, TIMEOUT_US, context);
+            let watched =
+                Watched::send(Place::Relay(self.number), &delivery, &bytes.into(), context);
+            self.channel_relays[channel].watched = Some(watched);
+        } else {
+            self.ask(channel, to, leader, Ask::Deliver(bytes.into()), TIMEOUT_US, context);
+        }
         self.channel_relays[channel].carried = Some(delivery);
-        self.ask(channel, to, leader, Ask::Deliver(bytes.into()), TIMEOUT_US, context);
     }
 
     fn ask(
@@ -224,15 +253,20 @@ impl Relay {
         timeout_us: u64,
         context: &mut Context,
     ) {
+        let call = self.open_call(channel, timeout_us, context);
+        let node = context.cluster.home(chain, context.cluster.placed_from(chain, validator));
+        let from = Place::Relay(self.number);
+        context.send(from, Place::Node(node), Event::Call { node, from, call, chain, ask });
+    }
+
+    fn open_call(&mut self, channel: usize, timeout_us: u64, context: &mut Context) -> u64 {
         let call = context.next_call();
         let channel_relay = &mut self.channel_relays[channel];
         channel_relay.call = call;
         channel_relay.step += 1;
         let (relay, life, step) = (self.number, self.life, channel_relay.step);
         context.after(timeout_us, Event::RelayDue { relay, life, channel, step });
-        let node = context.cluster.home(chain, context.cluster.placed_from(chain, validator));
-        let from = Place::Relay(self.number);
-        context.send(from, Place::Node(node), Event::Call { node, from, call, chain, ask });
+        call
     }
 
     fn pause(&mut self, channel: usize, longest_us: u64, context: &mut Context) {

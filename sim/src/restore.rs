@@ -1,17 +1,17 @@
 //! The whole cluster is restored from a backup, and liars have kept the blocks that were lost.
 //!
-//! A run is a function of its seed. So the lost blocks come from two twins of the run, which are the
+//! A run is a function of its seed. So the lost blocks come from two branches of the run, which are the
 //! same up to the backup. One goes on without a restore. The other is restored too, with another random
 //! number. The checkers of the run itself never see those blocks, so whatever comes of them is a
 //! violation.
 //!
 //! ```text
-//!            ┌─▶ a twin goes on ───────────────▶ lost
-//!  backup ───┼─▶ a twin is restored, goes on ──▶ lost
+//!            ┌─▶ a branch goes on ───────────────▶ lost
+//!  backup ───┼─▶ a branch is restored, goes on ──▶ lost
 //!            └─▶ the run is restored, and gets what was lost
 //! ```
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tributary_chain::certificate::Vote;
@@ -19,9 +19,10 @@ use tributary_chain::epoch::{CertifiedBlock, Cut, Epoch, EpochStart, Restore, Sh
 use tributary_chain::{Certificate, Delivery, Header};
 use tributary_ledger::Ledger;
 use tributary_ledger::sealed::{LogId, SealedInfo, SealedPage};
+use tributary_replica::bft::BftMessage;
 use tributary_replica::store::Checkpoint;
-use tributary_replica::{CertifiedHeader, ExecutedBlock, PeerMessage};
-use tributary_types::{ChainId, Domain, Encode as _};
+use tributary_replica::{CertifiedHeader, ExecutedBlock, PeerMessage, Replica};
+use tributary_types::{BlockHeight, ChainId, Domain, Encode as _};
 
 use crate::archive::ArchivedPayment;
 use crate::check::{Violation, Witness};
@@ -37,19 +38,36 @@ use crate::world::World;
 
 /// The nodes stay down until no message of theirs is on its way or waits for a paused process.
 const DOWN_US: u64 = 6_000_000;
-/// How long the twins run, and the liars lie, while the nodes are up.
+/// How long the branches run, and the liars lie, while the nodes are up.
 const UP_US: u64 = 6_000_000;
 /// The time with faults that a restore adds to a run.
 pub const RESTORE_MS: u64 = (DOWN_US + UP_US) / 1_000;
 const STEP_US: u64 = 10_000;
 const FORGES_START: Chance = Chance::percent(50);
+const BRINGS_VOTES: Chance = Chance::percent(2);
 
 type Backup = BTreeMap<ChainId, Ledger>;
+/// The encoded proposals and votes of each chain and height.
+pub type SentVotes = BTreeMap<(ChainId, BlockHeight), BTreeSet<Vec<u8>>>;
 
 #[derive(Default)]
 struct Lost {
     deliveries: Vec<Arc<Delivery>>,
     payments: Vec<ArchivedPayment>,
+    /// Of each branch.
+    votes: Vec<SentVotes>,
+}
+
+impl Context {
+    pub(crate) fn keep_for_restore(&mut self, chain: ChainId, message: &PeerMessage) {
+        let height = match message {
+            _ if self.scenario.backup_at_ms.is_none() => return,
+            PeerMessage::Bft(BftMessage::Proposal(it)) => it.signed.content.height,
+            PeerMessage::Bft(BftMessage::Votes(it)) if it.0.len() == 1 => it.0[0].content.height,
+            _ => return,
+        };
+        self.lies.votes.entry((chain, height)).or_default().insert(message.to_bytes());
+    }
 }
 
 impl World {
@@ -58,17 +76,20 @@ impl World {
         let Some(backup) = self.run_to_backup(at_us)? else { return Ok(()) };
         let mut lost = Lost::default();
         for is_restored in [false, true] {
-            let twin = Self::new(self.context.scenario.clone(), false);
-            let twin = twin.map_err(|text| Violation { checker: "epochs", text })?;
-            twin.run_as_twin(at_us, is_restored, &mut lost)?;
+            let branch = Self::new(self.context.scenario.clone(), false);
+            let branch = branch.map_err(|text| Violation { checker: "epochs", text })?;
+            branch.run_as_branch(at_us, is_restored, &mut lost)?;
         }
         self.restore(backup, 1)?;
         self.context.archive.lost = lost.payments;
         let mut prng = Prng::new(self.context.scenario.seed).fork("lost");
-        self.run_steps(DOWN_US + UP_US, |world| world.bring_lost(&lost.deliveries, &mut prng))
+        self.run_steps(DOWN_US + UP_US, |world| {
+            world.bring_lost(&lost.deliveries, &mut prng);
+            lost.votes.iter().for_each(|votes| world.bring_lost_votes(votes, &mut prng));
+        })
     }
 
-    fn run_as_twin(
+    fn run_as_branch(
         mut self,
         at_us: u64,
         is_restored: bool,
@@ -81,10 +102,11 @@ impl World {
         if is_restored {
             self.restore(backup, 2)?;
         }
-        self.run_steps(if is_restored { DOWN_US + UP_US } else { UP_US }, |twin| {
-            let carried = twin.context.lies.take_deliveries().into_iter();
+        self.run_steps(if is_restored { DOWN_US + UP_US } else { UP_US }, |branch| {
+            let carried = branch.context.lies.take_deliveries().into_iter();
             lost.deliveries.extend(carried.filter(|it| is_lost(&it.header)));
         })?;
+        lost.votes.push(self.context.lies.votes);
         let paid = self.context.archive.paid.into_iter();
         lost.payments.extend(paid.filter(|it| it.proof().is_some_and(|it| is_lost(&it.header))));
         Ok(())
@@ -122,6 +144,7 @@ impl World {
 
     /// As `backup restore` on every machine. `attempt` changes the epoch's random number.
     fn restore(&mut self, backup: Backup, attempt: u64) -> Result<(), Violation> {
+        self.end_twins(|_, _| true);
         let (restore, context) = (restore_of(&backup), &mut self.context);
         context.note(Place::World, 0, "restore: all nodes", [attempt, 0]);
         context.checks.restored(&restore);
@@ -160,11 +183,15 @@ impl World {
         Ok(())
     }
 
-    /// As the hosts of leaders do. Sometimes a lying node of the HF chain has changed the number.
+    /// As the hosts of leaders do, and under BFT all. Sometimes a lying node of the HF chain has changed
+    /// the number.
     pub(crate) fn offer_epochs(&mut self) {
         let mut offers = Vec::new();
         for node in self.nodes.iter().filter(|it| it.paused_until_us <= self.context.now_us) {
-            let leaders = node.hosted.values().filter(|hosted| hosted.replica.is_leader());
+            let leaders = node
+                .hosted
+                .values()
+                .filter(|it| it.replica.is_leader() || it.replica.bft_status().is_some());
             let awaited =
                 leaders.map(|it| (it.chain, it.replica.ledger().epochs().awaited.clone()));
             offers.extend(awaited.filter_map(|(chain, it)| Some((node.number, chain, it?))));
@@ -173,7 +200,7 @@ impl World {
             let nonce = Domain::Epoch.hash_value(&self.nonces.below(u64::MAX));
             let mut is_forged = false;
             let start = if chain == self.context.cluster.hf {
-                // The same in the twin, so that only the number tells the epochs apart.
+                // The same in the branch, so that only the number tells the epochs apart.
                 let began = restore.cut(chain).time;
                 EpochStart { epochs: Epoch::append(&[], restore, nonce, began), hf_block: None }
             } else {
@@ -196,13 +223,37 @@ impl World {
     fn start_by_hf_chain(&self) -> Option<EpochStart> {
         let cluster = &self.context.cluster;
         let mut replicas = self.nodes.iter().filter_map(|node| node.hosted.get(&cluster.hf));
-        let view = replicas.find(|it| it.replica.is_leader())?.replica.ledger().epochs_view();
+        let knows = |replica: &Replica| match replica.bft_status() {
+            Some(_) => !replica.ledger().epochs().begun.is_empty(),
+            None => replica.is_leader(),
+        };
+        let view = replicas.find(|it| knows(&it.replica))?.replica.ledger().epochs_view();
         let header = self.context.checks.header(cluster.hf, view.since)?.clone();
         let hash = header.hash(&cluster.hash);
         let vote = |index| Vote::sign(index, &validator_key(cluster.hf, index), &hash);
         let certificate = Certificate::new((0..cluster.replicas()).map(vote).collect());
         let hf_block = Some(CertifiedBlock { header, descendants: Vec::new(), certificate });
         Some(EpochStart { epochs: view.epochs.begun, hf_block })
+    }
+
+    /// A Byzantine validator passes on all that a branch has signed at the height that is open.
+    fn bring_lost_votes(&mut self, lost: &SentVotes, prng: &mut Prng) {
+        let (from, context) = (self.context.cluster.replicas() - 1, &mut self.context);
+        for (&chain, hosted) in self.nodes.iter().flat_map(|it| &it.hosted) {
+            if context.cluster.is_byzantine(chain, from)
+                && from != hosted.validator
+                && prng.happens(BRINGS_VOTES)
+            {
+                let open = (chain, hosted.replica.ledger().header().height.next());
+                for bytes in lost.get(&open).into_iter().flatten().cloned() {
+                    context.trace.count("restore: lost vote sent");
+                    context.after(
+                        0,
+                        Event::Peer { node: hosted.node, chain, from, bytes, garbled: false },
+                    );
+                }
+            }
+        }
     }
 
     /// A relay delivers a lost delivery. Validators get the lost header of their own height.

@@ -2,6 +2,8 @@
 //! front-end is told. Every part becomes a batch of its own (`batches`). There is no durable state.
 
 mod batches;
+mod proved;
+mod trust;
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -19,6 +21,7 @@ use tributary_types::{ChainId, InstitutionId};
 use tributary_wire::router::RouterError;
 
 use self::batches::{Origin, PendingBatch};
+use self::trust::{KnownChain, TRUST_TASK};
 use crate::cluster::BANK;
 use crate::context::Context;
 use crate::event::{Answer, Ask, Event, OrderResult};
@@ -48,6 +51,7 @@ pub struct Router {
     routes_turn: u16,
     /// The presumed leader of each chain.
     leaders: BTreeMap<ChainId, u16>,
+    chains: BTreeMap<ChainId, KnownChain>,
     quotas: BTreeMap<u16, Quota>,
     /// This and the next by task number.
     requests: BTreeMap<u64, Request>,
@@ -87,6 +91,7 @@ impl Router {
             has_asked: false,
             routes_turn: number,
             leaders: BTreeMap::new(),
+            chains: BTreeMap::new(),
             quotas: BTreeMap::new(),
             requests: BTreeMap::new(),
             batches: BTreeMap::new(),
@@ -147,6 +152,8 @@ impl Router {
         if task == ROUTES_TASK {
             self.has_asked = false;
             self.ask_routes(context);
+        } else if task == TRUST_TASK {
+            self.ask_committees(context);
         } else if self.requests.contains_key(&task) {
             self.advance(task, context);
         } else {
@@ -155,6 +162,9 @@ impl Router {
     }
 
     pub fn answer(&mut self, call: u64, answer: Answer, context: &mut Context) {
+        if matches!(answer, Answer::Committee(..)) {
+            return self.committee_answered(call, answer, context);
+        }
         if call != self.routes_call {
             return self.batch_answered(call, answer, context);
         }

@@ -1,12 +1,15 @@
 //! The scenario of one run: topology, rules, load and faults. Everything is drawn from the seed
 //! unless the command line gives it.
 
+mod engines;
+
 use std::num::NonZero;
 
 use tributary_ledger::Parameters;
 use tributary_ledger::rules_version::RULES_MAX;
 use tributary_replica::Limits;
 
+pub use self::engines::{Attack, Engine};
 use crate::prng::{Chance, Prng};
 use crate::profile::Profile;
 use crate::restore::RESTORE_MS;
@@ -44,6 +47,10 @@ pub struct Scenario {
     /// Chains, the HF chain included; at least two.
     pub chains: u16,
     pub replicas: u16,
+    pub engine: Engine,
+    /// So many validators of each chain are Byzantine. A chain that switches has at most one.
+    pub byzantine: u16,
+    pub attacks: Vec<Attack>,
     /// Each relay serves all channels.
     pub relays: u16,
     /// The first router may lie.
@@ -108,6 +115,11 @@ pub struct Overrides {
     /// Chains, the HF chain included.
     pub chains: Option<u16>,
     pub replicas: Option<u16>,
+    /// Any other than Raft implies upgrades.
+    pub engine: Engine,
+    pub byzantine: Option<u16>,
+    /// A random mix if there is none.
+    pub attacks: Vec<Attack>,
     pub relays: Option<u16>,
     pub profile: Option<Profile>,
     pub faulty_ms: Option<u64>,
@@ -134,12 +146,7 @@ impl Scenario {
     pub fn draw(seed: u64, given: &Overrides) -> Self {
         let root = Prng::new(seed);
         let mut shape = root.fork("shape");
-        let (fewest, most) = if given.wide { (2, 6) } else { (3, 4) };
-        let chains = given.chains.unwrap_or_else(|| number(&mut shape, fewest, most));
-        let mut replicas = if shape.happens(Chance::percent(10)) { 5 } else { 3 };
-        if given.wide && shape.happens(Chance::percent(20)) {
-            replicas = number(&mut shape, 1, 4);
-        }
+        let (chains, replicas) = sizes(&mut shape, given);
         let relays = number(&mut shape, 1, 3);
         let shared_nodes = shape.happens(Chance::percent(60));
         let mut faults = root.fork("faults");
@@ -151,8 +158,8 @@ impl Scenario {
         let mut sleep = root.fork("sleep");
         let sleeps = given.long && sleep.happens(PAUSES[usize::from(!is_long)]);
         let mut rules = root.fork("rules");
-        let upgrades =
-            given.upgrades.unwrap_or(rules.happens(UPGRADES)) || given.charter || given.clearing;
+        let needs_upgrades = given.charter || given.clearing || given.engine != Engine::Raft;
+        let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES)) || needs_upgrades;
         let may_vary = upgrades && !given.restores;
         let mut grows = root.fork("growth");
         let growth = given.growth.unwrap_or(grows.happens(GROWTH) && may_vary);
@@ -169,6 +176,9 @@ impl Scenario {
             seed,
             chains: chains.max(2),
             replicas: given.replicas.unwrap_or(replicas).max(1),
+            engine: given.engine,
+            byzantine: 0,
+            attacks: Vec::new(),
             relays: given.relays.unwrap_or(relays).max(1),
             routers: number(&mut shape, 2, 3),
             clients: number(&mut shape, 2, 4),
@@ -197,10 +207,10 @@ impl Scenario {
             }),
         };
         let restores = given.restores && !growth && !sealing && !given.charter;
-        if restores { scenario.with_restore() } else { scenario }
+        (if restores { scenario.with_restore() } else { scenario }).with_engine(given)
     }
 
-    /// The backup is early, because two twins of the run repeat all that comes before it.
+    /// The backup is early, because two branches of the run repeat all that comes before it.
     fn with_restore(self) -> Self {
         let at_ms = self.quiet_ms + Prng::new(self.seed).fork("backup").between(2_000, 7_000);
         let faulty_ms = self.faulty_ms.max(at_ms) + RESTORE_MS;
@@ -218,7 +228,7 @@ impl Scenario {
     /// The command that repeats this run.
     #[must_use]
     pub fn command(&self, given: &Overrides) -> String {
-        let mut command = format!("sim --seed {}", self.seed);
+        let mut command = format!("sim --seed {}{}", self.seed, given.engine_options());
         let numbers =
             [("chains", given.chains), ("replicas", given.replicas), ("relays", given.relays)];
         for (name, number) in numbers {
@@ -259,6 +269,17 @@ impl Scenario {
         }
         command
     }
+}
+
+/// The numbers of chains and of replicas.
+fn sizes(shape: &mut Prng, given: &Overrides) -> (u16, u16) {
+    let (fewest, most) = if given.wide { (2, 6) } else { (3, 4) };
+    let chains = given.chains.unwrap_or_else(|| number(shape, fewest, most));
+    let mut replicas = if shape.happens(Chance::percent(10)) { 5 } else { 3 };
+    if given.wide && shape.happens(Chance::percent(20)) {
+        replicas = number(shape, 1, 4);
+    }
+    (chains, replicas)
 }
 
 fn number(prng: &mut Prng, low: u64, high: u64) -> u16 {

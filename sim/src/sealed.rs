@@ -132,6 +132,6 @@ pub(crate) fn copies<'a>(
     page: &'a SealedInfo,
     context: &'a Context,
 ) -> impl Iterator<Item = (u16, &'a SealedPage)> {
-    let disks = (0..).zip(&context.disks);
+    let disks = (0..).zip(&context.disks).filter(|(node, _)| !context.cluster.is_twin(*node));
     disks.filter_map(move |(node, disk)| Some((node, disk.sealed(chain)?.page(page).ok()?)))
 }

@@ -5,15 +5,17 @@ use std::sync::Arc;
 use tributary_chain::{Batch, CertificateError, Delivery};
 use tributary_replica::PeerMessage;
 use tributary_replica::effect::PeerError;
-use tributary_types::ChainId;
 use tributary_types::codec::decode_exact;
+use tributary_types::{BlockHeight, ChainId};
+use tributary_wire::witness::Committee;
 
 use crate::context::Context;
 use crate::event::{Answer, Ask};
-use crate::hosted::{Caller, Purpose};
-use crate::liars;
+use crate::hosted::{Caller, HostedReplica, Purpose};
 use crate::node::Node;
+use crate::receipts::Wanted;
 use crate::trace::Place;
+use crate::{byzantine, liars};
 
 impl Node {
     pub fn peer(
@@ -37,8 +39,14 @@ impl Node {
             return;
         }
         self.input(chain, context, |hosted, context| {
+            let Some(message) = byzantine::consensus::received(hosted, from, message, context)
+            else {
+                return;
+            };
+            context.check_double_votes(hosted, from, &message);
             if let Err(error) = hosted.replica.handle_peer(from, message) {
                 context.trace.count(refusal(&error));
+                context.check_refusal(hosted, from, &error);
             }
         });
     }
@@ -51,49 +59,100 @@ impl Node {
         ask: Ask,
         context: &mut Context,
     ) {
-        let place = self.place();
         self.input(chain, context, |hosted, context| {
-            let caller = |purpose| Caller { place: from, call, purpose };
-            match ask {
-                Ask::Submit(bytes, after) => match decode_exact::<Batch>(&bytes) {
-                    Ok(batch)
-                        if !hosted.replica.is_leader()
-                            || batch.is_signed(&context.cluster.hash) =>
-                    {
-                        let request = hosted.open(caller(Purpose::Submit));
-                        hosted.replica.handle_submit_after(request, batch, after);
-                    }
-                    _ => context.answer(place, from, call, Answer::refused("no signed batch")),
-                },
-                Ask::Deliver(bytes) => match decode_exact::<Delivery>(&bytes) {
-                    Ok(delivery) => {
-                        let request = hosted.open(caller(Purpose::Deliver));
-                        hosted.replica.handle_delivery(request, delivery);
-                    }
-                    Err(error) => context.answer(place, from, call, Answer::refused(error)),
-                },
-                Ask::Outgoing { peer, after, acknowledged } => {
-                    hosted.open_outgoing_call(from, call, peer, after, acknowledged);
-                    for (to, call, answer) in hosted.answer_outgoing_calls() {
-                        context.answer(place, to, call, answer);
-                    }
-                }
-                Ask::Routes => {
-                    let proof = hosted.routes();
-                    let table = proof.as_ref().map(|it| (it.routes.version(), it.routes.clone()));
-                    context.growth.proved_routes.extend(table);
-                    let shown = proof
-                        .map(|proof| liars::routers::proof(hosted.validator, proof, context))
-                        .map(Arc::new);
-                    context.answer(place, from, call, Answer::Routes(shown));
-                }
-                Ask::Cursor { peer } => {
-                    let acknowledged = context.checks.acknowledged_height(chain);
-                    let request = hosted.open(caller(Purpose::Cursor { peer, acknowledged }));
-                    hosted.replica.handle_read(request);
-                }
+            if let Some(ask) = byzantine::replies::received(hosted, (from, call), ask, context) {
+                hosted.serve(from, call, ask, context);
             }
         });
+    }
+}
+
+impl HostedReplica {
+    fn serve(&mut self, from: Place, call: u64, ask: Ask, context: &mut Context) {
+        let place = Place::Node(self.node);
+        let acknowledged = context.checks.acknowledged_height(self.chain);
+        let caller = |purpose| Caller { place: from, call, purpose };
+        match ask {
+            Ask::Submit(bytes, after) => match decode_exact::<Batch>(&bytes) {
+                Ok(batch)
+                    if !self.replica.is_leader() || batch.is_signed(&context.cluster.hash) =>
+                {
+                    let request = self.open(caller(Purpose::Submit));
+                    self.replica.handle_submit_after(request, batch, after);
+                }
+                _ => context.answer(place, from, call, Answer::refused("no signed batch")),
+            },
+            Ask::SubmitProved(bytes, above) => {
+                self.submit_proved(caller(Purpose::SubmitProved), &bytes, above, context)
+            }
+            Ask::ConfirmBatch(first) => {
+                self.await_certificate((from, call), Wanted::Confirmation(first), context)
+            }
+            Ask::Committee => {
+                let (status, committee) =
+                    (self.replica.status(), Committee::of(self.replica.ledger()));
+                let answer = Answer::Committee(Box::new(committee), status.leader, status.term);
+                self.answer((from, call), answer, context);
+            }
+            Ask::Witness { align_ms } => {
+                let request = self.open(caller(Purpose::Witness { align_ms, acknowledged }));
+                self.replica.handle_read(request);
+            }
+            Ask::Deliver(ref bytes) | Ask::DeliverWatched(ref bytes) => {
+                match decode_exact::<Delivery>(bytes) {
+                    Ok(delivery) => {
+                        let request = self.open(caller(Purpose::Deliver));
+                        match ask {
+                            Ask::Deliver(_) => self.replica.handle_delivery(request, delivery),
+                            _ => self.replica.handle_watched_delivery(request, delivery),
+                        }
+                    }
+                    Err(error) => context.answer(place, from, call, Answer::refused(error)),
+                }
+            }
+            Ask::Outgoing { peer, after, acknowledged } => {
+                self.open_outgoing_call(from, call, peer, after, acknowledged);
+                for (to, call, answer) in self.answer_outgoing_calls() {
+                    context.answer(place, to, call, answer);
+                }
+            }
+            Ask::Routes => {
+                let proof = self.routes();
+                let table = proof.as_ref().map(|it| (it.routes.version(), it.routes.clone()));
+                context.growth.proved_routes.extend(table);
+                let shown = proof
+                    .map(|proof| liars::routers::proof(self.validator, proof, context))
+                    .map(Arc::new);
+                context.answer(place, from, call, Answer::Routes(shown));
+            }
+            Ask::Cursor { peer } => {
+                let request = self.open(caller(Purpose::Cursor { peer, acknowledged }));
+                self.replica.handle_read(request);
+            }
+        }
+    }
+
+    fn submit_proved(
+        &mut self,
+        caller: Caller,
+        bytes: &[u8],
+        watch_above: Option<BlockHeight>,
+        context: &mut Context,
+    ) {
+        let batch =
+            decode_exact::<Batch>(bytes).ok().filter(|it| it.is_signed(&context.cluster.hash));
+        let Some(batch) = batch else {
+            return self.answer(
+                (caller.place, caller.call),
+                Answer::refused("no signed batch"),
+                context,
+            );
+        };
+        let request = self.open(caller);
+        match watch_above {
+            Some(above) => self.replica.handle_watched_submit(request, batch, above),
+            None => self.replica.handle_submit(request, batch),
+        }
     }
 }
 
@@ -106,6 +165,8 @@ const fn refusal(error: &PeerError) -> &'static str {
             _ => "certificate refused",
         },
         PeerError::Vote { .. } => "vote refused",
+        PeerError::Bft(_) => "bft: message refused",
+        PeerError::Forwarded(_) => "bft: forwarded request refused",
         _ => "peer's message refused",
     }
 }

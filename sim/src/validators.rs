@@ -118,6 +118,7 @@ impl World {
         if self.damaged.contains(&number) && self.context.cluster.hosted(number).len() > 1 {
             return self.context.after(SWITCH_OFF_US_MAX, Event::SwitchOff { chain, validator });
         }
+        self.end_twins(|of, twin| (of, twin) == (chain, validator));
         self.damaged.remove(&number);
         self.with_node(number, |node, context| {
             let numbers = [validator.into(), 0];

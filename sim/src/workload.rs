@@ -7,6 +7,7 @@ mod accounts;
 mod charter;
 mod clearing;
 mod customers;
+mod engine;
 mod mistakes;
 mod operations;
 mod operator;
@@ -60,6 +61,7 @@ pub struct Workload {
     /// When the operator next looks at the shape.
     shape_due_us: u64,
     validators_due_us: u64,
+    engine_due_us: u64,
     members: charter::Members,
     customers: customers::Customers,
     clearing: clearing::Clearing,
@@ -104,6 +106,7 @@ impl Workload {
             rules_due_us: operator::schedule(client, &mut prng.fork("operator"), context),
             shape_due_us: 0,
             validators_due_us: 0,
+            engine_due_us: 0,
             members: charter::Members::default(),
             customers: customers::Customers::new(context),
             clearing: clearing::Clearing::default(),

@@ -2,8 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use tributary_replica::CertifiedHeader;
+
 use crate::check::{ClusterView, Violation, under_way, unfinished};
 use crate::client::Client;
+use crate::confirmed_reads::{ConfirmedReader, READER};
 use crate::context::Context;
 use crate::event::Event;
 use crate::node::Node;
@@ -21,6 +24,10 @@ pub const HEAL_US_MAX: u64 = 60_000_000;
 const OPERATOR_WAITS_US: u64 = 15_000_000;
 /// Interval of the check of all queues and logs against their limits.
 const INSPECT_US: u64 = 500_000;
+/// After the recovery of a run with BFT, its last requests get the first span. The second must be idle.
+const IDLE_US: [u64; 2] = [1_000_000, 4_000_000];
+/// How long a run goes on after a fork, for its certificates.
+const FORK_US: u64 = 2_000_000;
 /// Most events that may be scheduled.
 const SCHEDULED_MAX: usize = 1 << 18;
 /// Most writes that may wait for one disk.
@@ -33,6 +40,7 @@ pub struct World {
     pub(crate) relays: Vec<Relay>,
     pub(crate) clients: Vec<Client>,
     readers: Readers,
+    confirmed_reader: ConfirmedReader,
     pub(crate) fault_prng: Prng,
     /// The random numbers of epochs.
     pub(crate) nonces: Prng,
@@ -65,6 +73,7 @@ impl World {
             relays,
             clients,
             readers,
+            confirmed_reader: ConfirmedReader::default(),
             fault_prng,
             nonces: Prng::new(0),
             wrong_clocks: BTreeSet::new(),
@@ -94,13 +103,21 @@ impl World {
             )
         };
         let mut lines: Vec<_> = rosters.map(members).collect();
+        let count = self.context.scenario.byzantine;
+        lines.extend(
+            self.context.plans.iter().map(|(chain, it)| {
+                format!("chain {chain} has {count} Byzantine validators: {it:?}")
+            }),
+        );
         for node in self.nodes.iter().filter(|node| self.context.exists(node.number)) {
             if !node.runs() {
                 lines.push(format!("{} does not run, dead {}", node.place(), node.is_dead));
             }
             for (chain, hosted) in &node.hosted {
                 let (status, leads) = (hosted.replica.status(), hosted.replica.is_leader());
-                lines.push(format!("{} chain {chain} leads {leads} {status:?}", node.place()));
+                let bft =
+                    hosted.replica.bft_status().map(|it| format!(" {it:?}")).unwrap_or_default();
+                lines.push(format!("{} chain {chain} leads {leads} {status:?}{bft}", node.place()));
             }
         }
         lines
@@ -128,9 +145,32 @@ impl World {
             let left = self.unfinished().unwrap_or_else(|| "recovered too late".to_owned());
             self.context.checks.violate("liveness", left);
         }
-        let hosted = self.nodes.iter().flat_map(|node| node.hosted.values());
+        let honest =
+            self.nodes.iter().filter(|it| !self.context.cluster.is_byzantine_node(it.number));
+        let hosted = honest.flat_map(|node| node.hosted.values());
         self.context.checks.finish(hosted.map(|hosted| hosted.replica.ledger()));
-        self.verdict()
+        self.verdict()?;
+        if self.context.scenario.has_bft() { self.run_idle() } else { Ok(()) }
+    }
+
+    fn run_idle(&mut self) -> Result<(), Violation> {
+        self.context.plans.clear();
+        self.end_twins(|_, _| true);
+        for span_us in IDLE_US {
+            let end_us = self.context.now_us + span_us;
+            while self.step(end_us) {
+                self.verdict()?;
+            }
+            self.context.checks.becomes_idle();
+        }
+        Ok(())
+    }
+
+    /// Goes on after a violation. Returns two headers of one height that replicas hold as certified.
+    pub fn run_to_conflicting_certificates(&mut self) -> Option<[CertifiedHeader; 2]> {
+        let end_us = self.context.now_us + FORK_US;
+        while self.context.checks.conflicting_certificates().is_none() && self.step(end_us) {}
+        self.context.checks.conflicting_certificates().cloned()
     }
 
     pub(crate) fn run_to_first_fault(&mut self) -> Result<(), Violation> {
@@ -140,21 +180,26 @@ impl World {
     }
 
     pub(crate) fn run_until(&mut self, end_us: u64) -> Result<(), Violation> {
-        while self.healed_at_us.is_none()
-            && self.context.schedule.next_at_us().is_some_and(|at_us| at_us <= end_us)
-        {
-            if let Some((at_us, event)) = self.context.schedule.pop() {
-                self.context.now_us = at_us;
-                let (kind, number) = event.mark();
-                self.context.trace.event(at_us, kind, number);
-                self.handle(event);
-                self.verdict()?;
-            }
+        while self.healed_at_us.is_none() && self.step(end_us) {
+            self.verdict()?;
         }
         if self.healed_at_us.is_none() {
             self.context.now_us = self.context.now_us.max(end_us);
         }
         Ok(())
+    }
+
+    /// Handles the next event. Returns false if there is none up to that time.
+    fn step(&mut self, end_us: u64) -> bool {
+        let next = self.context.schedule.next_at_us().filter(|at_us| *at_us <= end_us);
+        let Some((at_us, event)) = next.and_then(|_| self.context.schedule.pop()) else {
+            return false;
+        };
+        self.context.now_us = at_us;
+        let (kind, number) = event.mark();
+        self.context.trace.event(at_us, kind, number);
+        self.handle(event);
+        true
     }
 
     /// Makes the machines that the operator has put into the topology.
@@ -219,7 +264,12 @@ impl World {
             Event::SwitchOff { chain, validator } => self.switch_off(chain, validator),
             Event::Fault(index) => self.inject_fault(index),
             Event::FaultEnds(temporary_fault) => self.end_fault(temporary_fault),
-            Event::Inspect => self.inspect(),
+            Event::Inspect if self.healed_at_us.is_none() => self.inspect(),
+            Event::Plan { chain } => self.change_plan(chain),
+            Event::DrainEnds { chain } => self.drain_honest(chain, false),
+            Event::Answer { to: READER, call, answer } => {
+                self.confirmed_reader.answer(call, answer, context)
+            }
             Event::LinkTick => self.tick_links(),
             Event::Answer { to: Place::Relay(relay), call, answer } => {
                 if let Some(relay) = self.relays.get_mut(usize::from(relay)) {
@@ -271,13 +321,14 @@ impl World {
     fn inspect(&mut self) {
         for node in &self.nodes {
             for hosted in node.hosted.values() {
-                let status = hosted.replica.status();
-                self.context.checks.inspect(node.number, &status, hosted.replica.ledger());
+                self.context.checks.inspect(node.number, &hosted.replica);
             }
             let unsynced = self.context.disk(node.number).unsynced();
             self.context.checks.inspect_queues("unsynced writes", unsynced, UNSYNCED_MAX);
         }
         self.offer_epochs();
+        self.context.checks.inspect_waiting_work(self.context.now_us);
+        self.confirmed_reader.tick(&mut self.context);
         self.readers.act(&self.nodes, &mut self.context);
         let scheduled = self.context.schedule.len();
         self.context.checks.inspect_queues("scheduled events", scheduled, SCHEDULED_MAX);
@@ -296,7 +347,9 @@ impl World {
     }
 
     fn unfinished(&self) -> Option<String> {
+        let unread = self.confirmed_reader.awaited(&self.context).pop();
         unfinished(&self.cluster_view())
+            .or_else(|| Some(format!("chain {} confirms no read", unread?)))
     }
 
     fn cluster_view(&self) -> ClusterView<'_> {

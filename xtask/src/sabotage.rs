@@ -18,7 +18,7 @@ use hunt::{Found, Hunter};
 
 #[derive(clap::Args)]
 pub struct Options {
-    /// Try only the bug of this name
+    /// Try only the bugs whose names begin with this
     #[arg(long)]
     only: Option<String>,
     /// Number of seeds after which a bug counts as not found
@@ -33,9 +33,9 @@ pub struct Options {
 pub fn run(options: &Options) -> Result<()> {
     let mut bugs = bugs::read()?;
     if let Some(only) = &options.only {
-        bugs.retain(|bug| bug.name == *only);
+        bugs.retain(|bug| bug.name.starts_with(only));
         if bugs.is_empty() {
-            bail!("there is no bug called {only:?}");
+            bail!("no bug's name begins with {only:?}");
         }
     }
     println!("building the code without a bug");

@@ -35,8 +35,9 @@ struct Block {
     header: Header,
     body: Vec<u8>,
     receipts: Vec<Receipt>,
-    /// The nodes of the validators before this block.
-    nodes: Vec<u16>,
+    /// The nodes of the validators before this block. `None` if twins have further disks, and under
+    /// BFT, where the checker `decisions` has demanded more.
+    nodes: Option<Vec<u16>>,
 }
 
 impl Acknowledged {
@@ -50,7 +51,7 @@ impl Acknowledged {
         header: &Header,
         body: &[u8],
         outcomes: &BlockOutcomes,
-        nodes: Vec<u16>,
+        nodes: Option<Vec<u16>>,
         disks: &[Disk],
     ) -> Result<(), String> {
         let (header, body, receipts) = (header.clone(), body.to_vec(), outcomes.receipts.clone());
@@ -72,11 +73,13 @@ impl Acknowledged {
             return Err(format!("{}: sent {receipts:?}, the block has {stands:?}", place()));
         }
         let holds = |disk: &&Disk| disk.holds_block(&block.header, &block.body);
-        let of_members = block.nodes.iter().filter_map(|node| disks.get(usize::from(*node)));
-        let quorum = block.nodes.len() / 2 + 1;
-        let durable = of_members.filter(holds).take(quorum).count();
-        if durable < quorum {
-            return Err(format!("{}: sent when durable on {durable} of {quorum}", place()));
+        if let Some(nodes) = &block.nodes {
+            let of_members = nodes.iter().filter_map(|node| disks.get(usize::from(*node)));
+            let quorum = nodes.len() / 2 + 1;
+            let durable = of_members.filter(holds).take(quorum).count();
+            if durable < quorum {
+                return Err(format!("{}: sent when durable on {durable} of {quorum}", place()));
+            }
         }
         let highest = self.told.entry(chain).or_insert(height);
         *highest = height.max(*highest);

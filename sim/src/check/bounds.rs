@@ -6,14 +6,17 @@
 use std::collections::BTreeMap;
 
 use tributary_chain::channel::OUTBOX_MESSAGES_MAX;
-use tributary_ledger::Ledger;
-use tributary_replica::{Limits, ReplicaStatus};
+use tributary_replica::{Limits, Replica};
 use tributary_types::ChainId;
 
 use crate::scenario::Scenario;
 
 /// Entries that a log may hold beside those of blocks and of its tail.
 const LOG_ENTRIES_SPARE: u64 = 100;
+/// Under BFT a round takes up to five entries, and a height may take a second round.
+const BFT_ENTRIES_PER_BLOCK: u64 = 10;
+/// A proposer keeps its bodies of unexecuted blocks, and of all its rounds at the open height.
+const BFT_OWN_BODIES_MAX: usize = 8;
 
 #[derive(Debug)]
 pub struct Bounds {
@@ -56,13 +59,12 @@ impl Bounds {
     }
 
     /// Checks the limits of a replica.
-    pub fn replica(
-        &self,
-        node: u16,
-        status: &ReplicaStatus,
-        ledger: &Ledger,
-    ) -> Result<(), String> {
-        let limits = &self.limits;
+    pub fn replica(&self, node: u16, replica: &Replica) -> Result<(), String> {
+        let (limits, status, ledger) = (&self.limits, replica.status(), replica.ledger());
+        let (per_block, in_flight_max) = match replica.bft_status() {
+            Some(_) => (BFT_ENTRIES_PER_BLOCK, BFT_OWN_BODIES_MAX),
+            None => (1, limits.in_flight_blocks_max),
+        };
         let length = (status.log_last + 1).saturating_sub(status.log_first);
         // The tail is limited in bytes, and its entries may be small.
         let for_streams = if ledger.allows_patches() { limits.log_snapshot_bytes } else { 0 };
@@ -70,7 +72,7 @@ impl Bounds {
         let measured = [
             ("requests wait", status.pending_requests, limits.pending_requests_max),
             ("bytes wait", status.pending_bytes, limits.pending_bytes_max),
-            ("blocks are in flight", status.in_flight_blocks, limits.in_flight_blocks_max),
+            ("blocks are in flight", status.in_flight_blocks, in_flight_max),
             ("reads wait", status.pending_reads, limits.pending_reads_max),
         ];
         for (what, found, limit) in measured {
@@ -80,7 +82,8 @@ impl Bounds {
         }
         let saving = self.saving.get(&(node, ledger.chain()));
         let meanwhile = saving.map_or(0, |it| it.earlier + it.meanwhile(status.log_last));
-        let most = 2 * limits.checkpoint_after_blocks + tail + LOG_ENTRIES_SPARE + meanwhile;
+        let most =
+            2 * per_block * limits.checkpoint_after_blocks + tail + LOG_ENTRIES_SPARE + meanwhile;
         if length > most {
             return Err(format!("{length} entries in the log, at most {most} are allowed"));
         }

@@ -32,7 +32,14 @@ impl Progress {
 
     pub fn sent(&mut self, event: &Event, now_us: u64) {
         if let Event::Call { from, call, chain, ask, .. } = event
-            && matches!(ask, Ask::Submit(..) | Ask::Deliver(_) | Ask::Cursor { .. })
+            && matches!(
+                ask,
+                Ask::Submit(..)
+                    | Ask::SubmitProved(..)
+                    | Ask::Deliver(_)
+                    | Ask::DeliverWatched(_)
+                    | Ask::Cursor { .. }
+            )
         {
             self.calls.insert(*call, *chain);
             self.asking_since_us.entry((*from, *chain)).or_insert(now_us);

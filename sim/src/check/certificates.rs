@@ -1,20 +1,32 @@
 //! A certificate is valid: it is for one header and has votes of a quorum of distinct validators of
 //! the header's set. This code is independent of the production code that verifies certificates.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Certificate, Header, ValidatorSet};
-use tributary_types::Hash;
+use tributary_replica::CertifiedHeader;
+use tributary_types::{BlockHeight, ChainId, Hash};
 
 #[derive(Debug, Default)]
 pub struct Certificates {
     /// Verified votes with the hash that they sign. Every replica reports its own certificate of
     /// the same few votes, so most are known already.
     verified: BTreeSet<(Hash, u16, [u8; 64])>,
+    first: BTreeMap<(ChainId, BlockHeight), CertifiedHeader>,
+    pub conflict: Option<[CertifiedHeader; 2]>,
 }
 
 impl Certificates {
+    /// Keeps two certificates for different headers of one height, as the proof of a fork.
+    pub fn compare(&mut self, header: &Header, certificate: &Certificate) {
+        let found = || CertifiedHeader { header: header.clone(), certificate: certificate.clone() };
+        let first = self.first.entry((header.chain, header.height)).or_insert_with(found);
+        if first.header != *header {
+            self.conflict = Some([first.clone(), found()]);
+        }
+    }
+
     /// Checks a certificate that a replica reports. `hash` and `set` are those of its header.
     pub fn certified(
         &mut self,

@@ -2,7 +2,8 @@
 //! HF chain, all channels are empty, all replicas are equal, upgrades are complete, holds have
 //! ended without further orders, and the block time of idle chains advances on request. All moves
 //! end and all added chains become active, even beside one that never comes up. Every change of
-//! validators ends, and those that have left become safe to switch off.
+//! validators ends, and those that have left become safe to switch off. In a run with BFT every active
+//! chain has switched. Nothing is asked of Byzantine validators.
 
 use std::collections::BTreeMap;
 
@@ -22,6 +23,12 @@ pub struct ClusterView<'a> {
     pub context: &'a Context,
 }
 
+impl ClusterView<'_> {
+    fn honest_nodes(&self) -> impl Iterator<Item = &Node> {
+        self.nodes.iter().filter(|node| !self.context.cluster.is_byzantine_node(node.number))
+    }
+}
+
 /// What is still missing; `None` if the cluster has recovered.
 #[must_use]
 pub fn unfinished(cluster: &ClusterView<'_>) -> Option<String> {
@@ -36,6 +43,7 @@ pub fn under_way(cluster: &ClusterView<'_>) -> Option<String> {
         .or_else(|| unequal(cluster))
         .or_else(|| unsettled(cluster))
         .or_else(|| not_upgraded(cluster.context))
+        .or_else(|| not_switched(cluster.context))
         .or_else(|| unreleased(cluster.context))
         .or_else(|| growing(cluster.context))
         .or_else(|| cluster.context.checks.clearing.as_ref()?.under_way(cluster.context))
@@ -64,6 +72,14 @@ fn not_upgraded(context: &Context) -> Option<String> {
     context.scenario.upgrades.then(|| format!("chain {chain} has old rules"))
 }
 
+fn not_switched(context: &Context) -> Option<String> {
+    let chain = context
+        .rosters
+        .keys()
+        .find(|it| context.is_active(**it) && !context.checks.runs_bft(**it))?;
+    context.scenario.has_bft().then(|| format!("chain {chain} still runs Raft"))
+}
+
 /// Finds a hold that ends soon or should have ended. No read advances block time meanwhile, so the
 /// chain must make that block by itself.
 fn unreleased(context: &Context) -> Option<String> {
@@ -87,9 +103,9 @@ fn undecided(cluster: &ClusterView<'_>) -> Option<String> {
 
 /// Finds a running replica that is behind its chain, or has headers without a certificate.
 fn unequal(cluster: &ClusterView<'_>) -> Option<String> {
-    let ClusterView { nodes, context, .. } = cluster;
+    let context = cluster.context;
     let mut alive: BTreeMap<ChainId, usize> = BTreeMap::new();
-    for node in nodes.iter().filter(|node| !node.is_dead && context.exists(node.number)) {
+    for node in cluster.honest_nodes().filter(|node| !node.is_dead && context.exists(node.number)) {
         if !node.runs() {
             return Some(format!("{} does not run", node.place()));
         }
@@ -119,7 +135,7 @@ fn unequal(cluster: &ClusterView<'_>) -> Option<String> {
 /// Finds a proxy that has changed since its last statement, or a message without an
 /// acknowledgement.
 fn unsettled(cluster: &ClusterView<'_>) -> Option<String> {
-    let hosted = cluster.nodes.iter().flat_map(|node| &node.hosted);
+    let hosted = cluster.honest_nodes().flat_map(|node| &node.hosted);
     let is_needed = |chain: ChainId| !cluster.context.is_abandoned(chain);
     for (chain, hosted) in hosted.filter(|(chain, _)| is_needed(**chain)) {
         let ledger = hosted.replica.ledger();
@@ -142,14 +158,15 @@ fn unsettled(cluster: &ClusterView<'_>) -> Option<String> {
 
 /// Finds a chain that has not advanced its block time for a read.
 fn standing_still(cluster: &ClusterView<'_>) -> Option<String> {
-    let chains = cluster.nodes.iter().flat_map(|node| node.hosted.keys().copied());
+    let chains = cluster.honest_nodes().flat_map(|node| node.hosted.keys().copied());
     let still = chains.into_iter().find(|chain| !cluster.context.checks.has_time_advanced(*chain));
     still.map(|chain| format!("chain {chain} does not advance its time"))
 }
 
 /// Finds a request that a replica has not answered.
 fn unanswered(cluster: &ClusterView<'_>) -> Option<String> {
-    let hosted = cluster.nodes.iter().flat_map(|node| node.hosted.iter().map(move |it| (node, it)));
+    let hosted =
+        cluster.honest_nodes().flat_map(|node| node.hosted.iter().map(move |it| (node, it)));
     hosted.into_iter().find_map(|(node, (chain, hosted))| {
         let (request, caller) = hosted.waiting.first_key_value()?;
         Some(format!("{} chain {chain} has not answered {request:?} of {caller:?}", node.place()))

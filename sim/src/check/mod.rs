@@ -31,6 +31,12 @@
 //! | acknowledged | what was acknowledged is durable on a quorum and never changes |
 //! | concluded | the final outcome that a front-end got is the one that the chain decided |
 //! | durability | votes and log entries are on disk before they are confirmed |
+//! | signatures | an honest validator signs once on each occasion, after its journal is on disk |
+//! | decisions | under BFT, over two thirds have precommitted an executed block, and have it on disk |
+//! | evidence | it holds, and accuses no honest validator; repeated double votes are found |
+//! | reported | a router reports only true receipts, and "not executed" only if that stays so |
+//! | censorship | without other faults, censored batches and due work are executed in time |
+//! | idle | a BFT chain without work makes no blocks |
 //! | proofs | every row of a certified state has a proof that holds for that header only |
 //! | encoding | every message of a replica to its peers can be decoded |
 //! | replies | every request gets at most one answer, which fits the request |
@@ -53,6 +59,7 @@ pub(crate) mod clearing;
 mod concluded;
 mod conservation;
 mod durability;
+mod evidence;
 mod liveness;
 mod model;
 pub(crate) mod names;
@@ -61,9 +68,12 @@ mod once;
 mod once_per_payer;
 mod order;
 pub(crate) mod outcomes;
+mod pace;
 mod places;
 mod proofs;
+mod reported;
 pub mod rights;
+mod signatures;
 mod signed_once;
 mod state;
 mod status;
@@ -143,6 +153,10 @@ pub struct Checks {
     state: state::State,
     time: time::Time,
     auditor: Auditor,
+    signatures: signatures::Signatures,
+    suspects: evidence::Suspects,
+    reported: reported::Reported,
+    pace: pace::Pace,
     /// Chains that were idle after the faults and advanced their time for a read.
     time_advanced: BTreeSet<ChainId>,
     /// Nodes and chains whose stored data was damaged.
@@ -177,6 +191,10 @@ impl Checks {
             state: state::State::new(every),
             time: time::Time::new(scenario),
             auditor: Auditor::new(cluster, &Prng::new(scenario.seed))?,
+            signatures: signatures::Signatures::default(),
+            suspects: evidence::Suspects::new(),
+            reported: reported::Reported::default(),
+            pace: pace::Pace::new(scenario),
             time_advanced: BTreeSet::new(),
             damaged: BTreeSet::new(),
             blocks: 0,
@@ -226,6 +244,7 @@ impl Checks {
         let header = &block.header;
         let Witness { node, now, ledger, disks } = *witness;
         match self.agreement.executed(header, node) {
+            _ if self.violation.is_some() => return,
             Ok(true) => {}
             Ok(false) => return,
             Err(text) => return self.violate("agreement", text),
@@ -236,6 +255,10 @@ impl Checks {
         let Ok(body) = decode_exact::<Body>(&block.body) else {
             return self.violate("agreement", "an executed body does not decode".to_owned());
         };
+        self.report(self.check_decision(block, witness, cluster));
+        let (is_bft, pace) = (self.runs_bft(header.chain), self.check_pace(header, &body, now));
+        self.report(pace);
+        self.reported.executed(header, &body, &block.outcomes);
         self.order.executed(header, &body);
         let once = self.once.executed(header.chain, &body, &block.outcomes);
         self.check("once", once);
@@ -250,7 +273,9 @@ impl Checks {
             self.report(checked);
         }
         let members = self.validators.present(header.chain).into_iter().flat_map(|it| &it.numbers);
-        let nodes = members.map(|number| cluster.home(header.chain, *number)).collect();
+        let homes = members.map(|number| cluster.home(header.chain, *number));
+        let has_twins = (0..cluster.replicas()).any(|it| cluster.twin(header.chain, it).is_some());
+        let nodes = (!is_bft && !has_twins).then(|| homes.collect());
         let told = self.acknowledged.executed(header, &block.body, &block.outcomes, nodes, disks);
         self.check("acknowledged", told);
         let validators =
@@ -322,6 +347,10 @@ impl Checks {
         node: u16,
         ledger: &Ledger,
     ) {
+        self.certificates.compare(header, certificate);
+        if self.violation.is_some() {
+            return;
+        }
         let proofs = self.proofs.certified(header, certificate, ledger);
         self.check("proofs", proofs);
         let audited = self.auditor.certified(header, certificate, ledger);

@@ -10,7 +10,7 @@ use tributary_chain::epoch::Restore;
 use tributary_chain::{Body, Header};
 use tributary_ledger::{BlockOutcomes, Genesis, InlineVerifier, Ledger};
 use tributary_routing::{route_account, routing_account};
-use tributary_types::{AccountClass, AccountId, ChainId, OutcomeCode, PaymentId};
+use tributary_types::{AccountClass, AccountId, ChainId, Encode, OutcomeCode, PaymentId};
 
 use super::Checks;
 use crate::cluster::Cluster;
@@ -90,11 +90,13 @@ impl Predicted {
             Some(ledger) if ledger.header() == header => return Ok(()),
             None => self.model.follow(body, header, outcomes).map(drop),
             Some(ledger) => {
+                // After a restore, the root in the header also names the epoch.
+                let root = Body::root_of_bytes(&body.to_bytes());
                 // The model verifies each batch's signature. This ledger does only if one may be wrong.
                 let own =
                     match outcomes.receipts.iter().any(|it| it.code == OutcomeCode::UnknownKey) {
-                        true => ledger.execute(body, header.body_root),
-                        false => ledger.execute_own(body, header.body_root, &InlineVerifier),
+                        true => ledger.execute(body, root),
+                        false => ledger.execute_own(body, root, &InlineVerifier),
                     };
                 if own.header != *header {
                     return Err(format!(

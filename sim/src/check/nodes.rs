@@ -2,10 +2,9 @@
 
 use tributary_chain::Header;
 use tributary_chain::epoch::Restore;
-use tributary_ledger::Ledger;
-use tributary_replica::ReplicaStatus;
 use tributary_replica::peer::ChangeNotice;
 use tributary_replica::store::Checkpoint;
+use tributary_replica::{CertifiedHeader, Replica};
 use tributary_types::{BlockHeight, ChainId};
 
 use super::{Checks, SentReceipts, durability};
@@ -70,8 +69,14 @@ impl Checks {
         self.agreement.executed_at(chain, height).map(|(header, _)| header)
     }
 
+    #[must_use]
+    pub const fn conflicting_certificates(&self) -> Option<&[CertifiedHeader; 2]> {
+        self.certificates.conflict.as_ref()
+    }
+
     /// All nodes are restored from a backup.
     pub fn restored(&mut self, restore: &Restore) {
+        (self.signatures, self.suspects) = Default::default();
         self.clearing.iter_mut().for_each(|it| it.restored());
         let restored = self.predicted.restored(restore);
         self.check("epochs", restored);
@@ -101,9 +106,20 @@ impl Checks {
     }
 
     /// Checks the limits of a replica.
-    pub fn inspect(&mut self, node: u16, status: &ReplicaStatus, ledger: &Ledger) {
-        let bounded = self.bounds.replica(node, status, ledger);
-        let chain = ledger.chain();
+    pub fn inspect(&mut self, node: u16, replica: &Replica) {
+        let bft = replica.bft_status().unwrap_or_default();
+        let refusals = [
+            (bft.refused_for_time, "bft: body refused for its time"),
+            (bft.refused_for_omission, "bft: body refused for an omission"),
+        ];
+        // The tally counts the runs in which they occur.
+        for (_, line) in refusals.into_iter().filter(|it| it.0 > 0) {
+            if self.tally.of(line) == 0 {
+                self.tally.count(line);
+            }
+        }
+        let bounded = self.bounds.replica(node, replica);
+        let chain = replica.ledger().chain();
         self.check("bounds", bounded.map_err(|text| format!("node {node} chain {chain}: {text}")));
     }
 

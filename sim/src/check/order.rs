@@ -37,6 +37,10 @@ impl RequestOrder {
         }
     }
 
+    pub fn has_executed(&self, batch: &Signature) -> bool {
+        self.batches.contains_key(batch.as_bytes())
+    }
+
     pub fn executed_after(&mut self, batch: &Submitted, earlier: &[Signature]) {
         let position = (batch.height, batch.first_index as usize);
         self.named.extend(earlier.iter().map(|signature| (*signature, position)));

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use tributary_chain::Batch;
+use tributary_decisions::reads::chain_trust::ChainTrust;
 use tributary_decisions::router::request_part::RequestPart;
 use tributary_decisions::router::retry_state::{NextStep, RetryState};
 use tributary_ledger::rules_version::RULES_WITH_KEY_ALIASES;
@@ -14,9 +15,10 @@ use tributary_wire::node::EARLIER_BATCHES_MAX;
 use tributary_wire::router::{Outcome, RouterError};
 
 use super::Router;
+use super::proved::Proving;
 use crate::cluster::{PLANTED_KEY, institution_key};
 use crate::context::Context;
-use crate::event::{Answer, Ask};
+use crate::event::{Answer, Ask, OrderResult};
 use crate::liars::{self, clients::Lie};
 use crate::orders::OrderNumber;
 
@@ -25,21 +27,25 @@ const ATTEMPT_US: u64 = 1_200_000;
 const ATTEMPTS_MAX: u32 = 8;
 /// Longest pause between two attempts.
 const PAUSE_US_MAX: u64 = 150_000;
+const UNKNOWN_ENGINE_WAIT_MS: u64 = 500;
 /// One of so many batches keeps the aliases of its keys, whatever the rules of its chain.
 const ALIASES_KEPT_EVERY: u64 = 16;
 
 /// A batch without a final answer.
 pub(super) struct PendingBatch {
     origin: Origin,
-    chain: ChainId,
-    bytes: Arc<[u8]>,
-    signature: Signature,
+    pub chain: ChainId,
+    pub signed: Arc<Batch>,
+    /// What the nodes get. The network may have changed it.
+    pub bytes: Arc<[u8]>,
+    /// Set once the chain's replies need proofs.
+    pub proving: Option<Proving>,
     /// What the last attempt named.
     after: Vec<Signature>,
     retry_state: RetryState,
-    attempt: u32,
+    pub attempt: u32,
     /// The open call; zero for none.
-    call: u64,
+    pub call: u64,
 }
 
 pub(super) enum Origin {
@@ -86,15 +92,9 @@ impl Router {
         let forgery = liars::clients::remember_and_forge(&signed, context);
         let mut bytes = signed.to_bytes();
         liars::garble(&mut bytes, context);
-        self.begin(origin, chain, bytes, signed.signature, context);
+        self.begin(origin, chain, bytes, signed, context);
         if let Some(it) = forgery {
-            self.begin(
-                Origin::Forged(it.lie),
-                it.chain,
-                it.batch.to_bytes(),
-                it.batch.signature,
-                context,
-            );
+            self.begin(Origin::Forged(it.lie), it.chain, it.batch.to_bytes(), it.batch, context);
         }
     }
 
@@ -102,6 +102,9 @@ impl Router {
         let Some(batch) = self.batches.get_mut(&task).filter(|it| it.attempt == attempt) else {
             return;
         };
+        if batch.proving.is_some() {
+            return self.prove(task, None, context);
+        }
         if std::mem::take(&mut batch.call) == 0 {
             return self.attempt(task, context);
         }
@@ -110,6 +113,11 @@ impl Router {
     }
 
     pub(super) fn batch_answered(&mut self, call: u64, answer: Answer, context: &mut Context) {
+        let awaits =
+            |it: &PendingBatch| it.proving.as_ref().is_some_and(|it| it.calls.contains_key(&call));
+        if let Some((&task, _)) = self.batches.iter().find(|(_, it)| awaits(it)) {
+            return self.prove(task, Some((call, answer)), context);
+        }
         let Some((&task, batch)) = self.batches.iter_mut().find(|(_, it)| it.call == call) else {
             return;
         };
@@ -124,12 +132,13 @@ impl Router {
                     context.trace.count("router: a batch behind others");
                 }
                 context.checks.executed_after(&submitted, &batch.after);
+                context.checks.believed(&submitted, &batch.signed);
                 BatchOutcomes::new(submitted)
             }
             _ => None,
         };
         match outcomes {
-            Some(outcomes) => self.finish(task, Ok(outcomes.all().collect()), context),
+            Some(outcomes) => self.finish(task, Ok(outcomes.all().collect()), Ok, context),
             None => context.checks.violate("replies", "no receipts answer a batch".to_owned()),
         }
     }
@@ -139,7 +148,7 @@ impl Router {
         origin: Origin,
         chain: ChainId,
         bytes: Vec<u8>,
-        signature: Signature,
+        signed: Batch,
         context: &mut Context,
     ) {
         let retry_state = RetryState::new(chain, u64::from(ATTEMPTS_MAX) * ATTEMPT_US / 1_000);
@@ -148,7 +157,8 @@ impl Router {
             origin,
             chain,
             bytes,
-            signature,
+            signed: Arc::new(signed),
+            proving: None,
             after: Vec::new(),
             retry_state,
             attempt: 0,
@@ -160,6 +170,22 @@ impl Router {
     }
 
     fn attempt(&mut self, task: u64, context: &mut Context) {
+        let Some(chain) = self.batches.get(&task).map(|it| it.chain) else { return };
+        match self.trust(chain, context) {
+            ChainTrust::Leader => self.send_to_leader(task, context),
+            ChainTrust::Proofs(_) => self.prove(task, None, context),
+            ChainTrust::Unknown => {
+                self.batches.entry(task).and_modify(|it| it.attempt += 1);
+                self.retry(
+                    task,
+                    NextStep::SameReplica { wait_ms: UNKNOWN_ENGINE_WAIT_MS },
+                    context,
+                );
+            }
+        }
+    }
+
+    fn send_to_leader(&mut self, task: u64, context: &mut Context) {
         let Some(mut batch) = self.batches.remove(&task) else { return };
         let validator = self.leaders.get(&batch.chain).copied().unwrap_or(0);
         let open = self.batches.values().filter(|it| {
@@ -169,7 +195,7 @@ impl Router {
                 && matches!(it.origin, Origin::Part { .. })
         });
         let count = if batch.attempt == 0 { EARLIER_BATCHES_MAX } else { 0 };
-        batch.after = open.take(count).map(|it| it.signature).collect();
+        batch.after = open.take(count).map(|it| it.signed.signature).collect();
         let ask = Ask::Submit(Arc::clone(&batch.bytes), batch.after.clone());
         batch.call = self.ask(batch.chain, validator, ask, context);
         batch.attempt += 1;
@@ -180,7 +206,7 @@ impl Router {
     fn retry(&mut self, task: u64, step: NextStep, context: &mut Context) {
         let Some(batch) = self.batches.get(&task) else { return };
         let longest_us = match step {
-            NextStep::Fail(error) => return self.finish(task, Err(error), context),
+            NextStep::Fail(error) => return self.finish(task, Err(error), Ok, context),
             NextStep::SameReplica { wait_ms } => wait_ms * 1_000,
             NextStep::OtherReplica(hint) => {
                 let leader = self.leaders.entry(batch.chain).or_insert(0);
@@ -189,24 +215,31 @@ impl Router {
             }
         };
         if batch.attempt == ATTEMPTS_MAX {
-            return self.finish(task, Err(batch.retry_state.timeout_error()), context);
+            return self.finish(task, Err(batch.retry_state.timeout_error()), Ok, context);
         }
         let pause_us = context.process_prng.between(longest_us / 4, longest_us);
         self.set_timer(pause_us, task, batch.attempt, context);
     }
 
-    fn finish(
+    /// `told` makes what a front-end gets for an outcome.
+    pub(super) fn finish(
         &mut self,
         task: u64,
         result: Result<Vec<Outcome>, RouterError>,
+        told: fn(Outcome) -> OrderResult,
         context: &mut Context,
     ) {
         let Some(batch) = self.batches.remove(&task) else { return };
+        if let Err(error) = &result {
+            context.checks.batch_failed(batch.signed.signature, error);
+        }
         match batch.origin {
             Origin::Part { request: task, items } => {
                 let Some(request) = self.requests.get_mut(&task) else { return };
                 match result {
-                    Ok(outcomes) => request.split.handle_outcomes(&items, outcomes),
+                    Ok(outcomes) => {
+                        request.split.handle_results(&items, outcomes.into_iter().map(told))
+                    }
                     Err(error) => request.split.handle_error(&items, &error),
                 }
                 request.open_parts -= 1;
@@ -214,7 +247,7 @@ impl Router {
             }
             Origin::Forwarded { client, orders } => {
                 let results = match result {
-                    Ok(outcomes) => outcomes.into_iter().map(Ok).collect(),
+                    Ok(outcomes) => outcomes.into_iter().map(told).collect(),
                     Err(error) => vec![Err(error); orders.len()],
                 };
                 self.tell(client, &orders, results, context);
@@ -224,7 +257,9 @@ impl Router {
                     let receipts: Vec<_> = outcomes.iter().map(|it| it.receipt).collect();
                     liars::clients::executed(&lie, &receipts, context);
                 }
-                Err(RouterError::Refused(_)) => liars::clients::not_admitted(&lie, context),
+                Err(RouterError::Refused(_) | RouterError::NotFinal(_)) => {
+                    liars::clients::not_admitted(&lie, context)
+                }
                 Err(_) => context.trace.count("lie: unanswered"),
             },
         }

@@ -33,9 +33,9 @@ pub(super) fn schedule(client: u16, prng: &mut Prng, context: &Context) -> BTree
     chains.map(|chain| (*chain, prng.below(latest_us))).collect()
 }
 
-/// Whether every chain must get the newest rules now. A move of accounts with signers may wait for that.
-const fn needs_newest(context: &Context) -> bool {
-    context.scenario.charter && context.healing
+/// Whether every chain must get the newest rules now. The switch and moves of signers wait for that.
+fn needs_newest(context: &Context) -> bool {
+    context.scenario.charter && context.healing || context.scenario.has_bft()
 }
 
 fn some_version(prng: &mut Prng, context: &Context) -> u64 {

@@ -56,6 +56,11 @@ impl Workload {
         }
         // A single validator would tolerate no wrong clock.
         let kept_min = if context.cluster.spare() > 0 { 2 } else { 0 };
+        // The ledger itself keeps enough validators for one Byzantine one.
+        let byzantine =
+            now.numbers.iter().filter(|it| context.cluster.is_byzantine(chain, **it)).count();
+        let kept_min = if byzantine > 1 { 3 * byzantine + 1 } else { kept_min };
+        let count_max = VALIDATORS_MAX + if context.scenario.has_bft() { 2 } else { 0 };
         let kept = now.numbers.iter().filter(|it| !roster.named.contains(it)).count();
         let may_leave = |it: &u16| kept > kept_min || roster.named.contains(it);
         let candidates: Vec<_> = now.numbers.iter().copied().filter(may_leave).collect();
@@ -64,9 +69,7 @@ impl Workload {
         // The number of validators wanders around the first one.
         let (count, first) = (now.numbers.len(), usize::from(context.cluster.replicas()));
         let (add, remove) = match (self.prng.below(8), count.cmp(&first)) {
-            (0..5, std::cmp::Ordering::Less) | (0, _) if count < VALIDATORS_MAX => {
-                (Some(new), None)
-            }
+            (0..5, std::cmp::Ordering::Less) | (0, _) if count < count_max => (Some(new), None),
             (0..6, std::cmp::Ordering::Greater) | (1, _) => (None, old),
             _ => (Some(new), old),
         };

@@ -2,6 +2,8 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
+mod attacks;
+mod bft;
 mod charter;
 mod clearing;
 mod digest;

@@ -26,6 +26,8 @@ pub struct Bug {
     pub needs_charter: bool,
     /// Whether only runs with clearing can find it.
     pub needs_clearing: bool,
+    /// Further options of the simulator.
+    pub options: String,
     /// The text to replace.
     find: String,
     /// The text with the bug.
@@ -72,6 +74,7 @@ fn parse(entry: &Value) -> Result<Bug> {
         needs_restore: entry.get("restore").and_then(Value::as_bool).unwrap_or(false),
         needs_clearing: entry.get("clearing").and_then(Value::as_bool).unwrap_or(false),
         needs_charter: entry.get("charter").and_then(Value::as_bool).unwrap_or(false),
+        options: field("options").unwrap_or_default(),
         find: field("find")?,
         replace: field("replace")?,
     })

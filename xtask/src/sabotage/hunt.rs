@@ -95,6 +95,7 @@ fn failure(simulator: &Path, seed: u64, bug: &Bug) -> Result<Option<String>> {
         .args(if bug.needs_restore { vec!["--restores".to_owned()] } else { kinds.into() })
         .args(bug.needs_charter.then_some("--charter"))
         .args(bug.needs_clearing.then_some("--clearing"))
+        .args(bug.options.split_whitespace())
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())

@@ -1,0 +1,34 @@
+//! A Byzantine validator offers the state after a block that it has made up. Its pages fit its header.
+
+use tributary_chain::{Body, ClockReport};
+use tributary_ledger::Page;
+use tributary_replica::state_sync::StateOffer;
+use tributary_types::Encode;
+
+use crate::context::Context;
+use crate::hosted::HostedReplica;
+use crate::scenario::Attack;
+
+pub(super) fn false_offer(
+    hosted: &HostedReplica,
+    honest: &StateOffer,
+    context: &mut Context,
+) -> Option<StateOffer> {
+    let HostedReplica { node, chain, validator, .. } = *hosted;
+    let made = context.plan(hosted, Attack::Snapshots)?.offers.get(&validator);
+    if let Some((_, offer)) = made.filter(|it| it.0 == honest.index) {
+        return Some(offer.clone());
+    }
+    let mut ledger = context.checks.ledger(chain)?.clone();
+    let clocks = vec![ClockReport { validator, time: ledger.header().time }];
+    let body = Body { clocks, ..Body::default() };
+    let header = ledger.execute(&body, Body::root_of_bytes(&body.to_bytes())).header;
+    // No true checkpoint has this index.
+    let offer =
+        StateOffer { index: u64::MAX, header, state_root: ledger.state_root(), is_saved: true };
+    let stream: Vec<u8> = ledger.take_all_pages().iter().flat_map(Page::to_bytes).collect();
+    context.kept_snapshots.entry((node, chain)).or_default().insert(offer.index, stream.into());
+    context.plans.get_mut(&chain)?.offers.insert(validator, (honest.index, offer.clone()));
+    context.trace.count("byzantine: false state offered");
+    Some(offer)
+}
