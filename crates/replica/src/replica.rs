@@ -74,8 +74,8 @@ pub struct Replica {
     pub(crate) ledger: Ledger,
     pub(crate) engine: Engine,
     pub(crate) duties: Duties,
-    /// When this replica, under Raft, first got a message of the BFT engine.
-    pub(crate) heard_bft_at_ms: Option<u64>,
+    /// The first peer that sent a message of the BFT engine while Raft ran here, and when.
+    pub(crate) first_bft_peer: Option<(u16, u64)>,
     pub(crate) clocks: Clocks,
     pub(crate) votes: Votes,
     pub(crate) external_key: ExternalKey,
@@ -158,7 +158,7 @@ impl Replica {
             ledger,
             engine,
             duties: Duties::default(),
-            heard_bft_at_ms: None,
+            first_bft_peer: None,
             clocks: Clocks::default(),
             votes,
             external_key: ExternalKey::default(),

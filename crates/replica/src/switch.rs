@@ -8,8 +8,10 @@
 //! others learn of its commit. Two certificates of four validators share an honest signer, so even a
 //! lying leader cannot make two starts. A replica that has missed H changes its engine with a snapshot.
 
+use tributary_chain::Body;
 use tributary_chain::engine::ProposerTerm;
 use tributary_chain::succession::ValidatorStep;
+use tributary_types::codec::decode_exact;
 
 use crate::bft::{self, BftMessage, RaftEnd};
 use crate::effect::{Effect, PeerError};
@@ -42,6 +44,20 @@ impl Replica {
         }
         let (proposer, term) = (self.config.validator, self.engine.role().term + 1);
         Some(Duty::Propose(ValidatorStep::StartBft(ProposerTerm { proposer, term })))
+    }
+
+    /// Takes H's certificate as its commit. Those that have switched no longer count for Raft's quorum,
+    /// so no leader may be left to tell it.
+    pub(crate) fn commit_certified_switch(&mut self, certified: &CertifiedHeader) {
+        let may_have_missed = self.first_bft_peer.is_some() && self.ledger.bft().is_none();
+        let Some(engine) = self.engine.raft_mut().filter(|_| may_have_missed) else { return };
+        let CertifiedHeader { header, certificate } = certified;
+        engine.commit_block_if(self.ledger.header().height, header, |bytes| {
+            let step = decode_exact::<Body>(bytes).ok().and_then(|body| body.step);
+            matches!(step, Some(ValidatorStep::StartBft(_)))
+                && header.chain == self.config.chain
+                && certificate.verify(&self.cluster, header, self.ledger.validator_set()).is_ok()
+        });
     }
 
     /// Changes the engine if H is certified. Returns whether it did.
@@ -85,8 +101,10 @@ impl Replica {
     pub(crate) fn receive_bft(&mut self, from: u16, message: BftMessage) -> Result<(), PeerError> {
         let now_ms = self.now_ms();
         let Some(engine) = self.engine.bft_mut() else {
-            let since_ms = *self.heard_bft_at_ms.get_or_insert(now_ms);
-            if now_ms >= since_ms + SWITCH_WAIT_MS && !self.engine.is_installing() {
+            // One peer alone may lie.
+            let (first, since_ms) = *self.first_bft_peer.get_or_insert((from, now_ms));
+            if from != first && now_ms >= since_ms + SWITCH_WAIT_MS && !self.engine.is_installing()
+            {
                 self.want_state();
             }
             return Ok(());

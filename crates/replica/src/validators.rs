@@ -151,6 +151,7 @@ impl Replica {
         if self.ledger.epochs().check(&message.header).is_err() {
             return Ok(());
         }
+        self.commit_certified_switch(&message);
         for evidence in self.votes.double_signatures(&self.ledger, &message) {
             self.emit(Effect::Evidence(Box::new(evidence)));
         }

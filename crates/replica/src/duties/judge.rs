@@ -22,8 +22,10 @@ pub const TIME_TOLERANCE_MS: u64 = 2_000;
 const TOLERANCE_PER_ROUND_MS: u64 = 1_000;
 /// A demand may cross this many proposals on its way.
 const CROSSING_BLOCKS: u64 = 1;
-/// An honest proposer needs at most this many full blocks for all that one validator has forwarded.
-const FULL_BLOCKS_PER_VALIDATOR: u64 = 8;
+/// Full bodies excuse an omission for this many milliseconds, or this many blocks for each validator if
+/// those take longer. Each validator demands one block, and plain requests may take every second one.
+const FULL_BLOCKS_MS: u64 = 3_000;
+const FULL_BLOCKS_PER_VALIDATOR: u64 = 2;
 
 /// Why a body gets no prevote now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,6 +34,7 @@ enum Objection {
     TooEarly,
     Time,
     Omission,
+    Fruitless,
     /// No honest proposer makes a body with this step or of this size.
     Form,
 }
@@ -51,6 +54,8 @@ impl Replica {
             Ok(()) => {}
             Err(_) if !self.has_executed_all() => return false,
             Err(Objection::TooEarly) => return false,
+            // It shows no lie, so it counts only as a failed round.
+            Err(Objection::Fruitless) => {}
             Err(Objection::Time) => self.duties.counters.refused_for_time += 1,
             Err(Objection::Omission) => self.duties.counters.refused_for_omission += 1,
             Err(Objection::Form) => self.duties.counters.refused_for_step += 1,
@@ -75,6 +80,7 @@ impl Replica {
         let time = median(&clocks);
         self.judge_time(turn, time)?;
         self.judge_step(turn, body)?;
+        require(turn.round > 0 || !self.duties.fruitless.end_the_term(), Objection::Fruitless)?;
         if self.is_out_of_reach(time) {
             return require(body.is_time_only(), Objection::Time);
         }
@@ -100,12 +106,14 @@ impl Replica {
         let fits = match &body.step {
             None => is_first,
             Some(ValidatorStep::Proposer(next)) => {
+                // Otherwise two liars could pass a due step back and forth.
+                require(!is_first || self.due_step().is_none(), Objection::TooEarly)?;
                 validators.is_member(next.proposer)
                     && (next.proposer != turn.proposer) == is_first
                     && Some(next.term) == self.term_after(turn)
             }
             Some(ValidatorStep::Decide(revision)) => {
-                require(self.ready_validators().is_some(), Objection::TooEarly)?;
+                require(self.due_step().is_some(), Objection::TooEarly)?;
                 is_first && !validators.is_decided && *revision == validators.revision
             }
             Some(ValidatorStep::Switch(succession)) => {
@@ -155,7 +163,9 @@ impl Replica {
             let has_room = size.has_room(&kept.item, kept.bytes);
             let blocks =
                 if has_room { CROSSING_BLOCKS } else { FULL_BLOCKS_PER_VALIDATOR * members };
-            demand.is_overdue(turn.height, blocks, now_ms) && kept.item.place_in(body).is_none()
+            demand.is_overdue(turn.height, blocks, now_ms)
+                && (has_room || demand.has_waited(FULL_BLOCKS_MS, now_ms))
+                && kept.item.place_in(body).is_none()
         })
     }
 

@@ -6,12 +6,14 @@
 //! | `propose` | the proposer's next body |
 //! | `judge` | what every other validator demands of that body |
 //! | `watch`, `pool`, `recent` | requests that a validator keeps until a block has them |
+//! | `fruitless` | the limit on blocks that achieve nothing |
 //! | `standing` | blocks that a validator needs, and whether it would take over |
 //!
 //! A proposer can withhold work in two ways. If it proposes nothing, late work arms the engine's
 //! timeout. If it proposes other bodies, overdue work makes the validators vote against them. In both
 //! cases the next round has another proposer.
 
+mod fruitless;
 mod judge;
 mod pool;
 mod propose;
@@ -26,6 +28,7 @@ use tributary_chain::epoch::EpochStart;
 use tributary_chain::{Body, InboxError};
 use tributary_types::{BlockHeight, TimeMs};
 
+use self::fruitless::FruitlessBlocks;
 pub use self::judge::TIME_TOLERANCE_MS;
 use self::pool::Pool;
 use self::recent::RecentBlocks;
@@ -48,6 +51,7 @@ const EMPTY_BLOCK_INTERVAL_MS: u64 = 100;
 pub(crate) struct Duties {
     pool: Pool,
     recent: RecentBlocks,
+    fruitless: FruitlessBlocks,
     /// Set while a validator needs a block without requests.
     wanted_block: Option<Demand>,
     /// The height of the last block without requests, and when it was executed.
@@ -140,6 +144,11 @@ impl Replica {
             self.duties.wanted_block = None;
             self.duties.last_empty = Some((block.header.height, now_ms));
         }
+        // Validators that saw no later round must not blame the next proposer either.
+        if body.step.is_some() && self.duties.fruitless.end_the_term() {
+            self.duties.fruitless.begin_term();
+        }
+        self.duties.fruitless.note(body, block, now_ms);
         self.duties.recent.push(body, block, now_ms);
         self.answer_watched(body, block, delivered);
     }
@@ -197,5 +206,6 @@ impl Replica {
         let failed = self.ledger.bft().map(|state| (state.proposer, self.now_ms()));
         self.duties.failed_at_ms.extend(failed);
         self.duties.due_step = None;
+        self.duties.fruitless.begin_term();
     }
 }

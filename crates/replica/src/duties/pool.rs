@@ -4,7 +4,7 @@
 //! senders in turn. A proposer has room for twice that from each validator, and proposes it first. So an
 //! honest proposer can meet every demand, however overloaded the chain is.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use tributary_chain::body::BODY_BYTES_MAX;
 use tributary_types::{BlockHeight, ChainId, InstitutionId};
@@ -42,6 +42,7 @@ pub(super) struct Kept {
     pub requests: Vec<(RequestId, u64)>,
     /// The validator whose room it takes, and when it was last forwarded to this one.
     forwarded: Option<(u16, u64)>,
+    forwarders: BTreeSet<u16>,
     /// With the time at which this validator last forwarded it.
     demand: Option<(Demand, u64)>,
 }
@@ -111,14 +112,16 @@ impl Pool {
 
     /// Call it only if there [is room](Self::has_room_for).
     pub fn keep_forwarded(&mut self, from: u16, item: Item, bytes: usize, now_ms: u64) {
-        self.entry(item, bytes).forwarded.get_or_insert((from, now_ms)).1 = now_ms;
+        let kept = self.entry(item, bytes);
+        kept.forwarders.insert(from);
+        kept.forwarded.get_or_insert((from, now_ms)).1 = now_ms;
     }
 
     fn entry(&mut self, item: Item, bytes: usize) -> &mut Kept {
         let place = self.kept.iter().position(|it| it.item == item).unwrap_or(self.kept.len());
         if place == self.kept.len() {
-            let (requests, forwarded, demand) = Default::default();
-            self.kept.push(Kept { item, bytes, requests, forwarded, demand });
+            let (requests, forwarded, forwarders, demand) = Default::default();
+            self.kept.push(Kept { item, bytes, requests, forwarded, forwarders, demand });
         }
         &mut self.kept[place]
     }
@@ -165,9 +168,12 @@ impl Pool {
         &'a self,
         own: &'a VecDeque<InFlight>,
         height: BlockHeight,
+        forwarders_min: usize,
     ) -> impl Iterator<Item = (&'a Item, usize)> {
         let forwarded = self.kept.iter().filter(|it| it.forwarded.is_some());
         let all = forwarded.chain(self.kept.iter().filter(|it| it.forwarded.is_none()));
+        let all =
+            all.filter(move |it| !it.requests.is_empty() || it.forwarders.len() >= forwarders_min);
         all.map(|it| (&it.item, it.bytes)).filter(move |(item, _)| {
             !own.iter().any(|it| it.place.is_below(height) && item.place_in(&it.body).is_some())
         })

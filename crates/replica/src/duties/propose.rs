@@ -82,7 +82,13 @@ impl Replica {
 
     /// The kept requests that no decided block of this proposer has, with their sizes in bytes.
     fn unproposed(&self, turn: Turn) -> impl Iterator<Item = (&Item, usize)> {
-        self.duties.pool.unproposed(&self.in_flight, turn.height)
+        self.duties.pool.unproposed(&self.in_flight, turn.height, self.forwarders_min())
+    }
+
+    /// How many validators must have forwarded a request for which no caller waits here.
+    fn forwarders_min(&self) -> usize {
+        let is_doubted = self.duties.fruitless.cast_doubt(self.now_ms());
+        if is_doubted { self.ledger.validator_set().witnesses() } else { 1 }
     }
 
     fn gather_with_watched(
@@ -91,7 +97,8 @@ impl Replica {
         clocks: Vec<ClockReport>,
         step: Option<ValidatorStep>,
     ) -> Gathered {
-        let watched = self.duties.pool.unproposed(&self.in_flight, turn.height);
+        let watched =
+            self.duties.pool.unproposed(&self.in_flight, turn.height, self.forwarders_min());
         // In every second block the oldest plain request comes first, so watched ones cannot starve it.
         let plain_first = usize::from(turn.height.get().is_multiple_of(2));
         self.pending.gather_with(clocks, step, plain_first, watched)

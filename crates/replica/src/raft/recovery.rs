@@ -61,6 +61,20 @@ impl Engine {
             .map_err(|error| StartError::Setting(error.to_string()))?;
         Ok((engine, repair))
     }
+
+    /// Commits the log up to a header's block, if the log has that body and `is_proved` accepts it.
+    pub fn commit_block_if(
+        &mut self,
+        executed: BlockHeight,
+        header: &Header,
+        is_proved: impl FnOnce(&[u8]) -> bool,
+    ) {
+        let Some(entry) = entry_of(self.log(), executed, header) else { return };
+        let index = entry.index;
+        if self.raw.raft.raft_log.match_term(index, entry.term) && is_proved(&entry.data) {
+            self.raw.raft.raft_log.commit_to(index);
+        }
+    }
 }
 
 /// The log after a state at `executed`.
@@ -106,14 +120,17 @@ impl RecoveredLog {
     /// blocks than the certified ones if a snapshot was about to replace them, so the body is
     /// compared.
     fn raise_commit(&mut self, height: BlockHeight, certified: &Header) {
-        let blocks = certified.height.get().saturating_sub(height.get());
-        let before = blocks.checked_sub(1).and_then(|before| usize::try_from(before).ok());
-        let last = before.and_then(|before| self.log.unapplied_blocks().nth(before));
-        let last = last.filter(|last| certified.has_body(&last.data));
+        let last = entry_of(&self.log, height, certified);
         let commit = self.hard_state.commit.max(last.map_or(0, |last| last.index));
         self.hard_state.commit = commit;
         self.log.set_hard_state(hard_state_of(self.hard_state));
     }
+}
+
+/// The entry with a header's body, at the place of its height. `executed` is the height of the state.
+fn entry_of<'a>(log: &'a MemoryLog, executed: BlockHeight, header: &Header) -> Option<&'a Entry> {
+    let before = header.height.get().checked_sub(executed.next().get())?;
+    log.unapplied_blocks().nth(usize::try_from(before).ok()?).filter(|it| header.has_body(&it.data))
 }
 
 fn log_error(text: String) -> StartError {

@@ -1,6 +1,7 @@
 //! Under BFT, a proposer that withholds work is replaced, and an honest one is not.
 
 use tributary_chain::Batch;
+use tributary_chain::body::BODY_PAYMENTS_MAX;
 use tributary_replica::bft::BftMessage;
 use tributary_replica::{
     Forwarded, Item, PeerError, PeerMessage, Replica, Reply, RequestId, Standing,
@@ -9,7 +10,7 @@ use tributary_types::{BlockHeight, Signature};
 
 use crate::channels::HfChain;
 use crate::cluster::Cluster;
-use crate::fixture::{START, open_and_issue, pay};
+use crate::fixture::{START, bank_key, open_and_issue, pay};
 use crate::proposers::at_rest;
 
 impl Cluster {
@@ -184,4 +185,52 @@ fn a_liar_that_keeps_asking_gets_ten_blocks_a_second_and_deposes_no_proposer() {
         assert!((1..=20).contains(&(cluster.height(proposer) - height)), "{}", cluster.describe());
         assert_eq!(cluster.replica(0).bft_status().unwrap().failed_rounds, 0);
     }
+}
+
+#[test]
+fn a_proposer_that_only_replays_a_batch_is_replaced() {
+    let (mut cluster, liar) = at_rest(4, 10);
+    let replays = (0..300).take_while(|_| {
+        let request = cluster.submit(liar, 0);
+        matches!(cluster.await_reply(request), Reply::Receipts { .. })
+    });
+    assert!((256..260).contains(&replays.count()));
+    cluster.commit(1);
+    assert_eq!(cluster.replica(0).bft_status().unwrap().failed_rounds, 1);
+}
+
+#[test]
+fn a_liar_that_keeps_forwarding_an_old_batch_gets_few_blocks() {
+    let (mut cluster, proposer) = at_rest(4, 11);
+    let (others, height) = (cluster.all_but(proposer), cluster.height(proposer));
+    let item = Item::Batch(open_and_issue(&cluster.genesis, 0, START));
+    let old =
+        PeerMessage::Forward(Box::new(Forwarded { executed: BlockHeight::new(u64::MAX), item }));
+    for _ in 0..300 {
+        cluster.act(proposer, |replica| replica.handle_peer(others[0], old.clone()).unwrap());
+        cluster.run(10);
+    }
+    assert!(cluster.height(proposer) < height + 20, "{}", cluster.describe());
+    let batch = open_and_issue(&cluster.genesis, 1, START);
+    let requests = [1, 2].map(|place| cluster.watch(others[place], batch.clone()));
+    assert!(matches!(cluster.await_reply(requests[0]), Reply::Receipts { .. }));
+    assert_eq!(cluster.leader(), Some(proposer));
+}
+
+#[test]
+fn full_blocks_excuse_a_censor_only_for_a_while() {
+    let (mut cluster, censor) = at_rest(4, 12);
+    cluster.make_censor(censor);
+    // It fills a block, so no other body has room for it.
+    let mut batch = pay(&cluster.genesis, 0, 1, 1, START);
+    batch.payments = vec![batch.payments[0]; BODY_PAYMENTS_MAX];
+    let batch = batch.signed(&cluster.genesis.hash(), &bank_key());
+    let requests: Vec<_> =
+        cluster.all_but(censor).iter().map(|it| cluster.watch(*it, batch.clone())).collect();
+    for number in 1..=20 {
+        assert!(number > 14 || cluster.is_leader(censor));
+        cluster.submit(censor, number);
+        cluster.run(200);
+    }
+    assert!(matches!(cluster.replies[&requests[0]], Reply::Receipts { .. }));
 }

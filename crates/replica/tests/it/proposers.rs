@@ -2,7 +2,9 @@
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Certificate, Header};
-use tributary_replica::{CertifiedHeader, LeadPolicy, PeerMessage, Replica, ReplicaConfig, Reply};
+use tributary_replica::{
+    CertifiedHeader, ChangeNotice, LeadPolicy, PeerMessage, Replica, ReplicaConfig, Reply,
+};
 use tributary_types::{OutcomeCode, TimeMs};
 
 use crate::cluster::Cluster;
@@ -163,6 +165,18 @@ fn no_set_is_decided_that_only_the_proposer_finds_ready() {
     cluster.run(2_000);
     cluster.commit(1);
     assert!(!cluster.replica(0).ledger().validators().is_decided);
+}
+
+#[test]
+fn a_proposer_cannot_give_a_seat_to_a_validator_that_never_came() {
+    let (mut cluster, liar) = at_rest(4, 14);
+    assert_eq!(cluster.operate(&change(Some(4), None)), OutcomeCode::Committed);
+    cluster.run(500);
+    let notice = ChangeNotice { revision: 1, lacks_blocks: false, signature: None };
+    cluster.act(liar, |replica| replica.handle_peer(4, PeerMessage::Change(notice)).unwrap());
+    cluster.run(2_000);
+    assert_eq!(cluster.replica(0).ledger().validators().revision, 1);
+    assert_ne!(cluster.leader(), Some(liar));
 }
 
 #[test]

@@ -148,3 +148,24 @@ fn a_validator_with_a_lost_disk_and_a_new_one_change_their_engine_with_a_snapsho
     cluster.commit(2);
     cluster.check_members_have(&[0, 1, 2]);
 }
+
+#[test]
+fn one_certificate_is_enough_for_those_that_have_lost_the_commit() {
+    let mut cluster = under_raft(4);
+    cluster.filter = Some(Box::new(|_, to, it| {
+        (to == 0 || !matches!(it, PeerMessage::Vote(_) | PeerMessage::Certified(_))).then_some(it)
+    }));
+    cluster.order_bft();
+    cluster.run_until("one has switched", |it| it.replica(0).bft_status().is_some());
+    (1..4).for_each(|validator| cluster.crash(validator));
+    cluster.filter = None;
+    for validator in 1..3 {
+        let disk = cluster.disk(validator);
+        let hard_state = Some(HardState { commit: 1, ..disk.restored().log.hard_state });
+        disk.write(0, LogWrite { hard_state, ..LogWrite::default() });
+        disk.sync(0);
+        cluster.restart(validator);
+    }
+    cluster.await_bft();
+    cluster.commit(1);
+}
