@@ -1,7 +1,9 @@
 //! What became of a [`Request`]: found by its key or its id, and compared with its content.
 
 use tributary_chain::terms::Purpose;
-use tributary_decisions::sdk::verdict::{ChainAnswer, LocatedOutcome, PaymentReport, Verdict};
+use tributary_decisions::sdk::verdict::{
+    ChainAnswer, LocatedOutcome, PaymentReport, Verdict, is_refused_unchecked,
+};
 use tributary_routing::routing_account;
 use tributary_types::OutcomeClass::{
     Committed, Expired, Held, NotAccepted, Pending, Refused, Voided,
@@ -46,7 +48,14 @@ impl Client {
 
             // The id comes first: the key is then read no earlier than the time that ends the id.
             let answer = client.closest_outcome(payment).await?;
-            let mut candidates = vec![(payment.id, answer.chain, answer.found)];
+            let until = payment.id.time().plus_ms(client.genesis().parameters.id_window_back_ms);
+            // A stranger's refused copy uses up neither the key, nor the id on the payer's chain.
+            let home = client.chain_of(routing_account(payment.debit, payment.credit));
+            let can_execute =
+                answer.time <= until && (request.terms().key.is_some() || answer.chain != home);
+            let own =
+                answer.found.filter(|it| !(can_execute && is_refused_unchecked(it.receipt.code)));
+            let mut candidates = vec![(payment.id, answer.chain, own)];
             if let Some(key) = request.terms().key
                 && let Some(kept) = client.kept_key(Key(key), payment.debit, payment.credit).await?
             {
@@ -68,7 +77,6 @@ impl Client {
                 }
             }
             let (_, chain, found) = candidates.swap_remove(0);
-            let until = payment.id.time().plus_ms(client.genesis().parameters.id_window_back_ms);
             let verdict = match answer.time > until {
                 true => Verdict::NeverExecuted,
                 false => Verdict::NotSeen { until, chains: vec![chain] },
@@ -88,7 +96,10 @@ impl Client {
         let time = answers.iter().map(|answer| answer.time).min().unwrap_or_default();
         answers.sort_by_key(|answer| {
             let found = answer.found.as_ref().and_then(|found| found.payment);
-            (found != Some(*payment), found.is_none_or(|it| it.debit != payment.debit))
+            // One chain may have refused a copy of what another has executed.
+            let is_copy =
+                answer.found.as_ref().is_some_and(|it| is_refused_unchecked(it.receipt.code));
+            (found != Some(*payment), found.is_none_or(|it| it.debit != payment.debit), is_copy)
         });
         Ok(ChainAnswer { time, ..answers.swap_remove(0) })
     }

@@ -4,6 +4,7 @@
 
 mod balances;
 mod connect;
+mod copies;
 mod forms;
 mod headroom;
 mod keys;

@@ -13,7 +13,7 @@
 //! others.
 
 use serde::{Serialize, Serializer};
-use tributary_routing::{RouteTable, route};
+use tributary_routing::{RouteTable, route, route_account, routing_account};
 use tributary_types::payment::Payment;
 use tributary_types::{ChainId, OutcomeClass, OutcomeCode, PaymentId, Position, Receipt, TimeMs};
 use tributary_wire::query::PaymentFound;
@@ -198,6 +198,13 @@ pub fn judge(
     PaymentReport { id, payment, verdict, others }
 }
 
+/// Whether a chain remembers this refusal without a check of the sender or the chain. So any
+/// institution can get it for a copy of another's payment.
+#[must_use]
+pub const fn is_refused_unchecked(code: OutcomeCode) -> bool {
+    matches!(code, OutcomeCode::AmountZero | OutcomeCode::KindMismatch | OutcomeCode::SameAccount)
+}
+
 /// What one chain knows about the id.
 struct KnownOutcome {
     chain: ChainId,
@@ -208,9 +215,11 @@ impl KnownOutcome {
     /// Whether this is a refusal that any institution can get for the payment on any chain, while the
     /// payment's own chain can still execute it. `until` is the end of the id's window.
     fn is_stray(&self, answers: &[ChainAnswer], routes: &RouteTable, until: TimeMs) -> bool {
-        use OutcomeCode::{AmountZero, KindMismatch, SameAccount};
-        let own = self.found.payment.and_then(|payment| route(&payment, routes).ok());
-        matches!(self.found.receipt.code, AmountZero | KindMismatch | SameAccount)
+        let own = self
+            .found
+            .payment
+            .map(|it| route_account(routing_account(it.debit, it.credit), routes));
+        is_refused_unchecked(self.found.receipt.code)
             && answers
                 .iter()
                 .any(|it| Some(it.chain) == own && it.found.is_none() && it.time <= until)

@@ -1,0 +1,72 @@
+//! Another institution can have a copy of a payment refused. That must not invite a new attempt.
+
+use tributary_client::{
+    Amount, ChainId, Client, Key, OutcomeCode, Payment, Receipt, Request, TimeMs, Verdict,
+};
+use tributary_transport::Listener;
+use tributary_types::AccountId;
+use tributary_wire::query::{AnswerValue, PaymentFound, Query};
+use tributary_wire::refusal::RefusalCause;
+use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
+
+use crate::router::{ASSET, Setup, USER_CHAINS, answer, committed};
+use crate::submit::draft;
+
+const HOME: ChainId = USER_CHAINS[0];
+const FORMER: ChainId = USER_CHAINS[1];
+
+/// The payer has moved to `HOME`. The chains have these outcomes of the payment, and no key.
+async fn start(payment: Payment, codes: &'static [(ChainId, OutcomeCode)]) -> (Client, Listener) {
+    let setup = Setup::new();
+    let (listener, _) = setup.router(move |request| {
+        let (chain, query) = match request {
+            RouterRequest::QueryOfChains { chain, query, .. } => (*chain, query),
+            RouterRequest::Query { chain, query: Query::ProveShape } => {
+                return answer(*chain, 1, AnswerValue::ShapeProof(None));
+            }
+            _ => {
+                let cause = RefusalCause::Outdated("slots have moved".to_owned());
+                return Some(RouterReply::Error(RouterError::RefusedFor(cause)));
+            }
+        };
+        let found = codes.iter().find(|it| it.0 == chain).map(|it| PaymentFound {
+            payment: Some(payment),
+            receipt: Receipt::refused(it.1, Amount::ZERO),
+            position: committed().unwrap().position,
+            time: TimeMs::new(1),
+        });
+        match query {
+            Query::Key(_) => answer(chain, 1, AnswerValue::Key(None)),
+            _ => answer(chain, 1, AnswerValue::Payment(found)),
+        }
+    });
+    (setup.client(&[&listener]).await, listener)
+}
+
+async fn verdict_by_key(codes: &'static [(ChainId, OutcomeCode)]) -> Verdict {
+    let request = Request::from(draft(0)).with_key(Key::new("order 1").unwrap());
+    let (client, _router) = start(*request.payment(), codes).await;
+    client.status(request).await.unwrap().verdict
+}
+
+#[tokio::test]
+async fn a_refused_copy_does_not_hide_that_the_former_chain_has_paid() {
+    let verdict =
+        verdict_by_key(&[(HOME, OutcomeCode::KindMismatch), (FORMER, OutcomeCode::Committed)])
+            .await;
+    assert!(matches!(verdict, Verdict::Committed(_)), "{verdict:?}");
+}
+
+#[tokio::test]
+async fn a_refused_copy_is_not_final_while_the_key_is_free() {
+    let verdict = verdict_by_key(&[(HOME, OutcomeCode::KindMismatch)]).await;
+    assert!(matches!(verdict, Verdict::NotSeen { .. }), "{verdict:?}");
+}
+
+#[tokio::test]
+async fn a_refused_copy_without_a_route_is_not_the_payers_outcome() {
+    let copy = Payment { credit: AccountId::control(HOME, FORMER, ASSET), ..*draft(0).payment() };
+    let (client, _router) = start(copy, &[(FORMER, OutcomeCode::KindMismatch)]).await;
+    let verdict = client.payment_of(copy.id, copy.debit).await.unwrap().verdict;
+    assert!(matches!(verdict, Verdict::NotSeen { .. }), "{verdict:?}");
+}
