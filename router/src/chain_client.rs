@@ -8,9 +8,9 @@
 
 mod batches;
 mod confirmed;
+mod own_word;
 mod proved;
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -26,12 +26,13 @@ use tributary_decisions::router::retry_state::{NextStep, RetryState};
 use tributary_transport::witnesses::UNKNOWN_COMMITTEE;
 use tributary_transport::{Backoff, PeerLink, RequestError};
 use tributary_types::outcome::RULES_OF_FIRST_RELEASE;
-use tributary_types::{AccountId, ChainId, Encode, Hash, OutcomeCode};
+use tributary_types::{AccountId, ChainId, Hash, OutcomeCode};
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest, NodeRequestOf};
-use tributary_wire::query::{Answer, AnswerValue, Check, EngineStatus, Query};
+use tributary_wire::query::{Answer, AnswerValue, Check, Query};
 use tributary_wire::router::RouterError;
 use tributary_wire::{Canonical, decode, encode, released};
 
+use self::batches::BatchRef;
 use crate::earlier_batches::EarlierBatches;
 use crate::metric;
 use crate::sent_batches::SentBatches;
@@ -43,8 +44,6 @@ pub const BATCH_TIMEOUT_MS: u64 = 15_000;
 pub const READ_TIMEOUT_MS: u64 = 5_000;
 /// How long one attempt waits for a reply before another replica is asked, in ms.
 const ATTEMPT_MS_MAX: u64 = 4_000;
-/// How long a replica may take to report its status, in ms.
-const STATUS_MS_MAX: u64 = 1_000;
 
 /// The link to the node of each validator.
 pub type Replicas = BTreeMap<u16, PeerLink>;
@@ -240,50 +239,6 @@ impl ChainClient {
         }
     }
 
-    /// The status that `validator` reports; `None` if it does not answer.
-    pub async fn status(&self, validator: u16) -> Option<Answer> {
-        let bytes = self.ask_replica(validator, Query::Status).await?.ok()?;
-        match decode(&bytes) {
-            Ok(NodeReply::Answer(answer))
-                if answer.chain == self.id && matches!(answer.value, AnswerValue::Status(_)) =>
-            {
-                Some(*answer)
-            }
-            _ => None,
-        }
-    }
-
-    /// The newest version of the rules that `validator` knows; `None` if it does not answer.
-    pub async fn known_rules(&self, validator: u16) -> Option<u64> {
-        let reply = match self.ask_replica(validator, Query::KnownRules).await? {
-            Err(RequestError::Refused(_)) => return Some(RULES_OF_FIRST_RELEASE),
-            reply => decode(&reply.ok()?).ok()?,
-        };
-        let NodeReply::Answer(answer) = reply else { return None };
-        let AnswerValue::KnownRules(version) = answer.value else { return None };
-        Some(version)
-    }
-
-    /// `None` if `validator` does not answer, or does not know the question.
-    pub async fn engine_status(&self, validator: u16) -> Option<EngineStatus> {
-        let reply = self.ask_replica(validator, Query::Engine).await?.ok()?;
-        let NodeReply::Answer(answer) = decode(&reply).ok()? else { return None };
-        let AnswerValue::Engine(status) = answer.value else { return None };
-        Some(*status)
-    }
-
-    /// Asks one replica once. `None` if it is not connected or too slow.
-    async fn ask_replica(
-        &self,
-        validator: u16,
-        query: Query,
-    ) -> Option<Result<Bytes, RequestError>> {
-        let link = self.connected_link(validator)?;
-        let request = encode(&NodeRequest::Query { chain: self.id, query });
-        let deadline = Instant::now() + Duration::from_millis(STATUS_MS_MAX);
-        timeout_at(deadline, link.request(request)).await.ok()
-    }
-
     /// Retries a request until a reply comes, or an error that a retry cannot overcome.
     async fn ask_leader(
         &self,
@@ -422,23 +377,6 @@ impl Request<'_> {
             true => NodeRequestOf::Submit(batch),
             false => NodeRequestOf::SubmitAfter { batch, after },
         }))
-    }
-}
-
-/// Spares each attempt a copy of the batch.
-struct BatchRef<'a, B>(&'a B);
-
-impl<B: Encode> Encode for BatchRef<'_, B> {
-    fn encode(&self, out: &mut Vec<u8>) {
-        self.0.encode(out);
-    }
-
-    fn bytes_estimate(&self) -> usize {
-        self.0.bytes_estimate()
-    }
-
-    fn held_bytes(&self) -> Cow<'_, [u8]> {
-        self.0.held_bytes()
     }
 }
 

@@ -1,18 +1,21 @@
 //! Gets the outcomes of a batch: on the leader's word, or with proofs if the chain needs them.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 use tributary_chain::{Batch, SealedBatch};
+use tributary_decisions::reads::chain_trust::ChainTrust;
 use tributary_service::wall_clock;
-use tributary_types::Encode as _;
+use tributary_transport::witnesses::UNKNOWN_COMMITTEE;
+use tributary_types::Encode;
 use tributary_types::codec::decode_exact;
 use tributary_wire::node::{NodeReply, NodeRequestOf, Submitted};
 use tributary_wire::router::RouterError;
 use tributary_wire::{BatchOutcomes, Canonical, encode, released};
 
-use super::{BATCH_TIMEOUT_MS, BatchRef, ChainClient, Request};
+use super::{BATCH_TIMEOUT_MS, ChainClient, Request};
 use crate::earlier_batches::EarlierBatches;
 use crate::metric;
 
@@ -78,7 +81,15 @@ impl ChainClient {
                 Request::Encoded(encode(&NodeRequestOf::Submit(Canonical(BatchRef(batch)))).into())
             }
         };
-        match self.ask_leader(&request, BATCH_TIMEOUT_MS).await {
+        let deadline = Instant::now() + Duration::from_millis(BATCH_TIMEOUT_MS);
+        let reply = self.ask_leader(&request, BATCH_TIMEOUT_MS).await;
+        // The other validators may have fallen silent meanwhile, and switched the engine.
+        let mut trust = self.watch_trust();
+        if timeout_at(deadline, trust.wait_for(|it| *it == ChainTrust::Leader)).await.is_err() {
+            let reason = format!("chain {}: no leader is known: {UNKNOWN_COMMITTEE}", self.id);
+            return Err(RouterError::OutcomeUnknown(reason));
+        }
+        match reply {
             Ok(NodeReply::Submitted(submitted)) => Ok(submitted),
             Ok(_) => Err(self.unexpected_reply("it is of another type")),
             // It becomes the error of single items, and those have no cause as a type.
@@ -103,5 +114,22 @@ impl Outgoing {
                 .map(Arc::new)
                 .map_err(|error| RouterError::Refused(format!("malformed batch: {error}"))),
         }
+    }
+}
+
+/// Spares each attempt a copy of the batch.
+pub(super) struct BatchRef<'a, B>(pub(super) &'a B);
+
+impl<B: Encode> Encode for BatchRef<'_, B> {
+    fn encode(&self, out: &mut Vec<u8>) {
+        self.0.encode(out);
+    }
+
+    fn bytes_estimate(&self) -> usize {
+        self.0.bytes_estimate()
+    }
+
+    fn held_bytes(&self) -> Cow<'_, [u8]> {
+        self.0.held_bytes()
     }
 }

@@ -9,6 +9,7 @@ use tributary_chain::epoch::CertifiedBlock;
 use tributary_chain::operation::{Action, OpenAccount, Operation};
 use tributary_chain::{Batch, Body, Certificate, Header};
 use tributary_ledger::{ChainSpec, Genesis, Ledger};
+use tributary_router::chain_client::ChainClient;
 use tributary_router::{LoadedConfig, ProofSettings, Router, RouterLimits};
 use tributary_service::Supervisor;
 use tributary_service::topology::{NodeEntry, NodeRole, ReplicaPlace, Topology};
@@ -45,6 +46,8 @@ pub struct Chain {
     pub behind: Option<u16>,
     /// The validator of each such question.
     pub asked_to_confirm: Vec<u16>,
+    /// Receipts without a proof wait while a test holds this lock.
+    pub gate: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl Chain {
@@ -127,6 +130,10 @@ impl Handler for Validator {
 
     async fn request(self: Arc<Self>, _: Arc<Identity>, payload: Bytes) -> Result<Vec<u8>, String> {
         let reply = self.1.lock().unwrap().reply(self.0, decode(&payload).unwrap());
+        if matches!(reply, Some(NodeReply::Submitted(_))) {
+            let gate = Arc::clone(&self.1.lock().unwrap().gate);
+            drop(gate.lock().await);
+        }
         match reply {
             Some(reply) => Ok(encode(&reply)),
             None => std::future::pending().await,
@@ -140,6 +147,7 @@ impl Handler for Validator {
 
 pub struct Cluster {
     chain: Arc<Mutex<Chain>>,
+    pub client: Arc<ChainClient>,
     pub shop: FrontEnd,
     pub released_shop: FrontEnd,
     _running: (Router, Vec<Listener>),
@@ -186,7 +194,7 @@ impl Cluster {
         let [shop, released_shop] = [endpoint().with_typed_errors(), endpoint()].map(|it| {
             FrontEnd { link: it.connect(router.address(), Expected::any(RoleKind::Router)) }
         });
-        Self { chain, shop, released_shop, _running: (router, nodes) }
+        Self { chain, client, shop, released_shop, _running: (router, nodes) }
     }
 
     pub fn chain(&self) -> MutexGuard<'_, Chain> {
@@ -201,9 +209,19 @@ pub fn bank_key() -> SigningKey {
 fn first_state(genesis: &Genesis, engine: EngineStage) -> Chain {
     let (cluster, ledger) = (genesis.hash(), Ledger::genesis(genesis, CHAIN).unwrap());
     let committee = Committee { engine, ..Committee::of(&ledger) };
-    let (blocks, lie, lies, reused, behind, asked_to_confirm) = Default::default();
-    let mut chain =
-        Chain { cluster, ledger, committee, blocks, lie, lies, reused, behind, asked_to_confirm };
+    let (blocks, lie, lies, reused, behind, asked_to_confirm, gate) = Default::default();
+    let mut chain = Chain {
+        cluster,
+        ledger,
+        committee,
+        blocks,
+        lie,
+        lies,
+        reused,
+        behind,
+        asked_to_confirm,
+        gate,
+    };
     let paid = payment(0).parse().unwrap();
     let action =
         Action::OpenAccount(OpenAccount { account: paid.debit, asset: paid.asset, owner: None });

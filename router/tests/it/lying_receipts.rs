@@ -1,5 +1,7 @@
 //! Whatever the proposer replies, a front-end learns what the ledger has done.
 
+use std::sync::Arc;
+
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Batch, Body, Header, SealedBatch, ValidatorSet};
 use tributary_ledger::outcome::{BlockOutcomes, receipts_root};
@@ -221,4 +223,25 @@ async fn a_batch_that_is_under_way_during_the_switch_gets_proved_receipts() {
         None
     });
     assert_eq!(codes(&cluster, &[issue(1, 5)]).await, [Ok(OutcomeCode::Committed)]);
+}
+
+#[tokio::test]
+async fn a_leader_is_not_believed_if_the_engine_has_become_unknown_before_its_reply() {
+    let cluster = Cluster::start(EngineStage::Raft, ProofSettings::default()).await;
+    cluster.chain().lie = LIES.iter().find(|it| it.0 == "no proof").map(|it| it.1);
+    let (gate, unpaid) = (Arc::clone(&cluster.chain().gate), [issue(1, 0)]);
+    let closed = gate.lock().await;
+    let switch = async {
+        eventually(|| cluster.chain().lies > 0).await;
+        let numbers = std::mem::take(&mut cluster.chain().committee.numbers);
+        eventually(|| cluster.client.leader().is_none()).await;
+        drop(closed);
+        // The lock is fair, so the lie leaves first.
+        drop(gate.lock().await);
+        let mut chain = cluster.chain();
+        chain.committee.numbers = numbers;
+        chain.committee.engine = EngineStage::Bft;
+    };
+    let (told, ()) = tokio::join!(codes(&cluster, &unpaid), switch);
+    assert_eq!(told, [Ok(OutcomeCode::AmountZero)]);
 }
