@@ -5,6 +5,7 @@
 
 mod watched;
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ use tributary_transport::{Backoff, PeerLink};
 use tributary_types::ChainId;
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
 use tributary_wire::query::Query;
+use tributary_wire::witness::Committee;
 use tributary_wire::{decode, encode};
 
 /// How long one attempt waits for a reply before another replica is asked, in ms.
@@ -37,6 +39,8 @@ pub struct ChainClient {
     links: watch::Sender<Vec<(u16, PeerLink)>>,
     /// Turn of the replica that last answered as the leader.
     leader_turn: AtomicUsize,
+    /// The validators, while they are known to run the Byzantine-tolerant engine.
+    committee: watch::Sender<Option<Arc<Committee>>>,
 }
 
 /// Why a request has no answer.
@@ -57,7 +61,12 @@ impl ChainClient {
     /// `links` must be ascending by validator. A checked topology has at least one.
     #[must_use]
     pub fn new(chain: ChainId, links: Vec<(u16, PeerLink)>) -> Self {
-        Self { chain, links: watch::Sender::new(links), leader_turn: AtomicUsize::new(0) }
+        Self {
+            chain,
+            links: watch::Sender::new(links),
+            leader_turn: AtomicUsize::new(0),
+            committee: watch::Sender::new(None),
+        }
     }
 
     /// Follows a change of the validators.
@@ -97,8 +106,14 @@ impl ChainClient {
         match confirm_unless_raft(links, genesis, chain, query.clone(), deadline).await {
             Ok(Some(answer)) => Ok(NodeReply::Answer(answer)),
             Ok(None) => self.ask_leader(&NodeRequest::Query { chain, query }).await,
-            Err(NodeError::Unavailable(last)) => Err(AskError::Silent { chain, last }),
-            Err(error) => Err(AskError::Refused { chain, error }),
+            Err(error) => Err(self.read_error(error)),
+        }
+    }
+
+    fn read_error(&self, error: NodeError) -> AskError {
+        match error {
+            NodeError::Unavailable(last) => AskError::Silent { chain: self.chain, last },
+            error => AskError::Refused { chain: self.chain, error },
         }
     }
 

@@ -119,17 +119,12 @@ impl ChannelRelay {
         }
     }
 
-    /// Asks the destination chain which messages it has. With `turn`, that replica is asked first,
-    /// and then the leader that it names. Otherwise the last known leader is asked first.
+    /// Asks the destination chain which messages it has. See [`ChainClient::read`] for `turn`.
     async fn read_cursor(&self, turn: Option<usize>) -> Result<Cursor, String> {
         let source = self.source.chain();
         let chain = self.destination.chain();
         let query = if self.is_source_added { Query::AllChannels } else { Query::Channels };
-        let request = NodeRequest::Query { chain, query };
-        let reply = match turn {
-            Some(turn) => self.destination.seek_leader(turn, &request).await,
-            None => self.destination.ask_leader(&request).await,
-        };
+        let reply = self.destination.read(self.verifier.cluster, query, turn).await;
         let channels = match reply.map_err(|error| error.to_string())? {
             NodeReply::Answer(answer) => match answer.value {
                 AnswerValue::Channels(channels) => channels,

@@ -5,11 +5,10 @@
 
 use std::sync::Arc;
 
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot};
 use tributary_chain::{Delivery, EngineKind};
 use tributary_types::Encode as _;
 use tributary_wire::node::{DELIVERIES_PER_REQUEST_MAX, NodeReply, NodeRequest};
-use tributary_wire::witness::Committee;
 use tributary_wire::{Canonical, MESSAGE_BYTES_MAX};
 
 use crate::chain_client::ChainClient;
@@ -42,16 +41,14 @@ pub async fn run_from(
     chain: Arc<ChainClient>,
     delivery_queue: mpsc::Receiver<PendingDelivery>,
 ) {
-    let watchers = watch::Sender::new(None);
     tokio::select! {
-        never = chain.follow_engine(first_engine, &watchers) => match never {},
-        () = join_and_send(&chain, watchers.subscribe(), delivery_queue) => {}
+        never = chain.follow_engine(first_engine) => match never {},
+        () = join_and_send(&chain, delivery_queue) => {}
     }
 }
 
 async fn join_and_send(
     chain: &Arc<ChainClient>,
-    watchers: watch::Receiver<Option<Arc<Committee>>>,
     mut delivery_queue: mpsc::Receiver<PendingDelivery>,
 ) {
     let mut left_over = None;
@@ -71,22 +68,17 @@ async fn join_and_send(
             }
             joined.push(next);
         }
-        let watchers = watchers.borrow().clone();
-        send(chain, watchers.as_deref(), joined).await;
+        send(chain, joined).await;
     }
 }
 
-async fn send(
-    chain: &Arc<ChainClient>,
-    watchers: Option<&Committee>,
-    joined: Vec<PendingDelivery>,
-) {
+async fn send(chain: &Arc<ChainClient>, joined: Vec<PendingDelivery>) {
     let (deliveries, result_senders): (Vec<_>, Vec<_>) = joined
         .into_iter()
         .map(|pending| (Canonical(pending.delivery), pending.result_sender))
         .unzip();
-    let results = match watchers {
-        Some(committee) => chain.deliver_watched(committee, deliveries).await,
+    let results = match chain.committee() {
+        Some(committee) => chain.deliver_watched(&committee, deliveries).await,
         None => deliver_to_leader(chain, deliveries).await,
     };
     for (result_sender, result) in result_senders.into_iter().zip(results) {

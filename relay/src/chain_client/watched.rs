@@ -1,35 +1,33 @@
-//! Delivers to all validators of a Byzantine-tolerant chain. So its proposer can neither withhold a
-//! delivery nor pretend that it has arrived.
+//! Asks all validators of a Byzantine-tolerant chain. So none of them can either withhold a
+//! delivery or pretend that it has arrived.
 
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tributary_chain::engine::BFT_VALIDATORS_MIN;
 use tributary_chain::{Delivery, EngineKind};
 use tributary_decisions::reads::chain_trust::ChainTrust;
+use tributary_decisions::reads::confirmed_read::ConfirmedRead;
 use tributary_decisions::relay::delivered::DeliveryReplies;
-use tributary_transport::witnesses::learn_trust;
+use tributary_transport::witnesses::{Witnesses, confirm, learn_trust};
+use tributary_types::Hash;
 use tributary_wire::node::{NodeReply, NodeRequest};
+use tributary_wire::query::Query;
 use tributary_wire::witness::{Committee, EngineStage};
 use tributary_wire::{Canonical, encode};
 
-use super::{ATTEMPT_MS_MAX, AskError, ChainClient};
+use super::{ATTEMPT_MS_MAX, AskError, ChainClient, LEADER_TIMEOUT_MS};
 use crate::destination::DeliveryResult;
 
 const ENGINE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl ChainClient {
     /// Publishes the chain's validators while they run the Byzantine-tolerant engine.
-    pub(crate) async fn follow_engine(
-        &self,
-        first_engine: EngineKind,
-        known: &watch::Sender<Option<Arc<Committee>>>,
-    ) -> Infallible {
+    pub(crate) async fn follow_engine(&self, first_engine: EngineKind) -> Infallible {
         loop {
             let links = self.links.borrow().clone();
             let deadline = Instant::now() + Duration::from_millis(ATTEMPT_MS_MAX);
@@ -40,12 +38,42 @@ impl ChainClient {
             match trust {
                 ChainTrust::Unknown => {}
                 ChainTrust::Proofs(it) if it.engine == EngineStage::Bft => {
-                    known.send_replace(Some(it));
+                    self.committee.send_replace(Some(it));
                 }
-                ChainTrust::Proofs(_) | ChainTrust::Leader => _ = known.send_replace(None),
+                ChainTrust::Proofs(_) | ChainTrust::Leader => _ = self.committee.send_replace(None),
             }
             sleep(ENGINE_CHECK_INTERVAL).await;
         }
+    }
+
+    pub(crate) fn committee(&self) -> Option<Arc<Committee>> {
+        self.committee.borrow().clone()
+    }
+
+    /// Has f + 1 validators confirm the answer, once the chain is known to be Byzantine-tolerant. Until
+    /// then it asks the leader, beginning with the replica of `turn`.
+    pub async fn read(
+        &self,
+        cluster: Hash,
+        query: Query,
+        turn: Option<usize>,
+    ) -> Result<NodeReply, AskError> {
+        let Some(first) = self.committee() else {
+            let request = NodeRequest::Query { chain: self.chain, query };
+            return match turn {
+                Some(turn) => self.seek_leader(turn, &request).await,
+                None => self.ask_leader(&request).await,
+            };
+        };
+        let present = || Witnesses {
+            committee: self.committee().unwrap_or_else(|| Arc::clone(&first)),
+            leader: None,
+            links: self.links.borrow().iter().cloned().collect(),
+        };
+        let deadline = Instant::now() + Duration::from_millis(LEADER_TIMEOUT_MS);
+        let mut read = ConfirmedRead::new(cluster, self.chain, query);
+        let answer = confirm(&mut read, present, deadline).await;
+        answer.map(NodeReply::Answer).map_err(|error| self.read_error(error))
     }
 
     /// One result for each delivery.

@@ -1,17 +1,21 @@
 //! How a relay finds the leader if more than one replica claims to lead.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
+use tributary_chain::ValidatorSet;
 use tributary_relay::chain_client::ChainClient;
+use tributary_relay::destination;
 use tributary_transport::authority::CertificateAuthority;
 use tributary_transport::{
     Credentials, Endpoint, Expected, Handler, Identity, Listener, Role, RoleKind, UnixSockets,
 };
-use tributary_types::ChainId;
+use tributary_types::{BlockHeight, ChainId, Hash, SigningKey, TimeMs};
 use tributary_wire::encode;
 use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
-use tributary_wire::query::Query;
+use tributary_wire::query::{Answer, AnswerValue, Query};
+use tributary_wire::witness::{Committee, EngineStage};
 
 const CHAIN: ChainId = ChainId::new(1);
 
@@ -42,7 +46,7 @@ fn leads(cursor: u64) -> NodeReply {
     NodeReply::Delivered(vec![Ok(cursor)])
 }
 
-fn start(replies: [NodeReply; 3]) -> (ChainClient, [Listener; 3]) {
+fn start<const N: usize>(replies: [NodeReply; N]) -> (ChainClient, [Listener; N]) {
     let authority = CertificateAuthority::create("test", 1).unwrap();
     let (node, relay) = (credentials(&authority, Role::Node), credentials(&authority, Role::Relay));
     let listen = |reply| {
@@ -76,4 +80,28 @@ async fn a_claimed_leader_is_used_until_the_relay_searches_again() {
     assert_eq!(replicas.ask_leader(&request).await, Ok(leads(99)));
     assert_eq!(replicas.seek_leader(1, &request).await, Ok(leads(5)));
     assert_eq!(replicas.ask_leader(&request).await, Ok(leads(5)));
+}
+
+#[tokio::test]
+async fn no_single_validator_of_a_tolerant_chain_answers_a_read() {
+    let keys = (1..=4).map(|it| SigningKey::from_seed([it; 32]).public()).collect();
+    let (set, numbers) = (ValidatorSet::new(0, keys).unwrap(), vec![0, 1, 2, 3]);
+    let (engine, (joining, former, epochs)) = (EngineStage::Bft, Default::default());
+    let committee = Committee { engine, set, numbers, next_number: 4, joining, former, epochs };
+    let as_of = |height| {
+        let value = AnswerValue::Committee(Box::new(committee.clone()));
+        let (height, time) = (BlockHeight::new(height), TimeMs::new(1));
+        NodeReply::Answer(Box::new(Answer { chain: CHAIN, height, time, value }))
+    };
+    let (replicas, _nodes) = start([99, 5, 5, 5].map(as_of));
+    let replicas = Arc::new(replicas);
+    let read = || replicas.read(Hash::ZERO, Query::Channels, Some(0));
+    let (_deliveries, queue) = tokio::sync::mpsc::channel(1);
+    let learn = async {
+        while read().await != Ok(as_of(99)) {}
+        tokio::spawn(destination::run(Arc::clone(&replicas), queue));
+        while read().await == Ok(as_of(99)) {}
+    };
+    tokio::time::timeout(Duration::from_secs(30), learn).await.unwrap();
+    assert_eq!(read().await, Ok(as_of(5)));
 }

@@ -19,7 +19,7 @@ use tributary_types::{ChainId, Hash};
 /// Checks the deliveries of one channel.
 #[derive(Debug, Clone)]
 pub struct Verifier {
-    cluster: Hash,
+    pub cluster: Hash,
     source: ChainId,
     destination: ChainId,
     /// The latest validators of the source chain that this relay knows.
