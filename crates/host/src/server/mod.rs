@@ -130,6 +130,7 @@ impl Server {
         ]
     }
 
+    // tidy: long-function, one arm for each request
     async fn answer(
         &self,
         caller: &Arc<Identity>,

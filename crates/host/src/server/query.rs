@@ -73,6 +73,7 @@ impl Queries {
         Ok(Answer { chain: chain.chain, height: as_of.height, time: as_of.time, value })
     }
 
+    // tidy: long-function, one arm for each query
     async fn read(
         &self,
         chain: &ChainHandle,
