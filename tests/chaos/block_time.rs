@@ -39,7 +39,7 @@ pub fn check(history: &History) -> Vec<String> {
     };
     // When the ids were made, and when blocks with a correct time were asked for and made.
     let (mut made, mut correct) = (BTreeMap::new(), Vec::new());
-    let mut refusals = history.checkouts_from_future.clone();
+    let mut refusals = history.from_future.clone();
     for one in &history.submissions {
         let (id, invoked, completed) = (one.id, one.invoked, one.completed);
         let is_first = *made.entry(id).or_insert(invoked) == invoked;
@@ -203,7 +203,7 @@ mod tests {
         for (chain, expected) in [(1, 0), (2, 1)] {
             let Submission { id, invoked, completed, .. } = submission(175, Answer::Pending);
             let refusal = FromFuture { id, chain, invoked, completed };
-            assert_eq!(violations(|it| it.checkouts_from_future.push(refusal)), expected);
+            assert_eq!(violations(|it| it.from_future.push(refusal)), expected);
         }
     }
 }

@@ -158,12 +158,7 @@ async fn decide(client: &Client, instruction: Request, log: &Log) -> Result<Deci
                 if outcome.receipt.code == OutcomeCode::FromFuture =>
             {
                 let (chain, completed) = (outcome.chain.get(), log.now());
-                log.history().checkouts_from_future.push(FromFuture {
-                    id,
-                    chain,
-                    invoked,
-                    completed,
-                });
+                log.history().from_future.push(FromFuture { id, chain, invoked, completed });
             }
             Err(_) => {}
         }

@@ -1,6 +1,7 @@
 //! The cluster under test: real processes in a temporary directory. They run from a copy of the
 //! program, so a build does not affect them.
 
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -8,6 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tributary_service::{Topology, data_dir};
+use tributary_testnet::Engine;
 
 use crate::clocks;
 use crate::history::Validator;
@@ -21,6 +23,7 @@ pub struct Cluster {
     scratch: tempfile::TempDir,
     /// The data folder of the node that has a file system of its own.
     pub confined: Option<PathBuf>,
+    pub engine: Engine,
     is_kept: bool,
     /// Whether the clocks of nodes can be changed.
     pub has_clocks: bool,
@@ -28,7 +31,12 @@ pub struct Cluster {
 
 impl Cluster {
     /// Creates a cluster from the programs in a folder, and starts it.
-    pub fn up(programs: &Path, has_shortcuts: bool, has_old_rules: bool) -> Result<Self> {
+    pub fn up(
+        programs: &Path,
+        engine: Engine,
+        has_shortcuts: bool,
+        has_old_rules: bool,
+    ) -> Result<Self> {
         let scratch = tempfile::tempdir()?;
         let from = programs.join("tributary");
         std::fs::copy(&from, scratch.path().join("tributary"))
@@ -39,10 +47,12 @@ impl Cluster {
             None => eprintln!("no clock offsets: libfaketime is not installed"),
         }
         let cluster =
-            Self { scratch, confined: None, is_kept: false, has_clocks: library.is_some() };
+            Self { scratch, confined: None, engine, is_kept: false, has_clocks: library.is_some() };
         let options = [(!has_shortcuts, "--no-shortcuts"), (has_old_rules, "--old-rules")];
         let options = options.into_iter().filter_map(|(is_set, option)| is_set.then_some(option));
-        cluster.tributary(&["up"].into_iter().chain(options).collect::<Vec<_>>())?;
+        cluster.tributary(
+            &["up"].into_iter().chain(options).chain(engine.option()).collect::<Vec<_>>(),
+        )?;
         for node in cluster.topology().nodes.iter().filter(|_| cluster.has_clocks) {
             clocks::check(cluster.pid(&node.name).context("a node does not run")?)?;
         }
@@ -55,9 +65,18 @@ impl Cluster {
         loaded.inspect_err(|error| eprintln!("{error}")).unwrap_or_default()
     }
 
+    pub fn program(&self) -> PathBuf {
+        self.scratch.path().join("tributary")
+    }
+
+    /// Nodes with the same number together have one validator of every chain.
+    pub fn node_numbers(&self) -> RangeInclusive<u32> {
+        1..=u32::from(self.engine.validators())
+    }
+
     /// A call of `tributary` on this cluster. Relative paths begin at its directory, once that exists.
     pub fn command(&self) -> Command {
-        let mut command = Command::new(self.scratch.path().join("tributary"));
+        let mut command = Command::new(self.program());
         command.env("TRIBUTARY_CLUSTER", self.directory());
         command.env("PATH", clocks::search_path(self.scratch.path()));
         if self.directory().is_dir() {

@@ -221,7 +221,8 @@ pub struct History {
     /// Ascending.
     pub clock_changes: Vec<ClockChange>,
     pub absences: Vec<Absence>,
-    pub checkouts_from_future: Vec<FromFuture>,
+    /// Those that no submission has as its answer: of checkouts, and under BFT, where they are not final.
+    pub from_future: Vec<FromFuture>,
 }
 
 impl History {

@@ -2,7 +2,7 @@
 //! clients got, that no payment was lost, doubled or reordered.
 //!
 //! ```text
-//! chaos [--minutes M | --seconds S] [--seed N] [--shortcuts] [--operator] [--upgrade]
+//! chaos [--minutes M | --seconds S] [--seed N] [--shortcuts] [--operator] [--upgrade | --engine bft]
 //!
 //!  payers and readers ──▶ history ──▶ checker ──▶ violations
 //!         │                  ▲
@@ -32,6 +32,7 @@ mod packets;
 mod revocations;
 mod rights;
 mod system;
+mod twin;
 mod upgrade;
 mod workload;
 
@@ -48,7 +49,8 @@ use clap::Parser;
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 use tokio::runtime::Handle;
-use tributary_client::{Client, ClientConfig};
+use tributary_client::{Client, ClientConfig, EngineKind};
+use tributary_testnet::Engine;
 
 use checker::Violation;
 use cluster::Cluster;
@@ -94,6 +96,9 @@ struct Arguments {
     /// Begin with the rules of the first release, and upgrade them during the faults
     #[arg(long)]
     upgrade: bool,
+    /// raft, or bft: four validators, of which one runs twice
+    #[arg(long, default_value_t, conflicts_with = "upgrade")]
+    engine: EngineKind,
     /// The folder of the programs [default: that of this program]
     #[arg(long)]
     programs: Option<PathBuf>,
@@ -118,7 +123,8 @@ fn run(arguments: &Arguments, network: Option<Network>) -> Result<usize> {
     let beside = own.parent().context("the path of this program has no folder")?.to_owned();
     let programs = arguments.programs.as_ref().unwrap_or(&beside);
     let has_shortcuts = arguments.shortcuts || network.is_none();
-    let mut cluster = Cluster::up(programs, has_shortcuts, arguments.upgrade)?;
+    let engine = if arguments.engine.is_raft() { Engine::Raft } else { Engine::Bft };
+    let mut cluster = Cluster::up(programs, engine, has_shortcuts, arguments.upgrade)?;
     if network.is_some() {
         cluster.stop()?;
         if let Err(error) = cluster.confine(CONFINED_NODE, CONFINED_MIB) {
@@ -145,6 +151,7 @@ impl Arguments {
 }
 
 fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -> Result<usize> {
+    let twin = (cluster.engine == Engine::Bft).then(|| twin::start(cluster)).transpose()?;
     let (seed, begin) = (arguments.seed, Instant::now());
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let (clients, parties) = runtime.block_on(prepare(cluster))?;
@@ -185,6 +192,14 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     }
     concluded?;
     println!("checkouts: {}", checkouts.context("violated")?);
+    if twin.is_some() {
+        let chains: Vec<_> =
+            client.genesis().routes.user_chains().iter().map(|it| it.get()).collect();
+        println!(
+            "double signatures: {}",
+            twin::check_evidence(cluster, &chains).context("violated")?
+        );
+    }
     println!("violations: {}", violations.len());
     Ok(violations.len())
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::ops::{Range, RangeInclusive};
+use std::ops::Range;
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,6 +14,7 @@ use nix::sys::signal::Signal;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
+use tributary_testnet::Engine;
 
 use crate::CONFINED_NODE;
 use crate::cluster::{Cluster, run};
@@ -24,8 +25,6 @@ use crate::packets::{ALL_PACKETS, clear_loss_rules};
 use crate::system::{Network, delay, slow_down, speed_up};
 use crate::workload::Log;
 
-/// Nodes with the same number together have one validator of every chain.
-const NODE_NUMBERS: RangeInclusive<u32> = 1..=3;
 /// Pause between two faults, in milliseconds.
 const QUIET_MS: Range<u64> = 300..2_500;
 /// Duration of a fault, in milliseconds.
@@ -78,7 +77,11 @@ impl<'a> Nemesis<'a> {
         };
         let mut random = SmallRng::seed_from_u64(seed);
         let plan = Plan::new(is_possible, &mut random);
-        let wild = random.random_range(NODE_NUMBERS);
+        let wild = match cluster.engine {
+            Engine::Raft => random.random_range(cluster.node_numbers()),
+            // A wrong clock lasts for minutes, and the twin is already the one fault that a chain bears.
+            Engine::Bft => crate::twin::NODE_NUMBER,
+        };
         let (begin, struck) = (Instant::now(), BTreeMap::new());
         Self { cluster, log, random, plan, until, begin, wild, struck }
     }
@@ -133,7 +136,7 @@ impl<'a> Nemesis<'a> {
                 self.kill(&[name])
             }
             Fault::KillNode => {
-                let number = self.random.random_range(NODE_NUMBERS);
+                let number = self.random.random_range(self.cluster.node_numbers());
                 self.kill(&nodes(self.cluster, number))
             }
             Fault::Several => {
@@ -167,7 +170,8 @@ impl<'a> Nemesis<'a> {
                 told(self.cluster.renew(&name))
             }
             Fault::Drain => {
-                let names = nodes(self.cluster, self.random.random_range(NODE_NUMBERS));
+                let names =
+                    nodes(self.cluster, self.random.random_range(self.cluster.node_numbers()));
                 self.note("drain begins or ends", &names.join(" "));
                 told(names.iter().try_for_each(|name| self.cluster.switch_drain(name)))
             }
@@ -188,7 +192,7 @@ impl<'a> Nemesis<'a> {
     fn sides(&mut self) -> (Vec<String>, Vec<String>) {
         let all = self.cluster.processes();
         let ones: Vec<String> = match self.random.random_range(0..SIDES) {
-            0 => nodes(self.cluster, self.random.random_range(NODE_NUMBERS)),
+            0 => nodes(self.cluster, self.random.random_range(self.cluster.node_numbers())),
             1 => {
                 let topology = self.cluster.topology();
                 all.iter().filter(|name| topology.node(name).is_none()).cloned().collect()
@@ -299,7 +303,7 @@ impl<'a> Nemesis<'a> {
     /// Sets the clock offset of each node by its number. Returns whether all were set.
     fn set_clocks(&self, offset_ms: &mut dyn FnMut(u32) -> i64) -> bool {
         let mut all_set = true;
-        for number in NODE_NUMBERS {
+        for number in self.cluster.node_numbers() {
             for name in nodes(self.cluster, number) {
                 all_set &= told(self.cluster.set_clock(&name, offset_ms(number)));
             }

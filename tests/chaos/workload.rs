@@ -16,7 +16,7 @@ use tributary_client::{
 };
 
 use crate::history::{
-    Answer, History, Kind, Micros, PAID, Place, Probe, Read, Right, Subject, Submission,
+    Answer, FromFuture, History, Kind, Micros, PAID, Place, Probe, Read, Right, Subject, Submission,
 };
 use crate::rights::found;
 
@@ -204,6 +204,11 @@ async fn pay(client: Client, parties: Parties, payer: usize, log: Arc<Log>, mut 
         let completed = log.now();
         for (item, result) in items.iter_mut().zip(results) {
             (item.invoked, item.completed) = (invoked, completed);
+            let cause = result.as_ref().err().and_then(|error| error.passing_cause());
+            if cause.is_some_and(|it| it.starts_with(OutcomeCode::FromFuture.as_str())) {
+                let (id, chain) = (item.id, client.chain_of(parties.payers[payer]).get());
+                log.history().from_future.push(FromFuture { id, chain, invoked, completed });
+            }
             item.answer = answer(result);
         }
         earlier.extend(items.iter().cloned());

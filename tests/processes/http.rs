@@ -36,7 +36,7 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, SMALL};
 
 /// A running gateway, and a key for it.
-struct Api {
+pub struct Api {
     gateway: Child,
     url: String,
     key: String,
@@ -44,7 +44,7 @@ struct Api {
 }
 
 #[derive(Debug)]
-struct Reply {
+pub struct Reply {
     status: u16,
     headers: ureq::http::HeaderMap,
     text: String,
@@ -59,7 +59,7 @@ fn market() -> (Api, Cluster) {
 }
 
 /// From `ann` to `shop`.
-fn payment(amount: u64) -> Value {
+pub fn payment(amount: u64) -> Value {
     json!({"payer": "ann", "payee": "shop", "amount": amount.to_string(), "currency": "GBP"})
 }
 
@@ -83,7 +83,7 @@ pub fn start_gateway(mut serve: Command) -> (Child, String) {
 }
 
 impl Api {
-    fn start(cluster: &Cluster, options: &[&str]) -> Self {
+    pub fn start(cluster: &Cluster, options: &[&str]) -> Self {
         let mut command = cluster.command(&["api", "serve", "--listen", "127.0.0.1:0"]);
         command.args(options);
         Self::serve(cluster, command)
@@ -126,7 +126,7 @@ impl Api {
         self.send("POST", path, if key.is_empty() { &[] } else { &header }, &body.to_string())
     }
 
-    fn pay(&self, key: &str, body: &Value) -> Reply {
+    pub fn pay(&self, key: &str, body: &Value) -> Reply {
         self.post("/v1/payments", key, body)
     }
 
@@ -147,7 +147,7 @@ impl Drop for Api {
 impl Reply {
     /// Checks the status, and that the body has these fields.
     #[track_caller]
-    fn is(self, status: u16, fields: &Value) -> Self {
+    pub fn is(self, status: u16, fields: &Value) -> Self {
         assert_eq!(self.status, status, "{}", self.text);
         for (name, value) in fields.as_object().unwrap() {
             assert_eq!(&self.json[name], value, "{name} in {}", self.text);
@@ -176,7 +176,7 @@ impl Reply {
     }
 
     #[track_caller]
-    fn field(&self, name: &str) -> String {
+    pub fn field(&self, name: &str) -> String {
         self.json[name].as_str().unwrap_or_else(|| panic!("{name} in {}", self.text)).to_owned()
     }
 }

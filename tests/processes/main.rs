@@ -15,6 +15,7 @@ mod kept;
 
 mod backup;
 mod bad_input;
+mod bft;
 mod certificates;
 mod chaos;
 mod charter;

@@ -12,6 +12,7 @@
 //! | [`rules`] | the rules are upgraded once all replicas are |
 //! | [`clearing`] | opening positions, and old programs at the limit of a cover |
 //! | [`large_slot`] | a slot that an old import has filled moves after the upgrade |
+//! | [`bft`] | old routers, relays and front-ends with chains under BFT |
 //! | [`sdk`] | the programs for the old Rust SDKs compile and work |
 //! | [`shop`] | the shop for the old HTTP API works |
 
@@ -21,6 +22,7 @@ mod mixed;
 mod release;
 mod terms;
 
+mod bft;
 mod clearing;
 mod clients;
 mod files;

@@ -30,6 +30,9 @@ pub struct Options {
     /// Begin with version 5 of the rules, and upgrade them during the faults
     #[arg(long)]
     upgrade: bool,
+    /// With bft, chains have four validators, and one node runs twice with the same keys [default: raft]
+    #[arg(long, value_parser = ["raft", "bft"], conflicts_with = "upgrade")]
+    engine: Option<String>,
 }
 
 /// Builds and runs `chaos`. Fails if the cluster does not recover or a check fails.
@@ -40,6 +43,7 @@ pub fn run(options: &Options) -> Result<()> {
     let mut chaos = command::program(target_dir()?.join("release").join("chaos"));
     chaos
         .args(["--minutes", &minutes, "--seed", &seed])
+        .args(options.engine.iter().flat_map(|engine| ["--engine", engine]))
         .args(options.operator.then_some("--operator"))
         .args(options.upgrade.then_some("--upgrade"));
     command::run(if options.shortcuts { chaos.arg("--shortcuts") } else { &mut chaos })

@@ -1,5 +1,5 @@
 //! A network with delay, loss, limited bandwidth and cuts, for tests and benchmarks. It consists of
-//! UDP proxies on loopback, so it needs no privileges. [`Site`] runs a cluster of three machines on it.
+//! UDP proxies on loopback, so it needs no privileges. [`Site`] runs a cluster of several machines on it.
 //!
 //! ```text
 //! process on machine 0 ──▶ proxy ── link 0 → 1 ──▶ process on machine 1
@@ -22,4 +22,4 @@ pub use link::{Bottleneck, Conditions, Link, Traffic};
 pub use network::Network;
 pub use ports::reserve_address;
 pub use postgres::Postgres;
-pub use site::{MACHINES, ROLES, Site};
+pub use site::{Engine, ROLES, Site};

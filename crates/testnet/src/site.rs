@@ -1,4 +1,4 @@
-//! A cluster of three machines on a [`Network`], set up by `tributary deploy`. Each machine is an
+//! A cluster of several machines on a [`Network`], set up by `tributary deploy`. Each machine is an
 //! institution with a shard node, an HF aggregator, a router and a relay. The first is the operator.
 //!
 //! A machine's topology names proxies for the processes of the other machines. So a machine's own
@@ -17,7 +17,7 @@ use toml::{Table, Value};
 use crate::{Conditions, Network};
 
 /// The machines' names, by their numbers.
-pub const MACHINES: [&str; 3] = ["alpha", "bravo", "charlie"];
+const MACHINES: [&str; 4] = ["alpha", "bravo", "charlie", "delta"];
 pub const ROLES: [&str; 4] = ["shard-node", "hf-aggregator", "router", "relay"];
 
 /// Other tests and local clusters take higher ports.
@@ -29,31 +29,63 @@ const PORT_TRIES_MAX: usize = 100;
 const READY_WAIT_SECONDS: u64 = 120;
 const SEED: u64 = 1;
 
+/// What orders the blocks of a new cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Engine {
+    Raft,
+    Bft,
+}
+
+impl Engine {
+    /// The fewest validators that bear one fault.
+    #[must_use]
+    pub const fn validators(self) -> u16 {
+        match self {
+            Self::Raft => 3,
+            Self::Bft => 4,
+        }
+    }
+
+    /// For the command that creates the cluster. Earlier releases have no such option.
+    #[must_use]
+    pub const fn option(self) -> Option<&'static str> {
+        match self {
+            Self::Raft => None,
+            Self::Bft => Some("--engine=bft"),
+        }
+    }
+}
+
 /// Its processes are killed when it is dropped. The caller removes its folder.
 pub struct Site {
     pub network: Network,
     program: PathBuf,
     folder: PathBuf,
-    first_ports: [u16; 3],
+    machines: &'static [&'static str],
+    first_ports: [u16; 4],
     running: BTreeMap<(usize, &'static str), Child>,
 }
 
 impl Site {
-    /// Sets up a cluster with the currency GBP and the newest rules of `program`, a `tributary`.
+    /// Sets up three machines with the currency GBP and the newest rules of `program`, a `tributary`.
     /// Both paths must be absolute. On return all processes are ready, and the links are perfect.
     pub fn up(program: &Path, folder: &Path, user_chains: u16) -> Result<Self> {
-        Self::up_with(program, folder, user_chains, Conditions::default())
+        Self::up_with(program, folder, user_chains, Conditions::default(), Engine::Raft)
     }
 
     /// The same with these links from the start, so that no process remembers a faster network.
+    /// Under BFT there are four machines.
     pub fn up_with(
         program: &Path,
         folder: &Path,
         user_chains: u16,
         conditions: Conditions,
+        engine: Engine,
     ) -> Result<Self> {
+        let machines = &MACHINES[..usize::from(engine.validators())];
         let mut site = Self {
-            network: Network::new(MACHINES.len(), SEED)?,
+            network: Network::new(machines.len(), SEED)?,
+            machines,
             program: program.to_owned(),
             folder: folder.to_owned(),
             first_ports: free_ports()?,
@@ -61,13 +93,14 @@ impl Site {
         };
         site.network.set(conditions);
         fs::create_dir_all(folder.join("logs")).with_context(|| folder.display().to_string())?;
-        for (machine, (name, port)) in MACHINES.iter().zip(site.first_ports).enumerate() {
+        for (machine, (name, port)) in machines.iter().zip(site.first_ports).enumerate() {
             let options = format!("--address 127.0.0.1 --port {port} --chains {user_chains}");
             site.run(machine, &format!("deploy init {name} {options}"))?;
         }
-        site.run(0, "deploy create alpha.json bravo.json charlie.json --currency GBP:2")?;
+        let (files, engine) = (machines.join(".json "), engine.option().unwrap_or_default());
+        site.run(0, &format!("deploy create {files}.json --currency GBP:2 {engine}"))?;
         site.join_all()?;
-        for machine in 0..MACHINES.len() {
+        for machine in 0..machines.len() {
             ROLES.iter().try_for_each(|role| site.start(machine, role))?;
         }
         site.wait_ready()?;
@@ -115,9 +148,9 @@ impl Site {
         self.run(0, &format!("deploy check --wait {READY_WAIT_SECONDS}")).map(drop)
     }
 
-    /// Lets machine N modulo 3 lead chain N. A new cluster does that by itself after a minute.
+    /// Lets machine N lead chain N, in a circle. A new cluster does that by itself after a minute.
     pub fn move_leaders_to_preferred(&self) -> Result<()> {
-        for (machine, name) in MACHINES.iter().enumerate() {
+        for (machine, name) in self.machines.iter().enumerate() {
             self.run(machine, &format!("node drain {name}"))?;
             self.run(machine, &format!("node resume {name}"))?;
         }
@@ -147,7 +180,8 @@ impl Site {
     /// All at once, because each machine waits two seconds for peers that do not run yet.
     fn join_all(&self) -> Result<()> {
         std::thread::scope(|scope| {
-            let threads = [0, 1, 2].map(|machine| scope.spawn(move || self.join(machine)));
+            let spawn = |machine| scope.spawn(move || self.join(machine));
+            let threads: Vec<_> = (0..self.machines.len()).map(spawn).collect();
             threads.into_iter().try_for_each(|it| it.join().ok().context("a join panicked")?)
         })
     }
@@ -182,13 +216,13 @@ impl Drop for Site {
 }
 
 /// The first port of each machine.
-fn free_ports() -> Result<[u16; 3]> {
+fn free_ports() -> Result<[u16; 4]> {
     let is_free = |first: &u16| {
         let address = |offset: &u16| (Ipv4Addr::LOCALHOST, first + offset);
         QUIC_OFFSETS.iter().all(|it| UdpSocket::bind(address(it)).is_ok())
             && HTTP_OFFSETS.iter().all(|it| TcpListener::bind(address(it)).is_ok())
     };
     let firsts = std::iter::repeat_with(|| rand::random_range(FIRST_PORTS)).take(PORT_TRIES_MAX);
-    let mut choices = firsts.map(|first| [first, first + 2, first + 4]);
+    let mut choices = firsts.map(|first| [first, first + 2, first + 4, first + 6]);
     choices.find(|ports| ports.iter().all(is_free)).context("there are no free ports on loopback")
 }
