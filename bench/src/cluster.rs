@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
+use tributary_testnet::Engine;
 use xtask::command;
 
 #[derive(Debug, Clone, Copy)]
@@ -20,10 +21,12 @@ pub struct Shape {
     pub chains: u16,
     /// Number of replicas of each chain.
     pub replicas: u16,
+    pub engine: Engine,
 }
 
 /// Most rows use this cluster.
-pub const CANONICAL: Shape = Shape { chains: 3, replicas: 3 };
+pub const CANONICAL: Shape = Shape { chains: 3, replicas: 3, engine: Engine::Raft };
+pub const BFT: Shape = Shape { replicas: 4, engine: Engine::Bft, ..CANONICAL };
 
 /// Timeout of an HTTP request to a process.
 const HTTP_WAIT: Duration = Duration::from_secs(2);
@@ -63,7 +66,7 @@ impl Cluster {
         let mut up = cluster.tributary();
         up.args(["cluster", "up", "--relays", "2", "--settlement-interval", "200ms"]);
         up.args(["--chains", &shape.chains.to_string()]);
-        up.args(["--replicas", &shape.replicas.to_string()]);
+        up.args(["--replicas", &shape.replicas.to_string()]).args(shape.engine.option());
         if !has_shortcuts {
             up.arg("--no-shortcuts");
         }

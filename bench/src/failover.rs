@@ -1,5 +1,5 @@
-//! Row 16: the time to the next commit after a leader was killed under load. The next kill waits
-//! until every process is ready, so only one of three replicas is ever missing.
+//! Rows 16 and `bft.kill`: the time to the next commit after a leader was killed under load. The next kill waits
+//! until every process is ready, so only one replica of a chain is ever missing.
 //!
 //! Beside the load, `loadtest` sends a probe payment to every chain every few milliseconds. The
 //! next commit is the first answered probe that was sent after the kill. If the process led several
@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
-use super::cluster::{CANONICAL, Cluster, kill};
+use super::cluster::{Cluster, Shape, kill};
 use super::goals::FAILOVER_SECONDS_MAX;
 use super::load::{Signed, Workbench};
 use xtask::command;
@@ -30,9 +30,6 @@ const BATCH: &str = "256";
 /// Milliseconds between two probes of a chain. The result may be too large by this much.
 const PROBE_INTERVAL_MS: &str = "10";
 
-/// The folder of kept logs, in cargo's target directory.
-const LOGS: &str = "bench/row-16-logs";
-
 /// A kill, with the chains that the process led.
 #[derive(Debug, Clone, PartialEq)]
 struct Kill {
@@ -42,11 +39,11 @@ struct Kill {
 }
 
 /// Kills leaders and measures the time to the next commit.
-pub fn measure(bench: &mut Workbench) -> Result<()> {
+pub fn measure(bench: &mut Workbench, row: &'static str, shape: Shape) -> Result<()> {
     let kills = bench.scale.kills;
-    let mut prepared = bench.new_cluster(CANONICAL)?;
+    let mut prepared = bench.new_cluster(shape)?;
     let arguments = ["--rate", RATE, "--batch", BATCH, "--probe-interval-ms", PROBE_INTERVAL_MS];
-    let mut load = bench.load("row 16: leaders killed", &arguments);
+    let mut load = bench.load(&format!("row {row}: leaders killed"), &arguments);
     let kill_seconds = if bench.scale.is_quick { KILL_SECONDS_QUICK } else { KILL_SECONDS };
     load.signed = Signed::Router;
     load.seconds = kills as u64 * kill_seconds + 2 * MARGIN.as_secs();
@@ -78,13 +75,13 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     if recoveries.is_empty() {
         bail!("no kill was followed by a commit");
     }
-    report_slow_recoveries(&recoveries, &prepared.cluster)?;
+    report_slow_recoveries(row, &recoveries, &prepared.cluster)?;
     let mut seconds: Vec<f64> = recoveries.iter().map(|(_, seconds)| *seconds).collect();
     seconds.sort_by(f64::total_cmp);
     let at = |percent: usize| seconds[(seconds.len() * percent).div_ceil(100).max(1) - 1];
     let note =
         format!("{} kills, {RATE}/s; p50 {:.2} s, longest {:.2} s", seconds.len(), at(50), at(100));
-    bench.figures.set("16", at(99), note);
+    bench.figures.set(row, at(99), note);
     Ok(())
 }
 
@@ -107,11 +104,11 @@ fn kill_leader(cluster: &Cluster, number: usize) -> Result<Kill> {
 }
 
 /// Prints slow recoveries and keeps the logs.
-fn report_slow_recoveries(recoveries: &[(&Kill, f64)], cluster: &Cluster) -> Result<()> {
+fn report_slow_recoveries(row: &str, recoveries: &[(&Kill, f64)], cluster: &Cluster) -> Result<()> {
     let long = recoveries.iter().filter(|(_, seconds)| *seconds >= FAILOVER_SECONDS_MAX);
     let lines: Vec<_> = long.map(|(kill, seconds)| describe(kill, *seconds)).collect();
     if !lines.is_empty() {
-        let kept = target_dir()?.join(LOGS);
+        let kept = target_dir()?.join(format!("bench/row-{row}-logs"));
         cluster.keep_logs(&kept)?;
         eprintln!("{}\nlogs: {}", lines.join("\n"), kept.display());
     }

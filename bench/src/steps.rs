@@ -8,10 +8,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 
-use super::cluster::{CANONICAL, Shape, wait_until};
+use super::cluster::{BFT, CANONICAL, Shape, wait_until};
 use super::goals::GOALS;
 use super::load::{Load, LoadResult, Signed, Workbench};
-use super::{beside, capacity, failover, growth, http, large, machine, micro, moves, network};
+use super::{
+    beside, capacity, engines, failover, growth, http, large, machine, micro, moves, network,
+};
 use xtask::command;
 
 /// Measures one or more rows.
@@ -44,7 +46,7 @@ const STEPS: &[Step] = &[
     step(&["overload", "overload.p99"], overload),
     step(&["14"], disk),
     step(&["15"], restart),
-    step(&["16"], failover::measure),
+    step(&["16"], |bench| failover::measure(bench, "16", CANONICAL)),
     Step { skipped: without_retail_file, ..step(&["17"], import) },
     step(&["9"], micro::execution),
     step(&["10"], micro::audit),
@@ -83,12 +85,21 @@ const STEPS: &[Step] = &[
     named(&["delay.idle", "delay.single", "delay.busy"], network::delay::measure),
     named(&["loss.refill", "loss.share"], network::loss::measure_refill),
     named(&["loss.rate"], network::loss::measure_rate),
+    named(&["bft.batches"], engines::full_batches),
+    named(&["bft.single"], engines::single_payments),
+    named(&["bft.idle"], engines::idle),
+    named(&["bft.kill"], |bench| failover::measure(bench, "bft.kill", BFT)),
+    named(&["bft.censor"], engines::censor),
+    named(network::delay::BFT_ROWS, network::delay::compare_engines),
     named(&["webhooks"], http::webhooks::measure),
     Step { skipped: http::without_wrk, ..named(&["references"], http::references::measure) },
     named(&["index.lag", "index.burst", "index.catchup"], http::index::measure),
     named(&["index.large", "index.large.fill"], large::index::measure),
 ];
 
+/// The loads of rows 4 and 7.
+pub const SINGLE: &[&str] = &["--max", "--batch", "1", "--in-flight", "1000"];
+pub const ALONE: &[&str] = &["--max", "--batch", "1", "--in-flight", "1", "--connections", "1"];
 /// Payments per request when latency is measured.
 pub const LATENCY_BATCH: &str = "2048";
 /// How often overload is measured, each time beside a normal load.
@@ -182,8 +193,7 @@ fn one_merchant(bench: &mut Workbench) -> Result<()> {
 }
 
 fn single_payments(bench: &mut Workbench) -> Result<()> {
-    let single = ["--max", "--batch", "1", "--in-flight", "1000"];
-    let load = bench.load("row 4: one payment a request", &single);
+    let load = bench.load("row 4: one payment a request", SINGLE);
     let measured = bench.run_shared_load(&Load { signed: Signed::Router, ..load })?;
     let note = format!(
         "p50 {:.1} ms, p99 {:.1} ms, CPU {:.1} µs",
@@ -232,8 +242,7 @@ fn half_rate(bench: &mut Workbench) -> Result<()> {
 }
 
 fn idle(bench: &mut Workbench) -> Result<()> {
-    let alone = ["--max", "--batch", "1", "--in-flight", "1", "--connections", "1"];
-    let load = bench.load("row 7: idle cluster", &alone);
+    let load = bench.load("row 7: idle cluster", ALONE);
     let measured = bench.run_shared_load(&Load { signed: Signed::Router, ..load })?;
     let p99 = measured.number("/latency_ms/p99");
     let note = format!("{:.0} samples, p99 {p99:.2} ms", measured.committed());

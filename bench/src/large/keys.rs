@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use xtask::command;
 
 use super::{all_committed, fill, keyed, samples_of};
-use crate::cluster::Shape;
+use crate::cluster::{CANONICAL, Shape};
 use crate::load::{Load, Prepared, Signed, Workbench};
 
 const NODE: &str = "shard-1";
@@ -21,7 +21,7 @@ const MOVED_SLOTS: &str = "0-2047";
 
 pub fn measure(bench: &mut Workbench) -> Result<()> {
     bench.close();
-    let mut prepared = bench.new_cluster(Shape { chains: 1, replicas: 1 })?;
+    let mut prepared = bench.new_cluster(Shape { chains: 1, replicas: 1, ..CANONICAL })?;
     // The first load of a cluster is slower.
     let warm_up = Load { signed: Signed::Router, ..bench.load("keys: first load", &["--max"]) };
     bench.run_load(&mut prepared, &warm_up)?;

@@ -3,7 +3,8 @@
 
 use anyhow::Result;
 
-use super::{DELAYED, Figure, compare, load};
+use super::{DELAYED, Figure, Machines, compare, load, loss};
+use crate::engines::in_turns;
 use crate::load::Workbench;
 
 const LOADS: [(&str, &str); 3] = [
@@ -13,15 +14,30 @@ const LOADS: [(&str, &str); 3] = [
     ("delay.busy", "--rate 50000 --batch 100"),
 ];
 
+/// The same loads, and then the highest rate.
+pub const BFT_ROWS: &[&str] =
+    &["bft.delay.idle", "bft.delay.single", "bft.delay.busy", "bft.delay.rate"];
+
 pub fn measure(bench: &mut Workbench) -> Result<()> {
-    compare(bench, 1, |bench, machines| {
-        let figure = |(key, arguments)| {
-            let measured = machines.run(bench, &load(bench, key, arguments))?;
-            let [p50, p99] =
-                ["p50", "p99"].map(|it| measured.number(&format!("/due_latency_ms/{it}")));
-            let value = p50 / 1_000.0 / DELAYED.round_trip.as_secs_f64();
-            Ok(Figure { key, value, note: format!("p50 {p50:.1} ms, p99 {p99:.1} ms") })
-        };
-        LOADS.into_iter().map(figure).collect()
+    compare(bench, 1, latencies)
+}
+
+pub fn compare_engines(bench: &mut Workbench) -> Result<()> {
+    in_turns(bench, BFT_ROWS, |bench, shape| {
+        let mut machines = Machines::up(bench, &bench.programs.join("tributary"), 1, shape.engine)?;
+        let latencies = latencies(bench, &mut machines)?.into_iter().map(|it| (it.value, it.note));
+        let load = loss::prepare_full_load(bench, &mut machines)?;
+        let rate = machines.run(bench, &load)?.rate();
+        Ok(latencies.chain([(rate, format!("{rate:.0}/s"))]).collect())
     })
+}
+
+fn latencies(bench: &mut Workbench, machines: &mut Machines) -> Result<Vec<Figure>> {
+    let figure = |(key, arguments)| {
+        let measured = machines.run(bench, &load(bench, key, arguments))?;
+        let [p50, p99] = ["p50", "p99"].map(|it| measured.number(&format!("/due_latency_ms/{it}")));
+        let value = p50 / 1_000.0 / DELAYED.round_trip.as_secs_f64();
+        Ok(Figure { key, value, note: format!("p50 {p50:.1} ms, p99 {p99:.1} ms") })
+    };
+    LOADS.into_iter().map(figure).collect()
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use tributary_testnet::{Conditions, Site};
 
-use super::{ALPHA, BRAVO, CHARLIE, DELAYED, Figure, compare, load};
+use super::{ALPHA, BRAVO, CHARLIE, DELAYED, Figure, Machines, compare, load};
 use crate::cluster::{get, wait_until};
 use crate::load::{Load, Workbench};
 
@@ -28,11 +28,7 @@ const POLL: Duration = Duration::from_millis(50);
 
 pub fn measure_rate(bench: &mut Workbench) -> Result<()> {
     compare(bench, 1, |bench, machines| {
-        let settings = machines.site.directory(ALPHA).join("router.toml");
-        fs::write(&settings, fs::read_to_string(&settings)? + "\n[limits]\n" + QUEUE_SETTING)?;
-        machines.site.start(ALPHA, "router")?;
-        machines.site.wait_ready()?;
-        let load = load(bench, "loss.rate", "--max --batch 2048 --in-flight 14");
+        let load = prepare_full_load(bench, machines)?;
         let mut rate = |conditions| {
             machines.site.network.set(conditions);
             machines.run(bench, &load).map(|it| (it.rate(), it.number("/latency_ms/p50")))
@@ -41,6 +37,15 @@ pub fn measure_rate(bench: &mut Workbench) -> Result<()> {
         let note = format!("p50 {p50:.0} ms; {lossless:.0}/s without loss; {QUEUE_SETTING}");
         Ok(vec![Figure { key: "loss.rate", value, note }])
     })
+}
+
+/// Gives alpha's router a long queue, and returns a load that fills it.
+pub(super) fn prepare_full_load(bench: &Workbench, machines: &mut Machines) -> Result<Load> {
+    let settings = machines.site.directory(ALPHA).join("router.toml");
+    fs::write(&settings, fs::read_to_string(&settings)? + "\n[limits]\n" + QUEUE_SETTING)?;
+    machines.site.start(ALPHA, "router")?;
+    machines.site.wait_ready()?;
+    Ok(load(bench, "full batches", "--max --batch 2048 --in-flight 14"))
 }
 
 pub fn measure_refill(bench: &mut Workbench) -> Result<()> {

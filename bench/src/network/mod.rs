@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tempfile::TempDir;
-use tributary_testnet::{Conditions, Site};
+use tributary_testnet::{Conditions, Engine, Site};
 use xtask::command;
 
 use crate::load::{Load, LoadResult, Signed, Workbench};
@@ -46,7 +46,7 @@ fn compare(
 ) -> Result<()> {
     bench.close();
     let run = |bench: &mut Workbench, program: &Path| {
-        let mut machines = Machines::up(bench, program, user_chains)?;
+        let mut machines = Machines::up(bench, program, user_chains, Engine::Raft)?;
         measure(bench, &mut machines)
     };
     let own = run(bench, &bench.programs.join("tributary"))?;
@@ -66,9 +66,9 @@ fn load(bench: &Workbench, title: &str, arguments: &str) -> Load {
 }
 
 impl Machines {
-    fn up(bench: &Workbench, program: &Path, user_chains: u16) -> Result<Self> {
+    fn up(bench: &Workbench, program: &Path, user_chains: u16, engine: Engine) -> Result<Self> {
         let folder = TempDir::with_prefix_in(crate::cluster::own_prefix(), bench.scratch())?;
-        let site = Site::up_with(program, folder.path(), user_chains, DELAYED)?;
+        let site = Site::up_with(program, folder.path(), user_chains, DELAYED, engine)?;
         site.move_leaders_to_preferred()?;
         let mut setup = bench.call(&site.directory(ALPHA), &load(bench, "setup", ""));
         command::run(setup.args(["--setup", "only"]))?;
