@@ -72,14 +72,16 @@ pub struct RouterSettings {
 
 /// The replies of a Byzantine-tolerant chain always need proofs. These settings demand more.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
+#[serde(deny_unknown_fields)]
 pub struct ProofSettings {
     /// Whether the receipts and reads of Raft chains need proofs too. Their nodes must be of release
     /// 0.3 or later.
+    #[serde(default)]
     pub on_raft: bool,
     /// Names of nodes in the topology. A receipt counts only once each of them that is a validator of
     /// its chain has signed or confirmed the block. While one is down, the payments of its chains
     /// end as unknown. This includes `on_raft` for all chains.
+    #[serde(default)]
     pub required_signers: Vec<String>,
 }
 

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use clap::Subcommand;
 use serde::Serialize;
-use tributary_client::{ChainId, Client, Epochs, EvidenceProof, Genesis, SignedPair};
+use tributary_client::{ChainId, Client};
 use tributary_reports::status::engine::OffenceView;
 use tributary_service::Topology;
 
 use super::if_known;
 use super::shape::CHAIN_WAIT;
-use super::verify::{self, Proof};
+use super::verify::{self, Proof, needs_epochs};
 use crate::cluster::layout::Layout;
 use crate::exit::tell;
 use crate::output::{Format, Rows, cells, print, quoted};
@@ -67,31 +67,6 @@ pub async fn run(
     verify::write(&file, &Proof::Evidence(Box::new(proof)))?;
     tell(&format!("`tributary proofs verify {}` shows that {fact}.", quoted(&file)));
     Ok(())
-}
-
-/// Verifies it, and returns what it proves, in words.
-pub fn proved_facts(
-    proof: &EvidenceProof,
-    genesis: &Genesis,
-    epochs: Option<&Epochs>,
-) -> Result<String> {
-    proof.verify(genesis, epochs.unwrap_or(&Epochs::default()))?;
-    let pair = &proof.evidence;
-    let mut text = format!("verified: {pair}\nIts key is {}.", pair.key);
-    let first = genesis.chain(pair.scope.chain).map_or(0, |it| it.validators.len());
-    if usize::from(pair.validator()) >= first {
-        text += " It is not in the genesis, so go by this key and not by its number.";
-    }
-    if needs_epochs(proof) && epochs.is_none() {
-        text +=
-            "\nThis is an offence only if the cluster was never restored. Otherwise give --epochs.";
-    }
-    Ok(text)
-}
-
-/// After a restore, honest validators sign a second header for each lost height.
-const fn needs_epochs(proof: &EvidenceProof) -> bool {
-    matches!(proof.evidence.pair, SignedPair::Headers(_))
 }
 
 async fn list(client: &Client, root: &Path, format: Format) -> Result<()> {

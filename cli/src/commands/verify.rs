@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tributary_client::{
     BlockProof, ClearingProof, DocumentFingerprint, DocumentStatus, Epochs, EvidenceProof, Genesis,
-    OutcomeProof, PaymentDocumentProof, ProofError, Record, RecordProof, StateProof, is_remembered,
-    load_genesis, verify_balance, verify_outcome,
+    OutcomeProof, PaymentDocumentProof, ProofError, Record, RecordProof, SignedPair, StateProof,
+    is_remembered, load_genesis, verify_balance, verify_outcome,
 };
 use tributary_gateway::record::DocumentRecord;
 use tributary_reports::InstitutionNames;
@@ -111,7 +111,7 @@ pub fn run(
     let (header, earlier) = match &proof {
         Proof::Evidence(proof) => {
             ensure!(document.is_none(), "evidence against a validator has no document");
-            let facts = super::evidence::proved_facts(proof, &genesis, epochs.as_ref());
+            let facts = offence(proof, &genesis, epochs.as_ref());
             return facts.with_context(does_not_hold);
         }
         Proof::Outcome(proof) => (&proof.header, None),
@@ -136,6 +136,27 @@ pub fn run(
         crate::times::iso(header.time),
         facts.join("\n")
     ))
+}
+
+/// Verifies it, and returns what it proves, in words.
+fn offence(proof: &EvidenceProof, genesis: &Genesis, epochs: Option<&Epochs>) -> Result<String> {
+    proof.verify(genesis, epochs.unwrap_or(&Epochs::default()))?;
+    let pair = &proof.evidence;
+    let mut text = format!("verified: {pair}\nIts key is {}.", pair.key);
+    let first = genesis.chain(pair.scope.chain).map_or(0, |it| it.validators.len());
+    if usize::from(pair.validator()) >= first {
+        text += " It is not in the genesis, so go by this key and not by its number.";
+    }
+    if needs_epochs(proof) && epochs.is_none() {
+        text +=
+            "\nThis is an offence only if the cluster was never restored. Otherwise give --epochs.";
+    }
+    Ok(text)
+}
+
+/// After a restore, honest validators sign a second header for each lost height.
+pub const fn needs_epochs(proof: &EvidenceProof) -> bool {
+    matches!(proof.evidence.pair, SignedPair::Headers(_))
 }
 
 /// What a valid proof proves.

@@ -42,8 +42,8 @@ pub async fn all(visit: Visit) -> Outcome {
     let content = html! {
         h1 { "Explorer" }
         section { h2 { "Chains" } (table) }
-        (evidence)
         p { a href="/app/records" { "Records of documents" } }
+        (evidence)
         section {
             h2 { "Newest payments" }
             (newest.or(html! { "None in the newest blocks. " (cell::command("tributary pay CUSTOMER MERCHANT 2.50")) }))
@@ -75,6 +75,7 @@ pub async fn one(visit: Visit) -> Outcome {
     let oldest = blocks.last().map(|it| it.header.height).filter(|it| it.get() > 1);
     let title = format!("Chain {chain}");
     let engine = visit.client.admin().engine(chain).await?;
+    let blocks = table.or("It has no block yet.");
     let is_bft = !engine.kind().is_raft();
     let evidence = evidence::section(&visit, &[engine]).await;
     let content = html! {
@@ -82,8 +83,7 @@ pub async fn one(visit: Visit) -> Outcome {
         p.lead { @if is_hf { "It keeps the one balance of each merchant, from the statements of the user chains." }
             @else { "It keeps the accounts of some customers. Their payments to merchants are final here." }
             @if is_bft { " It runs the engine bft, which holds while fewer than a third of its validators lie." } }
-        (evidence)
-        (table.or("It has no block yet."))
+        @if evidence.0.is_empty() { (blocks) } @else { (evidence) section { h2 { "Blocks" } (blocks) } }
         @if let Some(oldest) = oldest { p.more { a href=(visit.with("before", oldest)) { "Older" } } }
     };
     show(

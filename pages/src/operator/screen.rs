@@ -107,13 +107,13 @@ fn chains(sample: &Sample, rates: &BTreeMap<ChainId, f64>) -> Table {
         "Chain",
         "~Has",
         "State",
-        if sample.view.has_bft() { "~Engine" } else { "!Engine" },
         "Leader",
         "~>Height",
         "~>Lag",
         "~>Per second",
         "~Load",
         ">Ready",
+        if sample.view.has_bft() { "~>Engine" } else { "!Engine" },
     ];
     let mut table = Table::new("Chains", &columns);
     let all: f64 = rates.values().sum();
@@ -124,7 +124,6 @@ fn chains(sample: &Sample, rates: &BTreeMap<ChainId, f64>) -> Table {
             cell::chain(chain),
             cell::text(if chain == sample.hf_chain { "merchants" } else { "customers" }),
             state(sample, view, ready),
-            cell::text(format!("{}: bears {}", view.engine.kind, view.engine.bears())),
             cell::or_none(view.leader.as_ref(), cell::text),
             cell::or_none(view.height, cell::number),
             cell::or_none(view.replicas.iter().filter_map(|it| it.lag).max(), |it| {
@@ -135,6 +134,7 @@ fn chains(sample: &Sample, rates: &BTreeMap<ChainId, f64>) -> Table {
                 cell::share(if all > 0.0 { rate / all } else { 0.0 }, "Share of all payments")
             }),
             cell::text(format!("{ready} of {}", view.voters().count())),
+            cell::text(format!("{}: bears {}", view.engine.kind, view.engine.bears())),
         ]);
     }
     table

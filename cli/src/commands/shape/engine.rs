@@ -55,7 +55,9 @@ pub async fn run(
 /// Switches a chain that has just joined, and waits for that.
 pub async fn switch_added(client: &Client, root: &Path, chain: ChainId) -> Result<()> {
     let (engine, dry_run, no_wait, yes) = (EngineKind::Bft, false, false, true);
-    EngineArguments { chain, engine, dry_run, no_wait, yes }.carry_out(client, root).await
+    let switch = EngineArguments { chain, engine, dry_run, no_wait, yes };
+    let unfinished = || format!("chain {chain} has joined, but its switch to bft is not finished");
+    switch.carry_out(client, root).await.with_context(unfinished)
 }
 
 impl EngineArguments {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use tributary_client::{
     AdminAction, AsOf, Ballot, Client, GovernanceView, Needed, Requirement, Resolution,
-    ShapeChange, operation, wall_clock,
+    ShapeChange, ValidatorOrder, operation, wall_clock,
 };
 use tributary_ledger::limits::RESOLUTION_MS_MAX;
 use tributary_service::keys::Signer;
@@ -92,10 +92,10 @@ pub async fn enact(client: &Client, resolution: &Resolution) -> Result<()> {
 
 /// Whether nodes must be started or stopped once it is carried out.
 pub const fn has_nodes(action: &AdminAction) -> bool {
-    matches!(
-        action,
-        AdminAction::ChangeValidators(_) | AdminAction::ChangeShape(ShapeChange::AddChain(_))
-    )
+    match action {
+        AdminAction::ChangeValidators(it) => !matches!(it.order, ValidatorOrder::Engine(_)),
+        other => matches!(other, AdminAction::ChangeShape(ShapeChange::AddChain(_))),
+    }
 }
 
 pub fn needed_for(view: &GovernanceView, action: &AdminAction) -> Result<Needed> {

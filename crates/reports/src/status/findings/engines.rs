@@ -44,7 +44,8 @@ fn of_offence(view: &ChainView, offence: &OffenceView) -> Finding {
     let node = node.map(|it| format!(" ({})", it.node)).unwrap_or_default();
     let text = format!(
         "validator {validator} of chain {chain}{node} signed two {kind}s at height {height}: it lies, \
-         or its key is in use twice. Export the evidence, and replace it."
+         or its key is in use twice. Keep the proof with `tributary evidence export`, and replace the \
+         validator."
     );
     Finding::warning(format!("evidence {chain} {validator}"), text)
         .with_command(format!("tributary validator replace {validator} --chain {chain}"))
