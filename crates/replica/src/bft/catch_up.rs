@@ -23,6 +23,8 @@ const QUICK_REPEATS: u64 = 4;
 const REPEATS_PER_REQUEST: u64 = 3;
 /// After so many spans of silence, peers that report a decision are not expected to send it.
 const SILENCES_BEFORE_SNAPSHOT: u64 = 8;
+/// In that time, a replica that is far behind must close one in so many parts of its gap.
+const GAP_PARTS: u64 = 64;
 
 const KINDS: [VoteKind; 2] = [VoteKind::Prevote, VoteKind::Precommit];
 
@@ -34,6 +36,8 @@ pub(super) struct CatchUp {
     source: u16,
     /// A height that honest peers have decided, and for how many ticks this replica has lacked it.
     lacked: Option<(BlockHeight, u64)>,
+    /// The blocks up to peers that cannot serve them, and for how many ticks that has hardly shrunk.
+    gap: Option<(u64, u64)>,
 }
 
 impl CatchUp {
@@ -60,14 +64,44 @@ impl Engine {
         lacked.is_some_and(|(height, ticks)| height > self.decided() && ticks > self.timing.silence)
     }
 
-    /// Whether peers are ahead, and none of them sends the next decision.
+    /// Whether peers are ahead, and their decisions do not bring this replica there.
     pub fn wants_snapshot(&self) -> bool {
         let Some(open) = &self.open else { return false };
         let (height, waited) = (open.tally.height, open.waited.for_decision);
-        if waited > SILENCES_BEFORE_SNAPSHOT * self.timing.silence {
-            return self.is_outrun() || self.peers.ahead(height).any(|it| it.1.first_kept > height);
-        }
-        waited > self.timing.silence && self.sources(height).next().is_none()
+        let patience = SILENCES_BEFORE_SNAPSHOT * self.timing.silence;
+        let has_source = self.sources(height).next().is_some() && !self.doubts_history();
+        let is_stuck = waited > if has_source { patience } else { self.timing.silence };
+        is_stuck && self.peers.ahead(height).count() >= self.credible_peers()
+            || self.catch_up.gap.is_some_and(|(_, ticks)| ticks > patience)
+    }
+
+    /// Whether this replica has come to a running chain with only the genesis, and no honest member is
+    /// known to keep the first block. A liar could then serve the blocks that a restore has lost.
+    pub(super) fn doubts_history(&self) -> bool {
+        let first = BlockHeight::new(1);
+        let keeps_it = |member| self.peers.status(member).is_some_and(|it| it.first_kept <= first);
+        self.open.as_ref().is_some_and(|open| open.tally.height == first && !open.signs)
+            && self.committee.count(keeps_it) < self.committee.witnesses()
+    }
+
+    /// So many peers are a reason to ask for a snapshot. If no quorum of the known members is heard,
+    /// the set may have become smaller.
+    fn credible_peers(&self) -> usize {
+        if self.hears_quorum() { self.committee.witnesses() } else { 2 }
+    }
+
+    /// If honest peers no longer keep the next decision, the only source may be a slow liar.
+    fn watch_gap(&mut self) {
+        let next = self.decided().next();
+        let beyond = self.peers.ahead(next).filter(|it| it.1.first_kept > next);
+        let mut gaps: Vec<u64> = beyond.map(|it| it.1.decided.get() - next.get()).collect();
+        gaps.sort_unstable();
+        let gap =
+            gaps.into_iter().nth_back(self.credible_peers() - 1).filter(|_| self.open.is_some());
+        self.catch_up.gap = gap.map(|gap| match self.catch_up.gap {
+            Some((before, ticks)) if gap >= before - before / GAP_PARTS => (before, ticks + 1),
+            _ => (gap, 0),
+        });
     }
 
     /// Whether an honest peer has decided the next height, so that votes on it are of no use.
@@ -86,6 +120,7 @@ impl Engine {
 
     /// One tick has passed.
     pub(super) fn repair(&mut self) {
+        self.watch_gap();
         let ahead = self.decided_elsewhere().filter(|height| *height > self.decided());
         let lacked = self.catch_up.lacked.filter(|(height, _)| *height > self.decided());
         self.catch_up.lacked = ahead.map(|ahead| lacked.map_or((ahead, 0), |it| (it.0, it.1 + 1)));

@@ -105,7 +105,7 @@ impl Engine {
     pub fn tick(&mut self, wall: TimeMs) {
         self.ticks += 1;
         self.peers.tick(&self.committee);
-        self.log.flush();
+        self.log.tick();
         if let Some(open) = &mut self.open {
             open.tick(self.work_waits, self.peers.ahead(open.tally.height).next().is_some());
         }

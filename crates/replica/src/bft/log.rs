@@ -111,6 +111,8 @@ pub(super) struct Log {
     installing: Option<u64>,
     /// Messages for all, each with the index that must be durable first.
     held: VecDeque<(u64, BftMessage)>,
+    /// For how many ticks they have waited for the present sync, and had waited for the one before.
+    held_ticks: (u64, u64),
 }
 
 impl Log {
@@ -172,8 +174,21 @@ impl Log {
         self.held.pop_front_if(|(index, _)| *index <= self.durable).map(|(_, message)| message)
     }
 
+    pub fn tick(&mut self) {
+        self.held_ticks.0 += u64::from(!self.held.is_empty());
+        self.flush();
+    }
+
+    /// The whole ticks that the last sync before an own message took.
+    pub const fn sync_ticks(&self) -> u64 {
+        self.held_ticks.1.saturating_sub(1)
+    }
+
     pub fn persisted(&mut self, number: u64) {
         self.durable = self.durable.max(number.saturating_sub(FIRST_WRITE_NUMBER));
+        if self.held.front().is_some_and(|(index, _)| self.is_durable(*index)) {
+            self.held_ticks = (0, self.held_ticks.0);
+        }
     }
 
     /// Drops the entries up to `index`, which may lie after the last one.

@@ -93,6 +93,11 @@ impl Peers {
         self.known.get(&number)?.status.filter(|_| self.is_heard(number))
     }
 
+    /// The round that a peer reports, if it is at this height.
+    pub fn round_at(&self, number: u16, height: BlockHeight) -> Option<u32> {
+        self.status(number).filter(|it| it.decided.next() == height).map(|it| it.round)
+    }
+
     /// The peers that report a decision of this height, ascending.
     pub fn ahead(&self, height: BlockHeight) -> impl Iterator<Item = (u16, Status)> + '_ {
         let reports = self.known.keys().filter_map(|number| Some((*number, self.status(*number)?)));

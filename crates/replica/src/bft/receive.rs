@@ -57,6 +57,9 @@ impl Engine {
         if height <= self.decided() {
             return self.take_late(from, claim);
         }
+        if self.doubts_history() {
+            return Ok(());
+        }
         let Some(open) = self.open.as_mut().filter(|open| open.tally.height == height) else {
             if let Some(peer) = self.peers.get_mut(from) {
                 if let Some(status) = &mut peer.status {
@@ -68,10 +71,7 @@ impl Engine {
         };
         let result = match claim {
             Claim::Vote(vote) => {
-                let round_of = |member| {
-                    let status = self.peers.status(member)?;
-                    (status.decided.next() == height).then_some(status.round)
-                };
+                let round_of = |member| self.peers.round_at(member, height);
                 let before = vote.content.round.saturating_sub(1);
                 if before > open.round() && Some(before) > self.committee.witnessed(round_of) {
                     return Ok(());

@@ -13,6 +13,8 @@ use crate::config::ReplicaConfig;
 
 /// Timeouts grow up to this round. By default a proposal then has 10 s, and each kind of vote 6 s.
 const GROWING_ROUNDS: u32 = 30;
+/// A sync lengthens the timeouts as if it took at most so many spans of silence.
+const SYNC_SILENCES_MAX: u64 = 4;
 
 /// Durations in ticks.
 #[derive(Debug, Clone, Copy)]
@@ -79,13 +81,27 @@ impl OpenHeight {
 impl Engine {
     pub(super) fn due_timeout(&self) -> Option<Timeout> {
         let open = self.open.as_ref().filter(|open| open.tally.commit.is_none())?;
+        // The others sync before they send too, and their disks may be as slow as this one.
+        let for_disks = 2 * self.log.sync_ticks().min(SYNC_SILENCES_MAX * self.timing.silence);
+        let limit = |timeout| self.timing.of_timeout(timeout, open.round()) + for_disks;
+        if open.waited.for_news > 2 * limit(Timeout::Propose) && self.is_left_behind(open) {
+            return Some(Timeout::Precommit);
+        }
         let is_due = |&(timeout, ticks): &(Timeout, u64)| {
-            open.rules.awaits(timeout)
-                && (ticks > self.timing.of_timeout(timeout, open.round())
-                    || self.is_futile(open, timeout))
+            open.rules.awaits(timeout) && (ticks > limit(timeout) || self.is_futile(open, timeout))
         };
         let (timeout, _) = Timeout::ALL.into_iter().zip(open.waited.for_timeouts).find(is_due)?;
         (!self.is_outrun()).then_some(timeout)
+    }
+
+    /// While an epoch is awaited, a peer cannot pass on the votes that took it to a later round. So
+    /// its report ends a stalled round, if a quorum has come as far as this one.
+    fn is_left_behind(&self, open: &OpenHeight) -> bool {
+        let (committee, round) = (&open.tally.committee, Some(open.round()));
+        let round_of = |member| self.peers.round_at(member, open.tally.height);
+        committee.scope.is_provisional()
+            && committee.members().any(|member| round_of(member) > round)
+            && committee.count(|it| it == self.own || round_of(it) >= round) >= committee.quorum()
     }
 
     fn is_futile(&self, open: &OpenHeight, timeout: Timeout) -> bool {

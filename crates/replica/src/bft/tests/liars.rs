@@ -86,9 +86,7 @@ fn a_far_round_counts_only_once_an_honest_validator_is_near_it() {
 
 #[test]
 fn one_peer_cannot_bring_in_the_decision_of_another_restore() {
-    let mut ledger = first_ledger(4);
-    ledger.execute_restore(&Restore { backup: ShortId(1), cuts: Vec::new() }).unwrap();
-    let mut subject = Subject::start(&config(), ledger, LoadedLog::default(), false);
+    let mut subject = restored();
     subject.receive(1, subject.proposal(1, 0, None, 1)).unwrap();
     subject.receive(1, BftMessage::Polka(subject.quorum(&[1, 2, 3], 0, Prevote, 1))).unwrap();
     for by in 1..=3 {
@@ -115,4 +113,56 @@ fn a_read_waits_for_what_a_quorum_has_reached_but_not_for_a_liar() {
     assert_eq!(subject.reads, []);
     subject.commit(1);
     assert_eq!(subject.reads, [(7, subject.engine.last_applied().index)]);
+}
+
+#[test]
+fn a_restored_chain_follows_a_validator_that_a_liar_has_sent_into_the_next_round() {
+    let mut subject = restored();
+    subject.hear(&[1, 2], 0, Prevote, None);
+    subject.hear(&[2], 0, Precommit, None);
+    let status = Status { decided: BlockHeight::new(1), round: 1, ..Status::default() };
+    for _ in 0..30 {
+        subject.report(&[3], status);
+        subject.wait(1, &[2]);
+    }
+    assert_eq!(subject.engine.round(), 1);
+}
+
+#[test]
+fn an_empty_replica_takes_no_history_that_only_one_peer_has() {
+    let mut subject = Subject::start(&config(), first_ledger(4), LoadedLog::default(), true);
+    subject.report(&[1], keeping(1));
+    subject.report(&[2, 3], keeping(9_000));
+    subject.receive(1, subject.decision(&[1, 2, 3], 1)).unwrap();
+    subject.wait(15, &[]);
+    assert_eq!((subject.executed(), subject.engine.wants_snapshot()), (0, true));
+}
+
+#[test]
+fn one_peer_can_neither_cause_a_snapshot_nor_prevent_one_by_a_trickle_of_blocks() {
+    let mut subject = Subject::new(4);
+    for _ in 0..11 {
+        subject.report(&[1], keeping(9_000));
+        subject.wait(10, &[2, 3]);
+    }
+    assert!(!subject.engine.wants_snapshot());
+    for number in 0..11 {
+        subject.report(&[1], keeping(1));
+        subject.report(&[2, 3], keeping(9_000));
+        subject.receive(1, subject.decision(&[1, 2, 3], number)).unwrap();
+        subject.wait(10, &[]);
+    }
+    assert!(subject.engine.wants_snapshot());
+}
+
+fn restored() -> Subject {
+    let mut ledger = first_ledger(4);
+    ledger.execute_restore(&Restore { backup: ShortId(1), cuts: Vec::new() }).unwrap();
+    Subject::start(&config(), ledger, LoadedLog::default(), false)
+}
+
+/// The report of a peer that is far ahead.
+fn keeping(first: u64) -> Status {
+    let [first_kept, decided] = [first, 10_000].map(BlockHeight::new);
+    Status { decided, first_kept, round: 0, can_propose: true }
 }

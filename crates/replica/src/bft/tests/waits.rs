@@ -76,3 +76,19 @@ fn a_snapshot_is_wanted_only_if_no_peer_keeps_the_next_decision() {
         assert_eq!((has_asked, subject.engine.wants_snapshot()), (is_kept, !is_kept));
     }
 }
+
+#[test]
+fn a_validator_with_a_slow_disk_gives_the_proposer_more_time() {
+    let mut subject = Subject::new(4);
+    subject.is_disk_stalled = true;
+    subject.get_proposal(0, None, 1);
+    subject.wait(21, &[1, 2, 3]);
+    subject.is_disk_stalled = false;
+    subject.hear(&[1, 2, 3], 0, Precommit, Some(1));
+    subject.sent.clear();
+    subject.engine.set_work_waits(true);
+    subject.wait(53, &[1, 2, 3]);
+    assert_eq!(subject.own_votes(), []);
+    subject.wait(1, &[1, 2, 3]);
+    assert_eq!(subject.own_votes(), [(0, Prevote, None)]);
+}
