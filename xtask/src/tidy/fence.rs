@@ -2,7 +2,7 @@
 //!
 //! So another consensus engine can stand beside it. Outside that folder nothing names `raft::`, and
 //! inside it nothing that the rest of the replica can reach has a type of that crate. Tests are not
-//! exempt.
+//! exempt. Malachite's crates are likewise named in one folder only.
 
 use std::collections::BTreeSet;
 
@@ -20,13 +20,23 @@ const BORDER: &str = "crates/replica/src/engine.rs";
 /// The log's entries are stored in the format of `raft`.
 const STORED_FORMAT: &str = "crates/storage/src/log/mod.rs";
 
+const MALACHITE_FOLDER: &str = "crates/replica/src/bft/tendermint/";
+
 pub fn check(repository: &Repository) -> Vec<Finding> {
     let check_source = |source: &Source| match source.path.as_str() {
         STORED_FORMAT => Vec::new(),
         path if path.starts_with(FOLDER) => check_inside(source),
         _ => check_outside(source),
     };
-    repository.sources.iter().flat_map(check_source).collect()
+    let sources = repository.sources.iter();
+    sources.clone().flat_map(check_source).chain(sources.flat_map(check_malachite)).collect()
+}
+
+fn check_malachite(source: &Source) -> Vec<Finding> {
+    let outside = source.tokens.iter().filter(|_| !source.path.starts_with(MALACHITE_FOLDER));
+    let found = outside.filter(|token| token.text.starts_with("malachitebft_"));
+    let message = format!("Malachite is only for {MALACHITE_FOLDER}");
+    found.map(|token| Finding::new(&source.path, token.line, &message)).collect()
 }
 
 fn check_outside(source: &Source) -> Vec<Finding> {
@@ -119,6 +129,13 @@ mod tests {
         }
         assert_eq!(found("crates/storage/src/a.rs", "fn a() { b!(::raft::C) }"), 1);
         assert_eq!(found("crates/replica/src/a.rs", "/// raft::A\nstruct B { raft: C }"), 0);
+    }
+
+    #[test]
+    fn only_its_folder_names_malachite() {
+        let code = "use malachitebft_core_types::Round;";
+        assert_eq!(found("crates/replica/src/bft/tendermint/context.rs", code), 0);
+        assert_eq!(found("crates/replica/src/bft/engine.rs", code), 1);
     }
 
     #[test]
