@@ -5,15 +5,15 @@
 //! spare, also after an ordered change of validators. A new disk is installed only when no message is on its way any more that was sent with
 //! the old one. Everything else may strike at once.
 
+mod tolerance;
+
 use std::collections::BTreeMap;
 
 use tributary_replica::store::Checkpoint;
 use tributary_types::ChainId;
 
-use crate::context::Context;
-use crate::disk::{ActiveDiskFaults, Disk, Part};
+use crate::disk::{ActiveDiskFaults, Part};
 use crate::event::Event;
-use crate::liars::has_lying_validators;
 use crate::mistakes::has_same_state;
 use crate::node::Node;
 use crate::profile::{Fault, Profile};
@@ -322,47 +322,6 @@ impl World {
             context.note(Place::Node(number), 0, "a new disk", [0, 0]);
             context.after(delay_us, Event::Start { node: number });
         });
-    }
-
-    /// Whether each chain of a node can do without the node's data. A chain of three tolerates one
-    /// replica that lies or has lost its data; these may be the same one.
-    fn can_spare(&self, node: u16) -> bool {
-        let Context { cluster, rosters, .. } = &self.context;
-        let has_liars = has_lying_validators(&self.context);
-        let tolerates = |(chain, validator): &(ChainId, u16)| {
-            let is_faulty = |other: &&u16| {
-                *other != validator
-                    && (cluster.is_byzantine(*chain, **other)
-                        || self.is_lost(cluster.home(*chain, **other)))
-            };
-            let liar = rosters[chain].liar;
-            let lies = has_liars && liar != *validator && !cluster.is_byzantine(*chain, liar);
-            rosters[chain].coming_sets().iter().all(|set| {
-                set.iter().filter(is_faulty).count() + usize::from(lies)
-                    < self.faults_max(*chain, set.len())
-            })
-        };
-        // A replica with an empty disk judges by the first set whether it can recover.
-        self.context.exists(node)
-            && cluster.spare() > 0
-            && !cluster.is_twin(node)
-            && cluster.hosted(node).iter().all(tolerates)
-    }
-
-    fn faults_max(&self, chain: ChainId, validators: usize) -> usize {
-        let others = validators.saturating_sub(1);
-        match self.context.checks.runs_bft(chain) {
-            true => others / 3,
-            // It will have four validators.
-            false if self.context.scenario.has_bft() => (others / 2).min(1),
-            false => others / 2,
-        }
-    }
-
-    /// Whether a node lacks data that was on its disk.
-    fn is_lost(&self, node: u16) -> bool {
-        let disk = self.context.disks.get(usize::from(node));
-        self.damaged.contains(&node) || disk.is_some_and(Disk::is_recovering)
     }
 
     fn schedule_end(&mut self, temporary_fault: TemporaryFault) {

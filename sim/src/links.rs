@@ -9,9 +9,10 @@ use tributary_decisions::detour::{Detour, Heard, TICK_MS};
 
 use crate::check::broken_link::Progress;
 use crate::context::Context;
+use crate::devices::has_devices;
 use crate::event::Event;
 use crate::prng::Chance;
-use crate::scenario::Engine;
+use crate::scenario::{Engine, Scenario};
 use crate::trace::Place;
 use crate::world::World;
 
@@ -146,12 +147,7 @@ impl World {
                 context.send(from, to, event);
             }
         }
-        // With growth validators change, and with sealing pages go missing. Both make work wait, as
-        // a switch and Byzantine validators do.
-        if !context.scenario.growth
-            && !context.scenario.sealing
-            && context.scenario.engine != Engine::Switch
-            && context.scenario.byzantine == 0
+        if has_no_other_waits(&context.scenario)
             && let Some(text) = broken.progress.violation(&self.nodes, context.now_us)
         {
             context.checks.violate("broken link", text);
@@ -163,6 +159,17 @@ impl World {
             context.checks.violate("broken link", format!("{from} keeps its detour to {to}"));
         }
     }
+}
+
+/// With growth validators change, and with sealing pages go missing. Under BFT a device that hangs
+/// takes a second vote away.
+fn has_no_other_waits(scenario: &Scenario) -> bool {
+    let is_steady = match scenario.engine {
+        Engine::Raft => true,
+        Engine::Bft => !has_devices(scenario),
+        Engine::Switch => false,
+    };
+    is_steady && !scenario.growth && !scenario.sealing && scenario.byzantine == 0
 }
 
 fn are_peers(ends: (Place, Place), context: &Context) -> bool {

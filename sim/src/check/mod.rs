@@ -53,6 +53,7 @@ mod agreement;
 mod balances;
 mod bounds;
 pub mod broken_link;
+mod callers;
 mod certificates;
 mod channels;
 pub(crate) mod clearing;
@@ -88,15 +89,11 @@ use tributary_ledger::rules_version::RULES_OF_ADDED_CHAIN;
 use tributary_ledger::{Genesis, Ledger, ShapeProof};
 use tributary_replica::ExecutedBlock;
 use tributary_types::codec::decode_exact;
-use tributary_types::payment::Payment;
-use tributary_types::{BlockHeight, ChainId, Hash, OutcomeCode, Signature, TimeMs};
-use tributary_wire::node::Submitted;
-use tributary_wire::router::Outcome;
+use tributary_types::{BlockHeight, ChainId, Hash, TimeMs};
 
 use crate::auditor::Auditor;
 use crate::cluster::Cluster;
 use crate::disk::Disk;
-use crate::orders::{Order, OrderNumber};
 use crate::prng::Prng;
 use crate::scenario::Scenario;
 use crate::tally::Tally;
@@ -371,28 +368,6 @@ impl Checks {
     #[must_use]
     pub fn has_time_advanced(&self, chain: ChainId) -> bool {
         self.time_advanced.contains(&chain)
-    }
-
-    /// A router replies to a request with these outcomes of its payments.
-    pub fn replied(&mut self, outcomes: impl Iterator<Item = (Payment, Outcome)>) {
-        self.order.replied(outcomes);
-    }
-
-    /// A leader has executed a batch that named these earlier ones.
-    pub fn executed_after(&mut self, batch: &Submitted, earlier: &[Signature]) {
-        self.order.executed_after(batch, earlier);
-    }
-
-    /// An order with a known outcome was submitted again.
-    pub fn asked_again(&mut self, order: OrderNumber, known: OutcomeCode, code: OutcomeCode) {
-        let again = acknowledged::asked_again(order, known, code);
-        self.check("acknowledged", again);
-    }
-
-    /// A front-end stops asking about an order. `code` is its last answer; `None` if the order was
-    /// never admitted.
-    pub fn concludes(&mut self, number: OrderNumber, order: &Order, code: Option<OutcomeCode>) {
-        self.concluded.concludes(number, order, code);
     }
 
     /// The run is over. Checks that all books balance and all states are complete.
