@@ -6,7 +6,7 @@
 //! members                                             └ Confirm ─┘ f + 1 of them
 //! ```
 //!
-//! The replica trusts no single peer. It takes a state only if f + 1 members confirm that they have
+//! The replica trusts no single peer. It takes a state only if at least f + 1 members confirm that they have
 //! had the same header and state root. A certificate would not do: the blocks that a restore has
 //! lost have one too, and a chain that waits for this replica's vote can make none.
 //!

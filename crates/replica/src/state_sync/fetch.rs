@@ -63,22 +63,22 @@ impl Turn {
     }
 
     /// Whether enough peers have confirmed the offer, as far as can be told without its pages.
-    fn is_worth_fetching(&self, ledger: &Ledger) -> bool {
+    fn is_worth_fetching(&self, ledger: &Ledger, needed: usize) -> bool {
         let Some((offer, _)) = &self.offer else { return false };
         match offer.header.validator_set == ledger.header().validator_set {
-            true => self.is_confirmed(ledger.validators(), ledger.validators()),
+            true => self.confirming(ledger.validators(), ledger.validators()) >= needed,
             false => self.witnesses.len() >= WITNESSES_MIN,
         }
     }
 
-    /// Whether f + 1 members of the offered state have confirmed it. Its successions prove the keys
+    /// How many members of the offered state have confirmed it. Its successions prove the keys
     /// of its set but not their numbers, so those must agree with what this replica knows.
-    fn is_confirmed(&self, known: &Validators, offered: &Validators) -> bool {
+    fn confirming(&self, known: &Validators, offered: &Validators) -> usize {
         let counts = |(number, key): &(u16, _)| {
             self.witnesses.contains(number)
                 && known.key_of(*number).map_or(offered.set != known.set, |it| it == *key)
         };
-        offered.members().filter(counts).count() >= offered.set.witnesses().max(WITNESSES_MIN)
+        offered.members().filter(counts).count()
     }
 }
 
@@ -126,9 +126,10 @@ impl Replica {
     }
 
     fn end_useless_turn(&mut self, peers: &[u16]) {
+        let needed = self.confirmations_needed(self.ledger.validators());
         let (now_ms, fetching) = (self.now_ms(), &mut self.state_sync.fetching);
         let Some(turn) = &fetching.turn else { return };
-        let (allowed_ms, allowed_ms_max) = match turn.is_worth_fetching(&self.ledger) {
+        let (allowed_ms, allowed_ms_max) = match turn.is_worth_fetching(&self.ledger, needed) {
             true => (&mut fetching.transfer_ms, TRANSFER_MS_MAX),
             false => (&mut fetching.offer_ms, OFFER_MS_MAX),
         };
@@ -172,9 +173,10 @@ impl Replica {
     }
 
     fn fetch_if_confirmed(&mut self) {
+        let needed = self.confirmations_needed(self.ledger.validators());
         if let Some(turn) = &mut self.state_sync.fetching.turn
             && !turn.is_fetching
-            && turn.is_worth_fetching(&self.ledger)
+            && turn.is_worth_fetching(&self.ledger, needed)
             && let Some((StateOffer { index, header, is_saved: true, .. }, _)) = turn.offer.clone()
         {
             turn.is_fetching = true;
@@ -204,7 +206,8 @@ impl Replica {
         }
         self.check_later_validators(&ledger, None)?;
         self.check_epochs_of(&ledger)?;
-        if !turn.is_confirmed(self.ledger.validators(), ledger.validators()) {
+        let offered = ledger.validators();
+        if turn.confirming(self.ledger.validators(), offered) < self.confirmations_needed(offered) {
             return Err(refused("too few of its validators have confirmed it".to_owned()));
         }
         let (last_source, installed) = (Some(turn.source), Some(state));
@@ -214,6 +217,18 @@ impl Replica {
         let position = self.restart_engine_at_state();
         self.save_installed(position, pages, None);
         Ok(())
+    }
+
+    /// Liars can offer an earlier and smaller set than the present one. So f + 1 of its members are enough
+    /// only for a replica whose vote the chain may need, and f is at least that of the peers that it hears.
+    fn confirmations_needed(&self, offered: &Validators) -> usize {
+        let known = self.ledger.validators();
+        let may_run_bft = self.ledger.bft().is_some() || known.numbers.len() == BFT_VALIDATORS_MIN;
+        let votes = known.is_member(self.config.validator) && !self.recovering_lost_disk;
+        let of_set =
+            if may_run_bft && votes { offered.set.witnesses() } else { offered.set.quorum() };
+        let of_heard = EngineKind::Bft.tolerated_liars(self.heard_peers().len() + 1) + 1;
+        of_set.max(of_heard).max(WITNESSES_MIN)
     }
 
     /// Ascending.

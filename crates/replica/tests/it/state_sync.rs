@@ -124,8 +124,20 @@ fn forged_pages_under_a_confirmed_header_without_a_state_root_are_refused() {
 
 #[test]
 fn a_forged_state_needs_one_liar_more_than_the_set_tolerates() {
-    for (validators, liars) in [(4, 1), (4, 2), (7, 2), (7, 3)] {
+    // A chain may have grown since this replica's state. Then it hears strangers, or has an empty disk.
+    let cases = [
+        (4, 1, 1, false, false),
+        (4, 2, 1, false, true),
+        (7, 2, 1, false, false),
+        (7, 3, 1, false, true),
+        (4, 2, 3, false, false),
+        (4, 2, 0, true, false),
+    ];
+    for (validators, liars, strangers, is_empty, is_deceived) in cases {
         let mut cluster = with_one_behind(validators, 3);
+        if is_empty {
+            cluster.lose_disk(BEHIND);
+        }
         let mut forged = forge(&mut cluster);
         let (header, state_root) = (forged.header().clone(), forged.state_root());
         let state = StateId {
@@ -139,11 +151,11 @@ fn a_forged_state_needs_one_liar_more_than_the_set_tolerates() {
         cluster.run_until("the liar offers", |_| has_offered.get());
         cluster.run(10);
         // Repetitions and the word of a stranger count for nothing.
-        for from in (1..=liars).chain(1..=liars).chain([validators]) {
+        for from in (validators..validators + strangers).chain(1..=liars).chain(1..=liars) {
             let message = PeerMessage::StateSync(StateSyncMessage::Confirm(state));
             cluster.act(BEHIND, |replica| replica.handle_peer(from, message).unwrap());
         }
-        if 3 * liars < validators {
+        if !is_deceived {
             check_caught_up(&mut cluster);
         } else {
             cluster.run_until("it is deceived", |it| has_customer(it, FORGED_CUSTOMER));
