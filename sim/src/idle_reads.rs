@@ -33,9 +33,11 @@ impl Node {
             let ahead_ms =
                 if context.healing { 0 } else { context.process_prng.below(AHEAD_MS_MAX) };
             self.input(chain, context, |hosted, context| {
-                let takes_reads =
-                    hosted.replica.is_leader() || hosted.replica.bft_status().is_some();
-                if !takes_reads || context.cluster.is_byzantine(chain, hosted.validator) {
+                let takes_reads = match hosted.replica.bft_status() {
+                    Some(_) => !context.cluster.is_byzantine(chain, hosted.validator),
+                    None => hosted.replica.is_leader(),
+                };
+                if !takes_reads {
                     return;
                 }
                 if context.process_prng.happens(PROOFS) {

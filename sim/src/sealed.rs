@@ -10,6 +10,7 @@ use crate::context::Context;
 use crate::event::Event;
 use crate::node::Node;
 use crate::prng::Chance;
+use crate::profile::Fault;
 use crate::trace::Place;
 
 const JOB_US_MAX: u64 = 2_000;
@@ -56,6 +57,12 @@ impl Node {
 
     fn is_unserved(&self, job: &SealedJob, context: &Context) -> bool {
         let SealedJob::Read { number, .. } = job else { return false };
+        // Beside a broken link, it would take a second vote away.
+        if context.scenario.has_bft()
+            && context.scenario.profile.faults.iter().any(|it| it.0 == Fault::BrokenLink)
+        {
+            return false;
+        }
         let offset = context.scenario.seed % JOBS_PER_UNSERVED + 67 * u64::from(self.number);
         (number + offset).is_multiple_of(JOBS_PER_UNSERVED)
             && context.now_us % UNSERVED_PERIOD_US < UNSERVED_US

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use tributary_replica::Replica;
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::NodeError;
 
@@ -25,7 +26,7 @@ impl Progress {
     #[must_use]
     pub fn new(nodes: &[Node], pause_us_max: u64) -> Self {
         let replicas = nodes.iter().flat_map(|node| &node.hosted);
-        let terms = replicas.map(|(chain, it)| (*chain, it.replica.status().term)).collect();
+        let terms = replicas.map(|(chain, it)| (*chain, term_of(&it.replica))).collect();
         let (calls, asking_since_us, heights) = Default::default();
         Self { pause_us_max, terms, calls, asking_since_us, heights }
     }
@@ -62,7 +63,11 @@ impl Progress {
         }
         for (chain, term) in &self.terms {
             let all = || nodes.iter().filter_map(|it| Some(it.hosted.get(chain)?.replica.status()));
-            if all().any(|it| it.term != *term) {
+            if nodes
+                .iter()
+                .filter_map(|it| it.hosted.get(chain))
+                .any(|it| term_of(&it.replica) != *term)
+            {
                 return Some(format!("chain {chain} has had an election"));
             }
             let newest = (all().map(|it| it.height).max()?, now_us);
@@ -75,4 +80,9 @@ impl Progress {
         }
         None
     }
+}
+
+/// Under BFT one validator may enter a round alone. The proposer changes only with a block.
+fn term_of(replica: &Replica) -> u64 {
+    replica.ledger().bft().map_or_else(|| replica.status().term, |state| state.term)
 }
