@@ -151,9 +151,15 @@ fn a_forged_state_needs_one_liar_more_than_the_set_tolerates() {
         cluster.run_until("the liar offers", |_| has_offered.get());
         cluster.run(10);
         // Repetitions and the word of a stranger count for nothing.
-        for from in (validators..validators + strangers).chain(1..=liars).chain(1..=liars) {
-            let message = PeerMessage::StateSync(StateSyncMessage::Confirm(state));
-            cluster.act(BEHIND, |replica| replica.handle_peer(from, message).unwrap());
+        // They go on for longer than the liar's turn, because a silent peer is not heard.
+        for _ in 0..6 {
+            for from in (validators..validators + strangers).chain(1..=liars) {
+                let message = PeerMessage::StateSync(StateSyncMessage::Confirm(state));
+                cluster.act(BEHIND, |replica| replica.handle_peer(from, message).unwrap());
+            }
+            if !is_deceived {
+                cluster.run(500);
+            }
         }
         if !is_deceived {
             check_caught_up(&mut cluster);
