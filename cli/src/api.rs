@@ -41,6 +41,9 @@ pub struct ServeArguments {
     /// Neither write nor read the index of payments.
     #[arg(long)]
     no_index: bool,
+    /// Serve the HTTP API without the pages.
+    #[arg(long)]
+    pub no_pages: bool,
 }
 
 impl ServeArguments {

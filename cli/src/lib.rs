@@ -88,9 +88,10 @@ pub fn main() -> ExitCode {
         Command::Run(role) => run::run(&role),
         Command::Loadtest(load) => loadtest(cluster, load),
         Command::User(UserCommand::Api(ApiCommand::Serve(it))) => {
+            let has_pages = !it.no_pages;
             tributary_gateway::program::main_with(
                 &it.settings(&required(cluster)),
-                tributary_pages::routes,
+                if has_pages { tributary_pages::routes } else { |_, _| Default::default() },
                 false,
             )
         }

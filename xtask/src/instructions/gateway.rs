@@ -1,6 +1,6 @@
 //! Counts what a real gateway does for keyed payments: from the HTTP request through the SDK to the
-//! router's socket, and back. The cluster behind it is not counted. Neither is the index: it works by a
-//! timer, so its share of a count would follow the speed of the machine. The bench measures it.
+//! router's socket, and back. The cluster behind it is not counted. Neither are the index and the pages:
+//! they work by timers, so their share of a count would follow the speed of the machine.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -35,8 +35,10 @@ impl Counted {
         let counts = format!("--callgrind-out-file={}", folder.join("counts").display());
         // The number of threads would otherwise depend on the machine.
         let under = ["env", "TOKIO_WORKER_THREADS=1", "valgrind", "--tool=callgrind"];
-        let gateway = cluster
-            .start_gateway(&[&under[..], &[&counts, &pipes(folder)]].concat(), &["--no-index"])?;
+        let gateway = cluster.start_gateway(
+            &[&under[..], &[&counts, &pipes(folder)]].concat(),
+            &["--no-index", "--no-pages"],
+        )?;
         let counted = Self { gateway, folder: folder.into(), dumps: 0, _cluster: cluster };
         counted.post("customers", &[json!({"name": "ann", "currency": "GBP"})])?;
         counted.post("merchants", &[json!({"name": "shop", "currency": "GBP"})])?;
