@@ -21,7 +21,7 @@ fn with_proposers(seed: u64) -> (Cluster, [u16; 4]) {
 }
 
 impl Cluster {
-    /// `blind` gets no proposal, and a vote reaches only those that `sees` allows, whoever passes it on.
+    /// `blind` gets no proposal, and a vote reaches only those that `sees` allows, by any route.
     /// No validator is helped by a whole polka or decision of another.
     fn script(&mut self, blind: u16, sees: impl Fn(u16, &Signed<RoundVote>) -> bool + 'static) {
         self.filter = Some(Box::new(move |_, to, mut message| {
