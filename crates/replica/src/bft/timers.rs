@@ -121,7 +121,13 @@ impl Engine {
                     || tally.proposal(round).is_none() && self.is_skipped(committee.proposer(round))
             }
             Timeout::Prevote => tally.polka(round).is_none() && is_over(VoteKind::Prevote),
-            Timeout::Precommit => is_over(VoteKind::Precommit),
+            Timeout::Precommit => {
+                // With that many, a liar may have completed a polka at one peer, which is then locked.
+                // The next proposers would fail unless they get that polka in this round.
+                let for_bodies =
+                    tally.votes(round, VoteKind::Prevote).filter(|it| it.content.body.is_some());
+                for_bodies.count() < committee.witnesses() && is_over(VoteKind::Precommit)
+            }
         }
     }
 

@@ -10,7 +10,6 @@ use tributary_chain::succession::ValidatorStep;
 use tributary_ledger::check_body_limits;
 use tributary_types::TimeMs;
 
-use super::EMPTY_BLOCK_INTERVAL_MS;
 use crate::bft::{self, Candidate, Turn};
 use crate::clock::median;
 use crate::pending::BodySize;
@@ -23,8 +22,8 @@ const TOLERANCE_PER_ROUND_MS: u64 = 1_000;
 /// A demand may cross this many proposals on its way.
 const CROSSING_BLOCKS: u64 = 1;
 /// Full bodies excuse an omission for this many milliseconds, or this many blocks for each validator if
-/// those take longer. Each validator demands one block, and plain requests may take every second one.
-const FULL_BLOCKS_MS: u64 = 3_000;
+/// those take longer. The validators' demands come first in turn, and every second block may be empty.
+const FULL_BLOCKS_MS: u64 = 900;
 const FULL_BLOCKS_PER_VALIDATOR: u64 = 2;
 
 /// Why a body gets no prevote now.
@@ -46,10 +45,10 @@ const fn require(condition: bool, otherwise: Objection) -> Result<(), Objection>
 impl Replica {
     /// Returns whether the engine got a verdict.
     pub(super) fn judge_next(&mut self) -> bool {
-        let Some(candidate) = self.engine.bft().and_then(bft::Engine::next_to_judge) else {
-            return false;
-        };
-        let (round, verdict) = (candidate.turn.round, self.judge(&candidate));
+        if self.candidate().is_some_and(|it| it.turn.round > 0) {
+            self.note_failed_proposer();
+        }
+        let Some(verdict) = self.candidate().map(|it| self.judge(&it)) else { return false };
         match verdict {
             Ok(()) => {}
             Err(_) if !self.has_executed_all() => return false,
@@ -60,10 +59,11 @@ impl Replica {
             Err(Objection::Omission) => self.duties.counters.refused_for_omission += 1,
             Err(Objection::Form) => self.duties.counters.refused_for_step += 1,
         }
-        if round > 0 {
-            self.note_failed_proposer();
-        }
         self.engine.bft_mut().map(|engine| engine.judged(verdict.is_ok())).is_some()
+    }
+
+    fn candidate(&self) -> Option<Candidate<'_>> {
+        self.engine.bft().and_then(bft::Engine::next_to_judge)
     }
 
     fn judge(&self, candidate: &Candidate<'_>) -> Result<(), Objection> {
@@ -80,7 +80,7 @@ impl Replica {
         let time = median(&clocks);
         self.judge_time(turn, time)?;
         self.judge_step(turn, body)?;
-        require(turn.round > 0 || !self.duties.fruitless.end_the_term(), Objection::Fruitless)?;
+        require(turn.round > 0 || !self.prolongs_fruitless_row(turn, body), Objection::Fruitless)?;
         if self.is_out_of_reach(time) {
             return require(body.is_time_only(), Objection::Time);
         }
@@ -88,9 +88,18 @@ impl Replica {
             return Ok(());
         }
         require(!self.omits_work(turn, body, size), Objection::Omission)?;
-        // Half of the proposer's interval, which may have executed the last block earlier.
-        let is_hasty = self.had_empty_block_within(EMPTY_BLOCK_INTERVAL_MS / 2);
+        let is_hasty = self
+            .duties
+            .last_empty
+            .is_some_and(|it| self.now_ms() < it.next_accepted_ms(turn.height));
         require(!(is_hasty && self.is_needless(turn, body, time)), Objection::TooEarly)
+    }
+
+    fn prolongs_fruitless_row(&self, turn: Turn, body: &Body) -> bool {
+        let fruitless = &self.duties.fruitless;
+        let is_barred = |member| fruitless.bar(member, self.now_ms());
+        fruitless.end_the_term_of(turn.proposer)
+            || matches!(&body.step, Some(ValidatorStep::Proposer(next)) if is_barred(next.proposer))
     }
 
     fn judge_time(&self, turn: Turn, time: TimeMs) -> Result<(), Objection> {
@@ -160,11 +169,10 @@ impl Replica {
             return false;
         }
         self.duties.pool.demanded().any(|(kept, demand)| {
-            let has_room = size.has_room(&kept.item, kept.bytes);
-            let blocks =
-                if has_room { CROSSING_BLOCKS } else { FULL_BLOCKS_PER_VALIDATOR * members };
-            demand.is_overdue(turn.height, blocks, now_ms)
-                && (has_room || demand.has_waited(FULL_BLOCKS_MS, now_ms))
+            let has_had_turn = demand.has_waited(FULL_BLOCKS_MS, now_ms)
+                && turn.height.get() > kept.queued_at.get() + FULL_BLOCKS_PER_VALIDATOR * members;
+            demand.is_overdue(turn.height, CROSSING_BLOCKS, now_ms)
+                && (has_had_turn || size.has_room(&kept.item, kept.bytes))
                 && kept.item.place_in(body).is_none()
         })
     }

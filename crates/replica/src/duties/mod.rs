@@ -6,13 +6,14 @@
 //! | `propose` | the proposer's next body |
 //! | `judge` | what every other validator demands of that body |
 //! | `watch`, `pool`, `recent` | requests that a validator keeps until a block has them |
-//! | `fruitless` | the limit on blocks that achieve nothing |
+//! | `empty`, `fruitless` | the limits on blocks that achieve nothing |
 //! | `standing` | blocks that a validator needs, and whether it would take over |
 //!
 //! A proposer can withhold work in two ways. If it proposes nothing, late work arms the engine's
 //! timeout. If it proposes other bodies, overdue work makes the validators vote against them. In both
 //! cases the next round has another proposer.
 
+mod empty;
 mod fruitless;
 mod judge;
 mod pool;
@@ -25,9 +26,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tributary_chain::epoch::EpochStart;
+use tributary_chain::succession::ValidatorStep;
 use tributary_chain::{Body, InboxError};
 use tributary_types::{BlockHeight, TimeMs};
 
+use self::empty::EmptyBlock;
 use self::fruitless::FruitlessBlocks;
 pub use self::judge::TIME_TOLERANCE_MS;
 use self::pool::Pool;
@@ -43,8 +46,9 @@ const LATE_MS: u64 = 250;
 pub const OVERDUE_MS: u64 = 750;
 /// Both for a step of a change of the validators. The proposer may get its notices later.
 const STEP_OVERDUE_MS: u64 = 3_000;
-/// Least milliseconds between blocks that neither a request nor the ledger needs.
-const EMPTY_BLOCK_INTERVAL_MS: u64 = 100;
+/// A proposer leaves `Decide` out for this many milliseconds after a failed round.
+const DECIDE_PAUSE_MS: u64 = 2_000;
+const _: () = assert!(DECIDE_PAUSE_MS + OVERDUE_MS < STEP_OVERDUE_MS);
 
 /// See the module head.
 #[derive(Debug, Default)]
@@ -54,8 +58,9 @@ pub(crate) struct Duties {
     fruitless: FruitlessBlocks,
     /// Set while a validator needs a block without requests.
     wanted_block: Option<Demand>,
-    /// The height of the last block without requests, and when it was executed.
-    last_empty: Option<(BlockHeight, u64)>,
+    last_empty: Option<EmptyBlock>,
+    /// The member whose requests came first in this validator's last body with requests.
+    favoured: u16,
     /// The revision of the validators whose next step is due, and since when.
     due_step: Option<(u64, u64)>,
     /// The start of the awaited epoch, as the host gave it last.
@@ -141,14 +146,20 @@ impl Replica {
     ) {
         let now_ms = self.now_ms();
         if body.is_time_only() {
+            let height = block.header.height;
+            let follows_another = self.follows_empty_block(height);
             self.duties.wanted_block = None;
-            self.duties.last_empty = Some((block.header.height, now_ms));
+            self.duties.last_empty =
+                Some(EmptyBlock { height, executed_ms: now_ms, follows_another });
         }
-        // Validators that saw no later round must not blame the next proposer either.
-        if body.step.is_some() && self.duties.fruitless.end_the_term() {
-            self.duties.fruitless.begin_term();
+        if let Some(ValidatorStep::Proposer(next)) = &body.step {
+            // This validator may have missed the round that has failed.
+            self.duties.due_step = None;
+            self.duties.fruitless.change_proposer(next.proposer, self.ledger.validators(), now_ms);
         }
-        self.duties.fruitless.note(body, block, now_ms);
+        if let Some(state) = self.ledger.bft() {
+            self.duties.fruitless.note(state.proposer, body, block, now_ms);
+        }
         self.duties.recent.push(body, block, now_ms);
         self.answer_watched(body, block, delivered);
     }
@@ -158,7 +169,10 @@ impl Replica {
             return self.duties.epoch_start.is_some();
         }
         let requests = self.duties.pool.demanded().map(|(_, demand)| demand);
-        let mut demands = requests.chain(self.duties.wanted_block);
+        let due_ms = self.empty_block_due_ms(self.ledger.header().height.next());
+        let wanted =
+            self.duties.wanted_block.map(|it| Demand { at_ms: it.at_ms.max(due_ms), ..it });
+        let mut demands = requests.chain(wanted);
         let is_late = demands.any(|it| it.has_waited(LATE_MS, self.now_ms()))
             || self.present().is_some_and(|(present, _)| self.is_ledger_due(LATE_MS, present));
         self.is_step_overdue() || is_late && !self.awaits_certificate()
@@ -184,11 +198,11 @@ impl Replica {
 
     /// Whether the block before `height` was executed, and had no requests.
     fn follows_empty_block(&self, height: BlockHeight) -> bool {
-        self.duties.last_empty.is_some_and(|(last, _)| last.next() == height)
+        self.duties.last_empty.is_some_and(|last| last.height.next() == height)
     }
 
-    fn had_empty_block_within(&self, span_ms: u64) -> bool {
-        self.duties.last_empty.is_some_and(|(_, at_ms)| self.now_ms() < at_ms + span_ms)
+    fn empty_block_due_ms(&self, height: BlockHeight) -> u64 {
+        self.duties.last_empty.map_or(0, |last| last.next_due_ms(height))
     }
 
     fn has_executed_all(&self) -> bool {
@@ -201,11 +215,12 @@ impl Replica {
     }
 
     /// A round after the first has begun, so the chain's proposer has failed. The next one gets its
-    /// own time for a step.
+    /// own time for a step, and its own blocks for a backlog.
     fn note_failed_proposer(&mut self) {
         let failed = self.ledger.bft().map(|state| (state.proposer, self.now_ms()));
         self.duties.failed_at_ms.extend(failed);
         self.duties.due_step = None;
-        self.duties.fruitless.begin_term();
+        self.duties.fruitless.end_doubt();
+        self.duties.pool.renew(self.demand_now().decided, self.ledger.validator_set().faults());
     }
 }

@@ -1,8 +1,9 @@
 //! The watched and forwarded requests that a validator keeps, oldest first.
 //!
 //! A validator demands only as many of them at a time as fit one block, and takes them from all
-//! senders in turn. A proposer has room for twice that from each validator, and proposes it first. So an
-//! honest proposer can meet every demand, however overloaded the chain is.
+//! senders in turn. A proposer has room for twice that from each validator, and lets each validator's
+//! requests come first in turn. So an honest proposer meets every demand within one block for each validator,
+//! however overloaded the chain is, and whatever liars forward.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -45,6 +46,10 @@ pub(super) struct Kept {
     forwarders: BTreeSet<u16>,
     /// With the time at which this validator last forwarded it.
     demand: Option<(Demand, u64)>,
+    /// The height from which the present proposer has had the demand.
+    pub queued_at: BlockHeight,
+    /// How many proposers have failed since the demand.
+    renewals: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,8 +125,17 @@ impl Pool {
     fn entry(&mut self, item: Item, bytes: usize) -> &mut Kept {
         let place = self.kept.iter().position(|it| it.item == item).unwrap_or(self.kept.len());
         if place == self.kept.len() {
-            let (requests, forwarded, forwarders, demand) = Default::default();
-            self.kept.push(Kept { item, bytes, requests, forwarded, forwarders, demand });
+            let (requests, forwarded, forwarders, demand, queued_at, renewals) = Default::default();
+            self.kept.push(Kept {
+                item,
+                bytes,
+                requests,
+                forwarded,
+                forwarders,
+                demand,
+                queued_at,
+                renewals,
+            });
         }
         &mut self.kept[place]
     }
@@ -149,9 +163,20 @@ impl Pool {
             }
             size.add(&kept.item, kept.bytes);
             kept.demand = Some((demand, demand.at_ms));
+            (kept.queued_at, kept.renewals) = (demand.decided, 0);
             items.push(kept.item.clone());
         }
         items
+    }
+
+    /// A proposer has failed after this height, and the next one cannot meet all demands at once. Liars
+    /// can fail on purpose, so each demand bears only so many changes.
+    pub fn renew(&mut self, decided: BlockHeight, renewals_max: usize) {
+        for kept in &mut self.kept {
+            if kept.queued_at < decided && kept.renewals < renewals_max {
+                (kept.queued_at, kept.renewals) = (decided, kept.renewals + 1);
+            }
+        }
     }
 
     /// The demanded items that are to be forwarded again now.
@@ -163,15 +188,21 @@ impl Pool {
         self.kept.iter_mut().filter_map(repeat).collect()
     }
 
-    /// The items that no own block below `height` has, with their bytes. Forwarded ones come first.
+    /// The items that no own block below `height` has, with their bytes. Those that `favoured` has
+    /// forwarded come first, and then the other forwarded ones.
     pub fn unproposed<'a>(
         &'a self,
         own: &'a VecDeque<InFlight>,
         height: BlockHeight,
         forwarders_min: usize,
+        favoured: u16,
     ) -> impl Iterator<Item = (&'a Item, usize)> {
-        let forwarded = self.kept.iter().filter(|it| it.forwarded.is_some());
-        let all = forwarded.chain(self.kept.iter().filter(|it| it.forwarded.is_none()));
+        let rank = move |it: &Kept| match it.forwarded {
+            Some(_) if it.forwarders.contains(&favoured) => 0,
+            Some(_) => 1,
+            None => 2,
+        };
+        let all = (0..=2).flat_map(move |next| self.kept.iter().filter(move |it| rank(it) == next));
         let all =
             all.filter(move |it| !it.requests.is_empty() || it.forwarders.len() >= forwarders_min);
         all.map(|it| (&it.item, it.bytes)).filter(move |(item, _)| {
@@ -244,6 +275,18 @@ mod tests {
             [(RequestId(1), ())]
         );
         assert_eq!(pool.demand_more(demand), [item(1, 3)]);
+    }
+
+    #[test]
+    fn failed_proposers_renew_a_demand_only_so_often() {
+        let mut pool = Pool::default();
+        assert!(watch(&mut pool, 1, 1, 100));
+        pool.demand_more(Demand { at_ms: 0, decided: BlockHeight::new(3) });
+        let queued_at = [3, 5, 5, 7, 9].map(|decided| {
+            pool.renew(BlockHeight::new(decided), 2);
+            pool.kept[0].queued_at.get()
+        });
+        assert_eq!(queued_at, [3, 5, 5, 7, 7]);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use tributary_chain::engine::ProposerTerm;
 use tributary_chain::succession::ValidatorStep;
 use tributary_types::TimeMs;
 
-use super::EMPTY_BLOCK_INTERVAL_MS;
+use super::DECIDE_PAUSE_MS;
 use crate::bft::{self, Turn};
 use crate::pending::{Gathered, InFlight, Item, Proposed};
 use crate::replica::Replica;
@@ -37,7 +37,7 @@ impl Replica {
             return self.epoch_body(present).filter(|_| is_current);
         }
         if turn.round == 0
-            && let Some(step) = self.due_step()
+            && let Some(step) = self.due_step().filter(|step| !self.is_paused(step))
         {
             return is_current.then(|| Gathered::without_requests(clocks, Some(step)));
         }
@@ -52,7 +52,9 @@ impl Replica {
                 self.is_out_of_reach(present)
                     || self.grants_wanted_block(turn) && !self.follows_empty_block(turn.height)
             }
-            false => self.needs_empty_block(turn, present) || step.is_some(),
+            false => {
+                self.needs_empty_block(turn, present) || step.is_some() && self.is_in_pace(turn)
+            }
         };
         if is_empty {
             return is_current.then(|| Gathered::without_requests(clocks, step));
@@ -60,18 +62,33 @@ impl Replica {
         waits.then(|| self.gather_with_watched(turn, clocks, step))
     }
 
+    /// A joining validator can tell the proposer alone that it is ready, and the others then refuse
+    /// `Decide`. Without a pause, that would cost every block a round.
+    fn is_paused(&self, step: &ValidatorStep) -> bool {
+        let is_recent = |at_ms: &u64| self.now_ms() < at_ms + DECIDE_PAUSE_MS;
+        matches!(step, ValidatorStep::Decide(_)) && self.duties.failed_at_ms.values().any(is_recent)
+    }
+
     fn needs_empty_block(&self, turn: Turn, present: TimeMs) -> bool {
         self.grants_wanted_block(turn) || self.is_ledger_due(0, present)
     }
 
     fn grants_wanted_block(&self, turn: Turn) -> bool {
-        let is_in_pace = turn.round > 0 || !self.had_empty_block_within(EMPTY_BLOCK_INTERVAL_MS);
-        self.reads.want_provable() || self.duties.wanted_block.is_some() && is_in_pace
+        self.reads.want_provable() && !self.follows_empty_block(turn.height)
+            || self.duties.wanted_block.is_some() && self.is_in_pace(turn)
     }
 
-    /// The proposer of a later round stays. That of the first round may hand over.
+    fn is_in_pace(&self, turn: Turn) -> bool {
+        turn.round > 0 || self.now_ms() >= self.empty_block_due_ms(turn.height)
+    }
+
+    /// The proposer of a later round stays. That of the first round may hand over, unless it owes a step.
     fn proposer_step(&self, turn: Turn) -> Option<ValidatorStep> {
-        let proposer = if turn.round > 0 { turn.proposer } else { self.successor()? };
+        let proposer = if turn.round > 0 {
+            turn.proposer
+        } else {
+            self.successor().filter(|_| self.due_step().is_none())?
+        };
         Some(ValidatorStep::Proposer(ProposerTerm { proposer, term: self.term_after(turn)? }))
     }
 
@@ -82,7 +99,12 @@ impl Replica {
 
     /// The kept requests that no decided block of this proposer has, with their sizes in bytes.
     fn unproposed(&self, turn: Turn) -> impl Iterator<Item = (&Item, usize)> {
-        self.duties.pool.unproposed(&self.in_flight, turn.height, self.forwarders_min())
+        self.duties.pool.unproposed(
+            &self.in_flight,
+            turn.height,
+            self.forwarders_min(),
+            turn.proposer,
+        )
     }
 
     /// How many validators must have forwarded a request for which no caller waits here.
@@ -97,10 +119,16 @@ impl Replica {
         clocks: Vec<ClockReport>,
         step: Option<ValidatorStep>,
     ) -> Gathered {
-        let watched =
-            self.duties.pool.unproposed(&self.in_flight, turn.height, self.forwarders_min());
-        // In every second block the oldest plain request comes first, so watched ones cannot starve it.
-        let plain_first = usize::from(turn.height.get().is_multiple_of(2));
+        let favoured = self.ledger.validators().after(self.duties.favoured, 1);
+        self.duties.favoured = favoured;
+        let watched = self.duties.pool.unproposed(
+            &self.in_flight,
+            turn.height,
+            self.forwarders_min(),
+            favoured,
+        );
+        // In the proposer's own turn the oldest plain request comes first, so watched ones cannot starve it.
+        let plain_first = usize::from(favoured == turn.proposer);
         self.pending.gather_with(clocks, step, plain_first, watched)
     }
 }

@@ -45,7 +45,7 @@ impl Replica {
             return;
         }
         self.duties.offers.insert(from, (Offer::of_number(standing.offer.into()), self.now_ms()));
-        let is_open = |after| self.duties.last_empty.is_none_or(|(height, _)| height <= after);
+        let is_open = |after| self.duties.last_empty.is_none_or(|last| last.height <= after);
         if standing.wants_block_after.is_some_and(is_open) && self.duties.wanted_block.is_none() {
             self.duties.wanted_block = Some(self.demand_now());
         }
@@ -54,7 +54,8 @@ impl Replica {
     /// A member's last offer, with the time of its arrival. A liar would skip its probation, so a
     /// member that has failed lately is only the last choice, whatever it offers.
     pub(crate) fn standing_offer_of(&self, member: u16) -> Option<(Offer, u64)> {
-        let (offer, at_ms) = *self.duties.offers.get(&member)?;
+        let is_barred = self.duties.fruitless.bar(member, self.now_ms());
+        let (offer, at_ms) = *self.duties.offers.get(&member).filter(|_| !is_barred)?;
         let failed_ms = self.duties.failed_at_ms.get(&member);
         let is_doubted = failed_ms.is_some_and(|it| self.now_ms() < it + PROBATION_MS);
         Some((if is_doubted && offer != Offer::Declines { Offer::Unknown } else { offer }, at_ms))

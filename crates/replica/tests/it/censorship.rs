@@ -4,13 +4,15 @@ use tributary_chain::Batch;
 use tributary_chain::body::BODY_PAYMENTS_MAX;
 use tributary_replica::bft::BftMessage;
 use tributary_replica::{
-    Forwarded, Item, PeerError, PeerMessage, Replica, Reply, RequestId, Standing,
+    ChangeNotice, Forwarded, Item, LeadPolicy, PeerError, PeerMessage, Replica, Reply, RequestId,
+    Standing,
 };
-use tributary_types::{BlockHeight, Signature};
+use tributary_types::{BlockHeight, OutcomeCode, Signature};
 
 use crate::channels::HfChain;
 use crate::cluster::Cluster;
 use crate::fixture::{START, bank_key, open_and_issue, pay};
+use crate::membership::change;
 use crate::proposers::at_rest;
 
 impl Cluster {
@@ -30,6 +32,35 @@ impl Cluster {
             let demands = matches!(message, PeerMessage::Forward(_) | PeerMessage::Standing(_));
             (to != censor || !demands).then_some(message)
         }));
+    }
+
+    /// No body with another request has room for it.
+    fn full_batch(&self, number: u64) -> Batch {
+        let mut batch = pay(&self.genesis, number, 1, 1, START);
+        batch.payments = vec![batch.payments[0]; BODY_PAYMENTS_MAX];
+        batch.signed(&self.genesis.hash(), &bank_key())
+    }
+
+    fn failed_rounds(&self) -> u64 {
+        self.replica(0).bft_status().unwrap().failed_rounds
+    }
+
+    /// How many replays the proposer executes, of at most so many.
+    fn replay(&mut self, proposer: u16, most: usize) -> usize {
+        let is_executed = |_: &usize| {
+            let request = self.submit(proposer, 0);
+            matches!(self.await_reply(request), Reply::Receipts { .. })
+        };
+        (0..most).take_while(is_executed).count()
+    }
+
+    /// Drains all validators but this one.
+    fn hand_over_to(&mut self, next: u16) {
+        for validator in self.validators() {
+            let policy = LeadPolicy { is_drained: validator != next, spreads: false };
+            self.act(validator, |replica| replica.handle_lead_policy(policy));
+        }
+        self.run(3_000);
     }
 
     /// Waits two seconds for the reply. A busy proposer makes other blocks meanwhile.
@@ -152,7 +183,7 @@ fn a_backlog_of_watched_batches_deposes_no_honest_proposer() {
         assert!(matches!(cluster.await_reply(request), Reply::Receipts { .. }));
     }
     assert!(cluster.now_ms > began_ms + tributary_replica::OVERDUE_MS);
-    assert_eq!(cluster.replica(0).bft_status().unwrap().failed_rounds, 0);
+    assert_eq!(cluster.failed_rounds(), 0);
 }
 
 #[test]
@@ -170,33 +201,67 @@ fn a_forged_batch_is_not_taken_from_a_validator() {
 }
 
 #[test]
-fn a_liar_that_keeps_asking_gets_ten_blocks_a_second_and_deposes_no_proposer() {
+fn a_liar_that_keeps_asking_gets_one_block_a_second_and_deposes_no_proposer() {
     for tells_proposer in [true, false] {
         let (mut cluster, proposer) = at_rest(4, 9);
         let (liar, height) = (cluster.all_but(proposer)[0], cluster.height(proposer));
         let standing = Standing { offer: 1, wants_block_after: Some(BlockHeight::new(u64::MAX)) };
         let ask = |it: &mut Replica| it.handle_peer(liar, PeerMessage::Standing(standing)).unwrap();
-        for _ in 0..200 {
+        for _ in 0..400 {
             let told =
                 cluster.all_but(liar).into_iter().filter(|it| tells_proposer || *it != proposer);
             told.for_each(|to| cluster.act(to, ask));
             cluster.run(10);
         }
-        assert!((1..=20).contains(&(cluster.height(proposer) - height)), "{}", cluster.describe());
-        assert_eq!(cluster.replica(0).bft_status().unwrap().failed_rounds, 0);
+        assert!((4..=5).contains(&(cluster.height(proposer) - height)), "{}", cluster.describe());
+        assert_eq!(cluster.failed_rounds(), 0);
     }
 }
 
 #[test]
 fn a_proposer_that_only_replays_a_batch_is_replaced() {
     let (mut cluster, liar) = at_rest(4, 10);
-    let replays = (0..300).take_while(|_| {
-        let request = cluster.submit(liar, 0);
-        matches!(cluster.await_reply(request), Reply::Receipts { .. })
-    });
-    assert!((256..260).contains(&replays.count()));
+    assert!((256..260).contains(&cluster.replay(liar, 300)));
     cluster.commit(1);
-    assert_eq!(cluster.replica(0).bft_status().unwrap().failed_rounds, 1);
+    assert_eq!(cluster.failed_rounds(), 1);
+}
+
+#[test]
+fn a_handover_neither_ends_a_row_of_replays_nor_passes_it_on() {
+    let (mut cluster, liar) = at_rest(4, 13);
+    let honest = cluster.all_but(liar)[0];
+    assert_eq!(cluster.replay(liar, 250), 250);
+    cluster.hand_over_to(honest);
+    assert_eq!(cluster.replay(honest, 20), 20);
+    cluster.commit(1);
+    cluster.hand_over_to(liar);
+    assert!((6..10).contains(&cluster.replay(liar, 20)));
+    cluster.hand_over_to(liar);
+    assert_ne!(cluster.leader(), Some(liar));
+    assert_eq!(cluster.failed_rounds(), 1);
+}
+
+#[test]
+fn a_joiner_that_is_ready_only_for_the_proposer_costs_a_round_in_two_seconds() {
+    let (mut cluster, _) = at_rest(4, 14);
+    assert_eq!(cluster.operate(&change(Some(4), None)), OutcomeCode::Committed);
+    let ready = ChangeNotice { revision: 1, lacks_blocks: false, signature: None };
+    let tell = |it: &mut Replica| it.handle_peer(4, PeerMessage::Change(ready)).unwrap();
+    let height = cluster.height(0);
+    for number in 1..=60 {
+        cluster.run(100);
+        let Some(proposer) = cluster.leader() else { continue };
+        cluster.act(proposer, tell);
+        cluster.submit(proposer, number);
+    }
+    assert_eq!(cluster.failed_rounds(), 3);
+    assert!(cluster.height(0) > height + 40, "{}", cluster.describe());
+    cluster.run(800);
+    for _ in 0..20 {
+        (0..4).for_each(|to| cluster.act(to, tell));
+        cluster.run(100);
+    }
+    assert!(cluster.replica(0).ledger().validators().revision > 1);
 }
 
 #[test]
@@ -221,16 +286,50 @@ fn a_liar_that_keeps_forwarding_an_old_batch_gets_few_blocks() {
 fn full_blocks_excuse_a_censor_only_for_a_while() {
     let (mut cluster, censor) = at_rest(4, 12);
     cluster.make_censor(censor);
-    // It fills a block, so no other body has room for it.
-    let mut batch = pay(&cluster.genesis, 0, 1, 1, START);
-    batch.payments = vec![batch.payments[0]; BODY_PAYMENTS_MAX];
-    let batch = batch.signed(&cluster.genesis.hash(), &bank_key());
+    let batch = cluster.full_batch(0);
     let requests: Vec<_> =
         cluster.all_but(censor).iter().map(|it| cluster.watch(*it, batch.clone())).collect();
-    for number in 1..=20 {
-        assert!(number > 14 || cluster.is_leader(censor));
+    for number in 1..=21 {
+        assert!(number > 17 || cluster.is_leader(censor));
         cluster.submit(censor, number);
-        cluster.run(200);
+        cluster.run(50);
     }
     assert!(matches!(cluster.replies[&requests[0]], Reply::Receipts { .. }));
+}
+
+#[test]
+fn the_proposer_after_a_censor_gets_its_own_blocks_for_the_backlog() {
+    let (mut cluster, censor) = at_rest(4, 15);
+    cluster.make_censor(censor);
+    let others = cluster.all_but(censor).into_iter();
+    let requests: Vec<_> =
+        others.map(|it| cluster.watch(it, cluster.full_batch(it.into()))).collect();
+    for request in requests {
+        assert!(matches!(cluster.reply_despite(censor, true, request), Reply::Receipts { .. }));
+    }
+    assert_eq!(cluster.failed_rounds(), 1);
+}
+
+#[test]
+fn full_blocks_from_all_sides_depose_no_honest_proposer() {
+    let (mut cluster, proposer) = at_rest(4, 16);
+    (cluster.network.delay_ms_min, cluster.network.delay_ms_max) = (40, 50);
+    let mut requests = Vec::new();
+    for (number, to) in (0..16).zip((0..4).cycle()) {
+        let batch = cluster.full_batch(number);
+        let is_plain = to == proposer;
+        requests.push(if is_plain {
+            cluster.submit_batch(to, batch)
+        } else {
+            cluster.watch(to, batch)
+        });
+    }
+    // Readers make every second block an empty one.
+    while !requests.iter().all(|it| cluster.replies.contains_key(it)) {
+        cluster.request(proposer, Replica::handle_read_to_prove);
+        cluster.run(50);
+    }
+    assert!(requests.iter().all(|it| matches!(cluster.replies[it], Reply::Receipts { .. })));
+    assert!((0..4).all(|it| cluster.replica(it).bft_status().unwrap().refused_for_omission == 0));
+    assert_eq!(cluster.failed_rounds(), 0);
 }

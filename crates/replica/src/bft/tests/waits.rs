@@ -50,6 +50,21 @@ fn a_refused_body_is_precommitted_once_a_quorum_has_accepted_it() {
 }
 
 #[test]
+fn a_round_in_which_a_peer_may_be_locked_lasts_until_its_polka_can_arrive() {
+    let mut subject = Subject::new(4);
+    subject.get_proposal(0, None, 1);
+    subject.hear(&[1, 2], 0, Prevote, None);
+    subject.hear(&[3], 0, Prevote, Some(1));
+    subject.hear(&[1, 2], 0, Precommit, None);
+    subject.wait(3, &[1, 2, 3]);
+    assert_eq!(subject.engine.round(), 0);
+    subject.receive(3, BftMessage::Polka(subject.quorum(&[0, 1, 3], 0, Prevote, 1))).unwrap();
+    subject.wait(2, &[1, 2, 3]);
+    let open = subject.engine.open.as_ref().unwrap();
+    assert_eq!((open.round(), open.rules.valid()), (1, Some((0, root(1)))));
+}
+
+#[test]
 fn a_withheld_body_is_asked_of_each_voter_in_turn() {
     let (mut subject, height) = (Subject::new(4), BlockHeight::new(1));
     subject.hear(&[1, 2, 3], 0, Precommit, Some(1));
