@@ -2,7 +2,7 @@
 //!
 //! Those of one chain follow one [`Plan`], which changes every few seconds. The last plan stays in force
 //! after the faults, so the honest validators must recover beside them. On a chain that is going to
-//! switch, they wait until BFT runs.
+//! switch, they are members under Raft already, and lie once they have executed its last block.
 
 pub mod consensus;
 pub mod replies;
@@ -70,11 +70,26 @@ impl Plan {
     }
 }
 
+const fn tally_line(attack: Attack) -> &'static str {
+    match attack {
+        Attack::Twins => "attack: twins",
+        Attack::Equivocate => "attack: equivocate",
+        Attack::Withhold => "attack: withhold",
+        Attack::Forge => "attack: forge",
+        Attack::Snapshots => "attack: snapshots",
+        Attack::Clock => "attack: clock",
+        Attack::Censor => "attack: censor",
+        Attack::Deny => "attack: deny",
+        Attack::Receipts => "attack: receipts",
+        Attack::Reads => "attack: reads",
+    }
+}
+
 impl Context {
     /// The plan, if this replica makes this attack now.
     fn plan(&self, hosted: &HostedReplica, attack: Attack) -> Option<&Plan> {
         let plan = self.plans.get(&hosted.chain).filter(|plan| plan.attacks.contains(&attack))?;
-        let has_begun = !self.scenario.has_bft() || hosted.replica.bft_status().is_some();
+        let has_begun = !self.scenario.has_bft() || hosted.replica.ledger().bft().is_some();
         (has_begun && self.cluster.is_byzantine(hosted.chain, hosted.validator)).then_some(plan)
     }
 
@@ -100,10 +115,11 @@ impl World {
 
     pub(crate) fn change_plan(&mut self, chain: ChainId) {
         let context = &mut self.context;
-        if context.healing {
+        if context.healing || context.scenario.lone_chain == Some(chain) {
             return;
         }
-        context.after(self.fault_prng.between(PLAN_US_MIN, PLAN_US_MAX), Event::Plan { chain });
+        let lasts_us = self.fault_prng.between(PLAN_US_MIN, PLAN_US_MAX);
+        context.schedule_strike(lasts_us, Event::Plan { chain });
         let plan = Plan::draw(&context.scenario.attacks, &mut self.fault_prng);
         let attacks = plan.attacks.iter().map(|it| 1 << *it as u64).sum();
         context.note(
@@ -112,6 +128,9 @@ impl World {
             "byzantine: new plan",
             [attacks, plan.split as u64],
         );
+        if context.checks.runs_bft(chain) {
+            plan.attacks.iter().for_each(|attack| context.trace.count(tally_line(*attack)));
+        }
         context.plans.insert(chain, plan);
         self.start_twins(chain);
         if self.fault_prng.happens(GETS_THE_LEAD) {

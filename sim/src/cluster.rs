@@ -96,7 +96,7 @@ fn key(purpose: u8, number: u32, part: u16) -> SigningKey {
 }
 
 fn first_keys(scenario: &Scenario, chain: ChainId) -> Vec<PublicKey> {
-    (0..scenario.replicas).map(|index| validator_key(chain, index).public()).collect()
+    (0..scenario.replicas_of(chain)).map(|index| validator_key(chain, index).public()).collect()
 }
 
 fn genesis(scenario: &Scenario, users: &[ChainId], hf: ChainId) -> Genesis {
@@ -112,7 +112,9 @@ fn genesis(scenario: &Scenario, users: &[ChainId], hf: ChainId) -> Genesis {
         ..tributary_testing::genesis(users, hf, |chain| first_keys(scenario, chain), institutions)
     };
     if scenario.engine == Engine::Bft {
-        genesis.chains.iter_mut().for_each(|chain| chain.engine = EngineKind::Bft);
+        for entry in genesis.chains.iter_mut().filter(|it| scenario.gets_bft(it.id)) {
+            entry.engine = EngineKind::Bft;
+        }
     }
     genesis
 }
@@ -136,7 +138,7 @@ impl Cluster {
         let never_up = planned.iter().copied().filter(|_| prng.happens(NEVER_UP)).collect();
         let mut nodes: Vec<Vec<(ChainId, u16)>> = Vec::new();
         for chain in chains.iter().chain(&planned) {
-            for validator in 0..scenario.replicas {
+            for validator in 0..scenario.replicas_of(*chain) {
                 match nodes.get_mut(usize::from(validator)) {
                     Some(node) if scenario.shared_nodes && *chain <= hf => {
                         node.push((*chain, validator))
@@ -152,8 +154,8 @@ impl Cluster {
         let set = |chain: &ChainId| Some((*chain, ValidatorSet::new(0, validators(*chain)).ok()?));
         let sets = chains.iter().chain(&planned).filter_map(set).collect();
         let (hash, replicas) = (genesis.hash(), scenario.replicas);
-        let placed =
-            chains.iter().chain(&planned).map(|it| (*it, (0..replicas).collect())).collect();
+        let numbers = |chain: &ChainId| (*chain, (0..scenario.replicas_of(*chain)).collect());
+        let placed = chains.iter().chain(&planned).map(numbers).collect();
         let byzantine = |chain: &ChainId| {
             let switches = scenario.has_bft() && genesis.first_engine(*chain).is_raft();
             (
@@ -276,7 +278,7 @@ impl Cluster {
         u16::try_from(self.nodes.len()).unwrap_or(u16::MAX)
     }
 
-    /// The size of every first set.
+    /// The size of every first set, except that of a lone chain.
     #[must_use]
     pub const fn replicas(&self) -> u16 {
         self.replicas

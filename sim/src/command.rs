@@ -53,6 +53,9 @@ struct Args {
     /// Make orders this many times as rare and runs as many times as long. Faults stay as frequent.
     #[arg(long)]
     calm: Option<NonZero<u64>>,
+    /// Attack one BFT chain with twins and more, under little load, for many virtual hours in a short time.
+    #[arg(long, conflicts_with_all = ["chains", "growth", "sealing", "restores", "wide", "long"])]
+    lean: bool,
     /// Whether every chain gets the newest rules; in half of the runs unless given.
     #[arg(long)]
     upgrades: Option<bool>,
@@ -123,6 +126,7 @@ pub fn main() -> ExitCode {
         wide: args.wide,
         long: args.long,
         calm: args.calm,
+        lean: args.lean,
     };
     // The report of the violation says more than the panic message would.
     std::panic::set_hook(Box::new(|_| {}));

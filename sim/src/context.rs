@@ -50,6 +50,8 @@ pub struct Context {
     pub liar_prng: Prng,
     pub lies: Memory,
     pub(crate) plans: BTreeMap<ChainId, Plan>,
+    /// Faults and plans that wait for a proposal, each with the time from which it is due.
+    pub(crate) waiting_strikes: Vec<(u64, Event)>,
     /// The last number of a call.
     calls: u64,
 }
@@ -82,6 +84,7 @@ impl Context {
             liar_prng: root.fork("liars"),
             lies: Memory::default(),
             plans: BTreeMap::new(),
+            waiting_strikes: Vec::new(),
             calls: 0,
             scenario,
             cluster,

@@ -5,6 +5,7 @@
 //! spare, also after an ordered change of validators. A new disk is installed only when no message is on its way any more that was sent with
 //! the old one. Everything else may strike at once.
 
+mod timing;
 mod tolerance;
 
 use std::collections::BTreeMap;
@@ -64,7 +65,7 @@ impl World {
             return;
         };
         let delay_us = self.fault_prng.between(1, mean_ms * 2_000);
-        self.context.after(delay_us, Event::Fault(index));
+        self.context.schedule_strike(delay_us, Event::Fault(index));
     }
 
     /// Injects a fault of the profile and schedules its next strike.
@@ -78,6 +79,9 @@ impl World {
         self.schedule_next(index);
         let node = self.random_node();
         self.context.note(Place::Node(node), 0, name(fault), [0, 0]);
+        if self.context.rosters.keys().any(|chain| self.context.checks.is_voting(*chain)) {
+            self.context.trace.count("bft: fault during a vote");
+        }
         match fault {
             Fault::Partition => self.partition(true),
             Fault::OneWay => self.partition(false),
@@ -257,7 +261,9 @@ impl World {
                 |other: &&u16| cluster.hosted(**other).iter().any(|(hosted, _)| *hosted == chain);
             self.wrong_clocks.iter().filter(hosts_chain).count()
         };
-        let may = cluster.hosted(node).iter().all(|(chain, _)| wrong_clocks_in(*chain) == 0)
+        let bears =
+            |chain| self.context.scenario.replicas_of(chain) > 2 && wrong_clocks_in(chain) == 0;
+        let may = cluster.hosted(node).iter().all(|(chain, _)| bears(*chain))
             && !self.context.scenario.attacks.contains(&Attack::Clock);
         if cluster.spare() > 0 && may && self.wrong_clocks.insert(node) {
             let most_ms = self.context.scenario.profile.clock.jump_ms_max;

@@ -389,9 +389,13 @@ impl Node {
             // In every other second a leader has several small blocks in flight.
             let is_distant = (context.now_us / 1_000_000).is_multiple_of(2);
             hosted.replica.handle_round_trip(Duration::from_millis(if is_distant { 8 } else { 0 }));
+            hosted.replica.handle_topology(context.cluster.placed(chain).iter().copied());
             hosted.replica.handle_tick(Now { wall: context.told_time(hosted, now.wall), ..now });
             hosted.answer_aligned_reads(context);
-            self.carry_out_effects(chain, context);
+            // A lean run takes the effects of the tick and of the input together.
+            if !context.scenario.is_lean() {
+                self.carry_out_effects(chain, context);
+            }
         }
     }
 
@@ -402,7 +406,7 @@ impl Node {
         let tick_us = context.scenario.tick_ms * 1_000;
         let (node, life) = (self.number, self.life);
         let Some(hosted) = self.hosted.get_mut(&chain) else { return };
-        let due = hosted.replica.ledger().next_due().filter(|_| hosted.replica.is_leader());
+        let due = hosted.replica.is_leader().then(|| hosted.replica.ledger().next_due()).flatten();
         let until_due = due.map(|due| (due.since_ms(wall) * 1_000).max(CLOCK_AGE_US_MAX));
         let idle_us = until_due.map_or(tick_us, |until_due| until_due.min(tick_us));
         let wait_us = resume_us.unwrap_or(idle_us);

@@ -1,6 +1,7 @@
 //! The way of a message from one validator to another.
 
 use tributary_replica::PeerMessage;
+use tributary_replica::bft::BftMessage;
 use tributary_types::Encode;
 
 use crate::context::Context;
@@ -14,6 +15,9 @@ impl HostedReplica {
     pub(crate) fn send_own(&mut self, to: u16, message: PeerMessage, context: &mut Context) {
         let Self { node, chain, .. } = *self;
         context.checks.signs(self, &message, &context.cluster, &context.disks);
+        if matches!(message, PeerMessage::Bft(BftMessage::Proposal(_))) {
+            context.release_due_strikes();
+        }
         context.keep_for_restore(chain, &message);
         let message = liars::validators::message(self, message, context);
         let Some(message) = byzantine::consensus::sent(self, to, message, context) else { return };

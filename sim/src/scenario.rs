@@ -2,12 +2,14 @@
 //! unless the command line gives it.
 
 mod engines;
+mod lean;
 
 use std::num::NonZero;
 
 use tributary_ledger::Parameters;
 use tributary_ledger::rules_version::RULES_MAX;
 use tributary_replica::Limits;
+use tributary_types::ChainId;
 
 pub use self::engines::{Attack, Engine};
 use crate::prng::{Chance, Prng};
@@ -47,6 +49,8 @@ pub struct Scenario {
     /// Chains, the HF chain included; at least two.
     pub chains: u16,
     pub replicas: u16,
+    /// In a lean run, the chain that has one validator and stays with Raft.
+    pub lone_chain: Option<ChainId>,
     pub engine: Engine,
     /// So many validators of each chain are Byzantine. A chain that switches has at most one.
     pub byzantine: u16,
@@ -139,6 +143,8 @@ pub struct Overrides {
     pub long: bool,
     /// Make orders this many times as rare and runs as many times as long. Faults stay as frequent.
     pub calm: Option<NonZero<u64>>,
+    /// Attack one chain with little load. It excludes growth, sealing and a restore.
+    pub lean: bool,
 }
 
 impl Scenario {
@@ -160,7 +166,7 @@ impl Scenario {
         let mut rules = root.fork("rules");
         let needs_upgrades = given.charter || given.clearing || given.engine != Engine::Raft;
         let upgrades = given.upgrades.unwrap_or(rules.happens(UPGRADES)) || needs_upgrades;
-        let may_vary = upgrades && !given.restores;
+        let may_vary = upgrades && !given.restores && !given.lean;
         let mut grows = root.fork("growth");
         let growth = given.growth.unwrap_or(grows.happens(GROWTH) && may_vary);
         let sealing = given.sealing.unwrap_or(root.fork("sealing").happens(SEALING) && may_vary);
@@ -176,6 +182,7 @@ impl Scenario {
             seed,
             chains: chains.max(2),
             replicas: given.replicas.unwrap_or(replicas).max(1),
+            lone_chain: None,
             engine: given.engine,
             byzantine: 0,
             attacks: Vec::new(),
@@ -206,6 +213,7 @@ impl Scenario {
                 asleep_ms: sleep.between(5, 90) * 1_000,
             }),
         };
+        let scenario = if given.lean { scenario.into_lean(given) } else { scenario };
         let restores = given.restores && !growth && !sealing && !given.charter;
         (if restores { scenario.with_restore() } else { scenario }).with_engine(given)
     }
@@ -249,21 +257,15 @@ impl Scenario {
         if let Some(calm) = given.calm {
             command.push_str(&format!(" --calm {calm}"));
         }
-        if given.charter {
-            command.push_str(" --charter");
-        }
-        if given.clearing {
-            command.push_str(" --clearing");
-        }
-        if given.restores {
-            command.push_str(" --restores");
-        }
-        if given.wide {
-            command.push_str(" --wide");
-        }
-        if given.long {
-            command.push_str(" --long");
-        }
+        let flags = [
+            (" --charter", given.charter),
+            (" --clearing", given.clearing),
+            (" --restores", given.restores),
+            (" --wide", given.wide),
+            (" --long", given.long),
+            (" --lean", given.lean),
+        ];
+        command.extend(flags.iter().filter(|it| it.1).map(|it| it.0));
         if let Some(faulty_ms) = given.faulty_ms {
             command.push_str(&format!(" --virtual-time {}s", faulty_ms / 1_000));
         }

@@ -328,8 +328,14 @@ impl World {
         }
         self.offer_epochs();
         self.context.checks.inspect_waiting_work(self.context.now_us);
-        self.confirmed_reader.tick(&mut self.context);
-        self.readers.act(&self.nodes, &mut self.context);
+        self.context.release_overdue_strikes();
+        let turn = self.context.now_us / INSPECT_US;
+        let reads =
+            self.context.healing || turn.is_multiple_of(self.context.scenario.reads_rarer());
+        if reads {
+            self.confirmed_reader.tick(&mut self.context);
+            self.readers.act(&self.nodes, &mut self.context);
+        }
         let scheduled = self.context.schedule.len();
         self.context.checks.inspect_queues("scheduled events", scheduled, SCHEDULED_MAX);
         if self.context.healing && self.unfinished().is_none() {
@@ -338,7 +344,7 @@ impl World {
         if self.context.now_us > self.context.scenario.faulty_ms * 1_000 + OPERATOR_WAITS_US {
             self.allow_unproved_snapshots();
         }
-        if !self.context.healing || under_way(&self.cluster_view()).is_none() {
+        if reads && (!self.context.healing || under_way(&self.cluster_view()).is_none()) {
             for node in &mut self.nodes {
                 node.read_idle_chains(&mut self.context);
             }

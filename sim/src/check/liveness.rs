@@ -73,11 +73,9 @@ fn not_upgraded(context: &Context) -> Option<String> {
 }
 
 fn not_switched(context: &Context) -> Option<String> {
-    let chain = context
-        .rosters
-        .keys()
-        .find(|it| context.is_active(**it) && !context.checks.runs_bft(**it))?;
-    context.scenario.has_bft().then(|| format!("chain {chain} still runs Raft"))
+    let mut chains = context.rosters.keys().filter(|it| context.scenario.gets_bft(**it));
+    let chain = chains.find(|it| context.is_active(**it) && !context.checks.runs_bft(**it))?;
+    Some(format!("chain {chain} still runs Raft"))
 }
 
 /// Finds a hold that ends soon or should have ended. No read advances block time meanwhile, so the

@@ -165,7 +165,7 @@ impl Checks {
     /// Checkers that have seen nothing.
     pub fn new(scenario: &Scenario, cluster: &Cluster) -> Result<Self, String> {
         let every = state::blocks_between(scenario);
-        let terms = || terms::TermsChecks::new(scenario.parameters.rules);
+        let terms = || terms::TermsChecks::new(scenario.parameters.rules, &scenario.parameters);
         Ok(Self {
             violation: None,
             agreement: agreement::Agreement::new(cluster),
@@ -252,7 +252,7 @@ impl Checks {
         let Ok(body) = decode_exact::<Body>(&block.body) else {
             return self.violate("agreement", "an executed body does not decode".to_owned());
         };
-        self.report(self.check_decision(block, witness, cluster));
+        self.check_decision(block, witness, cluster);
         let (is_bft, pace) = (self.runs_bft(header.chain), self.check_pace(header, &body, now));
         self.report(pace);
         self.reported.executed(header, &body, &block.outcomes);
@@ -322,7 +322,7 @@ impl Checks {
 
     /// The HF chain has added a chain. Its books count from now on, even if it never comes up.
     pub fn chain_added(&mut self, grown: &Genesis, chain: ChainId) {
-        self.terms.insert(chain, terms::TermsChecks::new(RULES_OF_ADDED_CHAIN));
+        self.terms.insert(chain, terms::TermsChecks::new(RULES_OF_ADDED_CHAIN, &grown.parameters));
         let ledger = Ledger::genesis(grown, chain).map_err(|error| error.to_string());
         let books = ledger.and_then(|ledger| self.conservation.state(&ledger));
         self.check("conservation", books);

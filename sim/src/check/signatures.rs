@@ -41,6 +41,12 @@ impl Checks {
         self.ledger(chain).is_some_and(|it| it.bft().is_some())
     }
 
+    /// Whether an honest validator has signed for a height that is not executed yet.
+    #[must_use]
+    pub fn is_voting(&self, chain: ChainId) -> bool {
+        self.signatures.signed.contains_key(&(chain, self.height(chain).next()))
+    }
+
     /// A validator starts with an empty disk in place of its lost one.
     pub fn starts_empty(&mut self, chain: ChainId, validator: u16) {
         let height = self.height(chain);
@@ -82,14 +88,27 @@ impl Checks {
 
     /// Call it before the checkers' own ledger has the block.
     pub(super) fn check_decision(
+        &mut self,
+        block: &ExecutedBlock,
+        witness: &Witness<'_>,
+        cluster: &Cluster,
+    ) {
+        match self.deciding_round(block, witness, cluster) {
+            Ok(round) => (0..round).for_each(|_| self.tally.count("bft: failed round")),
+            Err(violation) => self.report(Err(violation)),
+        }
+    }
+
+    /// The first round in which a quorum has precommitted the block; 0 under Raft.
+    fn deciding_round(
         &self,
         block: &ExecutedBlock,
         witness: &Witness<'_>,
         cluster: &Cluster,
-    ) -> Result<(), Violation> {
+    ) -> Result<u32, Violation> {
         let (header, chain) = (&block.header, block.header.chain);
         let before = self.ledger(chain).filter(|it| it.bft().is_some() && it.header() != header);
-        let Some(members) = before.map(|it| &it.validators().numbers) else { return Ok(()) };
+        let Some(members) = before.map(|it| &it.validators().numbers) else { return Ok(0) };
         let is_quorum = |has: &dyn Fn(u16) -> bool| {
             let counted =
                 members.iter().filter(|it| cluster.is_byzantine(chain, **it) || has(**it));
@@ -105,17 +124,19 @@ impl Checks {
                 None => cluster.home(chain, member) == witness.node,
             };
         let violation = Violation::at("decisions", header);
-        if !signed.keys().any(|(round, ..)| is_quorum(&|member| has_precommitted(*round, member))) {
+        let mut rounds = signed.keys().map(|(round, ..)| *round);
+        let Some(round) = rounds.find(|it| is_quorum(&|member| has_precommitted(*it, member)))
+        else {
             return Err(violation(format!(
                 "no quorum has precommitted it; signed are {:?}",
                 signed.keys()
             )));
-        }
+        };
         let disk = |member| &witness.disks[usize::from(cluster.home(chain, member))];
         if !is_quorum(&|member| disk(member).holds_block(header, &block.body)) {
             return Err(violation("no quorum has its body on disk".to_owned()));
         }
-        Ok(())
+        Ok(round)
     }
 }
 

@@ -45,7 +45,7 @@ struct History {
 impl ValidatorChecks {
     pub fn new(cluster: &Cluster) -> Self {
         let history = |(chain, set): (ChainId, &ValidatorSet)| {
-            let numbers = (0..cluster.replicas()).collect();
+            let numbers = cluster.placed(chain).to_vec();
             let present = Members { set: set.clone(), hash: set.hash(), numbers };
             let (former, open, revision, decided) = Default::default();
             (chain, History { present, former, open, revision, decided })

@@ -10,6 +10,7 @@ use tributary_types::ChainId;
 use super::Router;
 use crate::context::Context;
 use crate::event::{Answer, Ask};
+use crate::scenario::Engine;
 
 pub(super) const TRUST_TASK: u64 = u64::MAX;
 const INTERVAL_US: u64 = 400_000;
@@ -45,7 +46,11 @@ impl Router {
     }
 
     pub(super) fn ask_committees(&mut self, context: &mut Context) {
-        self.set_timer(INTERVAL_US, TRUST_TASK, 0, context);
+        let is_needed = context.healing
+            || !self.batches.is_empty()
+            || context.scenario.engine == Engine::Switch;
+        let times = if is_needed { 1 } else { context.scenario.reads_rarer() };
+        self.set_timer(times * INTERVAL_US, TRUST_TASK, 0, context);
         for (chain, known) in std::mem::take(&mut self.chains) {
             self.ask_committee(chain, known, context);
         }

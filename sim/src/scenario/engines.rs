@@ -69,14 +69,16 @@ impl Scenario {
         }
         let is_calm =
             given.profile.as_ref().is_some_and(|it| matches!(&*it.name, "none" | "links"));
-        let has_some = prng.happens(BYZANTINE) && self.has_bft() && !is_calm;
+        let has_some = (prng.happens(BYZANTINE) || given.lean) && self.has_bft() && !is_calm;
         let most = if self.engine == Engine::Bft { (self.replicas - 1) / 3 } else { 1 };
         let usual = if has_some || !given.attacks.is_empty() { most } else { 0 };
         self.byzantine = given.byzantine.unwrap_or(usual);
         let all = Attack::value_variants().iter().copied();
         self.attacks = match given.attacks.as_slice() {
             _ if self.byzantine == 0 => Vec::new(),
-            [] => all.filter(|_| prng.happens(HAS_ATTACK)).collect(),
+            [] => all
+                .filter(|it| prng.happens(HAS_ATTACK) || given.lean && *it == Attack::Twins)
+                .collect(),
             given => given.to_vec(),
         };
         self
@@ -94,6 +96,11 @@ impl Scenario {
             return Err(format!(
                 "a run with a switch and a restore needs 4 replicas, not {replicas}"
             ));
+        }
+        if self.is_lean() && (!self.has_bft() || self.profile.name == "links") {
+            return Err(
+                "a lean run needs the engine bft or switch, and other faults than links".to_owned()
+            );
         }
         Ok(())
     }

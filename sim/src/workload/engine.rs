@@ -36,7 +36,8 @@ impl Workload {
     }
 
     fn engine_order(&mut self, chain: ChainId, context: &mut Context) -> Option<ValidatorOrder> {
-        if !context.is_active(chain) || context.archive.version(chain) < RULES_WITH_BFT {
+        let is_ready = context.is_active(chain) && context.archive.version(chain) >= RULES_WITH_BFT;
+        if !is_ready || !context.scenario.gets_bft(chain) {
             return None;
         }
         if !context.healing && self.prng.happens(ANY_ENGINE) {

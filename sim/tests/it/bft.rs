@@ -73,6 +73,20 @@ fn chains_of_three_grow_and_switch_under_a_charter() {
 }
 
 #[test]
+fn a_member_from_the_time_of_raft_lies_from_the_switch_on() {
+    let attacks = vec![Attack::Twins, Attack::Equivocate];
+    let given =
+        Overrides { attacks, lean: true, faulty_ms: Some(40_000), ..short(Engine::Switch, 4) };
+    let lines = [
+        "byzantine: twin starts",
+        "byzantine: second vote",
+        "bft: failed round",
+        "bft: fault during a vote",
+    ];
+    reaches(&given, &lines);
+}
+
+#[test]
 fn slots_move_and_validators_change() {
     let given = Overrides { growth: Some(true), ..short(Engine::Bft, 4) };
     reaches(&given, &["growth: group moved", "validators: change completed"]);
