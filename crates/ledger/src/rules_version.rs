@@ -61,6 +61,8 @@ pub(crate) struct RulesVersion {
     pub(crate) has_shape: bool,
     /// A payment's key can have an alias, under which the chain looks for it too.
     pub(crate) has_key_aliases: bool,
+    /// A payment that a key answers uses up its own id, if that id outlives the key.
+    pub(crate) retires_answered_ids: bool,
     /// Payments and records can have the fingerprints of documents.
     pub(crate) has_documents: bool,
     /// A capture can pay further merchants.
@@ -95,6 +97,7 @@ impl RulesVersion {
             restricts_reads: version >= 6,
             has_shape: version >= 7,
             has_key_aliases: version >= RULES_WITH_KEY_ALIASES,
+            retires_answered_ids: version >= 8,
             has_documents: version >= 8,
             has_split_captures: version >= 8,
             keeps_refunded_users_open: version >= 8,

@@ -4,7 +4,8 @@
 //! key or alias known? → id known? → room for the key? → purpose → remember id and key
 //! ```
 //!
-//! The key comes first, so that it answers also for an id that has left the window.
+//! The key comes first, so that it answers also for an id that has left the window. An id that
+//! outlives the key which answers it is retired, so that the same request cannot pay afterwards.
 
 mod holds;
 mod issuer_keys;
@@ -65,8 +66,9 @@ impl Ledger {
             if self.core.shape.has_moves() {
                 self.core.check_slot(item.account)?;
             }
-            if let Some(answer) = self.core.answer_by_key(key, terms, context, block.time) {
-                return answer;
+            if let Some((first, content)) = self.core.first_use(key, terms, context, block.time) {
+                self.core.retire_id_beyond(first.until, &item, block)?;
+                return first.answer_to(content);
             }
         }
         let execute = |this: &mut Self, block: &mut Block| {
@@ -94,7 +96,7 @@ impl Ledger {
             Ok(receipt)
         };
         let receipt = self.once(block, payment.id, fingerprint, || Some(item), execute);
-        // A key outlives its id. So this one was not part of the id's first submission.
+        // A key outlives the id of its first use. So this id is retired, or was used without the key.
         if receipt.replay && key.is_some() {
             return Err(OutcomeCode::IdReused.into());
         }

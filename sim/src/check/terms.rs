@@ -11,7 +11,7 @@ mod splits;
 use tributary_chain::terms::{Purpose, Terms};
 use tributary_chain::{Body, Header};
 use tributary_ledger::outcome::Subject;
-use tributary_ledger::{BlockOutcomes, Ledger};
+use tributary_ledger::{BlockOutcomes, Ledger, Parameters};
 use tributary_types::payment::Payment;
 use tributary_types::{AccountId, InstitutionId, PaymentId, Receipt, SlotRange, TimeMs};
 
@@ -56,8 +56,9 @@ impl Outcome<'_> {
 
 impl TermsChecks {
     /// `version` is that of the genesis.
-    pub fn new(version: u64) -> Self {
-        let (keys, refunds, holds, splits) = Default::default();
+    pub fn new(version: u64, parameters: &Parameters) -> Self {
+        let keys = keys::Keys::new(parameters.id_window_back_ms);
+        let (refunds, holds, splits) = Default::default();
         Self { rules: rules::Rules::new(version), keys, refunds, holds, splits }
     }
 
@@ -77,6 +78,7 @@ impl TermsChecks {
             Some(Outcome { payment: record.parse().ok()?, receipt, institution, terms })
         });
         let payments: Vec<_> = payments.collect();
+        self.keys.has_final_answers = self.rules.has_final_answers();
         self.rules
             .executed(header, body, outcomes, authority, tally)
             .map_err(Violation::at("rules", header))?;

@@ -21,6 +21,7 @@ use super::choices::Choices;
 use super::difference::expect;
 use super::engine::Engine;
 use super::holder::{Account, Merchant, Proxy};
+use super::ids::is_kept;
 use super::signers::Keys;
 use super::{Difference, Model, Rules};
 
@@ -138,7 +139,8 @@ impl Model {
         chain.compare_terms(with_pages)?;
         for (id, known) in chain.ids.iter() {
             let found = ledger.payment(id).map(|found| (found.code, found.position));
-            expect(here, format_args!("id {id}"), &Some((known.code, known.position)), &found)?;
+            let expected = is_kept(known.code).then_some((known.code, known.position));
+            expect(here, format_args!("id {id}"), &expected, &found)?;
         }
         Ok(())
     }

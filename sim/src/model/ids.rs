@@ -74,6 +74,12 @@ impl Ids {
         }
     }
 
+    /// Uses up a new id without an outcome.
+    pub(super) fn retire(&mut self, id: PaymentId, content: Content) {
+        let retired = Decided { content, code: OutcomeCode::IdReused, position: Position::NONE };
+        self.0.insert(id, retired);
+    }
+
     pub(super) fn contains(&self, id: PaymentId) -> bool {
         self.0.contains_key(&id)
     }
@@ -89,7 +95,7 @@ impl Ids {
         }
     }
 
-    /// All kept outcomes, ascending by id.
+    /// All used ids, ascending. The code of a retired one is not [kept](is_kept).
     pub fn iter(&self) -> impl Iterator<Item = (&PaymentId, &Decided)> {
         self.0.iter()
     }

@@ -51,6 +51,8 @@ pub struct Version {
     pub(super) has_sealed_pages: bool,
     /// A key can have an alias.
     pub(super) has_aliases: bool,
+    /// A key's answer is final also for an id that lasts longer than the key.
+    pub(super) retires_ids: bool,
     /// A payment can carry the fingerprint of a document.
     pub(super) has_documents: bool,
     pub(super) has_split_captures: bool,
@@ -79,6 +81,7 @@ impl Version {
             has_shape: number >= 7,
             has_sealed_pages: number >= 8,
             has_aliases: number >= 8,
+            retires_ids: number >= 8,
             has_documents: number >= 8,
             has_split_captures: number >= 8,
             closing_awaits_refunds: number >= 8,

@@ -138,7 +138,7 @@ impl Chain {
         let is_stray = self.version().has_sealed_pages && self.elsewhere(account).is_some();
         let new = terms.key.map(|key| (self.new_key(signed, key, request), key.keep_ms));
         match (self.ids.earlier_outcome(id, &content, self.block.time, &self.rules)?, &new) {
-            // The key of the id's first submission is another institution's.
+            // The id is retired, or the key of its first submission is another institution's.
             (Some(_), Some(_)) => return Err(OutcomeCode::IdReused.into()),
             (Some(known), None) => return Ok(replay(known.code, known.position)),
             (None, Some((key, keep_ms))) => self.check_new_key(key, *keep_ms)?,

@@ -27,7 +27,7 @@ use self::packed::SPAN_MS_MAX;
 use crate::collections::index::Vacancy;
 use crate::collections::index_key::IndexKey;
 use crate::genesis::Parameters;
-use crate::refusal::Refusal;
+use crate::refusal::{Refusal, is_remembered};
 use crate::view::StoredOutcome;
 
 /// Approximate number of buckets of a window. There are more if buckets would be longer than
@@ -35,6 +35,11 @@ use crate::view::StoredOutcome;
 const BUCKETS: u64 = 256;
 /// Shortest time span of a bucket.
 const BUCKET_MS_MIN: u64 = 1_000;
+
+/// The code of an id that is used up without an outcome of its own, because a key has answered it.
+/// No outcome with this code is remembered.
+pub(crate) const RETIRED: OutcomeCode = OutcomeCode::IdReused;
+const _: () = assert!(!is_remembered(RETIRED));
 
 /// Why an entry always fits the bucket of its time.
 const FITS: &str = "a bucket holds its time span, 2^26 blocks and 2^22 outcomes per block";
@@ -132,11 +137,12 @@ impl IdWindow {
         }
     }
 
-    /// The latest outcome of an id.
+    /// The latest outcome of an id. A [retired](RETIRED) one has none.
     pub(crate) fn get(&self, id: PaymentId) -> Option<StoredOutcome> {
-        self.find(id).as_ref().map(Entry::outcome)
+        self.find(id).as_ref().map(Entry::outcome).filter(|outcome| outcome.code != RETIRED)
     }
 
+    /// `None` if the id is unused.
     pub(crate) fn content_of(&self, id: PaymentId) -> Option<Fingerprint> {
         self.find(id).as_ref().map(Entry::content)
     }

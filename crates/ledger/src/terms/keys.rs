@@ -19,10 +19,11 @@ use crate::execute::payment::PaymentContext;
 use crate::ledger::Ledger;
 use crate::limits::{GROUP_ROWS_MAX, KEYS_MAX, SHORT_KEY_MS_MAX};
 use crate::refusal::{Refusal, RuleBroken};
-use crate::resharding::{ROWS_COUNTED_MAX, ShapeMessage, SlotRow};
+use crate::resharding::{Item, ROWS_COUNTED_MAX, ShapeMessage, SlotRow};
 use crate::sealed::{LogId, Read, Record, RecordKey, Search};
 use crate::shape::Group;
 use crate::state::Core;
+use crate::state::id_window::{IdLookup, RETIRED};
 
 /// Identifies a key. Keys of different institutions or payers never meet. Where a merchant or
 /// issuer pays a user, that user counts too, because it determines the chain.
@@ -142,7 +143,7 @@ impl KeptKey {
     }
 
     /// The answer to a later payment with this key.
-    fn answer_to(&self, later_content: u128) -> Result<Receipt, Refusal> {
+    pub(super) fn answer_to(&self, later_content: u128) -> Result<Receipt, Refusal> {
         if later_content != self.content {
             return Err(OutcomeCode::KeyReused.into());
         }
@@ -203,25 +204,54 @@ impl Core {
         scope.tag(self.rules.version.has_shape && !is_old)
     }
 
-    /// The answer of the key, or else of its alias. `None` if the chain keeps neither. `own` is the
-    /// entry that the payment would get.
+    /// The entry of the key, or else of its alias, with the content that the payment has under it.
+    /// `None` if the chain keeps neither. `own` is the entry that the payment would get.
     ///
     /// The chain can keep both, from before version 8 of the rules or from a caller that sends no
     /// alias. Each then answers for its own payment.
-    pub(super) fn answer_by_key(
+    pub(super) fn first_use(
         &self,
         own: &KeptKey,
         terms: &Terms,
         context: &PaymentContext<'_>,
         time: TimeMs,
-    ) -> Option<Result<Receipt, Refusal>> {
+    ) -> Option<(KeptKey, u128)> {
         if let Some(first) = self.find_key(own.tag, own.institution, time) {
-            return Some(first.answer_to(own.content));
+            return Some((first, own.content));
         }
         let alias = terms.key?.alias?;
         let first =
             self.find_key(self.tag_of(&KeyScope::of(context, alias)), own.institution, time)?;
-        Some(first.answer_to(terms.content_under(Some(alias), context.record).short()))
+        Some((first, terms.content_under(Some(alias), context.record).short()))
+    }
+
+    /// Uses up the id of a payment that a key answers, if the id is still valid when the key ends at
+    /// `until`. A validator could otherwise keep the signed batch, and let it pay then.
+    ///
+    /// A chain that gets the slot later asks this one about the id, as about every id of the window.
+    ///
+    /// # Errors
+    /// `from_future`. The window cannot keep such an id, so the key's answer would not be final.
+    #[inline(never)]
+    pub(super) fn retire_id_beyond(
+        &mut self,
+        until: TimeMs,
+        item: &Item,
+        block: &Block,
+    ) -> Result<(), Refusal> {
+        let valid_through = item.id.time().plus_ms(self.rules.parameters.id_window_back_ms);
+        if !self.rules.version.retires_answered_ids || valid_through < until {
+            return Ok(());
+        }
+        match self.window.look_up(item.id, item.content, block.time) {
+            Ok(IdLookup::New(vacancy)) => {
+                self.window.insert(item.id, item.content, RETIRED, block.position(), vacancy);
+                Ok(())
+            }
+            Err(refusal) if refusal.code == OutcomeCode::FromFuture => Err(refusal),
+            // The id is used up or has expired.
+            Ok(IdLookup::Replay(_)) | Err(_) => Ok(()),
+        }
     }
 
     /// The entry for a payment's key, if the payment commits. It outlives the payment's id.

@@ -96,7 +96,7 @@ pub(super) fn legs_of(
             OutcomeCode::KindMismatch
         } else if legs[..place].iter().any(|earlier| earlier.credit == leg.credit) {
             OutcomeCode::SameAccount
-        } else if core.window.get(leg.id).is_some() {
+        } else if core.window.content_of(leg.id).is_some() {
             OutcomeCode::IdReused
         } else {
             continue;

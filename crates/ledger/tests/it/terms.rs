@@ -7,6 +7,7 @@ mod documents;
 mod holds;
 mod keys;
 mod refunds;
+mod retired;
 mod sealed;
 mod splits;
 mod upgrade;

@@ -1,7 +1,8 @@
 //! A key executes once in the time that its caller stated. The same content gets the first outcome,
 //! and other content is refused. That holds also for a payment that has the key as its alias.
+//! From version 8 of the rules on, a payment that a key has answered never executes afterwards.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_routing::routing_account;
 use tributary_types::{
@@ -12,11 +13,17 @@ use super::Outcome;
 use crate::model::ids::is_kept;
 use crate::tally::Tally;
 
+/// Institution, payer, the account that determines the chain, and key.
+type Scope = (Option<InstitutionId>, AccountId, AccountId, u128);
+
 #[derive(Debug, Default)]
 pub struct Keys {
-    /// By institution, payer, the account that determines the chain, and key. There are several
-    /// if a move leaves open which one the chain has.
-    uses: BTreeMap<(Option<InstitutionId>, AccountId, AccountId, u128), Vec<FirstUse>>,
+    window_back_ms: u64,
+    pub(super) has_final_answers: bool,
+    /// A key has several if a move leaves open which one the chain has.
+    uses: BTreeMap<Scope, Vec<FirstUse>>,
+    /// The payments that have got a final answer from a key.
+    answered: BTreeSet<(Scope, PaymentId)>,
     /// Final outcomes of payments that were pending, by id and payer.
     late: BTreeMap<(PaymentId, AccountId), OutcomeCode>,
 }
@@ -30,6 +37,10 @@ struct FirstUse {
 }
 
 impl Keys {
+    pub(super) fn new(window_back_ms: u64) -> Self {
+        Self { window_back_ms, ..Self::default() }
+    }
+
     pub(super) fn executed(
         &mut self,
         time: TimeMs,
@@ -45,6 +56,7 @@ impl Keys {
     }
 
     pub fn hand_over(&mut self, slots: SlotRange, time: TimeMs, to: &mut Self, tally: &mut Tally) {
+        to.answered.extend(self.answered.extract_if(.., |(scope, _)| slots.has_user(scope.2)));
         for (scope, mut uses) in self.uses.extract_if(.., |scope, _| slots.has_user(scope.2)) {
             for first in &uses {
                 let late = (first.id, scope.1);
@@ -83,6 +95,16 @@ impl Keys {
             uses.extend(of_hash.map(|first| (*first, hash, first.content == content)));
         }
         let wrong = || format!("{id} gets {receipt:?}; the key's first use is one of {uses:?}");
+        let was_answered = self.answered.contains(&(scope(key.hash), id));
+        if self.has_final_answers && (receipt.replay || code == OutcomeCode::KeyReused) {
+            self.answered.insert((scope(key.hash), id));
+        }
+        // No answer could be final for an id that is too early for the window and outlives the key.
+        let is_too_early = |first: &FirstUse| {
+            self.has_final_answers
+                && code == OutcomeCode::FromFuture
+                && first.until <= id.time().plus_ms(self.window_back_ms)
+        };
         if receipt.replay {
             let ended_so = |first: &FirstUse| {
                 code == first.code || self.late.get(&(first.id, payment.debit)) == Some(&code)
@@ -97,6 +119,7 @@ impl Keys {
             uses.iter().find(|(.., is_same)| !is_same).ok_or_else(wrong)?;
             tally.count("key: refused, other content");
         } else if uses.iter().any(|(first, ..)| time < first.until)
+            && !uses.iter().any(|(first, ..)| is_too_early(first))
             // The receiver of a slot answers `moved` while the keys are on their way.
             && !matches!(code, OutcomeCode::UnknownKey | OutcomeCode::Moved)
         {
@@ -107,6 +130,10 @@ impl Keys {
                 return Err(format!("{id} gets {receipt:?} on a chain without its slot"));
             }
             tally.count("key: not kept without the slot");
+        } else if was_answered && is_kept(code) {
+            return Err(format!("{id} gets {receipt:?}, although a key has answered it before"));
+        } else if was_answered && code == OutcomeCode::IdReused {
+            tally.count("key: an answered id comes again after expiry");
         } else if is_kept(code) {
             tally.count(if uses.is_empty() { "key: kept" } else { "key: kept again after expiry" });
             let (content, until) = (terms.content(&record), time.plus_ms(key.keep_ms));

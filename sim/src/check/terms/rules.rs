@@ -15,6 +15,7 @@ use crate::tally::Tally;
 const FIRST_WITH_TERMS: u64 = 6;
 const FIRST_WITH_ALIASES: u64 = 8;
 const FIRST_WITH_DOCUMENTS: u64 = 8;
+const FIRST_WITH_FINAL_ANSWERS: u64 = 8;
 
 #[derive(Debug)]
 pub struct Rules {
@@ -25,6 +26,11 @@ pub struct Rules {
 impl Rules {
     pub const fn new(version: u64) -> Self {
         Self { version, since: BlockHeight::new(0) }
+    }
+
+    /// Whether the answers of keys in the next block are final for their ids.
+    pub const fn has_final_answers(&self) -> bool {
+        self.version >= FIRST_WITH_FINAL_ANSWERS
     }
 
     pub fn executed(

@@ -10,7 +10,7 @@ use super::{Request, TermsState, check_period};
 use crate::model::chain::{Chain, Refused, SignedPayment, replay};
 use crate::model::choices::KeyRow;
 use crate::model::difference::Difference;
-use crate::model::ids::is_kept;
+use crate::model::ids::{Content, is_kept};
 
 /// A key that lasts longer than this after the time of its id is a reference.
 const SHORT_KEY_MS_MAX: u64 = 25 * 3_600_000;
@@ -111,6 +111,19 @@ impl Chain {
     ) -> Option<Receipt> {
         let kept = |hash| self.terms.key_of(Scope::of(signed, hash), self.block.time);
         let first = kept(key.hash).or_else(|| kept(key.alias?))?;
+        let id = signed.payment.id;
+        if self.version().retires_ids
+            && first.until <= id.time().plus_ms(self.rules.id_window_back_ms)
+        {
+            let content = Content::WithTerms(Box::new(request.clone()));
+            match self.ids.earlier_outcome(id, &content, self.block.time, &self.rules) {
+                Ok(None) => self.ids.retire(id, content),
+                Err(early) if early.code == OutcomeCode::FromFuture => {
+                    return Some(early.receipt());
+                }
+                _ => {}
+            }
+        }
         if first.is_sealed {
             self.block.seen.push(match first.position {
                 Position::NONE => "sealed: a key answers after a move",

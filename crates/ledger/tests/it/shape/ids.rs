@@ -96,6 +96,27 @@ fn keys_move_with_their_user_also_those_of_an_issuer() {
 }
 
 #[test]
+fn a_repetition_that_a_key_has_answered_pays_on_no_later_owner_of_the_slot() {
+    // The key ends after the id, but only by the giver's clock. Or it ends first.
+    for (repeated_after_ms, expected) in [(0, Expired), (600_000, IdReused)] {
+        let (mut world, ann, shop) = scene();
+        world.upgrade(ONE, 8);
+        let key = Some(Terms::new(Some(CallerKey::new("k", 700_000)), Purpose::Plain));
+        let first = world.payment(PaymentKind::Payment, ann, shop, 5);
+        world.send(ONE, &first, &key);
+        world.advance(repeated_after_ms);
+        let again = Payment { id: world.id(), ..first };
+        assert!(world.send(ONE, &again, &key).replay);
+        world.ahead_ms.insert(ONE, 700_000 - repeated_after_ms);
+        for owner in [TWO, THREE] {
+            world.move_slots(slots(0, 0, owner));
+            assert_eq!(world.follow(owner, &again, &key), (owner, expected, false));
+            assert_eq!(world.balance(owner, ann), "995");
+        }
+    }
+}
+
+#[test]
 fn an_issuers_key_of_version_6_holds_wherever_its_user_is() {
     let mut world = World::new(3);
     let ann = world.open("ann", ONE, 0);

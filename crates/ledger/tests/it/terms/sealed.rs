@@ -53,6 +53,23 @@ impl Scene {
 }
 
 #[test]
+fn a_batch_that_sealed_keys_have_answered_pays_nothing_after_their_end() {
+    let mut scene = Scene::with_small_pages();
+    scene.upgrade_to(8);
+    scene.pay_keys("k", 50, HOUR_MS);
+    scene.pass(HOUR_MS - 1);
+    assert!(scene.sealed(LogId::Keys) > 0);
+    let again = |number| (scene.payment(1), kept_for(&format!("k{number}"), HOUR_MS));
+    let items: Vec<_> = (0..50).map(again).collect();
+    let batch = scene.batch(BANK, &items);
+    for expected in [(Committed, true), (IdReused, false)] {
+        let receipts = scene.world.block(ONE, vec![batch.clone()], Vec::new()).outcomes.receipts;
+        assert!(receipts.iter().map(|it| (it.code, it.replay)).eq([expected; 50]));
+        scene.pass(1);
+    }
+}
+
+#[test]
 fn keys_from_before_and_after_the_switch_replay_from_disk_until_they_end() {
     let mut scene = Scene::with_small_pages();
     let old = scene.pay_keys("old", 50, DAY_MS);
