@@ -84,6 +84,7 @@ async fn stay_up(client: Client, root: &Path, signal: impl Future<Output = ()>) 
 
 /// Fills the pages, prints their addresses, and keeps the shops selling.
 async fn trade(client: &Client, root: &Path, keys: &ApiKeys, url: &str) -> Result<Infallible> {
+    print_line!("Opening three shops, and making their first orders.")?;
     let (_, key) = keys.create("demo", Rights::Scopes(Scope::ALL.into()))?;
     let (shops, shop) = (Shops::open(client, Requests::new(url, &key)).await?, shops::NAMES[0]);
     let merchant = client.resolve_merchant(&shop.parse()?).await?;

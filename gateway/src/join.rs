@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tributary_client::{
-    ChainId, Client, ItemError, ItemResult, OnNoHeadroom, OutcomeCode, Request,
+    ChainId, Client, ItemError, ItemFailure, OnNoHeadroom, OutcomeCode, Request, ResultWithCause,
 };
 
 use crate::limits::{JOIN_TIME_EACH, JOIN_TIME_MAX};
@@ -21,7 +21,7 @@ pub struct Joiner(Arc<Mutex<Groups>>);
 
 /// By chain, and by how long their callers wait.
 type Groups = HashMap<(ChainId, Duration), Group>;
-type Group = (Vec<Request>, Vec<oneshot::Sender<ItemResult>>);
+type Group = (Vec<Request>, Vec<oneshot::Sender<ResultWithCause>>);
 
 impl Joiner {
     /// A task of its own submits the group, because any of the requests can be dropped.
@@ -30,7 +30,7 @@ impl Joiner {
         client: &Client,
         item: Request,
         under_way: usize,
-    ) -> impl Future<Output = ItemResult> + use<> {
+    ) -> impl Future<Output = ResultWithCause> + use<> {
         let chain = client.chain_for(item.payment());
         let (key, (sender, result)) = ((chain, client.deadline()), oneshot::channel());
         let mut groups = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -48,7 +48,7 @@ impl Joiner {
         async {
             result.await.unwrap_or_else(|_| {
                 let last = "the gateway stops".to_owned();
-                Err(ItemError::Unanswered { attempts: 1, last, may_have_executed: true })
+                Err(ItemError::Unanswered { attempts: 1, last, may_have_executed: true }.into())
             })
         }
     }
@@ -57,13 +57,11 @@ impl Joiner {
 /// Payments that lack headroom are repeated apart, so that the others do not wait for them.
 async fn submit_group(client: &Client, (items, senders): Group) {
     let began = Instant::now();
-    let results = client.on_no_headroom(OnNoHeadroom::Return).submit(&items).await;
+    let results = client.on_no_headroom(OnNoHeadroom::Return).submit_with_causes(&items).await;
     let (mut again, mut waiting) = (Vec::new(), Vec::new());
     for ((item, sender), result) in items.into_iter().zip(senders).zip(results) {
-        if result
-            .as_ref()
-            .map_or_else(ItemError::lacks_headroom, |it| it.receipt.code == OutcomeCode::NoHeadroom)
-        {
+        let code = result.as_ref().map_or_else(ItemFailure::code, |it| Some(it.receipt.code));
+        if code == Some(OutcomeCode::NoHeadroom) {
             again.push(item);
             waiting.push((sender, result.err()));
         } else {
@@ -75,7 +73,9 @@ async fn submit_group(client: &Client, (items, senders): Group) {
         return;
     }
     let client = client.with_deadline(client.deadline().saturating_sub(began.elapsed()));
-    for ((sender, doubt), result) in waiting.into_iter().zip(client.submit(&again).await) {
+    for ((sender, doubt), result) in
+        waiting.into_iter().zip(client.submit_with_causes(&again).await)
+    {
         // If the first attempt may still execute, no error of the second one says otherwise.
         _ = sender.send(result.map_err(|error| doubt.unwrap_or(error)));
     }

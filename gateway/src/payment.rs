@@ -101,6 +101,10 @@ pub struct Payment {
     /// In the reply to a submission: an earlier one made the payment, and this one paid nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replayed: Option<bool>,
+    /// When one is read by its id: `true` if another institution has sent it. It then says nothing about
+    /// a payment that you have sent under this id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub is_foreign: Option<bool>,
     /// When reading: the time of its block.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(format = DateTime)]
@@ -191,6 +195,7 @@ impl Payment {
             payee_details: None,
             amount_refunded: None,
             replayed: None,
+            is_foreign: None,
             time: None,
             refund_of: None,
             capture_of: None,

@@ -150,7 +150,7 @@ pub fn unsigned() -> Problem {
 }
 
 /// The chain has refused for a cause that can pass, and one of its validators could execute the request then.
-pub fn not_final(cause: &str) -> Problem {
+pub fn not_final(cause: &dyn Display) -> Problem {
     Code::Unavailable
         .because(format!("it is not accepted for now, but may still execute ({cause})"))
         .and("repeat it, with the same id or key")
@@ -174,9 +174,10 @@ impl From<OperationError> for Problem {
         match error {
             OperationError::Refused { code, reason } => Self::new(code, reason),
             OperationError::NoOutcome(error) if error.is_unsigned() => unsigned(),
-            OperationError::NoOutcome(ref error) if let Some(cause) = error.passing_cause() => {
-                not_final(cause)
+            OperationError::NotFinal { code: Some(code), reason } => {
+                not_final(&format!("{code}: {reason}"))
             }
+            OperationError::NotFinal { code: None, reason } => not_final(&reason),
             OperationError::NoOutcome(error @ (Malformed { .. } | Refused(_))) => {
                 Code::ClusterRefused.because(error)
             }

@@ -9,8 +9,8 @@ use std::sync::PoisonError;
 use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
 use tributary_client::{
-    AssetCode, DocumentFingerprint, ItemResult, Outcome, PaymentId, Purpose, Request, Submittable,
-    Terms,
+    AssetCode, DocumentFingerprint, Outcome, PaymentId, Purpose, Request, ResultWithCause,
+    Submittable, Terms,
 };
 use tributary_reports::texts::SentTexts;
 use tributary_types::Signature;
@@ -125,7 +125,7 @@ impl Submission {
             let joiner = if self.request.has_terms() { &api.keyed } else { &api.plain };
             joiner.submit(&client, self.request.clone(), running.count).await
         } else {
-            Box::pin(client.submit(from_ref(&self))).await.remove(0)
+            Box::pin(client.submit_with_causes(from_ref(&self))).await.remove(0)
         };
         match self.simply_paid(&result) {
             Some(outcome) => Ok(self.shown(self.payment().id, outcome)),
@@ -136,7 +136,7 @@ impl Submission {
     async fn finish(
         &self,
         caller: &Caller,
-        result: ItemResult,
+        result: ResultWithCause,
         deadline: Instant,
     ) -> Result<Payment, Problem> {
         let mut end = self.conclude(0, caller, result, deadline).await;
@@ -155,7 +155,9 @@ impl Submission {
         }
         let (client, deadline) = (caller.client(), caller.deadline());
         let mut open = Vec::new();
-        for (index, (submission, result)) in all.iter().zip(client.submit(all).await).enumerate() {
+        for (index, (submission, result)) in
+            all.iter().zip(client.submit_with_causes(all).await).enumerate()
+        {
             if submission.simply_paid(&result).is_none() {
                 open.push(submission.conclude(index, caller, result, deadline));
             }
@@ -168,7 +170,7 @@ impl Submission {
     }
 
     /// The usual result, which needs no further read or write.
-    fn simply_paid<'a>(&self, result: &'a ItemResult) -> Option<&'a Outcome> {
+    fn simply_paid<'a>(&self, result: &'a ResultWithCause) -> Option<&'a Outcome> {
         let is_simple = matches!(self.purpose(), Purpose::Plain) && self.attachment().is_none();
         paid_now(result).filter(|_| is_simple)
     }
@@ -180,7 +182,7 @@ impl Submittable for Submission {
     }
 }
 
-fn paid_now(result: &ItemResult) -> Option<&Outcome> {
+fn paid_now(result: &ResultWithCause) -> Option<&Outcome> {
     result.as_ref().ok().filter(|it| it.receipt.code.is_committed() && !it.receipt.replay)
 }
 

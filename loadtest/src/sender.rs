@@ -7,7 +7,8 @@ use anyhow::Result;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tributary_client::{
-    Batch, Client, ItemError, ItemResult, OnNoHeadroom, OutcomeCode, PaymentDraft, SigningKey,
+    Batch, Client, ItemFailure, ItemResult, OnNoHeadroom, OutcomeCode, PaymentDraft,
+    ResultWithCause, SigningKey,
 };
 
 use crate::mixed::{Item, MixedLoad, Part};
@@ -74,22 +75,23 @@ impl Sender {
     async fn submit(&self, drafts: &[PaymentDraft], batches: &[Batch]) -> Vec<ItemResult> {
         let client = &self.client;
         let mut results = match batches {
-            [batch] => client.on_no_headroom(OnNoHeadroom::Return).submit_batch(batch).await,
+            [batch] => {
+                client.on_no_headroom(OnNoHeadroom::Return).submit_batch_with_causes(batch).await
+            }
             _ => return client.submit(drafts).await,
         };
-        let is_open = |it: &ItemResult| {
-            it.as_ref().map_or_else(ItemError::lacks_headroom, |it| {
-                matches!(it.receipt.code, OutcomeCode::Moved | OutcomeCode::NoHeadroom)
-            })
+        let is_open = |it: &ResultWithCause| {
+            let code = it.as_ref().map_or_else(ItemFailure::code, |it| Some(it.receipt.code));
+            matches!(code, Some(OutcomeCode::Moved | OutcomeCode::NoHeadroom))
         };
         let open = results.iter_mut().zip(drafts).filter(|(result, _)| is_open(result));
         let (places, again): (Vec<_>, Vec<PaymentDraft>) = open.unzip();
         if !again.is_empty() {
-            for (place, result) in places.into_iter().zip(client.submit(&again).await) {
+            for (place, result) in places.into_iter().zip(client.submit_with_causes(&again).await) {
                 *place = result;
             }
         }
-        results
+        results.into_iter().map(|result| result.map_err(|it| it.error)).collect()
     }
 
     /// Signs and sends a request that has no scheduled time.

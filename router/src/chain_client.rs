@@ -202,7 +202,8 @@ impl ChainClient {
                     return Err(self.read_error(&NodeError::Unavailable(reason)));
                 }
                 ChainTrust::Proofs(committee) => {
-                    let read = ConfirmedRead::new(*self.cluster(), self.id, query);
+                    let read = ConfirmedRead::new(*self.cluster(), self.id, query)
+                        .requiring(self.required_signers());
                     let read = read.for_client(chains.unwrap_or(0), merchant);
                     return self.read_confirmed(read, committee, deadline).await;
                 }

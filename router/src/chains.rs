@@ -33,7 +33,7 @@ impl ChainStarter {
     /// Starts the chains that are new, and updates the replicas and addresses of the rest.
     pub(crate) fn apply(&mut self, topology: &Topology) {
         if let Err(error) = self.proofs.check_names(topology) {
-            tracing::warn!("{error}, so receipts no longer wait for it");
+            tracing::warn!("{error}, so replies no longer wait for it");
         }
         for id in topology.chains() {
             let mut required = topology.nodes_of(id);

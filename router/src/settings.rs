@@ -78,9 +78,9 @@ pub struct ProofSettings {
     /// 0.3 or later.
     #[serde(default)]
     pub on_raft: bool,
-    /// Names of nodes in the topology. A receipt counts only once each of them that is a validator of
-    /// its chain has signed or confirmed the block. While one is down, the payments of its chains
-    /// end as unknown. This includes `on_raft` for all chains.
+    /// Names of nodes in the topology. A receipt or the answer to a read counts only once each of them
+    /// that is a validator of its chain has signed or confirmed it. While one is down, the payments of
+    /// its chains end as unknown, and their reads fail. This includes `on_raft` for all chains.
     #[serde(default)]
     pub required_signers: Vec<String>,
 }

@@ -66,7 +66,7 @@ pub async fn with_consent<F: Future<Output = Result<(), OperationError>>>(
 }
 
 pub const fn is_unauthorized(error: &OperationError) -> bool {
-    matches!(error, OperationError::Refused { code: OutcomeCode::Unauthorized, .. })
+    matches!(error.code(), Some(OutcomeCode::Unauthorized))
 }
 
 /// Passes a resolution of actions of one class with this directory's governing key. False if there

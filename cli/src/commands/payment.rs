@@ -8,7 +8,7 @@ use anyhow::{Context, Result, anyhow};
 use clap::Args;
 use serde_json::json;
 use tributary_client::{
-    Access, AssetId, ChainId, Client, Detail, DocumentFingerprint, HoldReport, Money, OutcomeCode,
+    AssetId, ChainId, Client, Detail, DocumentFingerprint, HoldReport, Money, OutcomeCode,
     OutcomeProof, Payment, PaymentDocumentProof, PaymentId, PaymentKind, PaymentReport, Verdict,
 };
 
@@ -134,10 +134,7 @@ async fn ask(root: &Path, arguments: &PaymentArguments, format: Format) -> Resul
             state.as_str()
         ));
     }
-    let is_foreign = report.payment.is_some_and(|it| {
-        it.debit.institution() != client.institution() && client.access() != Access::Auditor
-    });
-    if is_foreign || !report.others.is_empty() {
+    if report.is_foreign || !report.others.is_empty() {
         tell("This may not be your payment: compare payer and amount, or repeat your `pay`.");
     }
     if let Verdict::NotSeen { until, .. } = report.verdict {

@@ -7,14 +7,15 @@ use anyhow::{Result, anyhow, ensure};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use tributary_client::{
-    AdminAction, AskError, Client, RULES_MAX, RulesChanged, RulesError, TermLimits, UnreadyReplica,
+    AdminAction, AskError, Client, OperationError, RULES_MAX, RulesChanged, RulesError, TermLimits,
+    UnreadyReplica,
 };
 use tributary_service::Topology;
 use tributary_types::millis;
 
 use crate::charter::consent::{is_unauthorized, pass_alone};
 use crate::cluster::layout::Layout;
-use crate::exit::tell;
+use crate::exit::{OutcomeUnknown, tell};
 use crate::output::{Extended, Format, Rows, cells, print};
 use crate::times::{parse_key_period, parse_period, period_text};
 
@@ -145,6 +146,9 @@ pub fn explain(error: RulesError, root: &Path) -> anyhow::Error {
         }
         RulesError::Ask(error @ AskError::Refused(_)) => anyhow!(error).context(TOO_OLD),
         RulesError::Ask(error) => error.into(),
+        RulesError::Operation(_, OperationError::NotFinal { .. }) => {
+            OutcomeUnknown(error.to_string()).into()
+        }
         error => anyhow!(error).context("`rules show` tells which chains have changed"),
     }
 }

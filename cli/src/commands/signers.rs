@@ -6,8 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use clap::{Args, Subcommand};
 use tributary_client::{
-    AccountSigners, Client, KeyReset, OperationError, OutcomeCode, PublicKey, Signers,
-    SignersChange, SignersOrder,
+    AccountSigners, Client, KeyReset, OutcomeCode, PublicKey, Signers, SignersChange, SignersOrder,
 };
 use tributary_types::millis;
 
@@ -156,17 +155,16 @@ fn next_step_of_reset(old: &AccountSigners, request: KeyReset) -> Result<Signers
 }
 
 async fn submit(client: &Client, order: SignersOrder) -> Result<()> {
-    match (order.change.clone(), client.admin().change_signers(order).await) {
-        (
-            SignersChange::CompleteReset(from),
-            Err(OperationError::Refused { code: OutcomeCode::Unauthorized, .. }),
-        ) => bail!(
+    let change = order.change.clone();
+    let explain = |code| match (change, code) {
+        (SignersChange::CompleteReset(from), OutcomeCode::Unauthorized) => Some(format!(
             "only its institution completes the reset, and not before {}. After a restore from a backup, \
              stop it and request it again",
             iso(from)
-        ),
-        (_, result) => definite(result),
-    }
+        )),
+        _ => None,
+    };
+    definite(client.admin().change_signers(order).await.map_err(|it| it.explained(explain)))
 }
 
 fn show(found: Option<&AccountSigners>, format: Format) -> Result<()> {

@@ -62,12 +62,16 @@ impl Shops {
             api.post(&format!("merchants/{name}/float"), float).await?;
         }
         api.post(&format!("merchants/{}", NAMES[0]), json!({"sees_customers": true})).await?;
-        for number in 1..=CUSTOMERS {
-            let id = api.create("customers", customer(number)).await?;
-            let money =
-                json!({"kind": "issue", "payee": id, "amount": OPENING_PENCE, "currency": "GBP"});
-            api.post("payments", money).await?;
-        }
+        let open = async |first| {
+            for number in (first..=CUSTOMERS).step_by(4) {
+                let id = api.create("customers", customer(number)).await?;
+                let money = json!({"kind": "issue", "payee": id, "amount": OPENING_PENCE, "currency": "GBP"});
+                api.post("payments", money).await?;
+            }
+            anyhow::Ok(())
+        };
+        // Under BFT each opening waits for several blocks, so some run side by side.
+        tokio::try_join!(open(1), open(2), open(3), open(4))?;
         client.admin().wait_until_announced().await?;
         let buyers = (IDLE_CUSTOMERS + 1..=CUSTOMERS).collect();
         let mut shops =

@@ -122,6 +122,38 @@ pub enum OperationError {
     /// The HF chain executed it, but not every user chain had learnt of it at the deadline.
     #[error("executed, but not in force on every chain yet: {0}")]
     NotAnnounced(ChannelWaitError),
+    /// The chain has not accepted it, but a dishonest validator can execute it if the cause passes
+    /// while its id is valid. Only a router that demands proofs of the chain reports this.
+    #[error("not accepted for now ({}): {reason}; it may still execute", code.map_or("whole batch", OutcomeCode::as_str))]
+    NotFinal {
+        /// Why, for programs. `None` if the validators have not admitted its batch.
+        code: Option<OutcomeCode>,
+        /// Why, for people.
+        reason: String,
+    },
+}
+
+impl OperationError {
+    /// The code of the chain's refusal, whether that is final or not.
+    #[must_use]
+    pub const fn code(&self) -> Option<OutcomeCode> {
+        match self {
+            Self::Refused { code, .. } => Some(*code),
+            Self::NotFinal { code, .. } => *code,
+            Self::NoOutcome(_) | Self::NotAnnounced(_) => None,
+        }
+    }
+
+    /// Replaces the reason of a refusal, if `explain` has a better one for its code.
+    #[must_use]
+    pub fn explained(mut self, explain: impl FnOnce(OutcomeCode) -> Option<String>) -> Self {
+        if let Some(better) = self.code().and_then(explain)
+            && let Self::Refused { reason, .. } | Self::NotFinal { reason, .. } = &mut self
+        {
+            *reason = better;
+        }
+        self
+    }
 }
 
 /// A payment did not become final.

@@ -163,7 +163,7 @@ pub use admin::chains::ChainOverview;
 pub use admin::clock::ClockOffset;
 pub use admin::engines::ChainEngine;
 #[doc(hidden)]
-pub use admin::engines::highest_witnessed;
+pub use admin::engines::{commonest, highest_witnessed};
 pub use admin::evidence::{ChainEvidence, Offence};
 pub use admin::opening::NewUser;
 pub use admin::operations::{operation, status_change};
@@ -211,7 +211,9 @@ pub use read::searched_blocks::SearchedBlocks;
 pub use read::totals::{MerchantFunds, MerchantTotals, MovementSums, Unsettled};
 pub use records::RecordPage;
 pub use tributary_decisions::sdk::headroom::{HEADROOM_WAIT, OnNoHeadroom};
-pub use tributary_decisions::sdk::undecided::{ItemError, ItemResult};
+pub use tributary_decisions::sdk::undecided::{
+    ItemError, ItemFailure, ItemResult, ResultWithCause,
+};
 pub use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, Verdict};
 
 /// The charter of a consortium.
@@ -297,5 +299,6 @@ pub use tributary_wire::history::{HistoryTotals, MovementKind};
 pub use tributary_wire::query::{
     EngineStatus, HistoryEntry, MerchantProfile, PaymentFound, ReplicaStatus,
 };
+pub use tributary_wire::receipts::NotFinal;
 pub use tributary_wire::router::{Outcome, SentBatch};
 pub use tributary_wire::witness::EngineStage;

@@ -178,11 +178,7 @@ impl Client {
         action: Action,
         explain: impl Fn(OutcomeCode) -> Option<String>,
     ) -> Result<(), OperationError> {
-        match self.admin().commit_operation(operation(action)).await {
-            Err(OperationError::Refused { code, reason }) => {
-                Err(OperationError::Refused { code, reason: explain(code).unwrap_or(reason) })
-            }
-            result => result.map(drop),
-        }
+        let result = self.admin().commit_operation(operation(action)).await;
+        result.map(drop).map_err(|error| error.explained(explain))
     }
 }

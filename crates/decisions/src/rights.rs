@@ -11,9 +11,20 @@ use tributary_chain::resolution::AdminAction;
 use tributary_ledger::clearing::Viewer;
 use tributary_ledger::proof::OutcomeSubject;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, Amount, Detail, InstitutionId, Receipt};
+use tributary_types::{
+    AccountClass, AccountId, Amount, Detail, InstitutionId, OutcomeCode, Receipt,
+};
 use tributary_wire::query::{AnswerValue, HistoryEntry, PaymentFound, Query, Readers};
 use tributary_wire::router::RouterRequest;
+
+use crate::sdk::verdict::is_refused_unchecked;
+
+/// Whether an institution can get this refusal, which a chain remembers, for any payer that it names.
+#[must_use]
+pub const fn needs_no_right(code: OutcomeCode) -> bool {
+    is_refused_unchecked(code)
+        || matches!(code, OutcomeCode::UnknownAsset | OutcomeCode::AmountOverflow)
+}
 
 /// For whom a query is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -203,9 +214,23 @@ impl Reader {
         is_readable.then_some(value)
     }
 
+    /// Whether this is a refusal that a stranger has caused with no right over the payer. The reader
+    /// could take it for the outcome of a payment of its own.
+    #[must_use]
+    pub fn ignores(self, payment: &Payment, code: OutcomeCode, submitter: InstitutionId) -> bool {
+        let is_own = match self {
+            Self::Merchant(own) => own.institution() == submitter,
+            _ => self.covers_institution(Some(submitter)),
+        };
+        needs_no_right(code) && !is_own && submitter != payment.debit.institution()
+    }
+
     /// Returns whether this reader may see the outcome at all.
     fn narrow_found(self, found: &mut PaymentFound, submitter: Option<InstitutionId>) -> bool {
         let Some(payment) = &found.payment else { return self.covers_institution(submitter) };
+        if submitter.is_some_and(|it| self.ignores(payment, found.receipt.code, it)) {
+            return false;
+        }
         if self.would_learn_balance(payment, &found.receipt) {
             found.receipt = Receipt::repeating(found.receipt.code, found.position);
         }
@@ -264,7 +289,7 @@ impl fmt::Display for Reader {
 #[cfg(test)]
 mod tests {
     use tributary_ledger::{Hold, KeyScope, RefundedPayment};
-    use tributary_types::{AssetId, PaymentId, Slot, TimeMs};
+    use tributary_types::{AssetId, PaymentId, PaymentKind, Position, Reference, Slot, TimeMs};
 
     use super::*;
 
@@ -315,6 +340,31 @@ mod tests {
         let refunded = RefundedPayment { id, payer, merchant, refunded: amount, paid: time };
         for value in [AnswerValue::Hold(Some(hold)), AnswerValue::Refunded(Some(refunded))] {
             assert_eq!(allowed(|reader| reader.narrow(value.clone(), None).is_some()), "y-y--y");
+        }
+    }
+
+    #[test]
+    fn a_refusal_that_a_stranger_has_caused_is_not_shown_to_the_parties_that_it_names() {
+        let (debit, credit) =
+            (account(AccountClass::User, "ann"), account(AccountClass::Hf, "shop"));
+        let (time, amount, asset) = (TimeMs::new(1), Amount::new(5), AssetId::new(1));
+        let (id, kind, reference) =
+            (PaymentId::new(time, [1; 10]), PaymentKind::Payment, Reference::default());
+        let payment = Some(Payment { id, kind, debit, credit, amount, asset, reference });
+        for (code, submitter, expected) in [
+            (OutcomeCode::KindMismatch, debit.institution(), "y-y--y"),
+            (OutcomeCode::KindMismatch, InstitutionId::MAX, "-y---y"),
+            (OutcomeCode::UnknownAsset, InstitutionId::MAX, "-y---y"),
+            (OutcomeCode::DebitAccountFrozen, InstitutionId::MAX, "yyy--y"),
+        ] {
+            let (receipt, position) = (Receipt::refused(code, Amount::ZERO), Position::NONE);
+            let value =
+                AnswerValue::Payment(Some(PaymentFound { payment, receipt, position, time }));
+            assert_eq!(
+                allowed(|it| it.narrow(value.clone(), Some(submitter)).is_some()),
+                expected,
+                "{code}"
+            );
         }
     }
 }

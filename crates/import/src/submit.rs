@@ -174,14 +174,10 @@ impl<'a> Submitter<'a> {
         let (id, reference) = (item.payment.id, &item.reference);
         let outcome = match result {
             Ok(outcome) => outcome,
-            Err(ref error) if let Some(cause) = error.passing_cause() => {
-                self.stop(|| anyhow!("the import stops at {reference:?} ({cause}); repeat it once that has passed"));
-                return Ok(true);
-            }
             Err(ItemError::Unanswered { last, .. }) => {
                 self.stop(|| {
                     anyhow!(
-                        "{reference:?} has no answer ({last}); repeat the import to complete it"
+                        "{reference:?} has no final answer ({last}); repeat the import to complete it"
                     )
                 });
                 return Ok(true);

@@ -35,6 +35,7 @@ pub fn definite<T>(result: Result<T, OperationError>) -> Result<T> {
         Err(OperationError::NoOutcome(ItemError::Unanswered { last, .. })) => {
             bail!(OutcomeUnknown(format!("the outcome is unknown ({last}); repeat the command")))
         }
+        Err(error @ OperationError::NotFinal { .. }) => bail!(OutcomeUnknown(error.to_string())),
         Err(error @ OperationError::NotAnnounced(_)) => {
             bail!(OutcomeUnknown(format!("{error}; repeat the command to wait for that")))
         }

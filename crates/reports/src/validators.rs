@@ -2,7 +2,8 @@
 
 use anyhow::{Result, bail, ensure};
 use tributary_chain::engine::BFT_VALIDATORS_MIN;
-use tributary_client::{ChainEngine, EngineKind, EngineStage, Validators};
+use tributary_client::{ChainEngine, Client, EngineKind, EngineStage, Validators};
+use tributary_ledger::rules_version::RULES_WITH_BFT;
 
 /// Says in words what the chain would refuse with a code.
 pub fn check_plan(
@@ -35,6 +36,20 @@ pub fn check_plan(
     Ok(())
 }
 
+/// Checks the switch of a Raft chain that has this version of the rules, and says what it leads to.
+pub async fn plan_switch(client: &Client, engine: &ChainEngine, version: u64) -> Result<String> {
+    let chain = engine.chain;
+    ensure!(
+        version >= RULES_WITH_BFT,
+        "chain {chain} has rules version {version}, and bft needs {RULES_WITH_BFT}: \
+         upgrade all programs, then run `tributary rules upgrade`"
+    );
+    check_switch(engine, &client.admin().validators(chain).await?.value.validators)?;
+    Ok(format!(
+        "Chain {chain} can switch to bft, for good. It then bears one validator that is down or lies."
+    ))
+}
+
 pub fn plan(
     engine: &ChainEngine,
     now: &Validators,
@@ -51,7 +66,7 @@ pub fn plan(
 }
 
 /// Says why these validators cannot switch to BFT.
-pub fn check_switch(engine: &ChainEngine, now: &Validators) -> Result<()> {
+fn check_switch(engine: &ChainEngine, now: &Validators) -> Result<()> {
     let (chain, count) = (engine.chain, now.numbers.len());
     ensure!(
         now.change.is_none(),

@@ -19,8 +19,6 @@ use crate::refusal::RefusalCause;
 pub const REQUEST_PAYMENTS_MAX: usize = 8_192;
 /// Most operations of one request.
 pub const REQUEST_OPERATIONS_MAX: usize = 4_096;
-/// How the text of [`RouterError::NotFinal`] begins.
-pub const NOT_FINAL: &str = "not accepted for now: ";
 
 /// A request of a front-end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -143,6 +141,6 @@ pub enum RouterError {
     #[error("refused: {0}")]
     RefusedFor(RefusalCause),
     /// The item may still execute, but a repetition now would be refused too.
-    #[error("{NOT_FINAL}{0}")]
+    #[error("not accepted for now: {0}")]
     NotFinal(Box<NotFinal>),
 }

@@ -13,8 +13,8 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use tokio::time::Instant;
 use tributary_client::{
-    Client, Done, ItemError, ItemResult, LookupError, MovementKind, Outcome, OutcomeCode, PayError,
-    PaymentId, Purpose, Reference,
+    Client, Done, ItemError, LookupError, MovementKind, Outcome, OutcomeCode, PayError, PaymentId,
+    Purpose, Reference, ResultWithCause,
 };
 use tributary_database::texts::{Execution, inline_text};
 use tributary_reports::movement_word;
@@ -87,7 +87,7 @@ impl Submission {
         &self,
         index: usize,
         caller: &Caller,
-        result: ItemResult,
+        result: ResultWithCause,
         deadline: Instant,
     ) -> Concluded {
         let own = self.payment().id;
@@ -95,18 +95,22 @@ impl Submission {
             let result = Ok(self.shown(own, outcome));
             return Concluded { index, execution: Some(Execution::Executed), result };
         }
+        if let Err(failure) = &result
+            && let Some(cause) = &failure.passing_cause
+        {
+            let problem = self.with_url(not_final(cause));
+            let problem = match failure.code() {
+                Some(code) => self.with_field(problem, code),
+                None => problem,
+            };
+            return Concluded { index, execution: None, result: Err(problem) };
+        }
+        let result = result.map_err(|it| it.error);
         if let Err(error @ ItemError::Unanswered { may_have_executed: false, last, .. }) = &result {
             let code = if error.is_overloaded() { Code::Overloaded } else { Code::Unavailable };
             let problem = if error.is_unsigned() { unsigned() } else { unanswered(code, last) };
             let result = Err(self.with_url(problem));
             return Concluded { index, execution: Some(Execution::NotExecuted), result };
-        }
-        if let Some(cause) = result.as_ref().err().and_then(ItemError::passing_cause) {
-            return Concluded {
-                index,
-                execution: None,
-                result: Err(self.with_url(not_final(cause))),
-            };
         }
         let client = caller.client();
         let result = Box::pin(client.conclude(&self.request, result, deadline)).await;
@@ -162,6 +166,11 @@ impl Submission {
         }
         let mut problem = Problem::new(code, reason);
         (problem.0.id, problem.0.first_id) = (id, first_id);
+        self.with_field(problem, code)
+    }
+
+    /// Names the field of the request that has caused a refusal.
+    fn with_field(&self, problem: Problem, code: OutcomeCode) -> Problem {
         match (code, self.purpose()) {
             (OutcomeCode::PeriodTooLong, Purpose::Hold { .. }) => problem.at("seconds"),
             (OutcomeCode::OwnerSignatureInvalid, _)

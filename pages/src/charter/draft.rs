@@ -5,12 +5,12 @@ use std::str::FromStr;
 
 use tributary_client::{
     ActionClass, AdminAction, AssetCode, AssetEntry, ChainId, ChangeValidators, CharterChange,
-    NewValidator, PublicKey, RegistryChange, Requirement, Requirements, RulesError, SetRules,
-    TermLimits, ValidatorChange, ValidatorOrder,
+    EngineKind, EngineStage, NewValidator, PublicKey, RegistryChange, Requirement, Requirements,
+    RulesError, SetRules, TermLimits, ValidatorChange, ValidatorOrder,
 };
 use tributary_reports::currencies::{self, DECIMALS_MAX};
 use tributary_reports::times::{parse_key_period, parse_period};
-use tributary_reports::validators::{check_plan, plan};
+use tributary_reports::validators::{check_plan, plan, plan_switch};
 use tributary_types::millis;
 
 use super::{failure, of_chain, patient_client};
@@ -72,6 +72,7 @@ impl Draft {
             "asset" => asset(visit).await,
             "limit" => limit(visit).await,
             "validators" => validators(visit).await,
+            "engine" => engine(visit).await,
             "amendment" => amendment(visit).await,
             "upgrade" => {
                 let orders = patient_client(visit).admin().orders_for_upgrade().await;
@@ -151,6 +152,25 @@ async fn validators(visit: &Visit) -> Outcome<Draft> {
         actions: vec![AdminAction::ChangeValidators(ChangeValidators { chain, order })],
         command: format!("validator {verb} --chain {chain}"),
         warnings: vec![plan(&engine, &now, joining, remove)],
+    })
+}
+
+async fn engine(visit: &Visit) -> Outcome<Draft> {
+    let (chain, client) = (ChainId::new(required(visit, "chain")?), patient_client(visit));
+    let rules = client.admin().rules().await?.into_iter().find(|it| it.chain == chain);
+    let rules = rules.ok_or_else(|| Failure::wrong("There is no such chain."))?;
+    let now = client.admin().engine(chain).await?;
+    if now.stage != EngineStage::Raft {
+        return Err(Failure::wrong("That chain runs bft, or its switch is ordered already."));
+    }
+    let effect = plan_switch(&client, &now, rules.value.version).await.map_err(failure)?;
+    let routers =
+        "First upgrade every member's routers, and give them the topology with all validators.";
+    let order = ValidatorOrder::Engine(EngineKind::Bft);
+    Ok(Draft {
+        actions: vec![AdminAction::ChangeValidators(ChangeValidators { chain, order })],
+        command: format!("chain engine {chain} bft"),
+        warnings: vec![effect, routers.to_owned()],
     })
 }
 

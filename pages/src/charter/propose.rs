@@ -36,8 +36,11 @@ pub async fn forms(visit: Visit) -> Outcome {
         label { "Limit" select name="limit" { @for it in &LIMITS { option value=(it.option) { (it.title) } } } }
         label { "Number, or period such as 30d" input name="value" required; }
     };
-    let validators = html! {
+    let chain = html! {
         label { "Chain" select name="chain" { @for chain in chains.views.keys() { option { (chain) } } } }
+    };
+    let validators = html! {
+        (chain)
         label.grow { "Public key of the validator that joins" input name="joins"; }
         label { "Number of the one that leaves" input type="number" name="leaves" min="0"; }
     };
@@ -50,6 +53,7 @@ pub async fn forms(visit: Visit) -> Outcome {
         (form("asset", "Add an asset", &asset))
         (form("limit", "Change a limit on every chain", &limit))
         (form("validators", "Add, replace or remove a validator", &validators))
+        (form("engine", "Switch a chain to the Byzantine-tolerant engine", &chain))
         (form("amendment", "Change who must agree", &amendment))
         (form("upgrade", "Switch every chain to the newest rules", &html! {}))
         section.proof {

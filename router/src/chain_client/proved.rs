@@ -27,9 +27,13 @@ pub(super) struct ProvedBatches {
 }
 
 impl ChainClient {
-    /// Receipts count only once these validators have signed or confirmed their block.
+    /// Receipts and answers count only once these validators have signed or confirmed them.
     pub fn set_required_signers(&self, validators: Vec<u16>) {
         *lock(&self.proved.required) = validators;
+    }
+
+    pub(super) fn required_signers(&self) -> Vec<u16> {
+        lock(&self.proved.required).clone()
     }
 
     /// Returns when the chain's replies need proofs, which may be never.
@@ -51,7 +55,7 @@ impl ChainClient {
         mut committee: Arc<Committee>,
         begin: Instant,
     ) -> Result<Submitted, RouterError> {
-        let (history, required) = (&self.proved.history, lock(&self.proved.required).clone());
+        let (history, required) = (&self.proved.history, self.required_signers());
         let time_limit = Duration::from_millis(BATCH_TIMEOUT_MS);
         let mut submission = Submission::new(Arc::clone(&batch), *lock(history), time_limit);
         let (mut trust, mut leaders) = (self.watch_trust(), self.watch_leader());

@@ -20,9 +20,10 @@ type PendingParts = Vec<(Vec<usize>, oneshot::Receiver<PartResult>)>;
 
 impl FrontEndHandler {
     pub(super) async fn execute(&self, request: &mut SplitRequest) {
-        self.send(request, Urgency::MayWait).await;
+        let mut redirects = Redirects::default();
+        self.send(request, &mut redirects, Urgency::MayWait).await;
         if Redirects::are_needed(request) {
-            Box::pin(self.follow_moved(request)).await;
+            Box::pin(self.follow_moved(request, redirects)).await;
         }
     }
 
@@ -46,15 +47,15 @@ impl FrontEndHandler {
         Ok(results.map_or(RouterReply::Submitted(submitted), RouterReply::Outcomes))
     }
 
-    async fn follow_moved(&self, request: &mut SplitRequest) {
-        let (begin, mut redirects) = (Instant::now(), Redirects::default());
+    async fn follow_moved(&self, request: &mut SplitRequest, mut redirects: Redirects) {
+        let begin = Instant::now();
         loop {
             let next = redirects.poll(request, self.routes.in_use().table(), begin.elapsed());
             self.routes.report_version(redirects.newest_version());
             match next {
                 Next::Send(items) => {
                     metric::items_rerouted(items);
-                    self.send(request, Urgency::EndsPause).await;
+                    self.send(request, &mut redirects, Urgency::EndsPause).await;
                 }
                 Next::Wait(pause) => tokio::time::sleep(pause).await,
                 Next::Finish => return metric::redirected(begin.elapsed()),
@@ -63,11 +64,12 @@ impl FrontEndHandler {
     }
 
     /// Puts all parts into their queues, then waits for the outcomes.
-    async fn send(&self, request: &mut SplitRequest, urgency: Urgency) {
+    async fn send(&self, request: &mut SplitRequest, redirects: &mut Redirects, urgency: Urgency) {
         for (items, result) in self.enqueue(request, urgency) {
             let stopped = |_| Err(RouterError::OutcomeUnknown("the router is stopping".to_owned()));
             match result.await.unwrap_or_else(stopped) {
                 Ok(part) if part.batch.may_run_again => {
+                    redirects.note_kept_batch();
                     request.handle_results(&items, part.outcomes().map(result_of))
                 }
                 Ok(part) => request.handle_outcomes(&items, part.outcomes()),

@@ -276,6 +276,30 @@ async fn a_balance_is_certified_and_not_stale() {
 }
 
 #[tokio::test]
+async fn a_certified_balance_does_not_count_against_a_required_signer() {
+    let mut chain = Chain::start(None);
+    let [old, new] = [1, 2].map(|it| chain.issue_and_prove(it));
+    let query = Query::Account(new.leaf.account());
+    let [old, new] = [old, new].map(|it| reply(AnswerValue::StateProof(Some(Box::new(it)))));
+    chain.client.set_required_signers(vec![0]);
+    chain.plan((Some(new.clone()), old));
+    // The other three give up their lie once validator 0 has been asked twice.
+    let relent = async {
+        let mut asked = chain.shared.has_lied.subscribe();
+        for _ in 0..2 {
+            asked.changed().await.unwrap();
+        }
+        chain.plan((Some(new.clone()), new));
+        std::future::pending().await
+    };
+    let found =
+        tokio::select! { biased; never = relent => never, it = chain.client.read(query) => it };
+    assert!(
+        matches!(found.unwrap().value, AnswerValue::Account(Some(it)) if it.credits.get() == 2)
+    );
+}
+
+#[tokio::test]
 async fn a_denial_of_the_honest_validators_is_passed_on() {
     let chain = Chain::start(None);
     chain.plan((

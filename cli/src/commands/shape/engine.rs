@@ -6,8 +6,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use serde_json::json;
 use tributary_client::{ChainEngine, ChainId, Client, EngineKind, EngineStage, ValidatorOrder};
-use tributary_ledger::rules_version::RULES_WITH_BFT;
-use tributary_reports::validators::check_switch;
+use tributary_reports::validators::plan_switch;
 
 use super::orders::{order_validators, watch};
 use crate::cluster::arguments::engine_parser;
@@ -86,16 +85,7 @@ impl EngineArguments {
                 tell(&format!("The switch of chain {chain} is ordered."))
             }
             (EngineStage::Raft, EngineKind::Bft) => {
-                ensure!(
-                    version >= RULES_WITH_BFT,
-                    "chain {chain} has rules version {version}, and bft needs {RULES_WITH_BFT}: \
-                     upgrade all programs, then run `tributary rules upgrade`"
-                );
-                check_switch(&now, &client.admin().validators(chain).await?.value.validators)?;
-                let effect = format!(
-                    "Chain {chain} can switch to bft, for good. It then bears one validator that is \
-                     down or lies."
-                );
+                let effect = plan_switch(client, &now, version).await?;
                 confirm_signing(&effect, "order", self.yes || self.dry_run)?;
                 if !self.dry_run {
                     order_validators(client, root, chain, order).await?;

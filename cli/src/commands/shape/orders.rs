@@ -89,10 +89,11 @@ pub async fn upgrade_added_chains(
                 tokio::time::sleep(POLL).await;
             }
             // The order that follows is refused for the same reason.
-            Err(RulesError::Operation(
-                _,
-                OperationError::Refused { code: OutcomeCode::Unauthorized, .. },
-            )) => return Ok(()),
+            Err(RulesError::Operation(_, error))
+                if error.code() == Some(OutcomeCode::Unauthorized) =>
+            {
+                return Ok(());
+            }
             Err(error) => break explain(error, root),
         }
     };
@@ -130,6 +131,7 @@ fn recorded(result: Result<(), OperationError>) -> Result<()> {
         }) => {
             OutcomeUnknown(format!("the order may be recorded ({last}): repeat the command")).into()
         }
+        OperationError::NotFinal { .. } => OutcomeUnknown(error.to_string()).into(),
         error => error.into(),
     })
 }

@@ -1,14 +1,18 @@
 //! The status of every chain and replica, as a router sees them.
 
+use tributary_chain::engine::BFT_VALIDATORS_MIN;
 use tributary_ledger::genesis::ChainKind;
 use tributary_types::{BlockHeight, ChainId, TimeMs};
 use tributary_wire::query::{AnswerValue, ReplicaStatus};
 use tributary_wire::router::{RouterReply, RouterRequest};
 
 use crate::errors::AskError;
-use crate::{Admin, AsOf};
+use crate::{Admin, AsOf, commonest, highest_witnessed};
 
 /// The status of one chain and its replicas.
+///
+/// A chain of four or more replicas may run the Byzantine-tolerant engine. Its "highest" values are
+/// those that f + 1 replicas have reached, so that no liar chooses them.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
 pub struct ChainOverview {
@@ -61,6 +65,8 @@ impl Admin<'_> {
                 overview.add(validator, status);
             }
         }
+        let large = overviews.iter_mut().filter(|it| it.replicas.len() >= BFT_VALIDATORS_MIN);
+        large.for_each(ChainOverview::outvote_liars);
         Ok(overviews)
     }
 }
@@ -92,5 +98,18 @@ impl ChainOverview {
             }
         }
         self.replicas.push((validator, status));
+    }
+
+    fn outvote_liars(&mut self) {
+        let (told, count) =
+            (self.replicas.iter().filter_map(|it| it.1.as_ref()), self.replicas.len());
+        let told = || told.clone();
+        self.term = highest_witnessed(told().map(|it| it.value.term), count).unwrap_or_default();
+        self.height = highest_witnessed(told().map(|it| it.height), count).unwrap_or_default();
+        self.time = highest_witnessed(told().map(|it| it.time), count).unwrap_or_default();
+        self.certified =
+            highest_witnessed(told().map(|it| it.value.certified), count).unwrap_or_default();
+        let newest = told().filter(|it| it.value.term >= self.term);
+        self.leader = commonest(newest.filter_map(|it| it.value.leader).collect());
     }
 }

@@ -88,3 +88,10 @@ pub fn highest_witnessed<T: Ord>(told: impl Iterator<Item = T>, validators: usiz
     told.truncate(EngineKind::Bft.tolerated_liars(validators.max(BFT_VALIDATORS_MIN)) + 1);
     told.pop()
 }
+
+/// The value that is told most often.
+#[must_use]
+pub fn commonest<T: Ord + Clone>(mut told: Vec<T>) -> Option<T> {
+    told.sort_unstable();
+    told.chunk_by(T::eq).max_by_key(|equal| equal.len())?.first().cloned()
+}

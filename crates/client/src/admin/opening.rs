@@ -10,8 +10,9 @@ use tributary_chain::{Action, Operation};
 use tributary_transport::Backoff;
 use tributary_types::{AccountId, AccountName, AssetId, OutcomeCode, PublicKey, Receipt};
 
+use super::operations::committed;
 use crate::pay::reasons::reason;
-use crate::{Admin, ItemError, ItemResult, OperationError, operation};
+use crate::{Admin, ItemError, OperationError, ResultWithCause, operation};
 
 /// A user account for [`Admin::open_users`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,7 +51,7 @@ impl Admin<'_> {
         let mut steps: Vec<_> = users.iter().map(first_step).collect();
         let results = self.operate_and_place(&mut steps).await;
         let opened = steps.iter().zip(results).map(|(last, result)| {
-            let receipt = result?.receipt;
+            let receipt = committed(last.id, result)?.receipt;
             match (last.action.opening(), receipt.code) {
                 (Some(open), OutcomeCode::Committed) => Ok(open.account),
                 (_, code) => {
@@ -62,7 +63,10 @@ impl Admin<'_> {
     }
 
     /// Like [`Admin::operate`]. An opening that a rule concerns is replaced by its further steps.
-    pub(crate) async fn operate_and_place(self, operations: &mut [Operation]) -> Vec<ItemResult> {
+    pub(crate) async fn operate_and_place(
+        self,
+        operations: &mut [Operation],
+    ) -> Vec<ResultWithCause> {
         let (deadline, mut backoff) = (Instant::now() + self.client.deadline(), Backoff::new());
         let (mut results, mut open) = self.take_steps(operations).await;
         for attempts in 1.. {
@@ -76,7 +80,7 @@ impl Admin<'_> {
             let next: Vec<_> = next.into_iter().map(operation).collect();
             let (answers, further) = match Instant::now() < deadline {
                 true => self.take_steps(&next).await,
-                false => (vec![Err(unfinished(attempts)); next.len()], Vec::new()),
+                false => (vec![Err(unfinished(attempts).into()); next.len()], Vec::new()),
             };
             open = further.into_iter().map(|(index, action)| (places[index], action)).collect();
             for ((place, step), answer) in places.into_iter().zip(next).zip(answers) {
@@ -87,12 +91,12 @@ impl Admin<'_> {
     }
 
     /// Returns the result of each step, and the next step of each opening that has one, by index.
-    async fn take_steps(self, steps: &[Operation]) -> (Vec<ItemResult>, Vec<(usize, Action)>) {
+    async fn take_steps(self, steps: &[Operation]) -> (Vec<ResultWithCause>, Vec<(usize, Action)>) {
         let (results, in_doubt) = self.operate_with_doubts(steps).await;
         let next = steps.iter().zip(&results).enumerate().filter_map(|(index, (step, result))| {
             let next = match result {
                 Ok(outcome) => next_step(&step.action, &outcome.receipt)?,
-                // After a lost reply, that refusal comes without its receipt: repeat the step.
+                // After a lost reply, and under proofs, that refusal comes without its receipt: repeat the step.
                 Err(_) if in_doubt.contains(&(index, OutcomeCode::WrongChain)) => {
                     step.action.opening().map(|_| step.action.clone())?
                 }

@@ -6,14 +6,16 @@
 
 use tributary_chain::operation::{FloatPolicy, OpenAccount, OpenMerchant, SetStatus};
 use tributary_chain::{AccountStatus, Action, Operation};
-use tributary_decisions::sdk::undecided::Undecided;
+use tributary_decisions::sdk::undecided::{ResultWithCause, Undecided, without_causes};
 use tributary_ledger::outcome::Subject;
-use tributary_types::{AccountClass, AccountId, AccountName, AssetId, OutcomeCode, PublicKey};
+use tributary_types::{
+    AccountClass, AccountId, AccountName, AssetId, OutcomeCode, PaymentId, PublicKey,
+};
 use tributary_wire::router::{Outcome, REQUEST_OPERATIONS_MAX, RouterRequest};
 use tributary_wire::{Canonical, encode};
 
 use crate::pay::reasons::reason;
-use crate::{Admin, ItemResult, OperationError, new_payment_id};
+use crate::{Admin, ItemResult, NotFinal, OperationError, new_payment_id};
 
 /// An operation with a new id.
 #[must_use]
@@ -50,20 +52,21 @@ impl Admin<'_> {
     /// takes care of both, for one operation.
     #[must_use = "each result can be a refusal"]
     pub async fn operate(self, operations: &[Operation]) -> Vec<ItemResult> {
-        self.operate_with_doubts(operations).await.0
+        without_causes(self.operate_with_doubts(operations).await.0)
     }
 
     /// Like [`Admin::operate`], and also returns [`Undecided::refused_in_doubt`].
     pub(super) async fn operate_with_doubts(
         self,
         operations: &[Operation],
-    ) -> (Vec<ItemResult>, Vec<(usize, OutcomeCode)>) {
+    ) -> (Vec<ResultWithCause>, Vec<(usize, OutcomeCode)>) {
         let times = operations.iter().map(|operation| operation.id.time()).collect();
         let request = |round: &[usize]| {
             let chosen = round.iter().map(|index| operations[*index].clone());
             encode(&RouterRequest::Operate(Canonical(chosen.collect()))).into()
         };
-        let finish = |items: Undecided| (items.refused_in_doubt().to_vec(), items.finish());
+        let finish =
+            |items: Undecided| (items.refused_in_doubt().to_vec(), items.finish_with_causes());
         let (in_doubt, mut results) = self
             .client
             .submit_rounds(times, Some(REQUEST_OPERATIONS_MAX), request, |_| None, finish)
@@ -116,13 +119,27 @@ impl Admin<'_> {
         operation: Operation,
     ) -> Result<Outcome, OperationError> {
         let (id, mut operations) = (operation.id, [operation]);
-        let outcome = self.operate_and_place(&mut operations).await.remove(0)?;
-        let code = outcome.receipt.code;
-        if !code.is_committed() {
-            let own = crate::clearing::reasons::explain(&operations[0].action, code);
-            let reason = own.map_or_else(|| reason(id, &outcome.receipt), str::to_owned);
-            return Err(OperationError::Refused { code, reason });
-        }
-        Ok(outcome)
+        let result = self.operate_and_place(&mut operations).await.remove(0);
+        let explain = |code| {
+            crate::clearing::reasons::explain(&operations[0].action, code).map(str::to_owned)
+        };
+        committed(id, result).map_err(|error| error.explained(explain))
     }
+}
+
+/// The outcome of an operation, if it was executed.
+pub(super) fn committed(id: PaymentId, result: ResultWithCause) -> Result<Outcome, OperationError> {
+    Err(match result {
+        Ok(outcome) if outcome.receipt.code.is_committed() => return Ok(outcome),
+        Ok(Outcome { receipt, .. }) => {
+            OperationError::Refused { code: receipt.code, reason: reason(id, &receipt) }
+        }
+        Err(failure) => match failure.passing_cause.map(|it| *it) {
+            Some(NotFinal::Receipt(Outcome { receipt, .. })) => {
+                OperationError::NotFinal { code: Some(receipt.code), reason: reason(id, &receipt) }
+            }
+            Some(NotFinal::Batch(reason)) => OperationError::NotFinal { code: None, reason },
+            None => failure.error.into(),
+        },
+    })
 }

@@ -75,8 +75,7 @@ impl Clearing<'_> {
             before.transfers.iter().filter(|it| it.awaits_release()).map(|it| it.member).collect();
         try_join_all(creditors.into_iter().map(|member| async move {
             match self.order(asset, AgentStep::Release((window, member))).await {
-                Err(OperationError::Refused { code: OutcomeCode::NoHeadroom, .. }) => Ok(()),
-                Err(OperationError::NoOutcome(error)) if error.lacks_headroom() => Ok(()),
+                Err(error) if error.code() == Some(OutcomeCode::NoHeadroom) => Ok(()),
                 result => result,
             }
         }))

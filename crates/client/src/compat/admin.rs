@@ -189,7 +189,12 @@ impl Client {
 
     async fn operate_one(&self, operation: Operation) -> ItemResult {
         let must_wait = operation.action.info().effect == Effect::AllowsPayments;
-        let outcome = self.admin().operate_and_place(&mut [operation]).await.remove(0)?;
+        let outcome = self
+            .admin()
+            .operate_and_place(&mut [operation])
+            .await
+            .remove(0)
+            .map_err(|it| it.error)?;
         if must_wait && outcome.receipt.code.is_committed() {
             self.admin().wait_until_announced().await.map_err(|error| ItemError::Unanswered {
                 attempts: 1,

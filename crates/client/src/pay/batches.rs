@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use tributary_chain::batch::BATCH_PAYMENTS_MAX;
 use tributary_chain::{Batch, SealedBatch};
-use tributary_decisions::sdk::undecided::Undecided;
+use tributary_decisions::sdk::undecided::{ResultWithCause, Undecided, without_causes};
 use tributary_keys::{DeviceError, Signer};
 use tributary_ledger::outcome::subjects_of;
 use tributary_routing::{RouteError, route};
@@ -88,9 +88,21 @@ impl Client {
     /// payments that end as `no_headroom` [behind another](crate::Detail::BehindAnother).
     #[must_use = "each result can be a refusal"]
     pub async fn submit_batch(&self, batch: &Batch) -> Vec<ItemResult> {
+        without_causes(self.submit_batch_with_causes(batch).await)
+    }
+
+    /// As [`Client::submit_batch`], with the results of [`Client::submit_with_causes`].
+    #[must_use = "each result can be a refusal"]
+    pub async fn submit_batch_with_causes(&self, batch: &Batch) -> Vec<ResultWithCause> {
         let request = encode_batch(batch);
         let mut results = self
-            .submit_rounds(times_in(batch), None, |_| request.clone(), |_| None, Undecided::finish)
+            .submit_rounds(
+                times_in(batch),
+                None,
+                |_| request.clone(),
+                |_| None,
+                Undecided::finish_with_causes,
+            )
             .await;
         if self.checks_proofs {
             let subjects: Vec<_> = subjects_of(batch).collect();

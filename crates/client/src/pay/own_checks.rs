@@ -9,7 +9,7 @@ use tributary_types::PaymentRecord;
 use tributary_wire::query::{AnswerValue, Query};
 use tributary_wire::router::Outcome;
 
-use crate::{Client, Done, ItemError, ItemResult, PayError, Payment, Request};
+use crate::{Client, Done, ItemError, PayError, Payment, Request, ResultWithCause};
 
 /// Most ranges of receipts whose proofs one call reads at the same time.
 const READS_MAX: usize = 16;
@@ -20,7 +20,7 @@ impl Client {
     pub(crate) async fn check_receipts(
         &self,
         subjects: &[Subject<'_>],
-        results: &mut [ItemResult],
+        results: &mut [ResultWithCause],
     ) {
         let remembered = results.iter().enumerate().filter_map(|(index, result)| {
             Some((index, *result.as_ref().ok().filter(|it| is_remembered(it.receipt.code))?))
@@ -35,7 +35,7 @@ impl Client {
             for (range, checked) in ranges.iter().zip(checks.await) {
                 let Err(last) = checked else { continue };
                 let error = ItemError::Unanswered { attempts: 1, last, may_have_executed: true };
-                range.iter().for_each(|(index, _)| results[*index] = Err(error.clone()));
+                range.iter().for_each(|(index, _)| results[*index] = Err(error.clone().into()));
             }
         }
     }

@@ -25,7 +25,9 @@ use tokio::time::Instant;
 use tributary_chain::batch::{BATCH_TERMS_BYTES_MAX, OwnerSignature};
 use tributary_chain::terms::{PaymentTerms, Terms};
 use tributary_decisions::sdk::headroom::{HeadroomWait, Next, OnNoHeadroom};
-use tributary_decisions::sdk::undecided::{ItemError, ItemResult, RoundFailure, Undecided};
+use tributary_decisions::sdk::undecided::{
+    ItemError, ItemFailure, ItemResult, ResultWithCause, RoundFailure, Undecided, without_causes,
+};
 use tributary_ledger::outcome::Subject;
 use tributary_transport::Backoff;
 use tributary_types::{OutcomeCode, PaymentRecord, TimeMs};
@@ -58,14 +60,20 @@ impl Client {
     /// [`HEADROOM_WAIT`](crate::HEADROOM_WAIT), and as long as others of the call get through. Then its
     /// code is `no_headroom`, and its id and key are still free. See [`Client::on_no_headroom`].
     ///
-    /// On a Byzantine-tolerant chain such a refusal, whose cause can pass, is no receipt but an
-    /// [`ItemError`] with a [`passing_cause`](ItemError::passing_cause).
+    /// On a Byzantine-tolerant chain a refusal whose cause can pass, such as that or `unauthorized`, is
+    /// `Unanswered` instead. [`Client::submit_with_causes`] tells the cause.
     ///
     /// The requests of one payer execute in the order given, if all of them
     /// [have terms](crate::Request::has_terms) or none has. Otherwise those without terms go first,
     /// and each of the two groups has the client's deadline.
     #[must_use = "each result can be a refusal"]
     pub async fn submit(&self, requests: &[impl Submittable]) -> Vec<ItemResult> {
+        without_causes(self.submit_with_causes(requests).await)
+    }
+
+    /// As [`Client::submit`]. An error also has its [passing cause](ItemFailure::passing_cause).
+    #[must_use = "each result can be a refusal"]
+    pub async fn submit_with_causes(&self, requests: &[impl Submittable]) -> Vec<ResultWithCause> {
         let mut results = self.submit_by_form(requests).await;
         if self.checks_proofs {
             let records = split(requests.iter()).0;
@@ -75,7 +83,7 @@ impl Client {
         results
     }
 
-    async fn submit_by_form(&self, requests: &[impl Submittable]) -> Vec<ItemResult> {
+    async fn submit_by_form(&self, requests: &[impl Submittable]) -> Vec<ResultWithCause> {
         let count_with_terms = requests.iter().filter(has_terms).count();
         if count_with_terms == 0 || count_with_terms == requests.len() {
             return self.submit_one_form(requests).await;
@@ -83,7 +91,7 @@ impl Client {
         let (with_terms, plain): (Vec<_>, Vec<_>) = requests.iter().partition(has_terms);
         let mut plain = self.submit_one_form(&plain).await.into_iter();
         let with_terms = match plain.as_slice().iter().any(|it| self.ends_call(it)) {
-            true => Undecided::new(vec![TimeMs::default(); with_terms.len()]).finish(),
+            true => Undecided::new(vec![TimeMs::default(); with_terms.len()]).finish_with_causes(),
             false => self.submit_one_form(&with_terms).await,
         };
         let mut with_terms = with_terms.into_iter();
@@ -91,11 +99,11 @@ impl Client {
         requests.iter().map(result).map(|it| it.expect("each request has a result")).collect()
     }
 
-    fn ends_call(&self, result: &ItemResult) -> bool {
+    fn ends_call(&self, result: &ResultWithCause) -> bool {
         let stops = self.on_no_headroom == OnNoHeadroom::RepeatThenStop;
         match result {
             Ok(outcome) => stops && outcome.receipt.code == OutcomeCode::NoHeadroom,
-            Err(ItemError::Unanswered { last, .. }) => {
+            Err(ItemFailure { error: ItemError::Unanswered { last, .. }, .. }) => {
                 stops || RouterError::is_unsigned_reason(last)
             }
             Err(_) => false,
@@ -106,7 +114,7 @@ impl Client {
     fn submit_one_form(
         &self,
         requests: &[impl Submittable],
-    ) -> impl Future<Output = Vec<ItemResult>> {
+    ) -> impl Future<Output = Vec<ResultWithCause>> {
         let times = requests.iter().map(|it| it.parts().0.id.time()).collect();
         let fitting = requests.iter().map_while(|it| it.parts().1).map(fitting_in_a_round).min();
         let encoded = |round: &[usize]| encode_round(requests, round);
@@ -115,7 +123,7 @@ impl Client {
             Some(fitting.unwrap_or(REQUEST_PAYMENTS_MAX)),
             encoded,
             |index| Some(*requests[index].parts().0),
-            Undecided::finish,
+            Undecided::finish_with_causes,
         )
     }
 

@@ -4,10 +4,13 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-use tributary_decisions::sdk::verdict::{LocatedOutcome, PaymentReport, judge};
+use tributary_decisions::rights::needs_no_right;
+use tributary_decisions::sdk::verdict::{ChainAnswer, LocatedOutcome, PaymentReport, judge};
 use tributary_routing::routing_account;
 use tributary_types::payment::Payment;
-use tributary_types::{AccountClass, AccountId, ChainId, PaymentId, millis};
+use tributary_types::{
+    AccountClass, AccountId, ChainId, Link, OutcomeCode, PaymentId, Receipt, millis,
+};
 
 use crate::connect::client::Client;
 use crate::errors::{AskError, FinalError};
@@ -16,6 +19,14 @@ use crate::read::chain_outcome::{ChainOutcome, withheld};
 const FINAL_POLL_INTERVAL_MS: u64 = 20;
 /// Payments that one call polls at the same time.
 const POLLS_MAX: usize = 64;
+
+/// Which of the payments under an id a caller means.
+#[derive(Clone, Copy)]
+enum Wanted<'a> {
+    Any,
+    Of(AccountId),
+    Exactly(&'a Payment),
+}
 
 /// Whether the status of an id waits for the HF chain.
 #[derive(Clone, Copy)]
@@ -38,18 +49,20 @@ impl Client {
     /// The status of a payment or operation by its id: committed, refused, pending, never
     /// executed, or not seen yet. A hold or void reads as an operation: its report has no payment.
     ///
-    /// Another institution can have submitted a different payment under the same id on another
-    /// chain. If you have the payment itself, ask [`Client::status`].
+    /// Another institution can have submitted a different payment under the same id. That of your
+    /// own institution comes first, and any other is marked as [foreign](PaymentReport::is_foreign).
+    /// If you have the payment itself, ask [`Client::status`].
     ///
     /// # Errors
     /// [`AskError`] if a chain does not answer. The HF chain need not if a user chain has committed
     /// the id.
     /// [`AskError::Denied`] if the id is known only from payments between other parties.
     pub async fn payment(&self, id: PaymentId) -> Result<PaymentReport, AskError> {
-        self.judge(id, None, HfChain::NeededUnlessCommitted).await
+        self.judge(id, Wanted::Any, HfChain::NeededUnlessCommitted).await
     }
 
-    /// As [`Client::payment`], for an id that `payer` has used. A user's needs no HF chain.
+    /// As [`Client::payment`], for an id that `payer` has used. A user's needs no HF chain. If the
+    /// account is yours, foreign payments between other accounts do not count.
     ///
     /// # Errors
     /// As [`Client::payment`].
@@ -59,39 +72,93 @@ impl Client {
         id: PaymentId,
         payer: AccountId,
     ) -> Result<PaymentReport, AskError> {
-        self.judge(id, None, HfChain::for_payments_of(payer)).await
+        self.judge(id, Wanted::Of(payer), HfChain::for_payments_of(payer)).await
     }
 
     /// [`Client::status`] for a request without terms.
     pub(crate) async fn plain_status(&self, payment: &Payment) -> Result<PaymentReport, AskError> {
         let routing = routing_account(payment.debit, payment.credit);
-        self.judge(payment.id, Some(payment), HfChain::for_payments_of(routing)).await
+        self.judge(payment.id, Wanted::Exactly(payment), HfChain::for_payments_of(routing)).await
     }
 
     async fn judge(
         &self,
         id: PaymentId,
-        wanted: Option<&Payment>,
+        wanted: Wanted<'_>,
         hf_chain: HfChain,
     ) -> Result<PaymentReport, AskError> {
         self.following(|client| async move {
             let answers = client.outcomes_on_all_chains(id, hf_chain).await?;
             // A withheld outcome is never that of a payment which this client may read.
-            let is_own = wanted.is_some_and(|it| {
-                client.access().covers(it.debit) || client.access().covers(it.credit)
-            });
+            let is_own = match wanted {
+                Wanted::Any => false,
+                Wanted::Of(account) => client.access().covers(account),
+                Wanted::Exactly(it) => {
+                    client.access().covers(it.debit) || client.access().covers(it.credit)
+                }
+            };
             let may_be_withheld =
                 answers.iter().any(|it| it.is_withheld && !(is_own && it.has_time()));
             let mut answers: Vec<_> = answers.into_iter().map(|it| it.answer).collect();
             answers.sort_by_key(|answer| answer.chain);
-            let window_back_ms = client.genesis().parameters.id_window_back_ms;
-            let report = judge(id, wanted, &answers, &client.known_shape().routes, window_back_ms);
+            let report = client.report_of(id, wanted, answers);
             if may_be_withheld && report.verdict.outcome().is_none() {
                 return Err(withheld(id));
             }
             Ok(report)
         })
         .await
+    }
+
+    fn report_of(
+        &self,
+        id: PaymentId,
+        wanted: Wanted<'_>,
+        mut answers: Vec<ChainAnswer>,
+    ) -> PaymentReport {
+        let (shape, window_back_ms) =
+            (self.known_shape(), self.genesis().parameters.id_window_back_ms);
+        if let Wanted::Exactly(payment) = wanted {
+            return judge(id, Some(payment), &answers, &shape.routes, window_back_ms);
+        }
+        let found =
+            |it: &ChainAnswer| it.found.as_ref().and_then(|it| Some((it.payment?, it.receipt)));
+        // Older nodes also show the refusals that strangers have caused.
+        let own = answers.iter().filter_map(found).find(|(payment, receipt)| {
+            !self.is_foreign(payment, receipt) && !needs_no_right(receipt.code)
+        });
+        let is_of_others = |it: &Payment| match wanted {
+            Wanted::Of(own) => self.access().covers(own) && it.debit != own && it.credit != own,
+            Wanted::Any | Wanted::Exactly(_) => false,
+        };
+        let mut others = Vec::new();
+        for answer in &mut answers {
+            if let Some((payment, receipt)) = found(answer)
+                && self.is_foreign(&payment, &receipt)
+                && (own.is_some_and(|it| it.0 != payment) || is_of_others(&payment))
+            {
+                answer.found = None;
+                others.extend(Some(payment).filter(|it| !others.contains(it)));
+            }
+        }
+        let mut report = judge(id, None, &answers, &shape.routes, window_back_ms);
+        let shown = report.payment.zip(report.verdict.outcome());
+        report.is_foreign =
+            shown.is_some_and(|(payment, at)| self.is_foreign(&payment, &at.receipt));
+        report.others.extend(others);
+        report
+    }
+
+    /// Whether another institution than this client's sends such a payment. That is the payer's, or
+    /// for the end of a hold the merchant's. Nothing is foreign to an auditor.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_foreign(&self, payment: &Payment, receipt: &Receipt) -> bool {
+        use OutcomeCode::{CaptureExceedsHold, HoldNotOpen, Voided};
+        let ends_hold = matches!(receipt.link(), Some(Link::CaptureOf(_)))
+            || matches!(receipt.code, CaptureExceedsHold | HoldNotOpen | Voided);
+        let sender = if ends_hold { payment.credit } else { payment.debit };
+        self.access().institution().is_some_and(|own| own != sender.institution())
     }
 
     /// Leaves out an HF chain that is late and not needed.

@@ -4,7 +4,7 @@ use tributary_client::{
     Amount, ChainId, Client, Key, OutcomeCode, Payment, Receipt, Request, TimeMs, Verdict,
 };
 use tributary_transport::Listener;
-use tributary_types::AccountId;
+use tributary_types::{AccountClass, AccountId, InstitutionId};
 use tributary_wire::query::{AnswerValue, PaymentFound, Query};
 use tributary_wire::refusal::RefusalCause;
 use tributary_wire::router::{RouterError, RouterReply, RouterRequest};
@@ -17,6 +17,10 @@ const FORMER: ChainId = USER_CHAINS[1];
 
 /// The payer has moved to `HOME`. The chains have these outcomes of the payment, and no key.
 async fn start(payment: Payment, codes: &'static [(ChainId, OutcomeCode)]) -> (Client, Listener) {
+    start_with(codes.iter().map(|it| (it.0, it.1, payment)).collect()).await
+}
+
+async fn start_with(codes: Vec<(ChainId, OutcomeCode, Payment)>) -> (Client, Listener) {
     let setup = Setup::new();
     let (listener, _) = setup.router(move |request| {
         let (chain, query) = match request {
@@ -30,7 +34,7 @@ async fn start(payment: Payment, codes: &'static [(ChainId, OutcomeCode)]) -> (C
             }
         };
         let found = codes.iter().find(|it| it.0 == chain).map(|it| PaymentFound {
-            payment: Some(payment),
+            payment: Some(it.2),
             receipt: Receipt::refused(it.1, Amount::ZERO),
             position: committed().unwrap().position,
             time: TimeMs::new(1),
@@ -68,5 +72,28 @@ async fn a_refused_copy_without_a_route_is_not_the_payers_outcome() {
     let copy = Payment { credit: AccountId::control(HOME, FORMER, ASSET), ..*draft(0).payment() };
     let (client, _router) = start(copy, &[(FORMER, OutcomeCode::KindMismatch)]).await;
     let verdict = client.payment_of(copy.id, copy.debit).await.unwrap().verdict;
+    assert!(matches!(verdict, Verdict::NotSeen { .. }), "{verdict:?}");
+}
+
+#[tokio::test]
+async fn a_strangers_payment_under_the_id_does_not_pass_for_the_callers() {
+    let own = *draft(0).payment();
+    let (name, slot) = ("eve".parse().unwrap(), own.debit.slot().unwrap());
+    let debit = AccountId::named(AccountClass::User, InstitutionId::MAX, &name, slot);
+    let paid = (FORMER, OutcomeCode::Committed, Payment { debit, ..own });
+
+    let (client, _router) =
+        start_with(vec![paid, (HOME, OutcomeCode::InsufficientFunds, own)]).await;
+    let report = client.payment(own.id).await.unwrap();
+    assert!(matches!(report.verdict, Verdict::Refused(_)), "{report:?}");
+    assert_eq!(
+        (report.payment, report.is_foreign, report.others),
+        (Some(own), false, vec![paid.2])
+    );
+
+    let (client, _router) = start_with(vec![paid]).await;
+    let report = client.payment(own.id).await.unwrap();
+    assert_eq!((report.payment, report.is_foreign), (Some(paid.2), true));
+    let verdict = client.payment_of(own.id, own.debit).await.unwrap().verdict;
     assert!(matches!(verdict, Verdict::NotSeen { .. }), "{verdict:?}");
 }

@@ -255,7 +255,7 @@ async fn wait_until_settled_says_at_its_deadline_what_is_missing() {
 }
 
 #[tokio::test]
-async fn the_leader_of_a_chain_is_that_of_the_highest_term() {
+async fn the_leader_of_a_chain_is_that_of_the_highest_term_unless_a_liar_may_claim_it() {
     let setup = Setup::new();
     let status = |validator, leader, term, height| {
         let certified = BlockHeight::new(height - 1);
@@ -273,6 +273,13 @@ async fn the_leader_of_a_chain_is_that_of_the_highest_term() {
     assert_eq!((hf.height, hf.certified), (BlockHeight::new(9), BlockHeight::new(8)));
     assert_eq!(hf.replicas.len(), 3);
     assert_eq!(chains[0].leader, None);
+
+    let honest = (0..3).map(|it| status(it, Some(1), 4, 8));
+    let replicas: Vec<_> = honest.chain([status(3, Some(3), u64::MAX, 999)]).collect();
+    let (listener, _) = setup.router(move |_| Some(RouterReply::Cluster(replicas.clone())));
+    let hf = setup.client(&[&listener]).await.admin().chains().await.unwrap().remove(2);
+    assert_eq!((hf.leader, hf.term), (Some(1), 4));
+    assert_eq!([hf.height.get(), hf.time.get(), hf.certified.get()], [8, 8, 7]);
 }
 
 fn books(chain: ChainId, peer: ChainId, sent: u64, received: u64) -> BooksReport {

@@ -3,8 +3,8 @@
 use tributary_chain::certificate::Vote;
 use tributary_chain::{Batch, Body, Certificate, Header};
 use tributary_client::{
-    Amount, BlockHeight, ChainId, Genesis, ItemError, OnNoHeadroom, Outcome, OutcomeCode, PayError,
-    Payment, Position, Receipt,
+    AccountStatus, Amount, BlockHeight, ChainId, Genesis, ItemError, OnNoHeadroom, OperationError,
+    Outcome, OutcomeCode, PayError, Payment, Position, Receipt, status_change,
 };
 use tributary_ledger::outcome::{BlockOutcomes, receipts_root};
 use tributary_ledger::proof::{BlockProof, OutcomeProof};
@@ -117,20 +117,23 @@ async fn the_receipts_of_one_batch_share_a_proof() {
 #[tokio::test]
 async fn a_refusal_that_is_not_final_ends_the_call_at_once_as_unknown() {
     let batch = Err(RouterError::NotFinal(Box::new(NotFinal::Batch("no such key".to_owned()))));
-    let codes =
-        [OutcomeCode::TooManyKeys, OutcomeCode::NoHeadroom].map(|it| (not_final(it), it.reason()));
+    let codes = [OutcomeCode::Unauthorized, OutcomeCode::Malformed, OutcomeCode::NoHeadroom]
+        .map(|it| (not_final(it), it.reason()));
     for (told, cause) in codes.into_iter().chain([(batch, "no such key")]) {
+        let expected = told.clone().err();
         let setup = Setup::new();
         let (listener, router) =
             setup.router(move |_| Some(RouterReply::Outcomes(vec![told.clone()])));
         let client = setup.client(&[&listener]).await.on_no_headroom(OnNoHeadroom::Return);
-        let error = client.submit(&[draft(0)]).await.remove(0).unwrap_err();
-        assert!(matches!(error, ItemError::Unanswered { may_have_executed: true, .. }));
-        assert!(error.passing_cause().unwrap().contains(cause), "{error}");
-        assert_eq!(error.lacks_headroom(), cause.contains("headroom"));
+        let failure = client.submit_with_causes(&[draft(0)]).await.remove(0).unwrap_err();
+        assert!(matches!(failure.error, ItemError::Unanswered { may_have_executed: true, .. }));
+        let freeze = status_change(draft(0).payment().debit, AccountStatus::Frozen);
+        let error = client.admin().apply(freeze).await.unwrap_err();
+        assert!(matches!(error, OperationError::NotFinal { code, .. } if code == failure.code()));
+        assert_eq!(failure.passing_cause.map(RouterError::NotFinal), expected);
         let sent = client.send(draft(0)).await;
         assert!(matches!(sent, Err(PayError::Unknown { reason, .. }) if reason.contains(cause)));
-        assert_eq!(router.asked().len(), 2);
+        assert_eq!(router.asked().len(), 3);
     }
 }
 

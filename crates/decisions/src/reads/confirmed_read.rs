@@ -2,7 +2,8 @@
 //!
 //! All members are asked. An answer counts once [`Committee::witnesses`] of them have given the same
 //! one, with the same height and time. One of them is honest and has passed a read barrier, so the
-//! answer is true, complete and fresh. The same goes for a refusal.
+//! answer is true, complete and fresh. The same goes for a refusal. A reader can also require
+//! that named members are among them.
 //!
 //! On a busy chain honest members answer from different blocks. The next round then asks them to
 //! [align](super::aligned_reads), with a longer period each time.
@@ -34,6 +35,7 @@ pub struct ConfirmedRead {
     query: Query,
     chains: u64,
     merchant: Option<AccountId>,
+    required: Vec<u16>,
     round: Round,
     claims: BTreeMap<u16, Vec<Claim>>,
     /// The members whose last reply was neither an answer nor a refusal.
@@ -81,14 +83,20 @@ struct Claim {
 impl ConfirmedRead {
     #[must_use]
     pub fn new(cluster: Hash, chain: ChainId, query: Query) -> Self {
-        let (chains, merchant, round, claims, failures) = Default::default();
-        Self { cluster, chain, query, chains, merchant, round, claims, failures }
+        let (chains, merchant, required, round, claims, failures) = Default::default();
+        Self { cluster, chain, query, chains, merchant, required, round, claims, failures }
     }
 
     /// Reads as [`NodeRequest::QueryOfChains`] does.
     #[must_use]
     pub fn for_client(self, chains: u64, merchant: Option<AccountId>) -> Self {
         Self { chains, merchant, ..self }
+    }
+
+    /// Each of these validators must give the answer too, while it is a member.
+    #[must_use]
+    pub fn requiring(self, required: Vec<u16>) -> Self {
+        Self { required, ..self }
     }
 
     /// What the members are asked.
@@ -149,7 +157,7 @@ impl ConfirmedRead {
                 }
             }
         }
-        self.round.close(ticket)
+        self.round.close(ticket, &self.required)
     }
 
     /// The rounds that were begun.
@@ -172,10 +180,13 @@ impl ConfirmedRead {
         // A member's own words are left out: a liar could choose them.
         let last = |member: &u16| {
             let claim = self.claims.get(member).and_then(|all| all.first());
+            let role = if self.required.contains(member) { " (a required signer)" } else { "" };
             match (self.failures.contains_key(member), claim.map(|it| &it.content)) {
-                (false, Some(Ok(it))) => format!("{member} answers as of block {}", it.height),
-                (false, Some(Err(_))) => format!("{member} refuses"),
-                _ => format!("{member} has no answer"),
+                (false, Some(Ok(it))) => {
+                    format!("{member}{role} answers as of block {}", it.height)
+                }
+                (false, Some(Err(_))) => format!("{member}{role} refuses"),
+                _ => format!("{member}{role} has no answer"),
             }
         };
         let all = committee.numbers.iter().map(last).collect::<Vec<_>>().join(", ");
@@ -197,6 +208,11 @@ impl ConfirmedRead {
         if same.len() < committee.witnesses() || !same.iter().any(|it| it.after_barrier) {
             return None;
         }
+        let agrees =
+            |member| self.claims.get(member).is_some_and(|all| all.iter().any(|it| is_same(&it)));
+        if !self.required.iter().filter(|it| committee.numbers.contains(it)).all(agrees) {
+            return None;
+        }
         let mut answer = match content.clone() {
             Ok(answer) => answer,
             Err(refusal) => return Some(Err(refusal)),
@@ -212,7 +228,7 @@ impl ConfirmedRead {
 
 impl Round {
     /// A round is over when only so many replies are missing as members may be silent.
-    fn close(&mut self, ticket: Ticket) -> Step {
+    fn close(&mut self, ticket: Ticket, required: &[u16]) -> Step {
         let Some(committee) = self.committee.as_ref().filter(|_| self.open.contains(&ticket))
         else {
             return Step::Wait;
@@ -222,7 +238,8 @@ impl Round {
             EngineStage::Bft => (committee.set.ordering_quorum(), false),
             _ => (committee.set.quorum(), self.open.iter().any(|it| it.after_barrier)),
         };
-        if awaits_leader || committee.numbers.len() - self.open.len() < awaited {
+        let awaits_required = self.open.iter().any(|it| required.contains(&it.validator));
+        if awaits_leader || awaits_required || committee.numbers.len() - self.open.len() < awaited {
             return Step::Wait;
         }
         self.open.clear();

@@ -134,6 +134,23 @@ fn two_liars_of_seven_confirm_nothing_however_often_they_answer() {
 }
 
 #[test]
+fn no_number_of_liars_confirms_an_answer_without_a_required_signer() {
+    // Validator 9 is no member.
+    let mut read = read().requiring(vec![3, 9]);
+    let asked = round(&mut read, Bft, 4);
+    for (ticket, _) in &asked[..3] {
+        assert_eq!(read.handle_reply(*ticket, absent(9, 90)), Step::Wait);
+    }
+    assert!(read.timeout_error().to_string().contains("3 (a required signer) has no answer"));
+    assert!(matches!(read.handle_reply(asked[3].0, absent(5, 50)), Step::NextRound { .. }));
+    let asked = round(&mut read, Bft, 4);
+    assert_eq!(
+        read.handle_reply(asked[0].0, absent(5, 50)),
+        Step::Done(absent(5, 50).map(Box::new))
+    );
+}
+
+#[test]
 fn raft_followers_confirm_only_what_their_leader_says() {
     let mut read = read();
     let asked = round(&mut read, Raft, 3);

@@ -151,12 +151,17 @@ impl ProvedBatch {
 /// What a front-end is told of a believed outcome.
 ///
 /// # Errors
-/// [`RouterError::NotFinal`] for a refusal whose cause can pass by itself. A `moved` item is sent on
-/// under its id instead.
+/// [`RouterError::NotFinal`] for a refusal after which the same signed item can still execute.
 pub fn result_of(outcome: Outcome) -> Result<Outcome, RouterError> {
-    let code = outcome.receipt.code;
-    let can_pass = code.class() == OutcomeClass::NotAccepted(NotAcceptedCause::NoRoom)
-        || matches!(code, OutcomeCode::FromFuture | OutcomeCode::UnknownKey);
+    let Receipt { code, detail, .. } = outcome.receipt;
+    let can_pass = match (code, code.class()) {
+        // These tell the next step: another chain, or the id that a placement rule gave an account.
+        (OutcomeCode::Moved, _) => false,
+        (OutcomeCode::WrongChain, _) => detail.get() == 0,
+        // The other content holds the id or the key until this id has expired.
+        (_, OutcomeClass::NotAccepted(NotAcceptedCause::Reused)) => false,
+        (_, class) => matches!(class, OutcomeClass::NotAccepted(_)),
+    };
     if can_pass {
         return Err(RouterError::NotFinal(Box::new(NotFinal::Receipt(outcome))));
     }
@@ -171,4 +176,26 @@ fn is_shown_by_proof(batch: &Batch, receipts: &[Receipt]) -> bool {
     batch.operations.is_empty()
         && batch.terms.iter().all(is_plain)
         && receipts.iter().all(|it| is_accepted(it) && !it.replay && it.link().is_none())
+}
+
+#[cfg(test)]
+mod tests {
+    use tributary_ledger::is_remembered;
+    use tributary_types::Amount;
+
+    use super::*;
+
+    #[test]
+    fn a_refusal_that_leaves_the_id_free_is_final_only_if_nothing_can_end_its_cause() {
+        use OutcomeCode::{Expired, IdReused, KeyReused, Moved, WrongChain};
+        let passed_on = |detail| -> Vec<_> {
+            let (chain, position) = (ChainId::new(1), Position::NONE);
+            let outcome =
+                |code| Outcome { chain, position, receipt: Receipt::refused(code, detail) };
+            let codes = OutcomeCode::ALL.iter().copied();
+            codes.filter(|it| result_of(outcome(*it)).is_ok() != is_remembered(*it)).collect()
+        };
+        assert_eq!(passed_on(Amount::ZERO), [IdReused, Expired, Moved, KeyReused]);
+        assert_eq!(passed_on(Amount::new(7)), [IdReused, Expired, Moved, WrongChain, KeyReused]);
+    }
 }

@@ -28,11 +28,13 @@ const PAUSE_MIN: Duration = Duration::from_millis(1);
 /// Follows the moved items of one request.
 #[derive(Debug, Default)]
 pub struct Redirects {
-    /// For each item whose receipt named a chain: the newest route table of such a receipt.
+    /// For each item whose receipt named a chain, or that may run again: the newest route table
+    /// that named one.
     named: BTreeMap<usize, u64>,
     newest_version: u64,
     sent_at: Duration,
     must_pause: bool,
+    may_run_again: bool,
 }
 
 /// What to do before the next [`Redirects::poll`].
@@ -46,6 +48,12 @@ pub enum Next {
 }
 
 impl Redirects {
+    /// Notes that a validator may have kept a batch of the request, and can execute it once the slot
+    /// arrives. No item then ends as `moved`.
+    pub const fn note_kept_batch(&mut self) {
+        self.may_run_again = true;
+    }
+
     /// Whether any item of the request was refused as `moved`.
     #[must_use]
     pub fn are_needed(request: &SplitRequest) -> bool {
@@ -90,6 +98,9 @@ impl Redirects {
         let (mut next, mut lacks_table) = (Vec::new(), false);
         for (index, outcome) in request.outcomes() {
             let Some(version) = moved_version(&outcome.receipt) else { continue };
+            if self.may_run_again {
+                self.named.entry(index).or_default();
+            }
             let Ok(queue) = request.queue_id(index, routes) else { continue };
             self.newest_version = self.newest_version.max(version);
             if let Detail::MovedTo(named, _) = outcome.receipt.detail() {

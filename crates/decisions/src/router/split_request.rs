@@ -422,10 +422,13 @@ mod tests {
 
     /// Answers one payment of chain 1 with each receipt in turn, and then always with the last.
     /// Returns the chains that were asked, and the result.
-    fn follow(receipts: &[Receipt]) -> (Vec<u16>, Result<Outcome, RouterError>) {
+    fn follow(
+        receipts: &[Receipt],
+        mut redirects: Redirects,
+    ) -> (Vec<u16>, Result<Outcome, RouterError>) {
         let records = vec![record(user("a", 0), account(AccountClass::Hf, "m", 0))];
         let mut request = SplitRequest::payments(records, vec![], vec![], &routes(), TWO);
-        let (mut redirects, mut waited, mut asked) = (Redirects::default(), Duration::ZERO, vec![]);
+        let (mut waited, mut asked) = (Duration::ZERO, vec![]);
         loop {
             for (QueueId { chain, .. }, routed) in request.poll_parts() {
                 let receipt = receipts[asked.len().min(receipts.len() - 1)];
@@ -451,14 +454,14 @@ mod tests {
             .map(|(code, detail)| outcome(1, code, detail).receipt);
         let mut receipts = [moved_to(2, 2), unnamed].repeat(4);
         receipts.extend([moved_to(3, 2), paid]);
-        let (asked, result) = follow(&receipts);
+        let (asked, result) = follow(&receipts, Redirects::default());
         assert_eq!(asked, [1, 2, 1, 2, 1, 2, 1, 2, 1, 3]);
         assert_eq!(result.unwrap().receipt, paid);
     }
 
     #[test]
     fn an_item_waits_at_a_chain_that_has_not_received_its_slot_and_ends_as_unknown() {
-        let (asked, result) = follow(&[moved_to(2, 5), moved_to(1, 4)]);
+        let (asked, result) = follow(&[moved_to(2, 5), moved_to(1, 4)], Redirects::default());
         assert!(asked.len() > 3 && asked[1..].iter().all(|chain| *chain == 2), "{asked:?}");
         assert!(matches!(result, Err(RouterError::OutcomeUnknown(_))), "{result:?}");
     }
@@ -466,6 +469,12 @@ mod tests {
     #[test]
     fn moved_without_another_chain_is_the_result_if_no_newer_table_comes() {
         let moved = outcome(1, OutcomeCode::Moved, 2);
-        assert_eq!(follow(&[moved.receipt]), (vec![1], Ok(moved)));
+        assert_eq!(follow(&[moved.receipt], Redirects::default()), (vec![1], Ok(moved)));
+        let mut under_proofs = Redirects::default();
+        under_proofs.note_kept_batch();
+        assert!(matches!(
+            follow(&[moved.receipt], under_proofs).1,
+            Err(RouterError::OutcomeUnknown(_))
+        ));
     }
 }

@@ -11,91 +11,18 @@
 //! other refusal is about one submission only: the id stays free, and an earlier or later
 //! submission can still execute.
 
-use thiserror::Error;
+mod results;
+
 use tributary_ledger::is_remembered;
 use tributary_types::{OutcomeCode, TimeMs};
 use tributary_wire::receipts::NotFinal;
-use tributary_wire::router::{NOT_FINAL, Outcome, RouterError};
+use tributary_wire::router::{Outcome, RouterError};
+
+use self::results::OVERLOADED;
+pub use self::results::{ItemError, ItemFailure, ItemResult, ResultWithCause, without_causes};
 
 /// How long to wait for a chain whose clock is behind, in ms.
 const CLOCK_RETRY_MS: u64 = 200;
-/// The last error of an item that a router had no capacity for. Released programs compare this text
-/// and name every field of [`ItemError::Unanswered`], so the cause has no field of its own.
-const OVERLOADED: &str = "overloaded";
-
-/// A submission brought no outcome.
-///
-/// These three cases are all that there are. Only [`Unanswered`](Self::Unanswered) can mean that
-/// the payment or operation was executed.
-#[derive(Debug, Clone, PartialEq, Eq, Error)]
-pub enum ItemError {
-    /// A field is invalid. This submission was not executed.
-    #[error("{field}: {rule}")]
-    Malformed {
-        /// The invalid field.
-        field: String,
-        /// The value and the rule that it breaks.
-        rule: String,
-    },
-    /// The router or the chain refused the request. This submission was not executed.
-    #[error("refused: {0}")]
-    Refused(String),
-    /// There was no definite answer before the deadline. If `may_have_executed` is true, submit it
-    /// again under the same id, or ask `Client::status`.
-    #[error("{}", unanswered_text(*attempts, last, *may_have_executed))]
-    Unanswered {
-        /// How many times it was submitted.
-        attempts: u32,
-        /// The error of the last attempt.
-        last: String,
-        /// Whether any attempt may have been executed.
-        may_have_executed: bool,
-    },
-}
-
-impl ItemError {
-    /// Whether the router refused the last attempt as overloaded, and no attempt was executed.
-    #[must_use]
-    pub fn is_overloaded(&self) -> bool {
-        matches!(self, Self::Unanswered { last, may_have_executed: false, .. } if last == OVERLOADED)
-    }
-
-    /// Whether the key device of the last router did not sign, and no attempt was executed.
-    #[must_use]
-    pub fn is_unsigned(&self) -> bool {
-        matches!(self, Self::Unanswered { last, may_have_executed: false, .. }
-            if RouterError::is_unsigned_reason(last))
-    }
-
-    /// Why the chain has not accepted it, if a dishonest validator can still execute it once that
-    /// cause has passed. Only a router that demands proofs of the chain reports this.
-    #[must_use]
-    pub fn passing_cause(&self) -> Option<&str> {
-        let Self::Unanswered { last, .. } = self else { return None };
-        last.strip_prefix(NOT_FINAL)
-    }
-
-    /// Whether its [passing cause](Self::passing_cause) is `no_headroom`.
-    #[must_use]
-    pub fn lacks_headroom(&self) -> bool {
-        self.passing_cause().is_some_and(|it| it.starts_with(OutcomeCode::NoHeadroom.as_str()))
-    }
-}
-
-fn unanswered_text(attempts: u32, last: &str, may_have_executed: bool) -> String {
-    if last.starts_with(NOT_FINAL) {
-        return format!("{last}; it may still execute, so submit it again only with the same id");
-    }
-    let advice =
-        if may_have_executed { "submit again with the same id" } else { "nothing was done" };
-    format!("no answer after {attempts} attempts (last: {last}); {advice}")
-}
-
-/// The result for one payment or operation: its outcome, or the reason why there is none.
-///
-/// `Ok` does not mean that it was paid. The outcome can be a refusal, or not final yet: look at
-/// the code of its receipt.
-pub type ItemResult = Result<Outcome, ItemError>;
 
 /// A round failed as a whole, so it decided no item.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -130,11 +57,26 @@ enum Item {
         /// The result if no later attempt gets an outcome: a refusal that left the id free. Boxed
         /// because it is rare.
         fallback: Option<Box<Outcome>>,
+        /// That of the last attempt.
+        passing_cause: Option<Box<NotFinal>>,
     },
-    Decided(ItemResult),
+    Decided(ResultWithCause),
 }
 
 impl Item {
+    #[inline]
+    fn into_result(self) -> ResultWithCause {
+        match self {
+            Self::Decided(result) => result,
+            Self::Open { fallback: Some(refused), may_have_executed: false, .. } => Ok(*refused),
+            Self::Open { attempts, last, may_have_executed, passing_cause, .. } => {
+                let last = last.unwrap_or_else(|| "never sent".to_owned());
+                let error = ItemError::Unanswered { attempts, last, may_have_executed };
+                Err(ItemFailure { error, passing_cause })
+            }
+        }
+    }
+
     /// Makes a decided item undecided again if it can still execute, because its whole batch is
     /// submitted again. If that gets no outcome, the one so far stands.
     fn reopen(&mut self) {
@@ -142,8 +84,13 @@ impl Item {
             && !is_remembered(outcome.receipt.code)
         {
             let (last, fallback) = (outcome.receipt.code.to_string(), Some(Box::new(*outcome)));
-            *self =
-                Self::Open { attempts: 1, last: Some(last), may_have_executed: false, fallback };
+            *self = Self::Open {
+                attempts: 1,
+                last: Some(last),
+                may_have_executed: false,
+                fallback,
+                passing_cause: None,
+            };
         }
     }
 }
@@ -152,7 +99,13 @@ impl Undecided {
     /// `times` has the time in each item's id.
     #[must_use]
     pub fn new(times: Vec<TimeMs>) -> Self {
-        let open = Item::Open { attempts: 0, last: None, may_have_executed: false, fallback: None };
+        let open = Item::Open {
+            attempts: 0,
+            last: None,
+            may_have_executed: false,
+            fallback: None,
+            passing_cause: None,
+        };
         Self {
             items: vec![open; times.len()],
             times,
@@ -239,15 +192,12 @@ impl Undecided {
 
     /// The result of every item. Undecided ones are [`ItemError::Unanswered`].
     pub fn finish(self) -> Vec<ItemResult> {
-        let finished = self.items.into_iter().map(|item| match item {
-            Item::Decided(result) => result,
-            Item::Open { fallback: Some(refused), may_have_executed: false, .. } => Ok(*refused),
-            Item::Open { attempts, last, may_have_executed, .. } => {
-                let last = last.unwrap_or_else(|| "never sent".to_owned());
-                Err(ItemError::Unanswered { attempts, last, may_have_executed })
-            }
-        });
-        finished.collect()
+        without_causes(self.finish_with_causes())
+    }
+
+    /// As [`Undecided::finish`], with the causes that can pass.
+    pub fn finish_with_causes(self) -> Vec<ResultWithCause> {
+        self.items.into_iter().map(Item::into_result).collect()
     }
 
     pub(super) fn take_postponed(&mut self) -> Vec<(usize, Outcome)> {
@@ -296,6 +246,9 @@ impl Undecided {
             }
             RouterError::NotFinal(ref cause) => {
                 self.leave_open(index, error.to_string(), true);
+                if let Item::Open { passing_cause, .. } = &mut self.items[index] {
+                    *passing_cause = Some(cause.clone());
+                }
                 match (&**cause, &mut self.postponed) {
                     (NotFinal::Receipt(it), Some(postponed))
                         if it.receipt.code == OutcomeCode::NoHeadroom =>
@@ -308,9 +261,8 @@ impl Undecided {
                             false => self.decide(index, *it),
                         }
                     }
-                    (NotFinal::Batch(reason), _) => {
-                        self.items[index] =
-                            Item::Decided(Err(self.refusal_error(index, reason.clone())));
+                    (NotFinal::Batch(_), _) => {
+                        self.items[index] = Item::Decided(self.items[index].clone().into_result());
                     }
                 }
             }
@@ -319,21 +271,21 @@ impl Undecided {
                 if field == "chain"
                     && matches!(self.items[index], Item::Open { may_have_executed: true, .. }) =>
             {
-                self.items[index] = Item::Decided(Err(self.refusal_error(index, rule)));
+                self.items[index] = Item::Decided(Err(self.refusal_error(index, rule).into()));
             }
             RouterError::Malformed { field, rule } => {
-                self.items[index] = Item::Decided(Err(ItemError::Malformed { field, rule }));
+                self.items[index] = Item::Decided(Err(ItemError::Malformed { field, rule }.into()));
             }
             RouterError::Refused(reason) if RouterError::is_unsigned_reason(&reason) => {
                 self.leave_open(index, reason, false);
                 return Some(0);
             }
             RouterError::Refused(reason) => {
-                self.items[index] = Item::Decided(Err(self.refusal_error(index, reason)));
+                self.items[index] = Item::Decided(Err(self.refusal_error(index, reason).into()));
             }
             RouterError::RefusedFor(cause) => {
                 let reason = cause.to_string();
-                self.items[index] = Item::Decided(Err(self.refusal_error(index, reason)));
+                self.items[index] = Item::Decided(Err(self.refusal_error(index, reason).into()));
             }
         }
         None
@@ -341,7 +293,12 @@ impl Undecided {
 
     /// The result for an item with this outcome. The item is unanswered if the outcome is a refusal
     /// that leaves the id free, and an earlier attempt may have executed or can still execute.
-    fn result_of(&self, index: usize, outcome: Outcome) -> ItemResult {
+    fn result_of(&self, index: usize, outcome: Outcome) -> ResultWithCause {
+        if let item @ Item::Open { passing_cause: Some(cause), .. } = &self.items[index]
+            && **cause == NotFinal::Receipt(outcome)
+        {
+            return item.clone().into_result();
+        }
         let code = outcome.receipt.code;
         // After these, no attempt can execute any more. After `expired`, an earlier one may have
         // executed: callers ask for the payment's status.
@@ -352,7 +309,7 @@ impl Undecided {
         }
         match self.refusal_error(index, code.to_string()) {
             ItemError::Refused(_) => Ok(outcome),
-            error => Err(error),
+            error => Err(error.into()),
         }
     }
 
@@ -360,11 +317,6 @@ impl Undecided {
     /// executed all the same.
     fn refusal_error(&self, index: usize, reason: String) -> ItemError {
         match self.items[index] {
-            Item::Open { attempts, last: Some(ref last), .. }
-                if last.strip_prefix(NOT_FINAL).is_some_and(|it| it.starts_with(&reason)) =>
-            {
-                ItemError::Unanswered { attempts, last: last.clone(), may_have_executed: true }
-            }
             Item::Open { attempts, may_have_executed: true, .. } => ItemError::Unanswered {
                 attempts: attempts + 1,
                 last: format!("refused: {reason}"),
@@ -375,7 +327,10 @@ impl Undecided {
     }
 
     fn leave_open(&mut self, index: usize, reason: String, unknown: bool) {
-        if let Item::Open { attempts, last, may_have_executed, .. } = &mut self.items[index] {
+        if let Item::Open { attempts, last, may_have_executed, passing_cause, .. } =
+            &mut self.items[index]
+        {
+            *passing_cause = None;
             *attempts += 1;
             *last = Some(reason);
             *may_have_executed |= unknown;

@@ -109,6 +109,10 @@ pub struct PaymentReport {
     /// Other payments with the same id, on other chains.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub others: Vec<Payment>,
+    /// Only the id was asked for, and another institution has sent this payment. So the verdict says
+    /// nothing about a payment that you have sent under the id.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_foreign: bool,
 }
 
 impl PaymentReport {
@@ -120,7 +124,7 @@ impl PaymentReport {
         verdict: Verdict,
         others: Vec<Payment>,
     ) -> Self {
-        Self { id, payment, verdict, others }
+        Self { id, payment, verdict, others, is_foreign: false }
     }
 }
 
@@ -177,7 +181,7 @@ pub fn judge(
     }
     let Some(decisive) = decisive else {
         let verdict = judge_unknown(id, answers, window_back_ms);
-        return PaymentReport { id, payment, verdict, others };
+        return PaymentReport::new(id, payment, verdict, others);
     };
     // A transfer in transit is committed once the payee's chain has credited it.
     let credited = known.iter().find(|other| {
@@ -195,7 +199,7 @@ pub fn judge(
         // Neither pays anything.
         OutcomeClass::Held | OutcomeClass::Voided => Verdict::Refused(located),
     };
-    PaymentReport { id, payment, verdict, others }
+    PaymentReport::new(id, payment, verdict, others)
 }
 
 /// Whether a chain remembers this refusal without a check of the sender or the chain. So any

@@ -1,8 +1,8 @@
 //! Events: the outcomes of payments in the order of the blocks, for one account or one reader.
 //!
 //! Each payment has one final event in the whole cluster, and before it at most one that is pending.
-//! So these outcomes are no events: repetitions, refusals that leave the id free, and the arrival of
-//! a transfer, which the payer's chain reports.
+//! So these outcomes are no events: repetitions, refusals that leave the id free or that a stranger has
+//! caused, and the arrival of a transfer, which the payer's chain reports.
 
 use tributary_chain::Message;
 use tributary_decisions::rights::Reader;
@@ -75,6 +75,11 @@ fn events(block: &Block, of: Reader, first: u32) -> impl Iterator<Item = History
             return None;
         }
         let (payment, is_late) = (record.parse().ok()?, block.is_late(index));
+        if receipt.code.is_refused()
+            && block.submitter(index).is_some_and(|it| of.ignores(&payment, receipt.code, it))
+        {
+            return None;
+        }
         // A payee hears of a refusal only if it has heard that the payment was pending.
         let concerns_payee = is_late || !receipt.code.is_refused();
         let is_arrival = is_late

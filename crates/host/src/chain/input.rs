@@ -147,7 +147,7 @@ pub struct PendingRead {
 pub enum Turn {
     /// This replica leads, and executes it after the batches with these signatures.
     After(Vec<Signature>),
-    /// This replica sees that a block above this height has it, whoever proposes.
+    /// This replica sees that a block above this height has it, under any proposer.
     Watched(BlockHeight),
 }
 

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use serde::Serialize;
-use tributary_client::{ChainId, ChainOverview, InstitutionId, PublicKey, highest_witnessed};
+use tributary_client::{
+    ChainId, ChainOverview, InstitutionId, PublicKey, commonest, highest_witnessed,
+};
 use tributary_service::Topology;
 use tributary_service::status::{
     LedgerReport, NodeStatus, ProcessStatus, ReplicaReport, SignerStatus,
@@ -286,11 +288,6 @@ impl ReplicaView {
     pub fn is_ready(&self) -> bool {
         self.report.as_ref().is_some_and(|report| report.votes && report.problem.is_none())
     }
-}
-
-fn commonest<T: Ord + Clone>(mut told: Vec<T>) -> Option<T> {
-    told.sort_unstable();
-    told.chunk_by(T::eq).max_by_key(|equal| equal.len())?.first().cloned()
 }
 
 /// A replica as a router sees it, and the highest block of its chain at that moment.
