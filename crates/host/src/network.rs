@@ -60,6 +60,11 @@ impl PeerNetwork {
         self.links.borrow().is_some()
     }
 
+    /// The other validators in the topology.
+    pub fn peers(&self) -> Vec<u16> {
+        self.links.borrow().iter().flat_map(BTreeMap::keys).copied().collect()
+    }
+
     /// Whether the topology has this replica and lacks that other validator.
     pub fn lacks(&self, validator: u16) -> bool {
         self.links.borrow().as_ref().is_some_and(|links| !links.contains_key(&validator))

@@ -246,6 +246,11 @@ pub enum PeerError {
     Bft(&'static str),
     #[error("forwarded request: {0}")]
     Forwarded(&'static str),
+    #[error(
+        "fewer than {needed} peers confirm that the chain has not switched or grown: start the \
+         validators that are down, and keep only present ones in the topology"
+    )]
+    TooFewWitnesses { needed: usize },
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -134,6 +134,7 @@ impl Engine {
         fn has_whole_log(validator: u16) -> bool, else false;
         fn may_switch() -> bool, else false;
         fn may_have_open_switch() -> bool, else false;
+        fn has_unapplied_switch() -> bool, else false;
         fn offer_of(follower: u16) -> Option<(Offer, u64)>, else None;
         fn is_transferring_leadership() -> bool, else false;
         fn keeps_log_for_snapshot() -> bool, else false;

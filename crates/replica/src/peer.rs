@@ -52,6 +52,8 @@ pub enum PeerMessage {
     Forward(Box<Forwarded>),
     Standing(Standing),
     StateSync(StateSyncMessage),
+    /// Replaces [`PeerMessage::Clock`], and adds the number of members in the sender's state.
+    BftClock((ClockNotice, u16)),
 }
 canonical_enum!(PeerMessage, "peer message", {
     1 => Raft(RaftMessage),
@@ -71,6 +73,7 @@ canonical_enum!(PeerMessage, "peer message", {
     15 => Forward(Box<Forwarded>),
     16 => Standing(Standing),
     17 => StateSync(StateSyncMessage),
+    18 => BftClock((ClockNotice, u16)),
 });
 
 impl PeerMessage {
@@ -90,7 +93,7 @@ impl PeerMessage {
         match self {
             Self::Raft(message) => message.entries_bytes() <= bytes_max,
             Self::Bft(message) => message.body_bytes() <= bytes_max,
-            Self::Vote(_) | Self::Clock(_) | Self::Standing(_) => true,
+            Self::Vote(_) | Self::Clock(_) | Self::BftClock(_) | Self::Standing(_) => true,
             _ => false,
         }
     }

@@ -60,6 +60,7 @@ use crate::snapshot::{SnapshotQueue, VerifiedSnapshot};
 use crate::state_sync::StateSync;
 use crate::stream::Streams;
 use crate::votes::Votes;
+use crate::witnesses::Witnesses;
 
 /// Most raft ticks in one call. Further ticks that are due follow in later calls. So a process that
 /// slept or was busy reads its messages before it concludes from missing heartbeats that the leader
@@ -93,6 +94,7 @@ pub struct Replica {
     pub(crate) snapshot_queue: SnapshotQueue,
     pub(crate) streams: Streams,
     pub(crate) state_sync: StateSync,
+    pub(crate) witnesses: Witnesses,
     /// Validators that reported a lost disk, with the monotonic time of their last report.
     pub(crate) lost_disks: BTreeMap<u16, u64>,
     /// The certified header at start; replay must reproduce it.
@@ -174,6 +176,7 @@ impl Replica {
             snapshot_queue: SnapshotQueue::default(),
             streams: Streams::default(),
             state_sync: StateSync::default(),
+            witnesses: Witnesses::default(),
             lost_disks: BTreeMap::new(),
             certified_before,
             now: None,

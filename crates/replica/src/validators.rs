@@ -32,7 +32,8 @@ impl Replica {
         if from == self.config.validator {
             return Err(PeerError::UnknownValidator(from));
         }
-        if !self.hears(from, &message) {
+        self.note_witness(from, &message);
+        if !self.hears(from, &message) || !self.is_witnessed(from, &message)? {
             return Ok(());
         }
         match message {
@@ -40,7 +41,9 @@ impl Replica {
             }
             PeerMessage::Raft(message) => self.engine.receive(from, message, self.now_ms())?,
             PeerMessage::Vote(vote) => self.receive_vote(from, &vote)?,
-            PeerMessage::Clock(notice) => self.receive_notice(from, notice),
+            PeerMessage::Clock(notice) | PeerMessage::BftClock((notice, _)) => {
+                self.receive_notice(from, notice);
+            }
             PeerMessage::Snapshot(message) => self.receive_snapshot(from, *message)?,
             PeerMessage::SnapshotOffer(offer) => self.receive_offer(from, *offer)?,
             PeerMessage::SnapshotProgress(progress) => self.receive_progress(from, progress),
@@ -213,7 +216,7 @@ impl Replica {
             let certified_through = self.votes.last_certified();
             let notice = ClockNotice { wall: now.wall, certified_through };
             for to in self.others() {
-                self.emit(Effect::Send { to, message: PeerMessage::Clock(notice) });
+                self.emit(Effect::Send { to, message: self.clock_message(notice) });
             }
             self.send_change_notice();
             self.send_standing();

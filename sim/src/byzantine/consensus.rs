@@ -23,8 +23,13 @@ pub fn received(
     mut message: PeerMessage,
     context: &mut Context,
 ) -> Option<PeerMessage> {
+    if let PeerMessage::Clock(notice) = message {
+        snapshots::pose_as_raft_leader(hosted, from, notice, context);
+    }
     match &mut message {
-        PeerMessage::Clock(notice) if !context.cluster.is_byzantine(hosted.chain, from) => {
+        PeerMessage::Clock(notice) | PeerMessage::BftClock((notice, _))
+            if !context.cluster.is_byzantine(hosted.chain, from) =>
+        {
             notice.wall = context.told_time(hosted, notice.wall);
         }
         PeerMessage::Forward(forwarded) => {

@@ -52,6 +52,8 @@ impl ChainDriver {
 
     /// Call it a few times a second.
     pub(super) fn inspect(&mut self, now: Instant) {
+        self.replica
+            .handle_topology(self.outputs.network.peers().into_iter().chain([self.validator]));
         self.replica.handle_lead_policy(self.outputs.drain.policy());
         self.replica.handle_key_state(self.outputs.key.is_usable());
         let followers = self.replica.commit_quorum().saturating_sub(1);

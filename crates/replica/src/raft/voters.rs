@@ -73,6 +73,11 @@ impl Engine {
         self.raw.raft.has_pending_conf()
     }
 
+    /// Whether the log has a switch that is not executed. It reads the whole log.
+    pub fn has_unapplied_switch(&self) -> bool {
+        self.log().unapplied_blocks().any(|entry| entry.entry_type == SWITCH_ENTRY)
+    }
+
     /// Whether this leader's whole log is durable at a validator.
     pub fn has_whole_log(&self, validator: u16) -> bool {
         self.confirmed_by(validator) == Some(self.raw.raft.raft_log.last_index())

@@ -62,15 +62,6 @@ impl Turn {
         self.offer.as_ref().map(|(_, state)| *state)
     }
 
-    /// Whether enough peers have confirmed the offer, as far as can be told without its pages.
-    fn is_worth_fetching(&self, ledger: &Ledger, needed: usize) -> bool {
-        let Some((offer, _)) = &self.offer else { return false };
-        match offer.header.validator_set == ledger.header().validator_set {
-            true => self.confirming(ledger.validators(), ledger.validators()) >= needed,
-            false => self.witnesses.len() >= WITNESSES_MIN,
-        }
-    }
-
     /// How many members of the offered state have confirmed it. Its successions prove the keys
     /// of its set but not their numbers, so those must agree with what this replica knows.
     fn confirming(&self, known: &Validators, offered: &Validators) -> usize {
@@ -126,10 +117,10 @@ impl Replica {
     }
 
     fn end_useless_turn(&mut self, peers: &[u16]) {
-        let needed = self.confirmations_needed(self.ledger.validators());
+        let is_confirmed = self.is_worth_fetching();
         let (now_ms, fetching) = (self.now_ms(), &mut self.state_sync.fetching);
         let Some(turn) = &fetching.turn else { return };
-        let (allowed_ms, allowed_ms_max) = match turn.is_worth_fetching(&self.ledger, needed) {
+        let (allowed_ms, allowed_ms_max) = match is_confirmed {
             true => (&mut fetching.transfer_ms, TRANSFER_MS_MAX),
             false => (&mut fetching.offer_ms, OFFER_MS_MAX),
         };
@@ -172,11 +163,22 @@ impl Replica {
         }
     }
 
+    /// Whether enough peers have confirmed the offer, as far as can be told without its pages.
+    fn is_worth_fetching(&self) -> bool {
+        let Some(turn) = &self.state_sync.fetching.turn else { return false };
+        let (Some((offer, _)), known) = (&turn.offer, self.ledger.validators()) else {
+            return false;
+        };
+        match offer.header.validator_set == self.ledger.header().validator_set {
+            true => turn.confirming(known, known) >= self.confirmations_needed(known),
+            false => turn.witnesses.len() >= self.witnesses_needed().max(WITNESSES_MIN),
+        }
+    }
+
     fn fetch_if_confirmed(&mut self) {
-        let needed = self.confirmations_needed(self.ledger.validators());
-        if let Some(turn) = &mut self.state_sync.fetching.turn
+        if self.is_worth_fetching()
+            && let Some(turn) = &mut self.state_sync.fetching.turn
             && !turn.is_fetching
-            && turn.is_worth_fetching(&self.ledger, needed)
             && let Some((StateOffer { index, header, is_saved: true, .. }, _)) = turn.offer.clone()
         {
             turn.is_fetching = true;
@@ -220,15 +222,14 @@ impl Replica {
     }
 
     /// Liars can offer an earlier and smaller set than the present one. So f + 1 of its members are enough
-    /// only for a replica whose vote the chain may need, and f is at least that of the peers that it hears.
+    /// only for a replica whose vote the chain may need, and f is at least that of the topology.
     fn confirmations_needed(&self, offered: &Validators) -> usize {
         let known = self.ledger.validators();
         let may_run_bft = self.ledger.bft().is_some() || known.numbers.len() == BFT_VALIDATORS_MIN;
         let votes = known.is_member(self.config.validator) && !self.recovering_lost_disk;
         let of_set =
             if may_run_bft && votes { offered.set.witnesses() } else { offered.set.quorum() };
-        let of_heard = EngineKind::Bft.tolerated_liars(self.heard_peers().len() + 1) + 1;
-        of_set.max(of_heard).max(WITNESSES_MIN)
+        of_set.max(self.witnesses_needed()).max(WITNESSES_MIN)
     }
 
     /// Ascending.

@@ -87,6 +87,8 @@ pub struct Cluster {
     pub filter: Option<Filter>,
     /// The validators whose messages may be refused.
     pub liars: BTreeSet<u16>,
+    /// The validators in every topology; `None` for all nodes that were ever added.
+    pub topology: Option<Vec<u16>>,
     /// A running hash over all events.
     pub trace: u64,
 }
@@ -125,6 +127,7 @@ impl Cluster {
             tap: None,
             filter: None,
             liars: BTreeSet::new(),
+            topology: None,
             trace: 0,
         };
         configs.into_iter().for_each(|config| cluster.add_node(config));

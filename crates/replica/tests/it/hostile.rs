@@ -179,8 +179,8 @@ fn no_prefix_of_a_peer_message_decodes() {
         assert_eq!(decode_exact::<PeerMessage>(&longer), Err(DecodeError::Trailing(1)));
     }
     assert!(matches!(
-        decode_exact::<PeerMessage>(&[18]),
-        Err(DecodeError::Invalid { what: "peer message", value: 18 })
+        decode_exact::<PeerMessage>(&[255]),
+        Err(DecodeError::Invalid { what: "peer message", value: 255 })
     ));
 }
 

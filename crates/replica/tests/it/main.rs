@@ -29,3 +29,4 @@ mod snapshots;
 mod state_sync;
 mod streams;
 mod switch;
+mod witnesses;

@@ -36,7 +36,7 @@ fn a_proposer_cannot_move_block_time_or_hold_it_back() {
     for shift_ms in [3_000, 3_000_000, -3_000] {
         let (mut cluster, liar) = at_rest(4, 2);
         cluster.filter = Some(Box::new(move |_, to, mut message| {
-            if let (PeerMessage::Clock(notice), true) = (&mut message, to == liar) {
+            if let (PeerMessage::BftClock((notice, _)), true) = (&mut message, to == liar) {
                 notice.wall = TimeMs::new(notice.wall.get().saturating_add_signed(shift_ms));
             }
             Some(message)

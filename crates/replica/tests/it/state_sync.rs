@@ -124,21 +124,25 @@ fn forged_pages_under_a_confirmed_header_without_a_state_root_are_refused() {
 
 #[test]
 fn a_forged_state_needs_one_liar_more_than_the_set_tolerates() {
-    // A chain may have grown since this replica's state. Then it hears strangers, or has an empty disk.
+    // A chain may have grown since this replica's state. The forged state has the first set.
     let cases = [
-        (4, 1, 1, false, false),
-        (4, 2, 1, false, true),
-        (7, 2, 1, false, false),
-        (7, 3, 1, false, true),
-        (4, 2, 3, false, false),
-        (4, 2, 0, true, false),
+        (4, 4, 1, false, false),
+        (4, 4, 2, false, true),
+        (7, 7, 2, false, false),
+        (7, 7, 3, false, true),
+        (4, 7, 2, false, false),
+        (4, 7, 3, false, true),
+        (4, 4, 2, true, false),
     ];
-    for (validators, liars, strangers, is_empty, is_deceived) in cases {
-        let mut cluster = with_one_behind(validators, 3);
+    for (first, validators, liars, is_empty, is_deceived) in cases {
+        let mut cluster = with_one_behind(first, 3);
         if is_empty {
             cluster.lose_disk(BEHIND);
         }
         let mut forged = forge(&mut cluster);
+        cluster.grow_to(validators);
+        // The replica does not hear the added validators at first.
+        cluster.cut.extend((first..validators).map(|from| (from, BEHIND)));
         let (header, state_root) = (forged.header().clone(), forged.state_root());
         let state = StateId {
             height: header.height,
@@ -153,7 +157,7 @@ fn a_forged_state_needs_one_liar_more_than_the_set_tolerates() {
         // Repetitions and the word of a stranger count for nothing.
         // They go on for longer than the liar's turn, because a silent peer is not heard.
         for _ in 0..6 {
-            for from in (validators..validators + strangers).chain(1..=liars) {
+            for from in [validators].into_iter().chain(1..=liars) {
                 let message = PeerMessage::StateSync(StateSyncMessage::Confirm(state));
                 cluster.act(BEHIND, |replica| replica.handle_peer(from, message).unwrap());
             }
@@ -162,6 +166,7 @@ fn a_forged_state_needs_one_liar_more_than_the_set_tolerates() {
             }
         }
         if !is_deceived {
+            cluster.heal();
             check_caught_up(&mut cluster);
         } else {
             cluster.run_until("it is deceived", |it| has_customer(it, FORGED_CUSTOMER));

@@ -22,11 +22,15 @@ impl Cluster {
         self.await_bft();
     }
 
-    pub fn order_bft(&mut self) {
+    pub fn upgrade_for_bft(&mut self) {
         let upgrade = SetRules { chain: CHAIN, version: RULES_WITH_BFT, limits: None };
-        for action in [Action::SetRules(upgrade), order(ValidatorOrder::Engine(EngineKind::Bft))] {
-            assert_eq!(self.operate(&action), OutcomeCode::Committed);
-        }
+        assert_eq!(self.operate(&Action::SetRules(upgrade)), OutcomeCode::Committed);
+    }
+
+    pub fn order_bft(&mut self) {
+        self.upgrade_for_bft();
+        let action = order(ValidatorOrder::Engine(EngineKind::Bft));
+        assert_eq!(self.operate(&action), OutcomeCode::Committed);
     }
 
     #[track_caller]
