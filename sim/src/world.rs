@@ -156,6 +156,7 @@ impl World {
     fn run_idle(&mut self) -> Result<(), Violation> {
         self.context.plans.clear();
         self.end_twins(|_, _| true);
+        self.run_to_recovered_disks()?;
         for span_us in IDLE_US {
             let end_us = self.context.now_us + span_us;
             while self.step(end_us) {
@@ -164,6 +165,24 @@ impl World {
             self.context.checks.becomes_idle();
         }
         Ok(())
+    }
+
+    /// A former liar may still recover from a lost disk, for which it needs blocks.
+    fn run_to_recovered_disks(&mut self) -> Result<(), Violation> {
+        let end_us = self.context.now_us + HEAL_US_MAX;
+        while let Some(node) = self.recovering_node() {
+            if !self.step(end_us) {
+                let text = format!("node {node} lost its disk and is not back");
+                self.context.checks.violate("liveness", text);
+            }
+            self.verdict()?;
+        }
+        Ok(())
+    }
+
+    fn recovering_node(&self) -> Option<u16> {
+        let mut disks = (0..).zip(&self.context.disks);
+        disks.find(|(node, disk)| disk.is_recovering() && self.context.exists(*node)).map(|it| it.0)
     }
 
     /// Goes on after a violation. Returns two headers of one height that replicas hold as certified.
