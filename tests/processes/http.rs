@@ -3,6 +3,7 @@
 #![cfg(test)]
 
 mod access;
+mod bft;
 mod clearing;
 mod database;
 mod events;

@@ -50,6 +50,11 @@ fn under_a_charter_a_switch_needs_a_resolution() {
         |name: &str, line: &str| format!("--cluster {}/institutions/{name} {line}", cluster.dir());
     assert_eq!(cluster.of_chains("tolerated_liars"), [0; 2]);
     cluster.says(&by("alpha", "chain engine 1 bft --yes"), 1, &["needs 2 members"]);
+    let draft = cluster.page("charter/propose/engine?chain=1");
+    assert!(
+        draft.contains("for good") && draft.contains("propose -- chain engine 1 bft"),
+        "{draft}"
+    );
     let id = cluster.id_of(&by("alpha", "propose -- chain engine 1 bft"));
     assert_eq!(cluster.of_chains("engine"), ["raft"; 2]);
     cluster.says(&by("bravo", &format!("approve {id}")), 0, &[]);

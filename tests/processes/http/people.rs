@@ -47,6 +47,15 @@ fn after<'a>(text: &'a str, start: &str) -> &'a str {
     text.split_once(start).expect(text).1.split(['"', '<', '\n']).next().unwrap()
 }
 
+impl Cluster {
+    /// The HTML of a page below `/app/`, as the holder of a new API key sees it.
+    pub fn page(&self, path: &str) -> String {
+        let api = gateway(self);
+        let session = cookie(&form(&api, "", "sign-in", &format!("key={}", api.key)));
+        page(&api, &session, path).text
+    }
+}
+
 fn enrol(api: &Api, link: &str, password: &str) -> Reply {
     let (invitation, secret, code) = (after(link, "invitation="), SECRET.1, code(0));
     form(
