@@ -8,9 +8,12 @@ use std::collections::BTreeMap;
 
 use tributary_chain::certificate::Vote;
 use tributary_chain::channel::message_hash;
+use tributary_chain::consensus::{RoundProposal, RoundVote, Signable, Signed, VoteKind, VoteScope};
+use tributary_chain::engine::{EngineKind, ProposerTerm};
+use tributary_chain::evidence::{DoubleSignature, Pair, SignedPair};
 use tributary_chain::operation::RegistryChange;
 use tributary_chain::signers::{JointSignature, KeySignature, joint_message};
-use tributary_chain::succession::{Succession, ValidatorStep};
+use tributary_chain::succession::{Succession, ValidatorOrder, ValidatorStep};
 use tributary_chain::terms::Terms;
 use tributary_chain::{
     Action, Body, Certificate, ClockReport, Delivery, Header, Inbox, MerklePath, Message,
@@ -82,6 +85,58 @@ fn inboxes() -> [Inbox; 2] {
     let examined = broken.inbox.examine(&cluster(), DESTINATION, &second).unwrap();
     broken.inbox.freeze_for_broken_rule(&second, &examined, 1);
     [contradicted.inbox, broken.inbox]
+}
+
+fn scope(is_provisional: bool) -> VoteScope {
+    let instance = VoteScope::instance_after(header().parent, header().body_root, is_provisional);
+    VoteScope { cluster: cluster(), chain: header().chain, instance }
+}
+
+fn sign<T: Signable>(content: T) -> Signed<T> {
+    Signed::sign(content, &scope(false), 2, &signing_key(3))
+}
+
+fn vote(kind: VoteKind, body: Option<Hash>) -> RoundVote {
+    RoundVote { height: header().height, round: 5, kind, body }
+}
+
+fn proposal(valid_round: Option<u32>) -> RoundProposal {
+    RoundProposal { height: header().height, round: 5, valid_round, body: header().body_root }
+}
+
+fn signed_pairs() -> [SignedPair; 3] {
+    fn pair<T: Signable>(both: [T; 2]) -> Pair<T> {
+        Box::new(both.map(sign).into())
+    }
+    let precommit = |body| vote(VoteKind::Precommit, body);
+    [
+        SignedPair::Votes(pair([None, Some(header().body_root)].map(precommit))),
+        SignedPair::Proposals(pair([None, Some(4)].map(proposal))),
+        SignedPair::Headers(pair([header(), Header { state_root: Hash::ZERO, ..header() }])),
+    ]
+}
+
+/// The signatures also pin the hashes that are signed.
+fn values_of_bft() -> Vec<(&'static str, Vec<u8>)> {
+    let term = ProposerTerm { proposer: 3, term: 9 };
+    let with_step = |step| Body { step: Some(step), ..Body::default() }.to_bytes();
+    let key = signing_key(3).public();
+    let [votes, proposals, headers] =
+        signed_pairs().map(|pair| DoubleSignature { scope: scope(false), key, pair }.to_bytes());
+    vec![
+        ("order of raft", ValidatorOrder::Engine(EngineKind::Raft).to_bytes()),
+        ("order of bft", ValidatorOrder::Engine(EngineKind::Bft).to_bytes()),
+        ("body that starts bft", with_step(ValidatorStep::StartBft(term))),
+        ("body with a new proposer", with_step(ValidatorStep::Proposer(term))),
+        ("vote scope", scope(false).to_bytes()),
+        ("vote scope after a restore", scope(true).to_bytes()),
+        ("signed prevote", sign(vote(VoteKind::Prevote, Some(header().body_root))).to_bytes()),
+        ("signed precommit for nil", sign(vote(VoteKind::Precommit, None)).to_bytes()),
+        ("signed proposal", sign(proposal(Some(4))).to_bytes()),
+        ("double vote", votes),
+        ("double proposal", proposals),
+        ("double header", headers),
+    ]
 }
 
 fn action_name(action: &Action) -> &'static str {
@@ -172,6 +227,7 @@ fn values() -> BTreeMap<&'static str, Vec<u8>> {
         ("inbox with broken rule", inboxes()[1].to_bytes()),
         ("statement hash", sample::statement().hash().to_bytes()),
     ]);
+    values.extend(values_of_bft());
     let actions = sample::actions();
     let changes = sample::registry_changes();
     let messages = sample::messages();
@@ -226,4 +282,5 @@ fn every_variant_has_golden_bytes() {
     check(&sample::actions());
     check(&sample::registry_changes());
     check(&sample::messages());
+    check(&signed_pairs());
 }

@@ -1,6 +1,8 @@
 //! Golden hashes, which every replica and auditor must compute. If one changes, the format has
 //! changed.
 
+mod bft;
+
 use tributary_ledger::{Genesis, Parameters};
 use tributary_types::PaymentKind;
 

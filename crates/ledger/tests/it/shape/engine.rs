@@ -127,6 +127,17 @@ fn the_switch_has_a_state_root_and_is_final() {
     assert_eq!(world.available(shop), 100);
 }
 
+/// If this hash changes, version 8 of the rules has changed.
+#[test]
+fn the_header_after_a_switch_and_a_new_proposer_never_changes() {
+    let mut world = switched();
+    world.proposer_after(1, 7);
+    assert_eq!(
+        world.tick(ONE).header.hash(&world.genesis.hash()).to_string(),
+        "389ec07189b47e211dbad124f474fb0075841ddd4ab9ebfac24080a5c33a7b84"
+    );
+}
+
 #[test]
 fn the_proposer_is_one_of_at_least_four_members_and_its_term_grows_in_bounded_steps() {
     let mut world = switched();

@@ -1,6 +1,7 @@
 //! One engine, whose peers are played by the test.
 
 mod crashes;
+mod golden;
 mod liars;
 mod waits;
 
