@@ -26,6 +26,8 @@ fn a_restart_keeps_votes_lock_and_body() {
     let mut subject = subject.crash();
     subject.get_proposal(0, None, 2);
     subject.hear(&[1, 3], 0, Precommit, None);
+    subject.wait(5, &[1, 2, 3]);
+    assert_eq!(subject.own_votes(), [(0, Prevote, Some(root(1))), (0, Precommit, Some(root(1)))]);
     subject.get_proposal(1, None, 2);
     assert_eq!(subject.own_votes(), [(1, Prevote, None)]);
     for round in [1, 2] {
