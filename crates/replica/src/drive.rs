@@ -83,7 +83,9 @@ impl Replica {
             }
         } else if std::mem::take(&mut self.unfinished_work.is_unanswered) {
             self.confirm_reads();
-        } else if let Some(work) = self.engine.poll() {
+        } else if !self.engine.is_bft()
+            && let Some(work) = self.engine.poll()
+        {
             self.start_work(work);
         } else if self.is_switching() {
             return self.finish_switch();

@@ -3,7 +3,7 @@
 //!
 //! | file | what it does |
 //! | --- | --- |
-//! | `propose` | the proposer's next body |
+//! | `propose`, `sharing` | the proposer's next body, and the work that waits for it |
 //! | `judge` | what every other validator demands of that body |
 //! | `watch`, `pool`, `recent` | requests that a validator keeps until a block has them |
 //! | `empty`, `fruitless` | the limits on blocks that achieve nothing |
@@ -19,6 +19,7 @@ mod judge;
 mod pool;
 mod propose;
 mod recent;
+mod sharing;
 mod standing;
 mod watch;
 

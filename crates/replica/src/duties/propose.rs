@@ -45,7 +45,8 @@ impl Replica {
         if step.is_some() && !is_current || step.is_none() && self.awaits_certificate() {
             return None;
         }
-        let waits = !self.pending.is_queue_empty() || self.unproposed(turn).next().is_some();
+        let waits = !self.pending.is_queue_empty()
+            || self.unproposed(turn).any(|(item, _)| step.is_some() || self.is_item_urgent(item));
         let is_empty = match waits {
             // Requests and wanted blocks take turns, so that neither can keep the other waiting.
             true => {
@@ -70,7 +71,7 @@ impl Replica {
     }
 
     fn needs_empty_block(&self, turn: Turn, present: TimeMs) -> bool {
-        self.grants_wanted_block(turn) || self.is_ledger_due(0, present)
+        self.grants_wanted_block(turn) || self.is_ledger_urgent(present)
     }
 
     fn grants_wanted_block(&self, turn: Turn) -> bool {

@@ -51,6 +51,10 @@ impl RecentBlocks {
         }
     }
 
+    pub fn last_executed_ms(&self) -> Option<u64> {
+        self.blocks.back().map(|it| it.executed_ms)
+    }
+
     pub fn has_forgotten_above(&self, height: BlockHeight) -> bool {
         self.forgotten > height
     }

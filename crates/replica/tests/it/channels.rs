@@ -12,6 +12,7 @@ use crate::cluster::Cluster;
 use crate::fixture::{
     BANK, CHAIN, HF_CHAIN, POUND, START, bank_key, id, merchant, merchant_name, pay, validator_key,
 };
+use crate::proposers::at_rest;
 
 /// Most bytes of one delivery in these tests.
 const DELIVERY_BYTES: usize = 100_000;
@@ -40,8 +41,21 @@ impl HfChain {
         let cluster = self.genesis.hash();
         let batch =
             Batch::sign(&cluster, HF_CHAIN, BANK, &bank_key(), vec![operation], vec![], vec![]);
-        let clocks = vec![ClockReport { validator: 0, time: START }];
-        let body = Body { clocks, batches: vec![batch], ..Body::default() };
+        self.execute(Body { batches: vec![batch], ..Body::default() });
+    }
+
+    /// Takes all that a replica of four has sent.
+    fn receive(&mut self, from: &Ledger) {
+        let hash = from.header().hash(&self.genesis.hash());
+        let votes = (0..3).map(|it| Vote::sign(it, &validator_key(it), &hash)).collect();
+        let received = self.ledger.channel_status()[0].received;
+        let outgoing = from.outgoing(HF_CHAIN, received, DELIVERY_BYTES).unwrap();
+        let delivery = outgoing.certified(from.header().clone(), Certificate::new(votes));
+        self.execute(Body { deliveries: vec![delivery], ..Body::default() });
+    }
+
+    fn execute(&mut self, mut body: Body) {
+        body.clocks = vec![ClockReport { validator: 0, time: START }];
         self.ledger.execute(&body, Body::root_of_bytes(&body.to_bytes()));
     }
 
@@ -203,4 +217,40 @@ fn a_settlement_becomes_due_without_traffic() {
     cluster.run(5_000);
     assert_eq!(cluster.height(leader), height, "a settled and idle chain makes no more blocks");
     assert!(cluster.replica(leader).ledger().header().time > TimeMs::new(START.get()));
+}
+
+#[test]
+fn under_bft_settlement_gets_blocks_of_its_own_only_once_batches_stop() {
+    let (mut cluster, proposer) = at_rest(4, 7);
+    let mut hf = HfChain::new(&cluster.genesis);
+    hf.open_merchant(1);
+    cluster.deliver(proposer, hf.delivery(0));
+    cluster.run(2_000);
+    let mut acknowledge = |cluster: &mut Cluster| {
+        hf.receive(cluster.replica(proposer).ledger());
+        for to in 0..4 {
+            cluster.request(to, |it, id| it.handle_watched_delivery(id, hf.delivery(1)));
+        }
+    };
+    let channel = |cluster: &Cluster| cluster.replica(proposer).ledger().channel_status()[0];
+    let (before, payments) = (cluster.height(proposer), 20);
+    for _ in 0..payments {
+        let paid = cluster.submit_batch(proposer, pay(&cluster.genesis, 0, 1, 1, cluster.wall()));
+        cluster.await_reply(paid);
+        acknowledge(&mut cluster);
+        cluster.run(50);
+    }
+    assert_eq!(cluster.height(proposer), before + payments);
+    assert!(channel(&cluster).acknowledged >= 4, "{:?}", channel(&cluster));
+
+    cluster.run(cluster.genesis.parameters.settlement_interval_ms + 100);
+    assert_eq!(cluster.replica(proposer).ledger().settlement_status().unsettled_rows, 0);
+    let paid = cluster.submit_batch(proposer, pay(&cluster.genesis, 0, 1, 1, cluster.wall()));
+    cluster.await_reply(paid);
+    acknowledge(&mut cluster);
+    let sent = channel(&cluster).sent;
+    assert!(channel(&cluster).acknowledged < sent);
+    cluster.run(200);
+    assert_eq!(channel(&cluster).acknowledged, sent);
+    assert_eq!(cluster.replica(proposer).bft_status().unwrap().failed_rounds, 0);
 }
