@@ -10,6 +10,7 @@ pub mod deliver;
 pub mod duplicates;
 pub mod first_release;
 pub mod history;
+mod nodes;
 pub mod outgoing;
 pub mod payment;
 pub mod prove;
@@ -27,14 +28,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::watch;
 use tributary_decisions::rights::Reader;
-use tributary_ledger::sealed::SealedInfo;
 use tributary_replica::PeerMessage;
 use tributary_service::limits::Limit;
 use tributary_service::{Topology, wall_clock};
 use tributary_transport::{Endpoint, FairLimit, FairPermit, Handler, Identity, Role, Trust};
 use tributary_types::ChainId;
 use tributary_types::codec::decode_shared;
-use tributary_wire::node::{NodeError, NodeReply, NodeRequest, SealedRecords};
+use tributary_wire::node::{NodeError, NodeReply, NodeRequest};
 use tributary_wire::peer::PeerFrame;
 use tributary_wire::query::Query;
 use tributary_wire::{Canonical, RefusalCause, released};
@@ -43,7 +43,6 @@ use crate::archive::search::IdWindow;
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS, PeerInput};
 use crate::cluster::Cluster;
 use crate::config::Limits;
-use crate::epoch::{NodeEpochs, Starting};
 use crate::generation::Generations;
 use crate::measure;
 use crate::server::archive_reads::ArchiveReads;
@@ -130,7 +129,6 @@ impl Server {
         ]
     }
 
-    // tidy: long-function, one arm for each request
     async fn answer(
         &self,
         caller: &Arc<Identity>,
@@ -179,55 +177,15 @@ impl Server {
                 self.snapshot_part(caller, self.chain(chain)?, index, offset).await
             }
             NodeRequest::Cluster => Ok(NodeReply::Cluster(self.cluster.hash)),
-            NodeRequest::Epochs(told) => match NodeEpochs::of(self.chains.values()).get() {
-                Ok(own) => {
-                    let differs = own.as_ref().is_some_and(|own| !own.agree_with(&told));
-                    self.generations.note_backup(&caller.name, differs);
-                    Ok(NodeReply::Epochs(own))
-                }
-                Err(Starting) => Err(NodeError::Unavailable("the node is starting".to_owned())),
-            },
+            NodeRequest::Epochs(told) => self.epochs(caller, &told),
             NodeRequest::Generation(told) => {
                 let known = self.generations.note(&caller.name, told).await;
                 let known = known.map_err(NodeError::Unavailable)?;
                 Ok(NodeReply::Generation { known, clock: wall_clock() })
             }
-            NodeRequest::Blocks { chain, from, to } => {
-                let (chain, reads) = (self.chain(chain)?, &self.queries.archive);
-                if chain.published.get().is_some_and(|it| it.restricts_reads)
-                    && caller.role != Role::Auditor
-                    && !access::hosts(&self.topology.borrow(), caller, chain.chain)
-                {
-                    return Err(query::denied(
-                        caller,
-                        "the blocks of a chain that it does not host",
-                    ));
-                }
-                Ok(NodeReply::Blocks(blocks::blocks(reads, chain, from, to).await?))
-            }
+            NodeRequest::Blocks { chain, from, to } => self.blocks(caller, chain, from, to).await,
             NodeRequest::SealedPages { chain, pages } => self.sealed(caller, chain, pages).await,
         }
-    }
-
-    async fn sealed(
-        &self,
-        caller: &Arc<Identity>,
-        chain: ChainId,
-        pages: Vec<Canonical<SealedInfo>>,
-    ) -> Result<NodeReply, NodeError> {
-        let handle = self.chain(chain)?;
-        if !access::hosts(&self.topology.borrow(), caller, chain) {
-            return Err(query::denied(caller, "the sealed pages of a chain that it does not host"));
-        }
-        let _permit = self.waiter(caller, chain)?;
-        let pages: Vec<_> = pages.into_iter().map(|Canonical(page)| page).collect();
-        let mut served = handle.sealed.serve(pages.clone()).await?;
-        if served.is_empty() {
-            // The caller's state may come from a later checkpoint than this replica has saved.
-            served = handle.resident_pages(pages).await?;
-        }
-        let records = served.into_iter().map(|page| SealedRecords(page.records.into()));
-        Ok(NodeReply::SealedPages(records.collect()))
     }
 
     async fn query(
@@ -246,25 +204,10 @@ impl Server {
         Ok(NodeReply::Answer(Box::new(self.queries.answer(chain, reader, chains, query).await?)))
     }
 
-    async fn snapshot_part(
-        &self,
-        caller: &Identity,
-        chain: &ChainHandle,
-        index: u64,
-        offset: u64,
-    ) -> Result<NodeReply, NodeError> {
-        if !access::hosts(&self.topology.borrow(), caller, chain.chain) {
-            return Err(query::denied(caller, "the state of a chain that it does not host"));
-        }
-        let kept = Arc::clone(&chain.snapshots);
-        let part = self.queries.archive.run(chain, move |_| Ok(kept.read(index, offset)?));
-        Ok(NodeReply::SnapshotPart(part.await?))
-    }
-
     fn chain(&self, chain: ChainId) -> Result<&ChainHandle, NodeError> {
         let handle = self.chains.get(&chain).ok_or(NodeError::UnknownChain(chain))?;
         if handle.published.get().is_none() {
-            return Err(NodeError::Unavailable("the node is starting".to_owned()));
+            return Err(query::starting());
         }
         Ok(handle)
     }

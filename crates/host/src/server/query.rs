@@ -7,7 +7,9 @@ use tributary_types::{Position, TimeMs};
 use tributary_wire::RefusalCause;
 use tributary_wire::history::HistoryEnd;
 use tributary_wire::node::NodeError;
-use tributary_wire::query::{Answer, AnswerValue, PAGE_ENTRIES_MAX, Query, ReplicaStatus};
+use tributary_wire::query::{
+    Answer, AnswerValue, EventsFrom, PAGE_ENTRIES_MAX, Query, ReplicaStatus,
+};
 
 use super::archive_reads::ArchiveReads;
 use super::receipts::ReceiptProofs;
@@ -52,7 +54,9 @@ impl Queries {
             return Err(NodeError::RefusedFor(RefusalCause::Outdated(reason.to_owned())));
         }
         let submitter = match reader {
-            Reader::Institution(_) => payment::submitter(self, chain, &value).await?,
+            Reader::Institution(_) | Reader::Merchant(_) => {
+                payment::submitter(self, chain, &value).await?
+            }
             _ => None,
         };
         let inherited = succeeded.iter().find_map(|it| it.narrow(value.clone(), submitter));
@@ -73,7 +77,6 @@ impl Queries {
         Ok(Answer { chain: chain.chain, height: as_of.height, time: as_of.time, value })
     }
 
-    // tidy: long-function, one arm for each query
     async fn read(
         &self,
         chain: &ChainHandle,
@@ -83,10 +86,7 @@ impl Queries {
         Ok(match query {
             Query::Status => status(chain)?,
             Query::KnownRules => (status(chain)?.0, AnswerValue::KnownRules(RULES_MAX)),
-            Query::Committee => {
-                let committee = chain.published.committee().ok_or_else(starting)?;
-                (status(chain)?.0, AnswerValue::Committee(Box::new((*committee).clone())))
-            }
+            Query::Committee => committee(chain)?,
             Query::Engine => {
                 (status(chain)?.0, AnswerValue::Engine(Box::new(chain.engine_status().await?)))
             }
@@ -108,11 +108,7 @@ impl Queries {
                 history::totals(self, chain, merchant, times, last).await?
             }
             Query::Events { account, from, limit } => {
-                let as_of = newest(chain, query).await?;
-                let (of, blocks) = (account.map_or(reader, events::only), chain.reader.clone());
-                let limit = limit.min(PAGE_ENTRIES_MAX) as usize;
-                let read = move |_: &_| events::page(&blocks, of, from, as_of.height, limit);
-                (as_of, AnswerValue::Events(self.archive.run(chain, read).await?))
+                self.events(chain, query, account.map_or(reader, events::only), from, limit).await?
             }
             Query::ProveAccount(account) => prove::account(self, chain, account).await?,
             Query::ProvePayment(id) | Query::ProveOutcome(id) => {
@@ -145,6 +141,20 @@ impl Queries {
             // `chain::evaluate` answers the rest from the state. Its match has no wildcard.
             query => state(chain, StateRead::State(query)).await?,
         })
+    }
+
+    async fn events(
+        &self,
+        chain: &ChainHandle,
+        query: Query,
+        reader: Reader,
+        from: EventsFrom,
+        limit: u32,
+    ) -> Result<(AsOf, AnswerValue), NodeError> {
+        let (as_of, blocks) = (newest(chain, query).await?, chain.reader.clone());
+        let limit = limit.min(PAGE_ENTRIES_MAX) as usize;
+        let read = move |_: &_| events::page(&blocks, reader, from, as_of.height, limit);
+        Ok((as_of, AnswerValue::Events(self.archive.run(chain, read).await?)))
     }
 
     async fn voided_holds(
@@ -193,8 +203,13 @@ pub(super) fn wrong_reply_kind() -> NodeError {
     NodeError::Unavailable("the chain's reply is of the wrong kind".to_owned())
 }
 
-fn starting() -> NodeError {
+pub(super) fn starting() -> NodeError {
     NodeError::Unavailable("the node is starting".to_owned())
+}
+
+fn committee(chain: &ChainHandle) -> Result<(AsOf, AnswerValue), NodeError> {
+    let committee = chain.published.committee().ok_or_else(starting)?;
+    Ok((status(chain)?.0, AnswerValue::Committee(Box::new((*committee).clone()))))
 }
 
 fn status(chain: &ChainHandle) -> Result<(AsOf, AnswerValue), NodeError> {

@@ -1,0 +1,77 @@
+//! The requests with which other nodes and backups compare epochs, and fetch what they lack.
+
+use std::sync::Arc;
+
+use tributary_chain::epoch::Epochs;
+use tributary_ledger::sealed::SealedInfo;
+use tributary_transport::{Identity, Role};
+use tributary_types::{BlockHeight, ChainId};
+use tributary_wire::Canonical;
+use tributary_wire::node::{NodeError, NodeReply, SealedRecords};
+
+use super::{Server, access, blocks, query};
+use crate::chain::ChainHandle;
+use crate::epoch::{NodeEpochs, Starting};
+
+impl Server {
+    pub(super) fn epochs(&self, caller: &Identity, told: &Epochs) -> Result<NodeReply, NodeError> {
+        let own =
+            NodeEpochs::of(self.chains.values()).get().map_err(|Starting| query::starting())?;
+        let differs = own.as_ref().is_some_and(|own| !own.agree_with(told));
+        self.generations.note_backup(&caller.name, differs);
+        Ok(NodeReply::Epochs(own))
+    }
+
+    pub(super) async fn blocks(
+        &self,
+        caller: &Identity,
+        chain: ChainId,
+        from: BlockHeight,
+        to: BlockHeight,
+    ) -> Result<NodeReply, NodeError> {
+        let (chain, reads) = (self.chain(chain)?, &self.queries.archive);
+        if chain.published.get().is_some_and(|it| it.restricts_reads)
+            && caller.role != Role::Auditor
+            && !access::hosts(&self.topology.borrow(), caller, chain.chain)
+        {
+            return Err(query::denied(caller, "the blocks of a chain that it does not host"));
+        }
+        Ok(NodeReply::Blocks(blocks::blocks(reads, chain, from, to).await?))
+    }
+
+    pub(super) async fn sealed(
+        &self,
+        caller: &Arc<Identity>,
+        chain: ChainId,
+        pages: Vec<Canonical<SealedInfo>>,
+    ) -> Result<NodeReply, NodeError> {
+        let handle = self.chain(chain)?;
+        if !access::hosts(&self.topology.borrow(), caller, chain) {
+            return Err(query::denied(caller, "the sealed pages of a chain that it does not host"));
+        }
+        let _permit = self.waiter(caller, chain)?;
+        let pages: Vec<_> = pages.into_iter().map(|Canonical(page)| page).collect();
+        let mut served = handle.sealed.serve(pages.clone()).await?;
+        if served.is_empty() {
+            // The caller's state may come from a later checkpoint than this replica has saved.
+            served = handle.resident_pages(pages).await?;
+        }
+        let records = served.into_iter().map(|page| SealedRecords(page.records.into()));
+        Ok(NodeReply::SealedPages(records.collect()))
+    }
+
+    pub(super) async fn snapshot_part(
+        &self,
+        caller: &Identity,
+        chain: &ChainHandle,
+        index: u64,
+        offset: u64,
+    ) -> Result<NodeReply, NodeError> {
+        if !access::hosts(&self.topology.borrow(), caller, chain.chain) {
+            return Err(query::denied(caller, "the state of a chain that it does not host"));
+        }
+        let kept = Arc::clone(&chain.snapshots);
+        let part = self.queries.archive.run(chain, move |_| Ok(kept.read(index, offset)?));
+        Ok(NodeReply::SnapshotPart(part.await?))
+    }
+}
