@@ -31,7 +31,11 @@ const FEE: u128 = 10;
 const EARLY: u128 = 70;
 /// Short, so that many attempts end with an unknown outcome.
 const ATTEMPT: Duration = Duration::from_secs(1);
+/// Each further attempt of a step has twice as long, up to this. A repetition takes several round trips, which
+/// on a busy machine never fit into the time of the first.
+const ATTEMPT_MAX: Duration = Duration::from_secs(16);
 const PAUSE: Duration = Duration::from_millis(50);
+const BETWEEN_CHECKOUTS: Duration = Duration::from_millis(100);
 /// Longer than any fault lasts.
 const STEP_WITHIN: Duration = Duration::from_secs(300);
 
@@ -66,7 +70,7 @@ pub async fn start(clients: &[Client], log: &Arc<Log>) -> Result<JoinSet<Result<
         let issuer = client.issuer_of(customer, asset);
         client.send(PaymentDraft::between(issuer, customer, Amount::new(OPENING), asset)).await?;
         let shop = Shop {
-            front_ends: [0, 1].map(|index| clients[index].with_deadline(ATTEMPT)),
+            front_ends: [0, 1].map(|index| clients[index].clone()),
             asset,
             customer,
             merchant: open(format!("store-{number}")).await?,
@@ -84,11 +88,12 @@ impl Shop {
         while self.log.upgraded().is_none() {
             sleep(PAUSE).await;
         }
-        self.refund_once(early, EARLY, "early").await?;
+        self.refund_once(early, EARLY, "early").await.context("the first refund")?;
         let mut count = 0;
         while count == 0 || !self.log.is_over() {
             self.checkout(count).await.with_context(|| format!("checkout {count}"))?;
             count += 1;
+            self.log.pause(BETWEEN_CHECKOUTS).await;
         }
         let client = self.front_ends[0].with_deadline(STEP_WITHIN);
         client.wait_until_settled().await?;
@@ -139,17 +144,27 @@ impl Shop {
 
     async fn race(&self, instruction: &Request, keys: [Key; 2]) -> Result<[Decision; 2]> {
         let side = |index: usize| {
-            decide(&self.front_ends[index], instruction.clone().with_key(keys[index]), &self.log)
+            decide(
+                &self.front_ends[index],
+                self.customer,
+                instruction.clone().with_key(keys[index]),
+                &self.log,
+            )
         };
         Ok(tokio::try_join!(side(0), side(1))?.into())
     }
 }
 
-async fn decide(client: &Client, instruction: Request, log: &Log) -> Result<Decision> {
-    let begin = Instant::now();
+async fn decide(
+    client: &Client,
+    customer: AccountId,
+    instruction: Request,
+    log: &Log,
+) -> Result<Decision> {
+    let (begin, mut attempt) = (Instant::now(), ATTEMPT);
     loop {
         let (id, invoked) = (new_payment_id(), log.now());
-        match client.send(instruction.clone().with_id(id)).await {
+        match client.with_deadline(attempt).send(instruction.clone().with_id(id)).await {
             Ok(done) => return Ok(Ok(done.id)),
             Err(PayError::Refused { code, .. }) => return Ok(Err(code)),
             Err(error) if begin.elapsed() > STEP_WITHIN => return Err(error.into()),
@@ -160,7 +175,14 @@ async fn decide(client: &Client, instruction: Request, log: &Log) -> Result<Deci
                 let (chain, completed) = (outcome.chain.get(), log.now());
                 log.history().from_future.push(FromFuture { id, chain, invoked, completed });
             }
-            Err(_) => {}
+            // Under BFT that refusal is not final.
+            Err(PayError::Unknown { reason, .. })
+                if reason.contains(OutcomeCode::FromFuture.as_str()) =>
+            {
+                let (chain, completed) = (client.chain_of(customer).get(), log.now());
+                log.history().from_future.push(FromFuture { id, chain, invoked, completed });
+            }
+            Err(_) => attempt = ATTEMPT_MAX.min(attempt * 2),
         }
         sleep(PAUSE).await;
     }

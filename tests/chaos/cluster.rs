@@ -11,8 +11,8 @@ use nix::unistd::Pid;
 use tributary_service::{Topology, data_dir};
 use tributary_testnet::Engine;
 
-use crate::clocks;
 use crate::history::Validator;
+use crate::{clocks, disk};
 
 /// Last lines of each log that are printed when a run fails.
 const LOG_LINES_SHOWN: usize = 5;
@@ -34,6 +34,7 @@ impl Cluster {
     pub fn up(
         programs: &Path,
         engine: Engine,
+        chains: u16,
         has_shortcuts: bool,
         has_old_rules: bool,
     ) -> Result<Self> {
@@ -51,7 +52,11 @@ impl Cluster {
         let options = [(!has_shortcuts, "--no-shortcuts"), (has_old_rules, "--old-rules")];
         let options = options.into_iter().filter_map(|(is_set, option)| is_set.then_some(option));
         cluster.tributary(
-            &["up"].into_iter().chain(options).chain(engine.option()).collect::<Vec<_>>(),
+            &["up", "--chains", &chains.to_string()]
+                .into_iter()
+                .chain(options)
+                .chain(engine.option())
+                .collect::<Vec<_>>(),
         )?;
         for node in cluster.topology().nodes.iter().filter(|_| cluster.has_clocks) {
             clocks::check(cluster.pid(&node.name).context("a node does not run")?)?;
@@ -192,14 +197,12 @@ impl Cluster {
     }
 
     /// Moves a node's data into a file system of its own. The cluster must be stopped.
-    pub fn confine(&mut self, node: &str, size_mib: u32) -> Result<()> {
+    pub fn confine(&mut self, node: &str) -> Result<()> {
         let data = self.directory().join(node).join("data");
         let outside = self.directory().join(node).join("data-before");
         std::fs::rename(&data, &outside)?;
         std::fs::create_dir(&data)?;
-        let size = format!("size={size_mib}m");
-        let mount = ["-t", "tmpfs", "-o", &size, "tmpfs"];
-        run(Command::new("mount").args(mount).arg(&data))?;
+        disk::mount(&data)?;
         self.confined = Some(data.clone());
         run(Command::new("cp").arg("-a").arg(outside.join(".")).arg(&data))
     }

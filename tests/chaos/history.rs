@@ -2,6 +2,7 @@
 //! cluster.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use tributary_client::PaymentId;
 
@@ -232,6 +233,19 @@ impl History {
             one.kind == Kind::Payment && matches!(one.answer, Answer::Committed(_))
         };
         self.submissions.iter().filter(is_told).count()
+    }
+
+    /// The longest time in which a payer sent requests, and none of them was committed.
+    pub fn longest_wait(&self) -> Duration {
+        let (mut waiting_since, mut longest) = (BTreeMap::new(), 0);
+        for one in &self.submissions {
+            let since = *waiting_since.entry(one.payer).or_insert(one.invoked);
+            longest = longest.max(one.completed - since);
+            if matches!(one.answer, Answer::Committed(_)) {
+                waiting_since.remove(&one.payer);
+            }
+        }
+        Duration::from_micros(longest)
     }
 
     /// How many probes of a kind were answered, denied, and neither.

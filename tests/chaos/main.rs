@@ -2,7 +2,8 @@
 //! clients got, that no payment was lost, doubled or reordered.
 //!
 //! ```text
-//! chaos [--minutes M | --seconds S] [--seed N] [--shortcuts] [--operator] [--upgrade | --engine bft]
+//! chaos [--minutes M | --seconds S] [--seed N] [--chains N] [--calm N] [--shortcuts] [--operator]
+//!       [--upgrade | --engine bft]
 //!
 //!  payers and readers ──▶ history ──▶ checker ──▶ violations
 //!         │                  ▲
@@ -23,6 +24,7 @@ mod clocks;
 mod cluster;
 mod commands;
 mod cuts;
+mod disk;
 mod ending;
 mod faults;
 mod holders;
@@ -66,9 +68,8 @@ use workload::{Log, Parties};
 
 /// Number of connections, which the clients share.
 const CONNECTIONS: usize = 4;
-/// The node whose disk can be full, and the size of that disk.
+/// The node whose disk can be full.
 const CONFINED_NODE: &str = "shard-3";
-const CONFINED_MIB: u32 = 1_024;
 /// Deadline for the first answer after the faults.
 const HEALED_WITHIN: Duration = Duration::from_secs(60);
 /// Most violations that are printed. `chaos.txt` in the kept directory has all.
@@ -87,6 +88,12 @@ struct Arguments {
     /// Chooses the faults and payments
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// Number of user chains at the beginning
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(2..))]
+    chains: u16,
+    /// Make the pauses of the clients so many times as long, for a small or busy machine
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=100))]
+    calm: u32,
     /// Connect processes by UNIX sockets; then no packets can be lost
     #[arg(long)]
     shortcuts: bool,
@@ -124,10 +131,11 @@ fn run(arguments: &Arguments, network: Option<Network>) -> Result<usize> {
     let programs = arguments.programs.as_ref().unwrap_or(&beside);
     let has_shortcuts = arguments.shortcuts || network.is_none();
     let engine = if arguments.engine.is_raft() { Engine::Raft } else { Engine::Bft };
-    let mut cluster = Cluster::up(programs, engine, has_shortcuts, arguments.upgrade)?;
+    let mut cluster =
+        Cluster::up(programs, engine, arguments.chains, has_shortcuts, arguments.upgrade)?;
     if network.is_some() {
         cluster.stop()?;
-        if let Err(error) = cluster.confine(CONFINED_NODE, CONFINED_MIB) {
+        if let Err(error) = cluster.confine(CONFINED_NODE) {
             eprintln!("no full disks: {error:#}");
         }
         cluster.start()?;
@@ -155,7 +163,7 @@ fn disturb(cluster: &Cluster, arguments: &Arguments, network: Option<Network>) -
     let (seed, begin) = (arguments.seed, Instant::now());
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let (clients, parties) = runtime.block_on(prepare(cluster))?;
-    let log = Arc::new(Log::new());
+    let log = Arc::new(Log::new(arguments.calm));
     if !arguments.upgrade {
         log.set_upgraded(0);
     }
@@ -304,6 +312,7 @@ fn report(seed: u64, history: &History, nemesis: &Nemesis<'_>, took: Duration) {
     println!("ids: {}, committed in the end: {committed}", history.final_outcomes.len());
     println!("acknowledged at once: {}", answered(|answer| matches!(answer, Answer::Committed(_))));
     println!("payments acknowledged: {}", history.payments_acknowledged());
+    println!("longest wait of a payer: {:.1} s", history.longest_wait().as_secs_f64());
     println!("pending at first: {}", answered(|answer| *answer == Answer::Pending));
     println!("refused: {}", answered(|answer| matches!(answer, Answer::Refused(_))));
     println!("from the future: {}", answered(|answer| matches!(answer, Answer::FromFuture(_))));

@@ -4,8 +4,6 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::Range;
-use std::path::PathBuf;
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -16,14 +14,14 @@ use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use tributary_testnet::Engine;
 
-use crate::CONFINED_NODE;
-use crate::cluster::{Cluster, run};
+use crate::cluster::Cluster;
 use crate::cuts::{ActiveCut, Cut, Direction, REFRESH};
 use crate::faults::{Fault, Plan};
 use crate::history::{Absence, ClockChange, FaultCount, Micros};
 use crate::packets::{ALL_PACKETS, clear_loss_rules};
 use crate::system::{Network, delay, slow_down, speed_up};
 use crate::workload::Log;
+use crate::{CONFINED_NODE, disk};
 
 /// Pause between two faults, in milliseconds.
 const QUIET_MS: Range<u64> = 300..2_500;
@@ -42,8 +40,6 @@ const LOST_THOUSANDTHS: Range<u32> = 100..700;
 const WILD_SECONDS: [i64; 7] = [-172_800, -7_200, -600, 0, 600, 36_000, 34_560_000];
 /// Largest offset of all other clocks, in milliseconds, forwards or back.
 const SKEW_MS_MAX: i64 = 200;
-/// The file that fills a disk.
-const FILLER: &str = "filler";
 
 pub struct Nemesis<'a> {
     cluster: &'a Cluster,
@@ -51,7 +47,6 @@ pub struct Nemesis<'a> {
     random: SmallRng,
     plan: Plan,
     until: &'a AtomicBool,
-    begin: Instant,
     /// Number of the nodes whose clocks may be far off. It never changes, so the other validators
     /// of each chain are a majority with good clocks.
     wild: u32,
@@ -82,8 +77,7 @@ impl<'a> Nemesis<'a> {
             // A wrong clock lasts for minutes, and the twin is already the one fault that a chain bears.
             Engine::Bft => crate::twin::NODE_NUMBER,
         };
-        let (begin, struck) = (Instant::now(), BTreeMap::new());
-        Self { cluster, log, random, plan, until, begin, wild, struck }
+        Self { cluster, log, random, plan, until, wild, struck: BTreeMap::new() }
     }
 
     /// How often each possible kind of fault struck. Each is due if the run is long enough for one
@@ -278,15 +272,12 @@ impl<'a> Nemesis<'a> {
     /// Fills the disk of the node that has a file system of its own, and frees it after a while.
     fn fill_disk(&mut self) -> bool {
         let Some(data) = &self.cluster.confined else { return false };
-        let filler: PathBuf = data.join(FILLER);
-        let output = format!("of={}", filler.display());
         self.note(Fault::FullDisk, &data.display().to_string());
         let from = self.log.now();
-        // `dd` fails when the disk is full, which is the aim.
-        let is_full = run(Command::new("dd").args(["if=/dev/zero", "bs=1M", &output])).is_err();
+        let is_full = told(disk::fill(data));
         self.last(LASTING_MS);
         self.record_absence(&[CONFINED_NODE.to_owned()], from, true);
-        told(std::fs::remove_file(&filler).map_err(anyhow::Error::from)) && is_full
+        told(disk::free(data)) && is_full
     }
 
     fn change_clocks(&mut self) -> bool {
@@ -325,7 +316,7 @@ impl<'a> Nemesis<'a> {
     }
 
     fn note(&self, what: impl Display, target: &str) {
-        println!("{:>6.1} s  {what}: {target}", self.begin.elapsed().as_secs_f64());
+        self.log.note(&what.to_string(), target);
     }
 
     fn last(&mut self, lasting_ms: Range<u64>) {

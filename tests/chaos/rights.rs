@@ -12,8 +12,8 @@ use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tributary_client::{
-    AccountId, AccountStatus, Amount, AskError, Client, FloatPolicy, ItemError, ItemResult,
-    OutcomeCode, PaymentDraft, TimeMs, new_payment_id,
+    AccountId, AccountStatus, Amount, AskError, Client, FloatPolicy, ItemError, OperationError,
+    OutcomeCode, PaymentDraft, ResultWithCause, TimeMs, new_payment_id, status_change,
 };
 
 use crate::cluster::Cluster;
@@ -176,7 +176,7 @@ impl Prober {
             let request = REQUESTS[random.random_range(0..REQUESTS.len())];
             let purchase = self.purchase(&mut random);
             self.probe(request, &purchase).await;
-            sleep(INTERVAL).await;
+            self.log.pause(INTERVAL).await;
         }
         Ok(())
     }
@@ -230,9 +230,12 @@ impl Prober {
             Request::Payment => found(client.payment(id).await.map(|report| report.payment)),
             Request::PaymentProof => found(client.prove_payment(id).await),
             Request::Pay => {
-                written(client.submit(&[purchase.draft.with_id(new_payment_id())]).await.remove(0))
+                let drafts = [purchase.draft.with_id(new_payment_id())];
+                paid(client.submit_with_causes(&drafts).await.remove(0))
             }
-            Request::SetStatus => written(client.set_status(merchant, AccountStatus::Open).await),
+            Request::SetStatus => {
+                applied(client.admin().apply(status_change(merchant, AccountStatus::Open)).await)
+            }
         };
         let what = format!("{:?}: {request:?} of {id}, {customer} to {merchant}", self.reader);
         if right == Right::ReadBeforeUpgrade && self.log.has_upgrade_begun.load(Ordering::SeqCst) {
@@ -256,13 +259,31 @@ pub fn found<T>(result: Result<Option<T>, AskError>) -> Reply {
     }
 }
 
-fn written(result: ItemResult) -> Reply {
+fn paid(result: ResultWithCause) -> Reply {
     match result {
-        Ok(outcome) if outcome.receipt.code == OutcomeCode::Unauthorized => {
-            Reply::Denied(outcome.receipt.code.to_string())
-        }
-        Ok(_) => Reply::Answered,
-        Err(ItemError::Refused(reason)) => Reply::Denied(reason),
-        Err(error) => Reply::Unanswered(error.to_string()),
+        Ok(outcome) => with_code(outcome.receipt.code),
+        Err(failure) => failure.code().map_or_else(|| without_code(failure.error), with_code),
+    }
+}
+
+fn applied(result: Result<(), OperationError>) -> Reply {
+    match result {
+        Ok(()) | Err(OperationError::NotAnnounced(_)) => Reply::Answered,
+        Err(OperationError::NoOutcome(error)) => without_code(error),
+        Err(error) => error.code().map_or_else(|| Reply::Unanswered(error.to_string()), with_code),
+    }
+}
+
+fn with_code(code: OutcomeCode) -> Reply {
+    match code {
+        OutcomeCode::Unauthorized => Reply::Denied(code.to_string()),
+        _ => Reply::Answered,
+    }
+}
+
+fn without_code(error: ItemError) -> Reply {
+    match error {
+        ItemError::Refused(reason) => Reply::Denied(reason),
+        error => Reply::Unanswered(error.to_string()),
     }
 }

@@ -102,6 +102,8 @@ impl Parties {
 #[derive(Debug)]
 pub struct Log {
     begin: Instant,
+    /// The pauses of the clients are so many times as long.
+    calm: u32,
     requests: AtomicU64,
     history: Mutex<History>,
     /// When every chain had the newest rules.
@@ -113,9 +115,10 @@ pub struct Log {
 }
 
 impl Log {
-    pub fn new() -> Self {
+    pub fn new(calm: u32) -> Self {
         Self {
             begin: Instant::now(),
+            calm,
             requests: AtomicU64::new(0),
             history: Mutex::default(),
             upgraded: OnceLock::new(),
@@ -126,6 +129,11 @@ impl Log {
 
     pub fn now(&self) -> Micros {
         Micros::try_from(self.begin.elapsed().as_micros()).unwrap_or(Micros::MAX)
+    }
+
+    /// Waits between two requests of a client.
+    pub async fn pause(&self, usual: Duration) {
+        tokio::time::sleep(usual * self.calm).await;
     }
 
     pub fn is_over(&self) -> bool {
@@ -200,21 +208,20 @@ async fn pay(client: Client, parties: Parties, payer: usize, log: Arc<Log>, mut 
         }
         let drafts: Vec<_> = items.iter().map(|item| parties.draft(item)).collect();
         let invoked = log.now();
-        let results = client.submit(&drafts).await;
+        let results = client.submit_with_causes(&drafts).await;
         let completed = log.now();
         for (item, result) in items.iter_mut().zip(results) {
             (item.invoked, item.completed) = (invoked, completed);
-            let cause = result.as_ref().err().and_then(|error| error.passing_cause());
-            if cause.is_some_and(|it| it.starts_with(OutcomeCode::FromFuture.as_str())) {
+            if result.as_ref().is_err_and(|it| it.code() == Some(OutcomeCode::FromFuture)) {
                 let (id, chain) = (item.id, client.chain_of(parties.payers[payer]).get());
                 log.history().from_future.push(FromFuture { id, chain, invoked, completed });
             }
-            item.answer = answer(result);
+            item.answer = answer(result.map_err(|it| it.error));
         }
         earlier.extend(items.iter().cloned());
         log.add(items, Vec::new());
         let pause = random.random_range(THINKING_MS);
-        tokio::time::sleep(Duration::from_millis(pause)).await;
+        log.pause(Duration::from_millis(pause)).await;
     }
 }
 
@@ -280,7 +287,7 @@ async fn read(client: Client, subject: Subject, account: AccountId, log: Arc<Log
                 log.history().probes.push(Probe { what, right: Right::OwnRead, invoked, reply });
             }
         }
-        tokio::time::sleep(Duration::from_millis(READ_INTERVAL_MS)).await;
+        log.pause(Duration::from_millis(READ_INTERVAL_MS)).await;
     }
 }
 

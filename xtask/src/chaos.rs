@@ -21,6 +21,12 @@ pub struct Options {
     /// Seed for faults and payments
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// Number of user chains at the beginning
+    #[arg(long, default_value_t = 3)]
+    chains: u16,
+    /// Make the pauses of the clients so many times as long, for a small or busy machine
+    #[arg(long, default_value_t = 1)]
+    calm: u32,
     /// Connect processes by UNIX sockets, which cannot lose packets
     #[arg(long)]
     shortcuts: bool,
@@ -42,7 +48,8 @@ pub fn run(options: &Options) -> Result<()> {
     let (minutes, seed) = (options.minutes.to_string(), options.seed.to_string());
     let mut chaos = command::program(target_dir()?.join("release").join("chaos"));
     chaos
-        .args(["--minutes", &minutes, "--seed", &seed])
+        .args(["--minutes", &minutes, "--seed", &seed, "--calm", &options.calm.to_string()])
+        .args(["--chains", &options.chains.to_string()])
         .args(options.engine.iter().flat_map(|engine| ["--engine", engine]))
         .args(options.operator.then_some("--operator"))
         .args(options.upgrade.then_some("--upgrade"));
