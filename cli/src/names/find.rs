@@ -86,6 +86,11 @@ pub struct Found {
     pub label: String,
 }
 
+/// Whether only the database could tell a better label.
+pub fn lacks_name(account: AccountId, label: &str) -> bool {
+    account.class() == AccountClass::User && label == account.to_string()
+}
+
 /// The customer of this name or, if there is none, the merchant.
 pub async fn find(client: &Client, root: &Path, name: &Name) -> Result<Found> {
     find_in_order(client, root, name, [AccountClass::User, AccountClass::Hf]).await
@@ -97,6 +102,15 @@ pub(super) async fn merchant_first(client: &Client, root: &Path, name: &Name) ->
 }
 
 pub async fn find_customer(client: &Client, root: &Path, name: &Name) -> Result<Found> {
+    let mut found = paying_customer(client, root, name).await?;
+    if lacks_name(found.id, &found.label) {
+        found.label = HurriedLabels::new(client, root).of(found.id).await;
+    }
+    Ok(found)
+}
+
+/// As [`find_customer`], but it does not ask the database for the name of an id.
+pub async fn paying_customer(client: &Client, root: &Path, name: &Name) -> Result<Found> {
     let found = find(client, root, name).await?;
     if found.id.class() == AccountClass::Hf {
         bail!("{name} is a merchant: see `merchants show {}`", quoted(&name.0));
@@ -151,7 +165,8 @@ async fn find_in_order(
     if let Some(id) = name.id() {
         let found = existing(client, id).await?;
         let (id, asset) = found.with_context(|| format!("there is no account {id}"))?;
-        return Ok(Found { id, asset, label: HurriedLabels::new(client, root).of(id).await });
+        let label = HurriedLabels::new(client, root).without_database(id).await;
+        return Ok(Found { id, asset, label });
     }
     if let Some(name) = name.own_name() {
         for class in classes {

@@ -35,6 +35,14 @@ impl HurriedLabels {
         self.labels.prefetch(accounts).await;
     }
 
+    /// A customer appears as its id, because no payment waits for the database.
+    pub async fn without_database(&mut self, account: AccountId) -> String {
+        match account.class() {
+            AccountClass::User => account.to_string(),
+            _ => self.of(account).await,
+        }
+    }
+
     pub async fn of(&mut self, account: AccountId) -> String {
         if account.class() == AccountClass::User {
             if !self.is_database_late

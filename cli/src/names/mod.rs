@@ -8,7 +8,10 @@ mod party;
 pub mod profile;
 
 pub use customers::labels;
-pub use find::{Found, Name, asset, find, find_customer, find_merchant, institutions, own};
+pub use find::{
+    Found, Name, asset, find, find_customer, find_merchant, institutions, lacks_name, own,
+    paying_customer,
+};
 pub use hurried::HurriedLabels;
 pub use party::{Party, PartyType, merchant_to_pay};
 pub use tributary_import::rows::parse_currency;

@@ -11,6 +11,7 @@ use tributary_client::{
 };
 use tributary_database::index::HoldState;
 use tributary_database::texts::{Description, Metadata};
+use tributary_reports::index::Index;
 use tributary_types::Signature;
 use utoipa::{IntoParams, ToSchema};
 
@@ -121,8 +122,12 @@ pub async fn create_hold(
 ) -> Result<Response, Problem> {
     let held = body.object::<NewHold>()?.prepare(&caller, key).await?.send(&caller).await?;
     let held = if held.replayed == Some(true) {
+        // The ledger alone answers, so that no payment waits for the database.
+        let index = caller.api.index().switched_on(false);
         // The hold was made. No failure of a read may suggest otherwise.
-        with_state(&caller, held).await.map_err(|error| unanswered(Code::NoAnswer, &error))?
+        with_state(&caller, &index, held)
+            .await
+            .map_err(|error| unanswered(Code::NoAnswer, &error))?
     } else {
         let (state, nothing) = (Some(HoldState::Open.as_str()), Some(Amount::ZERO));
         Payment { state, captured: nothing, released: nothing, ..held }
@@ -131,9 +136,13 @@ pub async fn create_hold(
 }
 
 /// Adds what has become of a hold.
-pub async fn with_state(caller: &Caller, held: Payment) -> Result<Payment, LookupError> {
+pub async fn with_state(
+    caller: &Caller,
+    index: &Index,
+    held: Payment,
+) -> Result<Payment, LookupError> {
     let hold = caller.client().find_hold(held.id, Some(held.payer)).await?;
-    let status = caller.api.index().hold_status(&hold).await;
+    let status = index.hold_status(&hold).await;
     Ok(Payment {
         state: status.map(|it| it.state.as_str()),
         captured: status.map(|it| it.captured),

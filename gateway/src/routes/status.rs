@@ -95,7 +95,7 @@ pub async fn get_payment(
     let (client, mut shown) =
         (caller.client(), Payment::recorded(&payment, currency, &at.receipt, at.time));
     if at.receipt.code == OutcomeCode::Held {
-        shown = match with_state(&caller, shown).await {
+        shown = match with_state(&caller, &caller.api.index(), shown).await {
             Ok(hold) => hold,
             Err(error) => return Err(lookup_problem(&caller, Code::NotFound, error, None).await),
         };
@@ -105,6 +105,7 @@ pub async fn get_payment(
         shown.amount_refunded =
             if_known(client.refunded_if_kept(&payment, at.time).await)?.flatten();
     }
+    shown.is_foreign = client.is_foreign(&payment, &at.receipt).then_some(true);
     caller.fill(vec![&mut shown]).await;
     Ok(Json(shown))
 }

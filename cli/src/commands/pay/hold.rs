@@ -14,7 +14,7 @@ use super::{TypedLeg, find_legs, typed_leg};
 use crate::commands::{self, currency};
 use crate::connect::connect;
 use crate::exit::WrongUsage;
-use crate::names::{HurriedLabels, Name, find_customer, labels, merchant_to_pay};
+use crate::names::{HurriedLabels, Name, find_customer, labels, merchant_to_pay, paying_customer};
 use crate::output::{Format, Rows, cells, print};
 use crate::times::{iso, parse_period};
 
@@ -71,7 +71,7 @@ pub async fn run(root: &Path, command: &HoldCommand, format: Format) -> Result<E
         HoldCommand::Create { customer, merchant, amount, period, options } => {
             let typed = (customer.to_string(), merchant.to_string());
             let held = Submission { typed, ..submission(options) }.run(async |client| {
-                let payer = find_customer(client, root, customer).await?;
+                let payer = paying_customer(client, root, customer).await?;
                 let payee = merchant_to_pay(client, root, merchant, payer.asset).await?;
                 let amount = commands::amount(client, amount, payer.asset).await?;
                 let draft = PaymentDraft::between(payer.id, payee.id, amount, payer.asset);

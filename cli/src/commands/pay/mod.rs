@@ -206,7 +206,10 @@ async fn parties(
         (None, None) => names::find(client, root, to.name).await.context("give --currency")?.asset,
     };
     let payee = match unread {
-        Some(id) => Some(Found { id, asset, label: HurriedLabels::new(client, root).of(id).await }),
+        Some(id) => {
+            let label = HurriedLabels::new(client, root).without_database(id).await;
+            Some(Found { id, asset, label })
+        }
         None => payee,
     };
     let issuer = client.issuer_of(account, asset);

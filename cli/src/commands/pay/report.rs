@@ -141,6 +141,10 @@ impl Report {
         Self { id: Some(id), status, outcome, first_id, ..Self::unknown(client, prepared, reason) }
     }
 
+    pub fn with_names(self, [payer, payee]: [String; 2]) -> Self {
+        Self { payer, payee, ..self }
+    }
+
     /// Adds what a hold has left or a void has released. Only a repetition has to ask the chain.
     pub async fn read_hold(&mut self, client: &Client, prepared: &Prepared) {
         let Some((id, outcome)) = self.id.zip(self.outcome) else { return };

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
+use tokio::task::JoinHandle;
 use tributary_client::{
     AccountId, Amount, Client, KEY_KEPT_MIN, Key, LookupError, PaymentId, Request, reference_of,
 };
@@ -14,7 +15,7 @@ use super::related::Leg;
 use crate::commands::signatures::SignatureOptions;
 use crate::commands::texts::{TextOptions, parse_reference};
 use crate::documents::DocumentOptions;
-use crate::names::{HurriedLabels, Name, find_customer};
+use crate::names::{HurriedLabels, Name, find_customer, lacks_name};
 use crate::output::Format;
 use crate::times::{parse_key_period, parse_timeout};
 
@@ -157,7 +158,26 @@ impl Prepared {
     /// For a request whose accounts come from an earlier payment or hold.
     pub async fn labelled(labels: &mut HurriedLabels, request: Request) -> Self {
         let payment = request.payment();
-        let (payer, payee) = (labels.of(payment.debit).await, labels.of(payment.credit).await);
+        let payer = labels.without_database(payment.debit).await;
+        let payee = labels.without_database(payment.credit).await;
         Self::new(request, payer, vec![payee])
+    }
+
+    /// Begins to read the names of payer and payee, where only the database has them.
+    pub fn read_names(&self, client: &Client, root: &Path) -> JoinHandle<[String; 2]> {
+        let payment = self.request.payment();
+        let mut sides =
+            [(payment.debit, self.payer.clone()), (payment.credit, self.payees.join(","))];
+        let (client, root) = (client.clone(), root.to_owned());
+        tokio::spawn(async move {
+            let mut labels = None;
+            for (account, label) in &mut sides {
+                if lacks_name(*account, label) {
+                    let labels = labels.get_or_insert_with(|| HurriedLabels::new(&client, &root));
+                    *label = labels.of(*account).await;
+                }
+            }
+            sides.map(|(_, label)| label)
+        })
     }
 }

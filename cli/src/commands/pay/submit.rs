@@ -56,6 +56,7 @@ impl Submission<'_> {
                 // If this process is killed, the log still has the id.
                 tracing::info!("payment {}", prepared.request.payment().id);
                 let client = client.with_deadline(deadline - Instant::now());
+                let (reading, mut names) = (prepared.read_names(&client, self.root), None);
                 let result = tokio::select! {
                     result = client.send(&prepared.request) => result,
                     () = &mut stopped => {
@@ -67,14 +68,15 @@ impl Submission<'_> {
                     report.read_hold(&client, &prepared).await;
                     texts::finish(self.root, &sent, &prepared.request, &result).await;
                 };
+                let naming = async { names = reading.await.ok() };
                 // The outcome stands, whatever becomes of the rest.
                 tokio::select! {
                     biased;
-                    () = rest => {}
+                    _ = async { tokio::join!(naming, rest) } => {}
                     () = sleep_until(deadline) => {}
                     () = stopped => {}
                 }
-                report
+                if let Some(names) = names { report.with_names(names) } else { report }
             }
         };
         Ok(report.finish(&self))

@@ -58,8 +58,13 @@ fn plain_payments_need_no_database_and_late_texts_are_marked() {
     let api = Api::start(&cluster, LOOPBACK);
     // A reply that waited for the database would have more texts while that answers.
     pay_plainly(&api, "answering");
+    a_repeated_hold_does_not_read_the_index(&api, &postgres);
+    let ann = api.get("/v1/customers/ann").field("id");
+    assert_eq!(cluster.json(&["pay", &ann, "shop", "1"])["payer"], "ann");
     let hanging = Hanging::new(&postgres);
     pay_plainly(&api, "hanging");
+    let paid = succeeds_without_names(&cluster, &["pay", &ann, "shop", "1"]);
+    succeeds_without_names(&cluster, &["refund", paid["id"].as_str().unwrap()]);
     drop(hanging);
     another_machine_has_the_text(&api, &cluster, &postgres);
 }
@@ -99,11 +104,41 @@ fn pay_plainly(api: &Api, word: &str) {
     let own = json!({"reference_text": reference(word), "texts_missing": null});
     let long = with(payment(9), &json!({"reference": reference(word)}));
     let paid = twice("/v1/payments", &long, &own);
-    let hold = twice("/v1/holds", &with(long, &json!({"seconds": 600})), &own);
+    let held = with(long, &json!({"seconds": 600}));
+    let hold = twice("/v1/holds", &held, &own);
     let inherited = json!({"reference_text": null, "texts_missing": true});
     let part = json!({"amount": "1", "currency": "GBP"});
     twice(&format!("/v1/holds/{hold}/captures"), &part, &inherited);
     twice("/v1/refunds", &with(part, &json!({"payment": paid})), &inherited);
+    twice(&format!("/v1/holds/{hold}/void"), &json!({}), &json!({"released": "8"}));
+    twice("/v1/holds", &held, &with(own, &json!({"state": "voided", "captured": "1"})));
+}
+
+/// The index gets a wrong sum, so a reply shows where its own comes from.
+fn a_repeated_hold_does_not_read_the_index(api: &Api, postgres: &Postgres) {
+    let hold = || api.post("/v1/holds", "ended", &with(payment(50), &json!({"seconds": 600})));
+    let path = format!("/v1/holds/{}", hold().field("id"));
+    let part = json!({"amount": "37", "currency": "GBP"});
+    api.post(&format!("{path}/captures"), "part", &part).is(201, &json!({}));
+    api.post(&format!("{path}/void"), "rest", &json!({})).is(201, &json!({}));
+    let [right, wrong] = [13_u128, 12].map(|it| format!("{:032x}", it.swap_bytes()));
+    wait_until("a read has the wrong sum", LIMIT, || {
+        postgres.query(&format!(
+            "UPDATE index_payments SET entry = decode(replace(encode(entry, 'hex'), '{right}', '{wrong}'), 'hex') \
+             WHERE number IN (SELECT number FROM index_holds WHERE is_open = 0)"
+        ));
+        api.get(&path).json["released"] == "12"
+    });
+    hold().is(201, &json!({"state": "voided", "captured": "37", "released": "13"}));
+}
+
+/// Its timeout ends before its wait for names, so it fails if it reads them first.
+fn succeeds_without_names(cluster: &Cluster, command: &[&str]) -> Value {
+    let arguments =
+        [command, &["--key", command[0], "--timeout", "2s", "--output", "json"]].concat();
+    let mut output = None;
+    wait_until(command[0], LIMIT, || output.insert(cluster.run_raw(&arguments)).status.success());
+    serde_json::from_slice(&output.unwrap().stdout).unwrap()
 }
 
 fn another_machine_has_the_text(api: &Api, cluster: &Cluster, postgres: &Postgres) {
