@@ -2,6 +2,7 @@
 
 mod books;
 mod outages;
+mod retention;
 
 use serde_json::{Value, json};
 use tributary_client::new_payment_id;
