@@ -17,9 +17,9 @@ const POLL: Duration = Duration::from_millis(100);
 const CATCH_UP_WAIT: Duration = Duration::from_secs(1_800);
 const BURST_DIVISOR: u64 = 20;
 
-struct Watch {
-    database: Database,
-    runtime: Runtime,
+pub(super) struct Watch {
+    pub database: Database,
+    pub runtime: Runtime,
 }
 
 pub fn measure(bench: &mut Workbench) -> Result<()> {
@@ -64,7 +64,7 @@ impl Watch {
     }
 
     /// Returns the number of events.
-    fn caught_up(&self) -> Result<u64> {
+    pub fn caught_up(&self) -> Result<u64> {
         let goal = now()?;
         wait_at_most(CATCH_UP_WAIT, "the index", POLL, || {
             Ok(self.progress()?.coverage.until >= goal)

@@ -7,11 +7,14 @@ use tokio::runtime::Runtime;
 use tributary_database::Database;
 use tributary_database::texts::Spool;
 
-use super::{Gateway, REFERENCES, Work, load};
+use super::index::Watch;
+use super::{Gateway, IDS, REFERENCES, Work, load};
 use crate::cluster::{CANONICAL, wait_until};
 use crate::load::{Load, Workbench};
 
-const WORK: Work = (1_000, 1);
+/// With one connection, the time of a request would bound the rate.
+const WORK: Work = (1_000, 2);
+const SECONDS: u64 = 20;
 const ACCOUNTS: usize = 10_000;
 const POLL: Duration = Duration::from_millis(50);
 
@@ -21,13 +24,21 @@ pub fn measure(bench: &mut Workbench) -> Result<()> {
     let load = Load { accounts: ACCOUNTS, ..load(bench, WORK, WORK.1, "references") };
     bench.open(&mut prepared, &load)?;
     let (gateway, runtime) = (Gateway::start(&prepared)?, Runtime::new()?);
-    let spool = Spool::new(Database::of_directory(&prepared.cluster.directory())?);
+    let watch = Watch { database: Database::of_directory(&prepared.cluster.directory())?, runtime };
+    let spool = Spool::new(watch.database.clone());
+    // The first load allocates memory, and the gateway looks up each name.
+    gateway.load(&prepared, &load, WORK, IDS)?;
+    watch.caught_up()?;
 
-    let begin = Instant::now();
+    let (load, begin) = (Load { seconds: SECONDS, ..load }, Instant::now());
     let rate = gateway.load(&prepared, &load, WORK, REFERENCES)?.rate;
-    wait_until("the texts", POLL, || Ok(runtime.block_on(spool.waiting_since())?.is_none()))?;
-    let (seconds, took) = (load.seconds as f64, begin.elapsed().as_secs_f64());
-    let note = format!("paid {rate:.0}/s for {seconds} s; all stored after {took:.1} s");
+    wait_until("the texts", POLL, || Ok(watch.runtime.block_on(spool.waiting_since())?.is_none()))?;
+    let (seconds, took) = (SECONDS as f64, begin.elapsed().as_secs_f64());
+    watch.caught_up()?;
+    let note = format!(
+        "paid {rate:.0}/s for {seconds} s; all stored after {took:.1} s, and indexed after {:.1} s",
+        begin.elapsed().as_secs_f64()
+    );
     bench.figures.set("references", rate * seconds / took, note);
     Ok(())
 }

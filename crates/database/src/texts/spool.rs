@@ -24,6 +24,8 @@ use crate::{Database, Error, Result};
 pub const SPOOL_BYTES_MAX: u64 = 1 << 30;
 /// A file ends with the write that brings it to this size.
 const FILE_BYTES: u64 = 1 << 20;
+/// So many files are sorted together, so that more of their texts share a page of the table.
+const GROUP_FILES_MAX: usize = 8;
 const EXTENSION: &str = "references";
 /// A younger empty file may be one whose writer is about to lock it.
 const EMPTY_FILE_AGE_MAX: Duration = Duration::from_secs(3_600);
@@ -95,15 +97,22 @@ impl Spool {
         self.state().open = None;
         // A file that cannot be read or deleted must not hold up the others.
         let mut result = Ok(());
-        for (path, size) in files {
-            match Self::on_disk(&path, read).await {
-                Ok(Some(texts)) => {
-                    self.database.store_references(texts).await?;
-                    result = result.and(Self::on_disk(&path, |path| fs::remove_file(path)).await);
-                    let mut state = self.state();
-                    state.bytes = state.bytes.saturating_sub(size);
+        for group in files.chunks(GROUP_FILES_MAX) {
+            let (mut texts, mut taken) = (Vec::new(), Vec::new());
+            for (path, size) in group {
+                match Self::on_disk(path, read).await {
+                    Ok(Some(more)) => {
+                        texts.extend(more);
+                        taken.push((path, *size));
+                    }
+                    unread => result = result.and(unread.map(drop)),
                 }
-                unread => result = result.and(unread.map(drop)),
+            }
+            self.database.store_references(texts).await?;
+            for (path, size) in taken {
+                result = result.and(Self::on_disk(path, |path| fs::remove_file(path)).await);
+                let mut state = self.state();
+                state.bytes = state.bytes.saturating_sub(size);
             }
         }
         result

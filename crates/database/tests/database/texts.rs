@@ -77,6 +77,7 @@ fn the_right_texts_count_and_erased_ones_stay_erased() {
         erasure_of_a_payment(&db).await;
         erasure_of_a_customer(&db).await;
         files_of_a_killed_process(&db).await;
+        a_backlog_of_files(&db).await;
         retention(&db).await;
     });
 }
@@ -178,6 +179,20 @@ async fn files_of_a_killed_process(db: &Database) {
     assert_eq!(next.bytes(), 0);
     next.report(TimeMs::new(2)).await.unwrap();
     assert_eq!(next.waiting_since().await, Ok(None));
+}
+
+async fn a_backlog_of_files(db: &Database) {
+    let all = [(); 20].map(|()| subject("eve", "shop"));
+    for (time, it) in (1..).zip(&all) {
+        Spool::new(db.clone()).append(&[long(it, time), long(&all[0], time)]).unwrap();
+    }
+    let next = Spool::new(db.clone());
+    // A child that another test is starting can share a lock for a moment.
+    while next.waiting_since().await.unwrap().is_some() {
+        next.drain().await.unwrap();
+    }
+    assert!(db.texts(&all).await.unwrap().iter().all(|it| it.reference_text.is_some()));
+    assert_eq!(next.bytes(), 0);
 }
 
 async fn retention(db: &Database) {
