@@ -548,6 +548,7 @@ Payment = TypedDict("Payment", {
     "currency": 'str',
     "description": NotRequired['str | None'],
     "id": 'str',
+    "is_foreign": NotRequired['bool | None'],
     "is_open": NotRequired['bool | None'],
     "kind": 'str',
     "leg_of": NotRequired['str | None'],

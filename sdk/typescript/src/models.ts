@@ -546,6 +546,7 @@ export interface Payment {
   currency: string;
   description?: string | null;
   id: string;
+  is_foreign?: boolean | null;
   is_open?: boolean | null;
   kind: string;
   leg_of?: string | null;
