@@ -42,8 +42,9 @@ pub const WRITE_BYTES_MAX: usize = 256 << 10;
 pub const WHOLE_BYTES_MIN: usize = 32 << 10;
 /// How long a handshake may take.
 pub const HANDSHAKE_WAIT: Duration = Duration::from_secs(5);
-/// How long a client waits for the listener's answer on a UNIX socket.
-pub const SHORTCUT_WAIT: Duration = Duration::from_millis(500);
+/// How long a client waits for the listener's answer on a UNIX socket. After that the link stays on
+/// QUIC, so this must suffice for a busy machine that starts all its nodes at once.
+pub const SHORTCUT_WAIT: Duration = Duration::from_secs(3);
 /// Pause after the system failed to accept a UNIX socket.
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// A connection is lost after this time without a datagram.
