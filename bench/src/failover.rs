@@ -10,6 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
+use tributary_testnet::Engine;
 
 use super::cluster::{Cluster, Shape, kill};
 use super::goals::FAILOVER_SECONDS_MAX;
@@ -26,6 +27,8 @@ const KILL_SECONDS_QUICK: u64 = 7;
 const MARGIN: Duration = Duration::from_secs(4);
 /// Payments per second beside the probes. The machine should be busy, but not at its limit.
 const RATE: &str = "50000";
+/// A payment takes about twice the CPU under BFT.
+const BFT_RATE: &str = "25000";
 const BATCH: &str = "256";
 /// Milliseconds between two probes of a chain. The result may be too large by this much.
 const PROBE_INTERVAL_MS: &str = "10";
@@ -42,7 +45,8 @@ struct Kill {
 pub fn measure(bench: &mut Workbench, row: &'static str, shape: Shape) -> Result<()> {
     let kills = bench.scale.kills;
     let mut prepared = bench.new_cluster(shape)?;
-    let arguments = ["--rate", RATE, "--batch", BATCH, "--probe-interval-ms", PROBE_INTERVAL_MS];
+    let rate = if matches!(shape.engine, Engine::Bft) { BFT_RATE } else { RATE };
+    let arguments = ["--rate", rate, "--batch", BATCH, "--probe-interval-ms", PROBE_INTERVAL_MS];
     let mut load = bench.load(&format!("row {row}: leaders killed"), &arguments);
     let kill_seconds = if bench.scale.is_quick { KILL_SECONDS_QUICK } else { KILL_SECONDS };
     load.signed = Signed::Router;
@@ -80,7 +84,7 @@ pub fn measure(bench: &mut Workbench, row: &'static str, shape: Shape) -> Result
     seconds.sort_by(f64::total_cmp);
     let at = |percent: usize| seconds[(seconds.len() * percent).div_ceil(100).max(1) - 1];
     let note =
-        format!("{} kills, {RATE}/s; p50 {:.2} s, longest {:.2} s", seconds.len(), at(50), at(100));
+        format!("{} kills, {rate}/s; p50 {:.2} s, longest {:.2} s", seconds.len(), at(50), at(100));
     bench.figures.set(row, at(99), note);
     Ok(())
 }

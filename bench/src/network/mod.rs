@@ -77,11 +77,16 @@ impl Machines {
 
     /// Fails unless all payments are committed and the books balance.
     fn run(&self, bench: &mut Workbench, load: &Load) -> Result<LoadResult> {
+        let measured = self.offer(bench, load)?;
+        crate::large::all_committed(&measured).context(load.title.clone())?;
+        Ok(measured)
+    }
+
+    /// The same for a load that may exceed what the site can do.
+    fn offer(&self, bench: &mut Workbench, load: &Load) -> Result<LoadResult> {
         let file = self.folder.path().join("load.json");
         let outcome =
             command::run(&mut bench.loadtest_at(&self.site.directory(ALPHA), load, &file));
-        let measured = bench.read_json(load, &file, outcome)?;
-        crate::large::all_committed(&measured).context(load.title.clone())?;
-        Ok(measured)
+        bench.read_json(load, &file, outcome)
     }
 }
