@@ -144,6 +144,8 @@ impl Cluster {
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(program());
         command.env("TRIBUTARY_CLUSTER", &self.path).args(arguments).stdin(Stdio::null());
+        // Clearing huge pages is a third of the work of a start. Chaos and the demo run with them.
+        command.env("GLIBC_TUNABLES", "");
         command.envs(self.environment.iter().cloned());
         command
     }

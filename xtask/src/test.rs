@@ -7,10 +7,9 @@
 mod gates;
 mod rust;
 
-use std::fmt;
 use std::process::ExitCode;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fmt, fs, thread};
 
 use anyhow::{Result, ensure};
 use clap::builder::PossibleValuesParser;
@@ -72,8 +71,21 @@ pub fn run(options: &Options) -> ExitCode {
         report.tally.failed += 1;
         report.tally.failures.push(format!("{error:#}"));
     }
+    keep_times("gates.txt", &format!("{report}\n"));
     println!("\n{report}");
     if report.tally.failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// Writes a file into `times/` of the target directory. If that fails, no test has failed.
+fn keep_times(name: &str, text: &str) {
+    let written = command::target_dir().and_then(|target| {
+        let folder = target.join("times");
+        fs::create_dir_all(&folder)?;
+        Ok(fs::write(folder.join(name), text)?)
+    });
+    if let Err(error) = written {
+        eprintln!("cannot write times/{name}: {error:#}");
+    }
 }
 
 /// The named gates and those that they need, in their order. Without names, all.

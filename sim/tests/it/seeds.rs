@@ -57,18 +57,25 @@ seeds! {
     seeds_21_to_30: 21
     seeds_31_to_40: 31
     seeds_41_to_50: 41
-    seeds_51_to_60: 51
-    seeds_61_to_70: 61
-    seeds_71_to_80: 71
-    seeds_81_to_90: 81
-    seeds_91_to_100: 91
-    seeds_101_to_110: 101
-    seeds_111_to_120: 111
-    seeds_121_to_130: 121
-    seeds_131_to_140: 131
-    seeds_141_to_150: 141
-    seeds_151_to_160: 151
-    seeds_161_to_170: 161
-    seeds_171_to_180: 171
-    seeds_181_to_190: 181
+}
+
+mod long {
+    use super::survives;
+
+    seeds! {
+        seeds_51_to_60: 51
+        seeds_61_to_70: 61
+        seeds_71_to_80: 71
+        seeds_81_to_90: 81
+        seeds_91_to_100: 91
+        seeds_101_to_110: 101
+        seeds_111_to_120: 111
+        seeds_121_to_130: 121
+        seeds_131_to_140: 131
+        seeds_141_to_150: 141
+        seeds_151_to_160: 151
+        seeds_161_to_170: 161
+        seeds_171_to_180: 171
+        seeds_181_to_190: 181
+    }
 }

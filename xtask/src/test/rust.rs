@@ -12,6 +12,10 @@ use crate::tidy::layers::{SIMULATOR, pure_crates};
 
 /// The simulator's quick tests have this in their names.
 const QUICK_SIMULATIONS: &str = "quick::";
+/// Tests in a module `long` run only if they are named, or with `TRIBUTARY_TEST_FULL=1`.
+const LONG: &str = "::long::";
+/// Where nextest writes the time of each test: see `.config/nextest.toml`.
+const JUNIT: &str = "target/nextest/default/junit.xml";
 
 /// A call of cargo on the whole workspace. All gates use the same profile.
 pub fn workspace(subcommand: &[&str]) -> Command {
@@ -77,7 +81,7 @@ pub fn first(names: &[String], tally: &mut Tally) -> Result<()> {
     // Otherwise `rest` runs them too.
     if names.is_empty() && has_nextest() {
         let mut nextest = workspace_tests(&["nextest", "run", "--test=it", "--no-fail-fast"]);
-        run(Runner::Nextest, nextest.args(["--filterset", &first_filter()]), tally)?;
+        run_timed("quick-tests.xml", nextest.args(["--filterset", &first_filter()]), tally)?;
     }
     Ok(())
 }
@@ -90,15 +94,19 @@ pub fn rest(names: &[String], tally: &mut Tally) -> Result<()> {
         cargo.args(["--tests", "--no-fail-fast"]).env("TRIBUTARY_PROGRAMS_BUILT", "1");
         cargo
     };
+    let is_full = env::var("TRIBUTARY_TEST_FULL").is_ok_and(|value| value == "1");
+    let left_out = (names.is_empty() && !is_full).then_some(LONG);
     if !has_nextest() {
         let mut cargo = tests(&["test"]);
-        return run(Runner::Cargo, cargo.arg("--").args(names), tally);
+        let skip = left_out.map(|part| format!("--skip={part}"));
+        return run(Runner::Cargo, cargo.arg("--").args(names).args(skip), tally);
     }
     let mut nextest = tests(&["nextest", "run"]);
     if names.is_empty() {
-        nextest.args(["--filterset", &format!("not ({})", first_filter())]);
+        let long = left_out.map(|part| format!(" | test({part})")).unwrap_or_default();
+        nextest.args(["--filterset", &format!("not (({}){long})", first_filter())]);
     }
-    run(Runner::Nextest, nextest.args(names), tally)
+    run_timed("tests.xml", nextest.args(names), tally)
 }
 
 fn quick_filter() -> String {
@@ -113,6 +121,18 @@ fn first_filter() -> String {
 
 fn has_nextest() -> bool {
     command::succeeds(&mut command::cargo(["nextest", "--version"]))
+}
+
+/// Runs nextest, and keeps the time of each test under this name.
+fn run_timed(name: &str, nextest: &mut Command, tally: &mut Tally) -> Result<()> {
+    let outcome = run(Runner::Nextest, nextest, tally);
+    let junit = command::root().join(JUNIT);
+    // There is none if the tests did not compile.
+    if let Ok(times) = fs::read_to_string(&junit) {
+        super::keep_times(name, &times);
+        fs::remove_file(junit).context(JUNIT)?;
+    }
+    outcome
 }
 
 fn run(runner: Runner, cargo: &mut Command, tally: &mut Tally) -> Result<()> {
