@@ -143,9 +143,10 @@ impl Client {
         last: ItemResult,
     ) -> Result<(PaymentId, ItemResult), AskError> {
         let (payment, receipt) = (request.payment(), last.as_ref().ok().map(|it| it.receipt));
-        // After these, the chain has not looked for an earlier submission.
+        // After these, the chain has not told of an earlier submission.
         if receipt.is_none_or(|it| {
             matches!(it.code, OutcomeCode::Expired | OutcomeCode::UnknownKey | OutcomeCode::Moved)
+                || it.code == OutcomeCode::FromFuture && request.terms().key.is_some()
         }) {
             let report = match self.status_with_terms(request).await {
                 // The refusal of the submission says best what is wrong.
