@@ -135,17 +135,21 @@ impl Replica {
             || validators.key_of(self.config.validator).is_none()
     }
 
-    /// Whether so many members may have more liars than this state's set bears. One more member does not
-    /// count, because validators execute each change at different moments.
+    /// Whether so many members may have more liars than this state's set bears.
     fn is_outgrown_by(&self, members: usize) -> bool {
-        let set = self.ledger.validator_set();
-        members > set.keys().len() + 1 && EngineKind::Bft.tolerated_liars(members) > set.faults()
+        self.is_behind_set_of(members)
+            && EngineKind::Bft.tolerated_liars(members) > self.ledger.validator_set().faults()
+    }
+
+    /// One more member does not count, because validators execute each change at different moments.
+    fn is_behind_set_of(&self, members: usize) -> bool {
+        members > self.ledger.validator_set().keys().len() + 1
     }
 
     fn is_no_further(&self, report: Report) -> bool {
         match report {
             Report::Raft => !self.engine.is_bft(),
-            Report::Bft { members } => self.engine.is_bft() && !self.is_outgrown_by(members),
+            Report::Bft { members } => self.engine.is_bft() && !self.is_behind_set_of(members),
         }
     }
 

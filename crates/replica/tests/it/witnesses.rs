@@ -158,6 +158,8 @@ fn two_liars_of_seven_get_no_vote_from_a_member_that_knows_only_four() {
         let ledger = cluster.replica(0).ledger();
         let (height, scope) = (ledger.header().height.next(), ledger.vote_scope());
         cluster.tap = Some(Vec::new());
+        // An honest peer that has missed the last change is no witness.
+        cluster.tell(3, 0, PeerMessage::BftClock((cluster.notice(1), 6)));
         for liar in [1, 2] {
             let vote = RoundVote { height, round: 0, kind: VoteKind::Prevote, body: None };
             let votes = Votes(vec![Signed::sign(vote, &scope, liar, &validator_key(liar))]);
