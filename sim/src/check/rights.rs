@@ -2,13 +2,20 @@
 //! write. This follows the table "Who may read" of the reference, without the production code.
 
 use tributary_types::payment::Payment;
-use tributary_types::{AccountId, Detail, InstitutionId, Receipt};
+use tributary_types::{AccountId, Detail, InstitutionId, OutcomeCode, Receipt};
 use tributary_wire::query::{AnswerValue, Query};
 
 use super::Checks;
 
 /// The first version of the rules that restricts institutions.
 const RESTRICTING_RULES: u64 = 6;
+const REFUSALS_BEFORE_RIGHTS: [OutcomeCode; 5] = [
+    OutcomeCode::AmountZero,
+    OutcomeCode::AmountOverflow,
+    OutcomeCode::KindMismatch,
+    OutcomeCode::SameAccount,
+    OutcomeCode::UnknownAsset,
+];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Holder {
@@ -25,6 +32,8 @@ pub struct Topic {
     pub submitter: Option<InstitutionId>,
     /// The payer whose balance a refusal states.
     pub balance_of: Option<AccountId>,
+    /// Whether it is a refusal that another institution than the payer's gets without any right.
+    pub is_strangers_refusal: bool,
     /// Whether the account is on another chain than at first. Only for the tally.
     pub has_moved: bool,
 }
@@ -43,11 +52,28 @@ impl Topic {
     #[must_use]
     pub fn of_payment(payment: &Payment, receipt: &Receipt, by: Option<InstitutionId>) -> Self {
         let balance_of = states_balance(receipt).then_some(payment.debit);
-        Self { submitter: by, balance_of, ..Self::of_accounts(&[payment.debit, payment.credit]) }
+        let is_strangers_refusal = REFUSALS_BEFORE_RIGHTS.contains(&receipt.code)
+            && by.is_some_and(|it| it != payment.debit.institution());
+        Self {
+            submitter: by,
+            balance_of,
+            is_strangers_refusal,
+            ..Self::of_accounts(&[payment.debit, payment.credit])
+        }
     }
 }
 
 impl Holder {
+    /// A status by id shows a stranger's refusal only within the institution that has caused it.
+    fn is_spared(self, topic: &Topic, rules: u64) -> bool {
+        let own = match self {
+            Self::Merchant(own) => own.institution(),
+            Self::Institution(own) if rules >= RESTRICTING_RULES => own,
+            Self::Institution(_) | Self::Auditor => return false,
+        };
+        topic.is_strangers_refusal && topic.submitter != Some(own)
+    }
+
     fn may_see(self, topic: &Topic, rules: u64) -> bool {
         topic.is_public
             || match self {
@@ -74,8 +100,11 @@ impl Checks {
     ) {
         let may_see_balance =
             topic.balance_of.map(|payer| holder.may_see(&Topic::of_accounts(&[payer]), rules));
-        let is_proof = matches!(query, Query::ProveOutcome(_));
-        let may_see = holder.may_see(topic, rules) && !(is_proof && may_see_balance == Some(false));
+        let is_hidden = match query {
+            Query::ProveOutcome(_) => may_see_balance == Some(false),
+            _ => holder.is_spared(topic, rules),
+        };
+        let may_see = holder.may_see(topic, rules) && !is_hidden;
         let mut is_right = shown.is_some() == may_see;
         if let Some(AnswerValue::Payment(Some(found))) = shown {
             is_right &= states_balance(&found.receipt) == (may_see_balance == Some(true));
