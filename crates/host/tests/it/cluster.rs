@@ -170,10 +170,31 @@ impl Cluster {
 
     /// A peer with that role and name, linked to a node.
     pub fn link_as(&self, role: Role, name: &str, node: usize) -> PeerLink {
+        self.connect(role, name, node, |endpoint| endpoint)
+    }
+
+    /// Waits for the connection if the node runs and admits the peer. On a busy machine a handshake
+    /// can take longer than a request waits for it.
+    fn connect(
+        &self,
+        role: Role,
+        name: &str,
+        node: usize,
+        adapt: fn(Endpoint) -> Endpoint,
+    ) -> PeerLink {
         let credentials = self.credentials(role, name);
         let _entered = self.runtime.enter();
+        let endpoint = adapt(Endpoint::client(&credentials).unwrap());
         let address = self.topology.nodes[node].address;
-        Endpoint::client(&credentials).unwrap().connect(address, Expected::any(RoleKind::Node))
+        let link = endpoint.connect(address, Expected::any(RoleKind::Node));
+        let is_admitted = match role {
+            Role::Node => self.topology.nodes.iter().any(|it| it.name == name),
+            role => matches!(role, Role::Router(_) | Role::Relay | Role::Auditor),
+        };
+        if is_admitted && self.nodes[node].is_some() {
+            eventually("the peer is connected", || link.is_connected().then_some(()));
+        }
+        link
     }
 
     pub fn credentials(&self, role: Role, name: &str) -> Credentials {
@@ -190,11 +211,8 @@ impl Cluster {
 
     /// The same router, which decodes typed errors. All other peers are as released programs.
     pub fn typed_router(&self, node: usize) -> Peer<'_> {
-        let credentials = self.credentials(Role::Router(BANK), "typed");
-        let _entered = self.runtime.enter();
-        let endpoint = Endpoint::client(&credentials).unwrap().with_typed_errors();
-        let address = self.topology.nodes[node].address;
-        Peer { cluster: self, link: endpoint.connect(address, Expected::any(RoleKind::Node)) }
+        let link = self.connect(Role::Router(BANK), "typed", node, Endpoint::with_typed_errors);
+        Peer { cluster: self, link }
     }
 
     pub fn peer(&self, role: Role, node: usize) -> Peer<'_> {
@@ -318,7 +336,7 @@ fn topology(replicas: u16) -> Topology {
         name: format!("relay-{number}"),
         http: address(2 * (replicas + 1) + number),
     };
-    Topology { nodes, routers: Vec::new(), relays: (0..2).map(relay).collect() }
+    Topology { nodes, relays: (0..2).map(relay).collect(), ..Topology::default() }
 }
 
 /// An address that no other process uses: it and the port contain the process id.

@@ -66,7 +66,7 @@ fn a_chain_that_is_not_here_is_named() {
     cluster.wait_until_ready();
     let query = NodeRequest::Query { chain: HF_CHAIN, query: Query::Books };
     let reply = cluster.router(0).ask(&query);
-    assert!(matches!(reply, Ok(NodeReply::Error(NodeError::UnknownChain(HF_CHAIN)))));
+    assert!(matches!(reply, Ok(NodeReply::Error(NodeError::UnknownChain(HF_CHAIN)))), "{reply:?}");
 }
 
 #[test]
