@@ -68,7 +68,12 @@ impl Submission<'_> {
                     report.read_hold(&client, &prepared).await;
                     texts::finish(self.root, &sent, &prepared.request, &result).await;
                 };
-                let naming = async { names = reading.await.ok() };
+                let naming = async {
+                    match reading.await {
+                        Ok(read) => names = Some(read),
+                        Err(error) => tracing::warn!("cannot read the accounts' names: {error}"),
+                    }
+                };
                 // The outcome stands, whatever becomes of the rest.
                 tokio::select! {
                     biased;

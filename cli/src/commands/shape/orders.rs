@@ -7,10 +7,10 @@ use anyhow::{Context, Result, ensure};
 use clap::Args;
 use tributary_client::{
     AdminAction, AsOf, ChainId, ChainKind, ChainStatus, ChangeValidators, Client, ItemError,
-    OperationError, OutcomeCode, RulesError, ShapeChange, ShapeView, ValidatorOrder,
+    OperationError, RulesError, ShapeChange, ShapeView, ValidatorOrder,
 };
 
-use crate::charter::consent::with_consent;
+use crate::charter::consent::{is_unauthorized, with_consent};
 use crate::commands::if_known;
 use crate::commands::rules::explain;
 use crate::directory::Kind;
@@ -89,9 +89,7 @@ pub async fn upgrade_added_chains(
                 tokio::time::sleep(POLL).await;
             }
             // The order that follows is refused for the same reason.
-            Err(RulesError::Operation(_, error))
-                if error.code() == Some(OutcomeCode::Unauthorized) =>
-            {
+            Err(RulesError::Operation(_, error)) if is_unauthorized(&error) => {
                 return Ok(());
             }
             Err(error) => break explain(error, root),
