@@ -10,6 +10,7 @@ use raft::eraftpb::{ConfState, Entry, HardState, Snapshot};
 use raft::{GetEntriesContext, RaftState, Storage, StorageError};
 
 use super::codec::{holds_a_body, kind_of};
+use super::voters::SWITCH_ENTRY;
 use crate::effect::Fatality;
 use crate::engine::{Committed, LogPosition};
 
@@ -29,6 +30,8 @@ pub(super) struct MemoryLog {
     applied: LogPosition,
     /// Bytes of the entries after `applied`.
     unapplied_bytes: usize,
+    /// The indices of those that switch the validators or the engine.
+    unapplied_switches: Vec<u64>,
 }
 
 impl MemoryLog {
@@ -41,6 +44,7 @@ impl MemoryLog {
             entries: VecDeque::new(),
             applied: LogPosition::default(),
             unapplied_bytes: 0,
+            unapplied_switches: Vec::new(),
         }
     }
 
@@ -69,6 +73,10 @@ impl MemoryLog {
         self.unapplied_bytes
     }
 
+    pub(super) fn has_unapplied_switch(&self) -> bool {
+        !self.unapplied_switches.is_empty()
+    }
+
     /// The blocks that are not executed. The empty first entry of a term is no block.
     pub(super) fn unapplied_blocks(&self) -> impl Iterator<Item = &Entry> {
         let unapplied = self.entries.iter().filter(|entry| entry.index > self.applied.index);
@@ -91,6 +99,7 @@ impl MemoryLog {
     pub(super) fn set_applied(&mut self, index: u64) {
         if let Some(term) = self.term_at(index) {
             self.unapplied_bytes -= self.bytes_of(self.applied.index + 1..=index);
+            self.unapplied_switches.retain(|it| *it > index);
             self.applied = LogPosition { index, term };
         }
     }
@@ -104,6 +113,9 @@ impl MemoryLog {
         self.entries.truncate(usize::try_from(keep).unwrap_or(usize::MAX));
         self.entries.extend(entries.iter().cloned());
         self.unapplied_bytes += entries.iter().map(bytes_of).sum::<usize>();
+        self.unapplied_switches.retain(|it| *it < first.index);
+        let switches = entries.iter().filter(|entry| entry.entry_type == SWITCH_ENTRY);
+        self.unapplied_switches.extend(switches.map(|entry| entry.index));
     }
 
     /// Deletes all entries, because a snapshot replaces the log up to `base`.
@@ -111,6 +123,7 @@ impl MemoryLog {
         self.entries.clear();
         self.base = base;
         self.unapplied_bytes = 0;
+        self.unapplied_switches.clear();
     }
 
     /// Drops entries up to and including `index`.
@@ -284,6 +297,22 @@ mod tests {
         assert_eq!(after(&|log| log.reset(LogPosition { index: 9, term: 4 })), 0);
         assert_eq!(after(&|log| log.append(&[entry(10, 4, 100)])), one);
         assert_eq!(after(&|log| log.set_applied(10)), 0);
+    }
+
+    #[test]
+    fn a_switch_counts_until_it_is_executed_or_replaced() {
+        let mut log = log_of(&[1]);
+        let switch = |index, term| Entry { entry_type: SWITCH_ENTRY, ..entry(index, term, 1) };
+        let mut after = |change: &dyn Fn(&mut MemoryLog)| {
+            change(&mut log);
+            log.has_unapplied_switch()
+        };
+        assert!(after(&|log| log.append(&[switch(2, 1), switch(3, 1)])));
+        assert!(after(&|log| log.append(&[entry(3, 2, 1)])));
+        assert!(after(&|log| log.set_applied(1)));
+        assert!(!after(&|log| log.set_applied(2)));
+        assert!(after(&|log| log.append(&[switch(4, 2)])));
+        assert!(!after(&|log| log.reset(LogPosition { index: 3, term: 4 })));
     }
 
     #[test]

@@ -73,9 +73,9 @@ impl Engine {
         self.raw.raft.has_pending_conf()
     }
 
-    /// Whether the log has a switch that is not executed. It reads the whole log.
+    /// Whether the log has a switch that is not executed.
     pub fn has_unapplied_switch(&self) -> bool {
-        self.log().unapplied_blocks().any(|entry| entry.entry_type == SWITCH_ENTRY)
+        self.log().has_unapplied_switch()
     }
 
     /// Whether this leader's whole log is durable at a validator.
