@@ -389,7 +389,8 @@ impl Node {
             // In every other second a leader has several small blocks in flight.
             let is_distant = (context.now_us / 1_000_000).is_multiple_of(2);
             hosted.replica.handle_round_trip(Duration::from_millis(if is_distant { 8 } else { 0 }));
-            hosted.replica.handle_topology(context.cluster.placed(chain).iter().copied());
+            let placed = context.cluster.placed(chain).iter().copied();
+            hosted.replica.handle_topology(placed, context.scenario.has_bft());
             hosted.replica.handle_tick(Now { wall: context.told_time(hosted, now.wall), ..now });
             hosted.answer_aligned_reads(context);
             // A lean run takes the effects of the tick and of the input together.

@@ -135,7 +135,7 @@ impl Cluster {
 
     /// Names of all processes.
     pub fn processes(&self) -> Vec<String> {
-        let Topology { nodes, routers, relays } = &self.topology();
+        let Topology { nodes, routers, relays, .. } = &self.topology();
         let nodes = nodes.iter().map(|node| node.name.clone());
         let routers = routers.iter().map(|router| router.name.clone());
         nodes.chain(routers).chain(relays.iter().map(|relay| relay.name.clone())).collect()

@@ -189,7 +189,7 @@ fn topology(arguments: &UpArguments, members: &[LocalMember]) -> anyhow::Result<
     let relays = (1..=arguments.relays)
         .map(|number| Ok(RelayEntry { name: format!("relay-{number}"), http: ports.next()? }))
         .collect::<anyhow::Result<_>>()?;
-    let topology = Topology { nodes, routers, relays };
+    let topology = Topology { uses_bft: !arguments.engine.is_raft(), nodes, routers, relays };
     topology.validate()?;
     Ok(topology)
 }

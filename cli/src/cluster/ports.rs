@@ -82,7 +82,7 @@ pub async fn replace_taken(layout: &Layout) -> anyhow::Result<()> {
 }
 
 fn addresses(topology: &mut Topology) -> Vec<&mut SocketAddr> {
-    let Topology { nodes, routers, relays } = topology;
+    let Topology { nodes, routers, relays, .. } = topology;
     let nodes = nodes.iter_mut().flat_map(|node| [&mut node.address, &mut node.http]);
     let routers = routers.iter_mut().flat_map(|router| [&mut router.address, &mut router.http]);
     nodes.chain(routers).chain(relays.iter_mut().map(|relay| &mut relay.http)).collect()

@@ -76,7 +76,8 @@ pub fn run(layout: &Layout, arguments: &CreateArguments, format: Format) -> Resu
         &genesis.cluster,
     )?;
     let ca = issuer.authority.certificate_pem().to_owned();
-    let mut bundle = Bundle::new(genesis, Topology::default(), ca);
+    let topology = Topology { uses_bft: !arguments.engine.is_raft(), ..Topology::default() };
+    let mut bundle = Bundle::new(genesis, topology, ca);
     for (validator, request) in (0..).zip(&requests) {
         add_machine(&mut bundle, &issuer, request, validator)?;
     }

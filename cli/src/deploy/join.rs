@@ -52,8 +52,11 @@ struct Newcomer<'a> {
 }
 
 pub async fn run(layout: &Layout, arguments: &JoinArguments) -> Result<()> {
-    let bundle: Bundle = read_json(&arguments.bundle, "bundle of `deploy create` or `admit`")?;
+    let mut bundle: Bundle = read_json(&arguments.bundle, "bundle of `deploy create` or `admit`")?;
     let known = check_bundle(layout, &bundle)?;
+    // No bundle takes this protection away.
+    bundle.topology.uses_bft |=
+        layout.topology().exists() && Topology::read(&layout.topology())?.uses_bft;
     let renewed = renew::find(layout.root(), &bundle).await?;
     let newcomer = Newcomer::find(layout, &bundle, &arguments.data)?;
     if let Some(newcomer) = &newcomer {

@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -14,6 +15,7 @@ use crossbeam_channel::Sender;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
+use tributary_service::Topology;
 use tributary_transport::PeerLink;
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::{ArchivedBlock, NodeReply, NodeRequest};
@@ -33,6 +35,7 @@ pub struct PeerNetwork {
     chain: ChainId,
     runtime: Handle,
     links: watch::Receiver<PeerLinks>,
+    topology: watch::Receiver<Arc<Topology>>,
 }
 
 /// The archive of another validator of a chain.
@@ -44,8 +47,12 @@ pub struct PeerArchive {
 
 impl PeerNetwork {
     /// Needs a runtime.
-    pub fn new(chain: ChainId, links: watch::Receiver<PeerLinks>) -> Self {
-        Self { chain, runtime: Handle::current(), links }
+    pub fn new(
+        chain: ChainId,
+        links: watch::Receiver<PeerLinks>,
+        topology: watch::Receiver<Arc<Topology>>,
+    ) -> Self {
+        Self { chain, runtime: Handle::current(), links, topology }
     }
 
     /// Lists the archives of the validators that the topology has at each call.
@@ -58,6 +65,11 @@ impl PeerNetwork {
     /// Whether the topology still has this replica.
     pub fn is_placed(&self) -> bool {
         self.links.borrow().is_some()
+    }
+
+    /// Whether the topology says that the cluster uses BFT.
+    pub fn uses_bft(&self) -> bool {
+        self.topology.borrow().uses_bft
     }
 
     /// The other validators in the topology.

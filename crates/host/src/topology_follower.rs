@@ -56,7 +56,7 @@ impl TopologyFollower {
         replica.follow(&self.topology.borrow(), &mut self.links);
         self.replicas.push(replica);
         self.publish_peers();
-        PeerNetwork::new(place.chain, receiver)
+        PeerNetwork::new(place.chain, receiver, self.topology())
     }
 
     pub async fn run(mut self, mut file: TopologyFile) -> Result<(), Infallible> {

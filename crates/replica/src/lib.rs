@@ -9,7 +9,7 @@
 //! Replica::new(ReplicaConfig, &Genesis, Restored) -> Result<Replica, StartError>
 //!
 //! handle_tick(Now)                              every tick_ms or more often
-//! handle_topology(validators)                   before any peer's message, and after a change
+//! handle_topology(validators, uses_bft)         before any peer's message, and after a change
 //! handle_peer(from: u16, PeerMessage)           -> Result<(), PeerError>
 //! handle_submit(RequestId, Batch)               the host has verified the signature
 //! handle_submit_after(.., Vec<Signature>)       the same, but only after those batches

@@ -7,6 +7,10 @@
 //!
 //! The state cannot tell the present f, so that comes from the topology. With fewer than four
 //! validators there, no witnesses are needed. Released programs send Raft's notices, so they count.
+//!
+//! The topology of a Raft chain may name so many former validators that there are never enough witnesses.
+//! To an empty replica that looks like a BFT chain of which it hears only the liars. So the topology says
+//! whether the cluster uses BFT. If neither it nor any peer does, the replica waits only briefly.
 
 use std::collections::BTreeMap;
 
@@ -23,15 +27,21 @@ use crate::validators::CLOCK_INTERVAL_MS;
 const NOTICE_AGE_MS_MAX: u64 = 8 * CLOCK_INTERVAL_MS;
 /// Witnesses are missing for a moment after each start. The host is told after this many milliseconds.
 const QUIET_MS: u64 = 10_000;
+/// Milliseconds in which a peer can show that BFT runs, although the topology does not say so.
+const LISTEN_MS: u64 = 5_000;
 
 /// See the module head.
 #[derive(Debug, Default)]
 pub(crate) struct Witnesses {
     /// The chain's validators in the topology.
     placed: Vec<u16>,
+    /// Whether the topology says that the cluster uses BFT.
+    uses_bft: bool,
     /// What each peer last reported, and when.
     reports: BTreeMap<u16, (Report, u64)>,
     missing_since_ms: Option<u64>,
+    /// Whether they have ever been missing for [`LISTEN_MS`].
+    has_listened: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -41,9 +51,10 @@ enum Report {
 }
 
 impl Replica {
-    /// The chain's validators in the topology, this one included. Call it before the first message of a
-    /// peer, and after each change.
-    pub fn handle_topology(&mut self, validators: impl IntoIterator<Item = u16>) {
+    /// The chain's validators in the topology, this one included, and whether it says that the cluster uses
+    /// BFT. Call it before the first message of a peer, and after each change.
+    pub fn handle_topology(&mut self, validators: impl IntoIterator<Item = u16>, uses_bft: bool) {
+        self.witnesses.uses_bft = uses_bft;
         self.witnesses.placed.clear();
         self.witnesses.placed.extend(validators);
     }
@@ -111,10 +122,22 @@ impl Replica {
         }
         let now_ms = self.now_ms();
         let since_ms = *self.witnesses.missing_since_ms.get_or_insert(now_ms);
+        if !self.has_sign_of_bft() {
+            self.witnesses.has_listened |= now_ms >= since_ms + LISTEN_MS;
+            return Ok(self.witnesses.has_listened);
+        }
         if now_ms < since_ms + QUIET_MS || self.is_fetching_state() {
             return Ok(false);
         }
         Err(PeerError::TooFewWitnesses { needed: self.witnesses_needed() })
+    }
+
+    fn has_sign_of_bft(&self) -> bool {
+        self.witnesses.uses_bft
+            || self.engine.is_bft()
+            || self.ledger.engine() != EngineState::Raft
+            || self.first_bft_peer.is_some()
+            || self.witnesses.reports.values().any(|it| matches!(it.0, Report::Bft { .. }))
     }
 
     fn may_have_missed_switch(&self, from: u16) -> bool {

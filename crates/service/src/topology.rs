@@ -116,6 +116,10 @@ pub struct RelayEntry<A = SocketAddr> {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, bound(deserialize = "A: Deserialize<'de>"))]
 pub struct Topology<A = SocketAddr> {
+    /// Set it to `true`, in the first line, before a chain switches to the engine `bft`. An empty replica
+    /// then never follows a Raft leader without witnesses. Releases 0.1 and 0.2 refuse this key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub uses_bft: bool,
     /// The shard nodes and HF aggregators.
     #[serde(rename = "node", default)]
     pub nodes: Vec<NodeEntry<A>>,
@@ -154,7 +158,7 @@ pub enum TopologyError {
 
 impl<A> Default for Topology<A> {
     fn default() -> Self {
-        Self { nodes: Vec::new(), routers: Vec::new(), relays: Vec::new() }
+        Self { uses_bft: false, nodes: Vec::new(), routers: Vec::new(), relays: Vec::new() }
     }
 }
 
@@ -225,6 +229,7 @@ impl Topology<Address> {
             name,
         };
         Topology {
+            uses_bft: self.uses_bft,
             nodes: self.nodes.iter().cloned().map(node).collect(),
             routers: self.routers.iter().cloned().map(router).collect(),
             relays: self.relays.iter().cloned().map(relay).collect(),
@@ -445,6 +450,13 @@ mod tests {
         assert!(error.contains("node[0].role"), "{error}");
         let error = check_replaced("[{ chain = 1, validator = 0 }]", "[]");
         assert_eq!(error, "topology: node node-2 has no replicas");
+    }
+
+    #[test]
+    fn the_key_that_released_programs_refuse_is_written_only_if_it_is_set() {
+        let rewritten = |text: &str| toml::to_string(&check(text).unwrap()).unwrap();
+        assert!(!rewritten(SAMPLE).contains("uses_bft"));
+        assert!(rewritten(&format!("uses_bft = true{SAMPLE}")).starts_with("uses_bft = true\n"));
     }
 
     #[test]

@@ -4,9 +4,8 @@
 use tributary_chain::{Body, ClockReport};
 use tributary_ledger::Page;
 use tributary_replica::state_sync::StateOffer;
-use tributary_replica::{ClockNotice, PeerMessage};
+use tributary_replica::{ClockNotice, PeerMessage, RaftMessage};
 use tributary_types::Encode;
-use tributary_types::codec::decode_exact;
 
 use crate::context::Context;
 use crate::hosted::HostedReplica;
@@ -48,16 +47,9 @@ pub(super) fn pose_as_raft_leader(
     if !joins_bft || context.plan(hosted, Attack::Snapshots).is_none() {
         return;
     }
-    let (term, index, body) = (1_000, 1, Body::default().to_bytes());
-    let [to, from] = [victim, hosted.validator].map(|it| u64::from(it) + 1);
-    // An append that commits the first entry. It has no rejection, priority, context or snapshot.
-    let mut bytes = vec![1, 2];
-    [to, from, term, 0, 0, index, 0, 0, 0].iter().for_each(|number| number.encode(&mut bytes));
-    bytes.extend([0; 1 + 8 + 4 + 1].into_iter().chain([1, 0, 0, 0, 0]));
-    (term, index).encode(&mut bytes);
-    u32::try_from(body.len()).expect("the body is small").encode(&mut bytes);
-    let append = decode_exact(&[bytes, body].concat()).expect("it is the encoding of an append");
-    for message in [PeerMessage::Clock(notice), append] {
+    let (term, body) = (1_000, Body::default().to_bytes());
+    let append = RaftMessage::false_append(hosted.validator, victim, term, None, body);
+    for message in [PeerMessage::Clock(notice), PeerMessage::Raft(append)] {
         hosted.send(victim, &message, context);
     }
     context.trace.count("byzantine: poses as the Raft leader");

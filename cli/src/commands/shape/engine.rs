@@ -9,12 +9,16 @@ use tributary_client::{ChainEngine, ChainId, Client, EngineKind, EngineStage, Va
 use tributary_reports::validators::plan_switch;
 
 use super::orders::{order_validators, watch};
+use crate::charter::in_use::topology;
 use crate::cluster::arguments::engine_parser;
 use crate::commands::if_known;
 use crate::commands::rules::explain;
 use crate::confirm::confirm_signing;
 use crate::exit::tell;
 use crate::output::{Format, Rows, print};
+
+const UNDECLARED: &str = "warning: every node's topology.toml must begin with `uses_bft = true`. \
+    Otherwise one liar can deceive an empty replica that hears no honest validator.";
 
 #[derive(Debug, Args)]
 pub struct EngineArguments {
@@ -86,6 +90,9 @@ impl EngineArguments {
             }
             (EngineStage::Raft, EngineKind::Bft) => {
                 let effect = plan_switch(client, &now, version).await?;
+                if !topology(root)?.uses_bft {
+                    tell(UNDECLARED);
+                }
                 confirm_signing(&effect, "order", self.yes || self.dry_run)?;
                 if !self.dry_run {
                     order_validators(client, root, chain, order).await?;

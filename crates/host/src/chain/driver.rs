@@ -163,6 +163,8 @@ pub struct ChainDriver {
     pub(super) validators_revision: u64,
     /// The members without a node in the topology, as last logged.
     pub(super) unplaced: Vec<u16>,
+    /// Whether the chain runs BFT and the topology lacks `uses_bft`, as last logged.
+    pub(super) is_bft_undeclared: bool,
     next_request: u64,
     tick: Duration,
     started: Instant,
@@ -197,6 +199,7 @@ impl ChainDriver {
             validator,
             validators_revision: replica.ledger().validators().revision,
             unplaced: Vec::new(),
+            is_bft_undeclared: false,
             metrics: ChainMetrics::new(replica.ledger()),
             reporter: LedgerReporter::default(),
             replica,

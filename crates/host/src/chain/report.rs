@@ -52,8 +52,7 @@ impl ChainDriver {
 
     /// Call it a few times a second.
     pub(super) fn inspect(&mut self, now: Instant) {
-        self.replica
-            .handle_topology(self.outputs.network.peers().into_iter().chain([self.validator]));
+        self.pass_on_topology();
         self.replica.handle_lead_policy(self.outputs.drain.policy());
         self.replica.handle_key_state(self.outputs.key.is_usable());
         let followers = self.replica.commit_quorum().saturating_sub(1);
@@ -106,6 +105,18 @@ impl ChainDriver {
         );
         if now.has_left(self.validator) {
             tracing::info!(%chain, "this replica has left: take it out of topology and configuration");
+        }
+    }
+
+    fn pass_on_topology(&mut self) {
+        let (peers, uses_bft) = (self.outputs.network.peers(), self.outputs.network.uses_bft());
+        self.replica.handle_topology(peers.into_iter().chain([self.validator]), uses_bft);
+        let is_undeclared = !uses_bft && self.replica.ledger().bft().is_some();
+        if !std::mem::replace(&mut self.is_bft_undeclared, is_undeclared) && is_undeclared {
+            tracing::warn!(
+                "topology: chain {} runs bft, so begin the file with `uses_bft = true` on every node",
+                self.chain
+            );
         }
     }
 

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType, Snapshot};
 use tributary_types::codec::{Decode, DecodeError, Encode, Reader, decode_list, encode_list};
 
+use super::engine::raft_id;
 use super::voters::SWITCH_ENTRY;
 use crate::store::LogEntry;
 
@@ -47,6 +48,31 @@ impl RaftMessage {
                 | MessageType::MsgRequestVote
                 | MessageType::MsgRequestVoteResponse
         )
+    }
+
+    /// For tests of a false leader: appends a block after `last`, or to an empty log, and commits it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn false_append(
+        from: u16,
+        to: u16,
+        term: u64,
+        last: Option<&LogEntry>,
+        body: Vec<u8>,
+    ) -> Self {
+        let (index, log_term) = last.map_or((0, 0), |it| (it.index, it.term));
+        let entry = Entry { index: index + 1, term, data: body.into(), ..Entry::default() };
+        Self(Message {
+            msg_type: MessageType::MsgAppend,
+            from: raft_id(from),
+            to: raft_id(to),
+            term,
+            index,
+            log_term,
+            commit: entry.index,
+            entries: vec![entry].into(),
+            ..Message::default()
+        })
     }
 
     #[cfg(test)]

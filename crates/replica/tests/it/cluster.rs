@@ -89,6 +89,8 @@ pub struct Cluster {
     pub liars: BTreeSet<u16>,
     /// The validators in every topology; `None` for all nodes that were ever added.
     pub topology: Option<Vec<u16>>,
+    /// What every topology says.
+    pub uses_bft: bool,
     /// A running hash over all events.
     pub trace: u64,
 }
@@ -128,6 +130,7 @@ impl Cluster {
             filter: None,
             liars: BTreeSet::new(),
             topology: None,
+            uses_bft: false,
             trace: 0,
         };
         configs.into_iter().for_each(|config| cluster.add_node(config));

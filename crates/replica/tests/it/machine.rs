@@ -49,7 +49,8 @@ impl Cluster {
                 let is_usable = self.node(validator).is_key_usable;
                 self.act_alone(validator, |replica| replica.handle_key_state(is_usable));
                 let placed = self.topology.clone().unwrap_or_else(|| self.validators().collect());
-                self.act_alone(validator, |replica| replica.handle_topology(placed));
+                let uses_bft = self.uses_bft;
+                self.act_alone(validator, |replica| replica.handle_topology(placed, uses_bft));
                 self.act(validator, |replica| replica.handle_tick(now));
                 self.after(TICK_MS, validator, Event::Tick);
             }
@@ -57,7 +58,7 @@ impl Cluster {
                 let message: PeerMessage = decode_exact(&bytes).unwrap();
                 let lies = self.liars.contains(&from);
                 self.act(validator, |replica| match replica.handle_peer(from, message) {
-                    Err(PeerError::UnprovedSnapshot(_) | PeerError::TooFewWitnesses { .. }) => {}
+                    Err(PeerError::UnprovedSnapshot(_)) => {}
                     Err(_) if lies => {}
                     result => result.unwrap(),
                 });

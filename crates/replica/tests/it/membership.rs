@@ -27,7 +27,7 @@ fn with_short_log(validator: u16) -> ReplicaConfig {
     ReplicaConfig { limits, ..config(validator) }
 }
 
-fn upgraded(validators: u16, seed: u64, config: fn(u16) -> ReplicaConfig) -> Cluster {
+pub fn upgraded(validators: u16, seed: u64, config: fn(u16) -> ReplicaConfig) -> Cluster {
     let mut cluster = Cluster::with_configs((0..validators).map(config).collect(), seed);
     let upgrade = Action::SetRules(SetRules { chain: CHAIN, version: 7, limits: None });
     assert_eq!(cluster.operate(&upgrade), OutcomeCode::Committed);
@@ -300,8 +300,6 @@ fn run_with_faults(seed: u64) -> u64 {
     cluster.add_node(config(u16::try_from(cluster.nodes.len()).unwrap()));
     // Whatever is still in a log commits before this does.
     assert_eq!(cluster.operate(&order(ValidatorOrder::Abort(u16::MAX))), OutcomeCode::Committed);
-    // A joining validator waits for more peers while the topology has former ones.
-    cluster.topology = Some(cluster.present().all().collect());
     cluster.run_until("the change ends", |cluster| cluster.present().change.is_none());
     let is_paid = |request| matches!(cluster.replies.get(request), Some(Reply::Receipts { .. }));
     let paid: Vec<_> = submitted.iter().filter(|it| is_paid(&it.1)).map(|it| it.0).collect();

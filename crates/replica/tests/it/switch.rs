@@ -28,6 +28,7 @@ impl Cluster {
     }
 
     pub fn order_bft(&mut self) {
+        self.uses_bft = true;
         self.upgrade_for_bft();
         let action = order(ValidatorOrder::Engine(EngineKind::Bft));
         assert_eq!(self.operate(&action), OutcomeCode::Committed);

@@ -5,14 +5,14 @@ use tributary_chain::Body;
 use tributary_chain::consensus::{RoundVote, Signed, VoteKind};
 use tributary_replica::bft::{BftMessage, Votes};
 use tributary_replica::{
-    ClockNotice, DiskRecoveryReply, KnownMembers, PeerError, PeerMessage, RaftStatus,
+    ClockNotice, DiskRecoveryReply, KnownMembers, PeerError, PeerMessage, RaftMessage, RaftStatus,
 };
 use tributary_types::codec::decode_exact;
 use tributary_types::{BlockHeight, Encode as _, OutcomeCode};
 
 use crate::cluster::Cluster;
-use crate::fixture::{START, bft_config, customer, open_and_issue, validator_key};
-use crate::membership::change;
+use crate::fixture::{START, bft_config, config, customer, open_and_issue, validator_key};
+use crate::membership::{change, upgraded};
 
 const FALSE_TERM: u64 = 1_000;
 const FORGED_CUSTOMER: u64 = 666;
@@ -57,18 +57,9 @@ fn switched() -> Cluster {
 /// Appends a block that no other validator has to the victim's log, and commits it.
 fn false_append(cluster: &mut Cluster, liar: u16, victim: u16) -> PeerMessage {
     let last = cluster.disk(victim).restored().log.entries.pop();
-    let (index, term) = last.map_or((0, 0), |it| (it.index, it.term));
     let batches = vec![open_and_issue(&cluster.genesis, FORGED_CUSTOMER, START)];
     let body = Body { batches, ..Body::default() }.to_bytes();
-    let ([to, from], mut bytes) = ([victim, liar].map(|it| u64::from(it) + 1), vec![1, 2]);
-    for number in [to, from, FALSE_TERM, term, index, index + 1, 0, 0, 0] {
-        number.encode(&mut bytes);
-    }
-    // No rejection, priority, context or snapshot; then one ordinary entry.
-    bytes.extend([0; 1 + 8 + 4 + 1].into_iter().chain([1, 0, 0, 0, 0]));
-    (FALSE_TERM, index + 1).encode(&mut bytes);
-    u32::try_from(body.len()).unwrap().encode(&mut bytes);
-    decode_exact(&[bytes, body].concat()).unwrap()
+    PeerMessage::Raft(RaftMessage::false_append(liar, victim, FALSE_TERM, last.as_ref(), body))
 }
 
 /// The victim has just started, and hears only the liars. Returns whether it takes their block.
@@ -201,16 +192,45 @@ fn two_of_three_go_on_under_raft_whatever_the_topology_says() {
 }
 
 #[test]
-fn an_empty_replica_says_why_it_waits_until_former_validators_leave_the_topology() {
-    let mut cluster = under_raft(3);
-    cluster.topology = Some((0..7).collect());
-    cluster.lose_disk(0);
-    cluster.restart(0);
-    cluster.run(11_000);
-    let (append, error) =
-        (false_append(&mut cluster, 1, 0), PeerError::TooFewWitnesses { needed: 3 });
-    cluster.act(0, |replica| assert_eq!(replica.handle_peer(1, append), Err(error)));
-    cluster.topology = Some((0..6).collect());
-    cluster.commit(1);
-    cluster.check_members_have(&[0, 1]);
+fn former_validators_in_the_topology_stop_no_empty_replica_of_a_cluster_without_bft() {
+    for (count, has_new_rules) in [(1, false), (3, false), (3, true)] {
+        let mut cluster = upgraded(count, 1, config);
+        if has_new_rules {
+            cluster.upgrade_for_bft();
+        }
+        for old in 0..8 {
+            cluster.replace(old, config);
+            cluster.crash(old);
+        }
+        if count > 1 {
+            cluster.lose_disk(9);
+            cluster.restart(9);
+        }
+        cluster.commit(1);
+        cluster.check_members_have(&[0, 1]);
+    }
+}
+
+#[test]
+fn an_empty_replica_keeps_refusing_a_liar_if_the_topology_or_one_peer_tells_of_bft() {
+    for (uses_bft, hears_peer) in [(true, false), (false, true), (false, false)] {
+        let mut cluster = switched();
+        cluster.uses_bft = uses_bft;
+        cluster.let_join(4);
+        assert!(!follows(&mut cluster, &[1], 4));
+        cluster.run(4_000);
+        assert!(!follows(&mut cluster, &[1], 4));
+        if hears_peer {
+            cluster.tell(2, 4, PeerMessage::BftClock((cluster.notice(1), 4)));
+        }
+        cluster.run(7_000);
+        if uses_bft || hears_peer {
+            let append = false_append(&mut cluster, 1, 4);
+            let error = PeerError::TooFewWitnesses { needed: 2 };
+            cluster.act(4, |replica| assert_eq!(replica.handle_peer(1, append), Err(error)));
+            check_catches_up(&mut cluster, 4);
+        } else {
+            assert!(follows(&mut cluster, &[1], 4), "it looks like a Raft chain of one validator");
+        }
+    }
 }
