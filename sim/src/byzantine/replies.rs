@@ -81,7 +81,7 @@ fn received_batch(
     }
     if context.attacks_by_chance(hosted, Attack::Deny, 50) {
         context.trace.count("byzantine: batch denied");
-        context.checks.denied(batch.signature);
+        context.checks.denied(*chain, &batch);
         let error = match context.liar_prng.below(4) {
             0 => NodeError::NotLeader { chain: *chain, leader: None },
             1 => NodeError::Overloaded { retry_after_ms: 10 },

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tributary_chain::{Batch, Body, Header};
 use tributary_ledger::BlockOutcomes;
-use tributary_types::{BlockHeight, ChainId, Receipt, Signature};
+use tributary_types::{BlockHeight, ChainId, Encode, Receipt};
 use tributary_wire::node::Submitted;
 use tributary_wire::router::RouterError;
 
@@ -14,8 +14,9 @@ use super::Checks;
 pub struct Reported {
     /// Those with batches.
     blocks: BTreeMap<(ChainId, BlockHeight), Block>,
-    /// The signatures of the batches that a router has reported as certainly not executed.
-    not_executed: BTreeSet<[u8; 64]>,
+    /// The batches that a router has reported as certainly not executed, each with the chain that it
+    /// was sent to. A signature would not identify them, because liars reuse it in changed copies.
+    not_executed: BTreeSet<(ChainId, Vec<u8>)>,
 }
 
 pub struct Block {
@@ -44,6 +45,16 @@ impl Reported {
             self.blocks.insert((header.chain, header.height), block);
         }
     }
+
+    fn failed(&mut self, chain: ChainId, batch: &Batch, error: &RouterError) {
+        if !matches!(error, RouterError::OutcomeUnknown(_) | RouterError::NotFinal(_)) {
+            self.not_executed.insert((chain, batch.to_bytes()));
+        }
+    }
+
+    fn is_not_executed(&self, chain: ChainId, batch: &Batch) -> bool {
+        self.not_executed.contains(&(chain, batch.to_bytes()))
+    }
 }
 
 impl Checks {
@@ -69,16 +80,14 @@ impl Checks {
         }
     }
 
-    /// A router gives a batch up.
-    pub fn batch_failed(&mut self, batch: Signature, error: &RouterError) {
-        if !matches!(error, RouterError::OutcomeUnknown(_) | RouterError::NotFinal(_)) {
-            self.reported.not_executed.insert(*batch.as_bytes());
-        }
+    /// A router gives up a batch that it has sent to this chain.
+    pub fn batch_failed(&mut self, chain: ChainId, batch: &Batch, error: &RouterError) {
+        self.reported.failed(chain, batch, error);
     }
 
     /// A validator refuses a batch, and keeps it. Earlier reports were about other submissions.
-    pub fn denied(&mut self, batch: Signature) {
-        self.reported.not_executed.remove(batch.as_bytes());
+    pub fn denied(&mut self, chain: ChainId, batch: &Batch) {
+        self.reported.not_executed.remove(&(chain, batch.to_bytes()));
     }
 
     /// That validator has got the batch executed after all.
@@ -90,7 +99,7 @@ impl Checks {
         else {
             return;
         };
-        if self.reported.not_executed.contains(batch.signature.as_bytes()) {
+        if self.reported.is_not_executed(told.chain, batch) {
             self.violate(
                 "reported",
                 format!("a batch that was reported as not executed has paid: {told:?}"),
@@ -102,4 +111,22 @@ impl Checks {
 
 const fn pays(receipt: &Receipt) -> bool {
     !receipt.replay && (receipt.code.is_committed() || receipt.code.is_pending())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::{BANK, SHOPS};
+
+    #[test]
+    fn the_refusal_of_a_misrouted_or_changed_copy_says_nothing_about_the_batch() {
+        let (own, other) = (ChainId::new(1), ChainId::new(2));
+        let (batch, refused) = (Batch::empty(own, BANK), RouterError::Refused("no".to_owned()));
+        let mut reported = Reported::default();
+        reported.failed(other, &batch, &refused);
+        reported.failed(own, &Batch { institution: SHOPS, ..batch.clone() }, &refused);
+        assert!(!reported.is_not_executed(own, &batch));
+        reported.failed(own, &batch, &refused);
+        assert!(reported.is_not_executed(own, &batch));
+    }
 }

@@ -231,7 +231,7 @@ impl Router {
     ) {
         let Some(batch) = self.batches.remove(&task) else { return };
         if let Err(error) = &result {
-            context.checks.batch_failed(batch.signed.signature, error);
+            context.checks.batch_failed(batch.chain, &batch.signed, error);
         }
         match batch.origin {
             Origin::Part { request: task, items } => {
