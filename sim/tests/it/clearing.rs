@@ -43,7 +43,7 @@ const LINES: &[&str] = &[
     "clearing: within the share",
 ];
 /// These seeds reach all lines. Further ones run only if they no longer do.
-const SEEDS: [u64; 3] = [2, 3, 26];
+const SEEDS: [u64; 4] = [104, 107, 117, 118];
 
 #[test]
 fn no_debt_exceeds_its_cover_and_every_window_is_exact() {
