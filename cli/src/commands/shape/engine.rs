@@ -11,13 +11,15 @@ use tributary_reports::validators::plan_switch;
 use super::orders::{order_validators, watch};
 use crate::charter::in_use::topology;
 use crate::cluster::arguments::engine_parser;
+use crate::cluster::layout::Layout;
 use crate::commands::if_known;
 use crate::commands::rules::explain;
 use crate::confirm::confirm_signing;
+use crate::directory::Kind;
 use crate::exit::tell;
 use crate::output::{Format, Rows, print};
 
-const UNDECLARED: &str = "warning: every node's topology.toml must begin with `uses_bft = true`. \
+const UNDECLARED: &str = "every node's topology.toml must begin with `uses_bft = true`. \
     Otherwise one liar can deceive an empty replica that hears no honest validator.";
 
 #[derive(Debug, Args)]
@@ -91,7 +93,9 @@ impl EngineArguments {
             (EngineStage::Raft, EngineKind::Bft) => {
                 let effect = plan_switch(client, &now, version).await?;
                 if !topology(root)?.uses_bft {
-                    tell(UNDECLARED);
+                    // All nodes of a local cluster have one owner, and released programs may share its file.
+                    ensure!(Kind::of(Layout::of_whole(root).root()) == Kind::Local, UNDECLARED);
+                    tell(&format!("warning: {UNDECLARED}"));
                 }
                 confirm_signing(&effect, "order", self.yes || self.dry_run)?;
                 if !self.dry_run {
