@@ -8,22 +8,21 @@ use tributary_ledger::Parameters;
 use tributary_replica::store::{BlockStore as _, LogStore as _, StorageFault, StoredBlock};
 use tributary_storage::{Database, DatabaseLimits, LogLimits, RaftEngineLog};
 use tributary_transport::{Handler, Identity, Listener, Role, UnixSockets};
-use tributary_types::BlockHeight;
 use tributary_types::payment::Payment;
+use tributary_types::{BlockHeight, OutcomeCode, Receipt};
 use tributary_wire::node::{ArchivedBlock, NodeError, NodeReply, NodeRequest, Submitted};
 use tributary_wire::query::{AnswerValue, HistoryEntry, Query};
 
 use crate::cluster::{CHAIN, Cluster, Peer, eventually};
 use crate::payments::{batch, customer, open_and_issue, transfer};
 
-/// How long the ledger remembers an id.
+/// How long the ledger remembers an id, in the test that waits until it has forgotten some.
 const WINDOW_BACK_MS: u64 = 4_000;
 /// The replica that is away.
 const AWAY: usize = 2;
 
 /// The state is saved every few blocks, and the log is cut behind it.
-fn cluster() -> Cluster {
-    let parameters = Parameters { id_window_back_ms: WINDOW_BACK_MS, ..Parameters::default() };
+fn cluster(parameters: Parameters) -> Cluster {
     let mut cluster = Cluster::with(3, parameters);
     cluster.limits.checkpoint_after_blocks = 3;
     cluster.limits.checkpoint_after_bytes = Some(4_000);
@@ -31,20 +30,32 @@ fn cluster() -> Cluster {
     for node in 0..3 {
         cluster.start(node);
     }
+    cluster.wait_until_ready();
+    eventually("two customers have money", || {
+        let receipts = cluster.submit(&open_and_issue(&cluster.genesis, 0..2)).receipts;
+        is_executed(&receipts).then_some(())
+    });
     cluster
+}
+
+/// Whether all is committed. On a busy machine, a short window can end before the batch has a
+/// block. Then nothing of it is executed.
+fn is_executed(receipts: &[Receipt]) -> bool {
+    let is_expired = receipts.iter().all(|receipt| receipt.code == OutcomeCode::Expired);
+    assert!(is_expired || receipts.iter().all(|it| it.code.is_committed()), "{receipts:?}");
+    !is_expired
 }
 
 type Paid = (Payment, Submitted);
 
 /// Makes payments of a penny, one block each.
 fn pay(cluster: &Cluster, count: usize) -> Vec<Paid> {
-    let pay = |_| {
+    let pay = || {
         let payment = transfer(0, 1, 1);
         let paid = cluster.submit(&batch(&cluster.genesis, vec![], vec![payment]));
-        assert!(paid.receipts[0].code.is_committed(), "{paid:?}");
-        (payment, paid)
+        is_executed(&paid.receipts).then_some((payment, paid))
     };
-    (0..count).map(pay).collect()
+    (0..count).map(|_| eventually("a payment is committed", pay)).collect()
 }
 
 /// First and last index in the log of a node that does not run.
@@ -129,8 +140,8 @@ fn history(cluster: &Cluster, node: usize) -> Vec<HistoryEntry> {
 
 #[test]
 fn a_replica_that_was_away_answers_about_what_happened_meanwhile() {
-    let mut cluster = cluster();
-    cluster.submit(&open_and_issue(&cluster.genesis, 0..2));
+    let mut cluster =
+        cluster(Parameters { id_window_back_ms: WINDOW_BACK_MS, ..Parameters::default() });
     let mut paid = pay(&cluster, 3);
     cluster.kill(AWAY);
     paid.extend(pay_beyond_the_log(&mut cluster));
@@ -209,8 +220,7 @@ fn wait_for_proved_state(cluster: &Cluster, node: usize) {
 
 #[test]
 fn a_peer_that_serves_forged_blocks_is_not_believed() {
-    let mut cluster = cluster();
-    cluster.submit(&open_and_issue(&cluster.genesis, 0..2));
+    let mut cluster = cluster(Parameters::default());
     pay(&cluster, 3);
     cluster.kill(AWAY);
     let paid = pay_beyond_the_log(&mut cluster);
@@ -262,8 +272,7 @@ fn store_large_block_and_stop(cluster: &mut Cluster) -> BlockHeight {
 
 #[test]
 fn a_block_that_the_disk_has_damaged_is_fetched_again() {
-    let mut cluster = cluster();
-    cluster.submit(&open_and_issue(&cluster.genesis, 0..2));
+    let mut cluster = cluster(Parameters::default());
     // A replica that lags gets the block by a backfill, which stores it as a row of the database.
     let height = eventually("a block in a file of its own is damaged", || {
         let height = store_large_block_and_stop(&mut cluster);
