@@ -14,7 +14,7 @@ use tributary_client::{Client, ClientConfig, wall_clock};
 use tributary_database::Location;
 use tributary_service::Topology;
 use tributary_testing::needs;
-use tributary_testnet::Postgres;
+use tributary_testnet::{Postgres, S3Server};
 
 /// Options of a cluster that starts quickly.
 pub const SMALL: &[&str] = &["--chains", "2", "--replicas", "1", "--relays", "1"];
@@ -337,4 +337,11 @@ pub fn metrics(http: SocketAddr) -> String {
     });
     asked.expect("a ready process tells its metrics");
     said
+}
+
+/// A private object store. Without SeaweedFS the test counts as skipped.
+#[track_caller]
+pub fn s3_server() -> Option<S3Server> {
+    needs::has_program(S3Server::PROGRAM)
+        .then(|| S3Server::create(&std::env::temp_dir()).expect("SeaweedFS starts"))
 }

@@ -33,6 +33,11 @@ pub fn tools_dir() -> Result<PathBuf> {
     Ok(cache.join("tributary").join("tools"))
 }
 
+/// Where programs that Debian lacks are installed.
+pub fn programs_dir() -> Result<PathBuf> {
+    Ok(tools_dir()?.join("bin"))
+}
+
 /// The cargo that started this process.
 #[must_use]
 pub fn cargo_path() -> PathBuf {
@@ -63,6 +68,11 @@ pub fn background_cargo(arguments: &[&str]) -> Command {
 pub fn program(name: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(name);
     command.current_dir(root()).stdin(Stdio::null());
+    // Without a cache there are no installed programs.
+    if let (Some(mut path), Ok(installed)) = (env::var_os("PATH"), programs_dir()) {
+        path.extend([":".as_ref(), installed.as_os_str()]);
+        command.env("PATH", path);
+    }
     for (name, _) in env::vars_os() {
         let text = name.to_string_lossy();
         if CARGO_RUN_PREFIXES.iter().any(|prefix| text.starts_with(prefix)) {

@@ -18,6 +18,7 @@ mod demo;
 mod deny;
 mod fix;
 mod fuzz;
+mod history_tools;
 mod instructions;
 mod lines;
 mod package;

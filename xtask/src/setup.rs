@@ -140,7 +140,8 @@ fn missing_components() -> Vec<&'static str> {
     missing.filter(|(_, binary)| !is_program(binary)).map(|(component, _)| *component).collect()
 }
 
-fn is_program(name: &str) -> bool {
+#[must_use]
+pub fn is_program(name: &str) -> bool {
     let path = env::var_os("PATH").unwrap_or_default();
     // Debian keeps the programs of PostgreSQL's server out of the path.
     let postgres = children(Path::new("/usr/lib/postgresql")).into_iter().map(|it| it.join("bin"));

@@ -51,7 +51,13 @@ impl Header {
     /// Whether these are the canonical bytes of the block's body.
     #[must_use]
     pub fn has_body(&self, bytes: &[u8]) -> bool {
-        self.body_root.as_bytes()[ID_BYTES..] == Body::root_of_bytes(bytes).as_bytes()[ID_BYTES..]
+        self.has_body_root(&Body::root_of_bytes(bytes))
+    }
+
+    /// As [`Header::has_body`], given [`Body::root_of_bytes`].
+    #[must_use]
+    pub fn has_body_root(&self, root: &Hash) -> bool {
+        self.body_root.as_bytes()[ID_BYTES..] == root.as_bytes()[ID_BYTES..]
     }
 
     /// Whether the header commits to the state after its block. If not, a later header does.

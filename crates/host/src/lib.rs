@@ -18,6 +18,8 @@ pub mod cluster;
 pub mod config;
 pub mod error;
 pub mod host;
+pub mod observer;
+pub mod packs;
 pub mod program;
 pub mod signatures;
 pub mod survey;
@@ -34,6 +36,7 @@ mod measure;
 mod network;
 mod priority;
 mod readiness;
+mod replay;
 mod sealed;
 mod server;
 mod snapshots;
@@ -48,6 +51,7 @@ mod unsaved;
 #[doc(hidden)]
 pub mod fuzzing {
     pub use crate::archive::block::Block;
+    pub use crate::archive::frame;
     pub use crate::archive::id_times::{IdTimes, KnownTimes};
     pub use crate::archive::verify::{ChainRules, stored};
 }

@@ -9,12 +9,14 @@
 //! Like Ethernet, it drops packets above 1,500 bytes. Like a strict firewall, it passes no ICMP.
 //! Probes and metrics use TCP, and go around it.
 //!
-//! [`Postgres`] is a private database server for the same tests and benchmarks.
+//! [`Postgres`] is a private database server for the same tests and benchmarks, and [`S3Server`] a
+//! private object store.
 
 mod link;
 mod network;
 mod ports;
 mod postgres;
+mod s3;
 mod site;
 mod socket;
 
@@ -22,4 +24,5 @@ pub use link::{Bottleneck, Conditions, Link, Traffic};
 pub use network::Network;
 pub use ports::reserve_address;
 pub use postgres::Postgres;
+pub use s3::S3Server;
 pub use site::{Engine, ROLES, Site};

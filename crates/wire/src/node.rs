@@ -115,6 +115,8 @@ pub enum NodeRequestOf<B> {
     ConfirmBatch { chain: ChainId, first: Position },
     /// From relays: as `Deliver`, but watched like a batch.
     DeliverWatched { chain: ChainId, deliveries: Vec<Canonical<Delivery>> },
+    /// From auditors: a backup has the chain's blocks up to the one whose header has this hash.
+    BackedUp { chain: ChainId, height: BlockHeight, header: Hash },
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -146,6 +148,7 @@ pub enum NodeReply {
     SealedPages(Vec<SealedRecords>),
     Proved(Box<ProvedReceipts>),
     BatchConfirmed(BatchConfirmation),
+    BackedUp,
 }
 
 /// A part of a snapshot, which is the canonical bytes of its pages, one after the other.

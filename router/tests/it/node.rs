@@ -243,6 +243,7 @@ impl Handler for Node {
             }
             NodeRequest::Deliver { .. }
             | NodeRequest::DeliverWatched { .. }
+            | NodeRequest::BackedUp { .. }
             | NodeRequest::Outgoing { .. }
             | NodeRequest::SnapshotPart { .. }
             | NodeRequest::Cluster

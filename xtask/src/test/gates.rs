@@ -6,7 +6,8 @@ use super::rust::{self, workspace, workspace_tests};
 use super::{Gate, Run};
 use crate::tally::Runner;
 use crate::{
-    chaos, command, deny, instructions, package, pages, readme, scripts, sdks, setup, tidy,
+    chaos, command, deny, history_tools, instructions, package, pages, readme, scripts, sdks,
+    setup, tidy,
 };
 
 const SETUP: Option<&str> = Some("setup");
@@ -82,10 +83,10 @@ fn install_tools() -> Result<()> {
         ("softhsm2-util", "softhsm2"),
         ("initdb", "postgresql"),
     ];
-    match setup::install_tools(&tools) {
+    match command::all([setup::install_tools(&tools), history_tools::install()]) {
         Err(error) if !setup::can_install() => {
             println!(
-                "some tests of statements, alert rules, key devices and PostgreSQL are skipped: {error:#}"
+                "some tests of statements, alert rules, key devices, PostgreSQL, DuckDB and buckets are skipped: {error:#}"
             );
             Ok(())
         }

@@ -7,13 +7,15 @@ use super::Finding;
 use crate::repository::Repository;
 
 /// A heavy dependency, and the crates that may use it.
-const OWNERS: [(&str, &[&str]); 10] = [
+const OWNERS: [(&str, &[&str]); 12] = [
     ("cryptoki", &["tributary-keys"]),
     ("rocksdb", &["tributary-storage"]),
     ("raft-engine", &["tributary-storage"]),
     ("sqlx", &["tributary-database"]),
     ("quinn", &["tributary-transport"]),
-    ("rustls", &["tributary-transport"]),
+    ("object_store", &["tributary-objects"]),
+    ("reqwest", &["tributary-objects"]),
+    ("rustls", &["tributary-transport", "tributary-objects"]),
     ("tokio-rustls", &["tributary-gateway", "tributary-tests"]),
     ("rcgen", &["tributary-transport"]),
     ("raft", &["tributary-replica", "tributary-storage"]),

@@ -9,10 +9,11 @@ use super::Finding;
 use crate::repository::{Package, Repository};
 
 /// The layer of each crate. Every crate of the workspace must have one.
-const LAYERS: [(&str, u8); 34] = [
+const LAYERS: [(&str, u8); 38] = [
     ("tributary-types", 0),
     ("tributary-files", 0),
     ("tributary-keys", 1),
+    ("tributary-objects", 1),
     ("tributary-chain", 1),
     ("tributary-routing", 1),
     ("tributary-ledger", 2),
@@ -26,6 +27,8 @@ const LAYERS: [(&str, u8); 34] = [
     ("tributary-service", 4),
     ("tributary-database", 4),
     ("tributary-testnet", 4),
+    ("tributary-verifier", 4),
+    ("tributary-warehouse", 5),
     ("tributary-host", 5),
     ("tributary-liar", 5),
     ("tributary-client", 5),
@@ -34,6 +37,7 @@ const LAYERS: [(&str, u8); 34] = [
     ("tributary-router", SERVICES),
     ("tributary-gateway", SERVICES),
     ("tributary-shard-node", SERVICES),
+    ("tributary-observer", SERVICES),
     ("tributary-relay", SERVICES),
     ("tributary-hf-aggregator", SERVICES),
     ("tributary-loadtest", SERVICES),
@@ -56,7 +60,7 @@ const PURE_MAX: u8 = 3;
 const DECISIONS: &str = "tributary-decisions";
 
 /// The only crates up to [`PURE_MAX`] that are not pure. Pure crates must not import them.
-const IMPURE: [&str; 2] = ["tributary-files", "tributary-keys"];
+const IMPURE: [&str; 3] = ["tributary-files", "tributary-keys", "tributary-objects"];
 
 const TEST_DATA: &str = "tributary-testing";
 /// Programs that only test: they may contain [`TEST_DATA`].

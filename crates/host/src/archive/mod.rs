@@ -15,6 +15,7 @@ pub mod cache;
 pub mod checkpoints;
 pub mod descent;
 pub mod events;
+pub mod frame;
 pub mod gaps;
 pub mod history;
 pub mod id_times;

@@ -11,10 +11,9 @@
 //! The reasons are in docs/adr/25-backup.md.
 
 mod files;
-mod nodes;
+pub(crate) mod nodes;
 mod replay;
 mod restore;
-mod sealed;
 mod take;
 
 use std::collections::BTreeMap;
@@ -34,6 +33,8 @@ pub(crate) use nodes::Nodes;
 pub use replay::verify;
 pub use restore::restore;
 pub use take::take;
+
+use crate::replay::ReplayError;
 
 #[derive(Debug, Error)]
 pub enum BackupError {
@@ -134,6 +135,14 @@ fn all_chains(genesis: &Genesis) -> impl Iterator<Item = ChainId> {
 
 fn invalid<E: ToString>(chain: ChainId) -> impl Fn(E) -> BackupError {
     move |reason| BackupError::Invalid { chain, reason: reason.to_string() }
+}
+
+fn of(chain: ChainId) -> impl Fn(ReplayError) -> BackupError {
+    move |error| match error {
+        ReplayError::Io { path, source } => BackupError::Io { path, source },
+        ReplayError::Storage(fault) => fault.into(),
+        ReplayError::Invalid(_) | ReplayError::OtherHeader(_) => invalid(chain)(error),
+    }
 }
 
 fn at(path: &Path) -> impl Fn(std::io::Error) -> BackupError {

@@ -6,19 +6,18 @@
 use std::collections::BTreeMap;
 
 use tributary_chain::epoch::Restore;
-use tributary_chain::{Body, Certificate, Header};
+use tributary_chain::{Certificate, Header};
 use tributary_ledger::books::ChannelBooks;
 use tributary_ledger::shape::{AddedChain, ChainStatus};
 use tributary_ledger::{ChannelStatus, Genesis, IndexKey, Ledger, check_books};
 use tributary_replica::store::StoredBlock;
 use tributary_transport::trust::Anchor;
-use tributary_types::codec::decode_exact;
 use tributary_types::{ChainId, Encode as _, SigningKey};
 use tributary_wire::node::ArchivedBlock;
 
 use super::restore::NewData;
-use super::sealed::ReplayedPages;
-use super::{Backup, BackupError, Manifest, Tip, all_chains, invalid, system, with_added};
+use super::{Backup, BackupError, Manifest, Tip, all_chains, invalid, of, system, with_added};
+use crate::replay::{ReplayedPages, execute};
 use crate::signatures::SignaturePool;
 
 /// It needs neither a cluster nor its keys.
@@ -84,16 +83,7 @@ fn replay_chain(
         let (mut stored, mut certified) = (Vec::new(), Vec::new());
         for block in backup.blocks(chain, ledger.header().height.next())? {
             let ArchivedBlock { header, body, certificate, .. } = block;
-            let decoded: Body = decode_exact(&body).map_err(invalid(chain))?;
-            sealed.supply(ledger, &decoded)?;
-            let result = match Ledger::restore_in(&header, &decoded) {
-                Some(earlier) => ledger.execute_restore(earlier).map_err(invalid(chain))?.1,
-                None => ledger.execute_with(&decoded, Body::root_of_bytes(&body), signatures),
-            };
-            if result.header != header || !header.has_body(&body) {
-                let height = result.header.height;
-                return Err(invalid(chain)(format!("block {height} executes to another header")));
-            }
+            let result = execute(ledger, &sealed, signatures, &header, &body).map_err(of(chain))?;
             if let Some(certificate) = certificate {
                 check_certificate(ledger, &header, &certificate)?;
                 certified.push((header.clone(), certificate));
@@ -102,7 +92,7 @@ fn replay_chain(
             stored.push(StoredBlock { header, body: body.into(), outcomes });
         }
         hosts.iter().try_for_each(|host| host.put(&stored, &certified))?;
-        sealed.release(ledger)?;
+        sealed.release(ledger).map_err(of(chain))?;
     }
     if *ledger.header() != tip.header {
         return Err(invalid(chain)("its blocks do not end with the manifest's header".to_owned()));

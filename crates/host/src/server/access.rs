@@ -7,6 +7,7 @@
 //! | query | router, relay, node, auditor; [`Reader`] limits the answer |
 //! | merchant's query | router, for its own institution's merchants |
 //! | blocks | auditor; node, from rules 6 only one that hosts the chain |
+//! | height of a backup | auditor |
 //! | part of a snapshot | node that hosts the chain |
 //! | sealed pages | node that hosts the chain |
 //! | cluster, generation, epochs | node |
@@ -48,6 +49,7 @@ pub fn check_request(peer: &Identity, request: &NodeRequest) -> Result<(), NodeE
             Role::Router(_) | Role::Relay | Role::Node | Role::Auditor,
         )
         | (NodeRequest::Blocks { .. }, Role::Node | Role::Auditor)
+        | (NodeRequest::BackedUp { .. }, Role::Auditor)
         | (NodeRequest::SnapshotPart { .. }, Role::Node)
         | (NodeRequest::SealedPages { .. }, Role::Node)
         | (

@@ -184,6 +184,7 @@ impl Server {
                 Ok(NodeReply::Generation { known, clock: wall_clock() })
             }
             NodeRequest::Blocks { chain, from, to } => self.blocks(caller, chain, from, to).await,
+            NodeRequest::BackedUp { chain, .. } => self.chain(chain).map(|_| NodeReply::BackedUp),
             NodeRequest::SealedPages { chain, pages } => self.sealed(caller, chain, pages).await,
         }
     }

@@ -75,6 +75,8 @@ const LATER: &[(&str, &str, &str)] = &[
     ("RouterReply", "Engines", NEW_REPLY),
     ("NodeRequest", "SubmitProved", NEW_REQUEST),
     ("NodeRequest", "ConfirmBatch", NEW_REQUEST),
+    ("NodeRequest", "BackedUp", "a new request: a node that refuses it removes no blocks"),
+    ("NodeReply", "BackedUp", NEW_REPLY),
     ("NodeRequest", "DeliverWatched", "needs rules version 8"),
     ("NodeReply", "Proved", NEW_REPLY),
     ("NodeReply", "BatchConfirmed", NEW_REPLY),

@@ -11,10 +11,10 @@ use tributary_replica::Retained;
 use tributary_replica::store::StorageFault;
 use tributary_storage::SealedPages;
 
-use super::{BackupError, at, invalid};
+use super::{ReplayError, invalid};
 
 /// The pages of one chain.
-pub(super) struct ReplayedPages {
+pub struct ReplayedPages {
     /// Each gets all pages. The first one is read.
     stores: Vec<SealedPages>,
     /// Holds the only store if no node is restored. It is made for the first page.
@@ -23,27 +23,27 @@ pub(super) struct ReplayedPages {
 
 impl ReplayedPages {
     /// `stores` are those of the restored nodes that host the chain.
-    pub(super) const fn new(stores: Vec<SealedPages>) -> Self {
+    pub const fn new(stores: Vec<SealedPages>) -> Self {
         Self { stores, scratch: None }
     }
 
     /// Gives the ledger what it needs to execute this body next.
-    pub(super) fn supply(&self, ledger: &mut Ledger, body: &Body) -> Result<(), BackupError> {
+    pub fn supply(&self, ledger: &mut Ledger, body: &Body) -> Result<(), ReplayError> {
         let (chain, Some(store)) = (ledger.chain(), self.stores.first()) else { return Ok(()) };
         let answers = ledger.reads_for(body).into_iter().map(|read| {
             store.read(chain, &read).map(|found| (read, found)).map_err(StorageFault::from)
         });
-        ledger.supply(answers.collect::<Result<_, _>>()?).map_err(invalid(chain))
+        ledger.supply(answers.collect::<Result<_, _>>()?).map_err(invalid)
     }
 
     /// Moves the ledger's pages from memory to disk, and deletes those that it has dropped.
-    pub(super) fn release(&mut self, ledger: &mut Ledger) -> Result<(), BackupError> {
+    pub fn release(&mut self, ledger: &mut Ledger) -> Result<(), ReplayError> {
         let (infos, pages): (Vec<_>, Vec<_>) = ledger.resident_sealed().unzip();
         if self.stores.is_empty() && !pages.is_empty() {
             let mut builder = tempfile::Builder::new();
             builder.prefix("tributary-replay-").permissions(Permissions::from_mode(0o700));
-            let scratch =
-                self.scratch.insert(builder.tempdir().map_err(at(&std::env::temp_dir()))?);
+            let failed = |source| ReplayError::Io { path: std::env::temp_dir(), source };
+            let scratch = self.scratch.insert(builder.tempdir().map_err(failed)?);
             self.stores.push(SealedPages::new(scratch.path().to_owned()));
         }
         let chain = ledger.chain();

@@ -1,0 +1,1 @@
+//! Packs: old blocks in an object store.

@@ -1,0 +1,1 @@
+//! The history of a cluster as Parquet files under a chained manifest.

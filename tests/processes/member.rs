@@ -1,0 +1,1 @@
+//! The member, with real processes.

@@ -1,0 +1,1 @@
+//! The verifier, with real processes.

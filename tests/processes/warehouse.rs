@@ -1,0 +1,1 @@
+//! The warehouse, with real processes.

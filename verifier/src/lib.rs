@@ -1,0 +1,1 @@
+//! Checks proofs from the genesis alone.
