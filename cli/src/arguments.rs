@@ -58,6 +58,10 @@ pub struct Arguments {
     #[arg(long, global = true, env = "TRIBUTARY_CLUSTER", value_name = "DIR")]
     pub cluster: Option<PathBuf>,
 
+    /// Read from the topology's first observer, or the named one, and not from the validators.
+    #[arg(long, global = true, value_name = "NAME", num_args = 0..=1, require_equals = true)]
+    pub observer: Option<Option<String>>,
+
     /// How results are written.
     #[arg(
         long,

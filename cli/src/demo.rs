@@ -43,6 +43,7 @@ pub async fn run(once: bool, engine: EngineKind) -> Result<()> {
         old_rules: false,
         institutions: Vec::new(),
         charter: None,
+        warehouse: false,
     };
     print_line!(
         "Starting 3 user chains and the HF chain, {replicas} replicas each, in {}",

@@ -71,7 +71,7 @@ pub mod fuzzing {
 #[must_use]
 pub fn main() -> ExitCode {
     tributary_service::status::set_version(env!("TRIBUTARY_VERSION"));
-    let Arguments { cluster, output, command } =
+    let Arguments { cluster, observer, output, command } =
         Arguments::read(old_names::expand(std::env::args_os()))
             .unwrap_or_else(|error| error.exit());
     let is_statement =
@@ -83,6 +83,12 @@ pub fn main() -> ExitCode {
         && !matches!(&command, Command::User(UserCommand::Clearing(it)) if it.shows_one_window())
     {
         misused(output::ONLY_WINDOWS);
+    }
+    if let Some(name) = observer {
+        if !can_use_observer(&command) {
+            misused("--observer is for commands that read accounts, payments and books");
+        }
+        connect::use_observer(name);
     }
     match command {
         Command::Run(role) => run::run(&role),
@@ -97,6 +103,23 @@ pub fn main() -> ExitCode {
         }
         Command::User(command) => run_user_command(cluster, output, command),
     }
+}
+
+/// The others look at the processes themselves, or have connections of their own.
+fn can_use_observer(command: &Command) -> bool {
+    use UserCommand::{Api, Backup, Cluster, Demo, Deploy, Node, Status, Top};
+    let Command::User(command) = command else { return false };
+    !matches!(
+        command,
+        Api(_)
+            | Backup(_)
+            | Cluster(_)
+            | Demo { .. }
+            | Deploy(_)
+            | Node(_)
+            | Status(_)
+            | Top { .. }
+    )
 }
 
 /// A load leaves accounts and money in the ledger, so its cluster has no default.

@@ -55,6 +55,8 @@ const CHANGES: [&str; 6] = ["open", "freeze", "unfreeze", "reopen", "close", "fl
 const HOLD_VERBS: [&str; 4] = ["create", "capture", "void", "list"];
 /// They may stand anywhere, and each has a value.
 const GLOBAL_OPTIONS: [&str; 3] = ["--cluster", "--output", "--format"];
+/// It may stand anywhere too, and has a value only after `=`.
+const GLOBAL_FLAG: &str = "--observer";
 const LIST_OPTIONS: [&str; 2] = ["--settled", "--no-loadtest"];
 
 /// The same command in its new form. The first argument is the program's name.
@@ -113,7 +115,9 @@ fn without_global_options(arguments: &[OsString]) -> (Vec<usize>, Vec<String>) {
             kept.extend(words.by_ref());
         } else if GLOBAL_OPTIONS.contains(&word.as_str()) {
             words.next();
-        } else if !word.split_once('=').is_some_and(|(name, _)| GLOBAL_OPTIONS.contains(&name)) {
+        } else if !word.split_once('=').is_some_and(|(name, _)| GLOBAL_OPTIONS.contains(&name))
+            && word.split('=').next() != Some(GLOBAL_FLAG)
+        {
             kept.push((place, word));
         }
     }

@@ -17,6 +17,8 @@ pub enum Role {
     Router(ServiceArgs),
     /// Carry proved messages between the chains of a cluster.
     Relay(ServiceArgs),
+    /// Execute the certified blocks of all chains again, answer reads, and write the warehouse.
+    Observer(ServiceArgs),
     /// Serve the HTTP API for one institution.
     Gateway(ServiceArgs),
 }
@@ -30,6 +32,7 @@ pub fn run(role: &Role) -> ExitCode {
         Role::Gateway(arguments) => {
             tributary_gateway::program::main_of(arguments, tributary_pages::routes)
         }
+        Role::Observer(arguments) => tributary_observer::program::main_of(arguments),
         Role::Relay(arguments) => tributary_relay::program::main_of(arguments),
     }
 }

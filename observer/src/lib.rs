@@ -1,1 +1,11 @@
-//! The observer.
+//! Layer 7: the observer. It follows the certified blocks of all chains, executes them again, and
+//! answers reads, so that reports need not load the validators.
+//!
+//! `tributary_host::observer` does that work. This crate has its settings ([`config`]), its metrics
+//! ([`metric`]) and its program ([`program`]).
+
+pub mod config;
+pub mod metric;
+pub mod program;
+
+pub use config::ObserverConfig;

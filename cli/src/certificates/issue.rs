@@ -25,7 +25,7 @@ use crate::names::{Name, find_merchant};
 use crate::output::{Format, Rows, print, quoted};
 
 const DIRECTORY_MODE: u32 = 0o700;
-/// The end of `client.toml` and `router.toml`.
+/// The end of `client.toml`, `router.toml` and `observer.toml`.
 const COMMON_SETTINGS: &str = r#"genesis = "genesis.json"
 
 [tls]
@@ -149,14 +149,17 @@ fn configuration(layout: &Layout, identity: &Identity) -> Result<Vec<(&'static s
     } else {
         let mut ports = FreePorts::default();
         let (listen, http) = (ports.next()?, ports.next()?);
-        files.push(("router.toml", auditor_router(&identity.name, listen, http)));
+        let process = auditor_process(&identity.name, listen, http);
+        files.push(("observer.toml", format!("data_dir = \"data\"\n{process}")));
+        files.push(("router.toml", process));
         format!("routers = [\"{listen}\"]\n")
     };
     files.push(("client.toml", client + COMMON_SETTINGS));
     Ok(files)
 }
 
-fn auditor_router(name: &str, listen: SocketAddr, http: SocketAddr) -> String {
+/// A router and an observer have the same address, so `client.toml` reaches the one that runs.
+fn auditor_process(name: &str, listen: SocketAddr, http: SocketAddr) -> String {
     format!(
         "name = \"{name}\"\nlisten = \"{listen}\"\nhttp = \"{http}\"\n\
          topology = \"topology.toml\"\n{COMMON_SETTINGS}"

@@ -21,7 +21,7 @@ use tributary_transport::{
 
 use crate::cluster::certificates::cas_of_nodes;
 use crate::cluster::files::read;
-use crate::cluster::layout::{Layout, Process, processes};
+use crate::cluster::layout::{Layout, Process, ProcessRole, processes};
 use crate::cluster::status::http_get;
 use crate::exit::{OutcomeUnknown, tell};
 use crate::output::{Format, Rows, print};
@@ -104,7 +104,12 @@ async fn confirm(
     revocation: Revocation,
     deadline: Instant,
 ) -> Result<(), NotConfirmed> {
-    let role = if process.role.is_node() { RoleKind::Node } else { RoleKind::Router };
+    let role = match process.role {
+        ProcessRole::ShardNode | ProcessRole::HfAggregator => RoleKind::Node,
+        ProcessRole::Router => RoleKind::Router,
+        ProcessRole::Relay => RoleKind::Relay,
+        ProcessRole::Observer => RoleKind::Auditor,
+    };
     let expected = Expected::named(role, &process.name);
     let mut last = "no answer in time".to_owned();
     let attempts = async {

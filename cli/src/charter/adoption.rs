@@ -147,7 +147,12 @@ pub async fn check(client: &Client, root: &Path, adoption: &Adoption) -> Result<
 }
 
 /// All members of a local cluster adopt a charter, unless it has one. The first is the operator.
-pub async fn adopt_locally(directories: &[PathBuf], requirements: Requirements) -> Result<()> {
+/// `auditor` has the certificates that stay valid.
+pub async fn adopt_locally(
+    directories: &[PathBuf],
+    requirements: Requirements,
+    auditor: Vec<PathBuf>,
+) -> Result<()> {
     let operator = connect(directories.first().context("the cluster has one institution")?).await?;
     let view = operator.admin().governance(operator.genesis().hf_chain()).await?;
     if view.value.charter.is_some() {
@@ -159,8 +164,8 @@ pub async fn adopt_locally(directories: &[PathBuf], requirements: Requirements) 
         members.push(state_keys(&client, root, &key, Vec::new(), &[]).await?);
         signers.push((client, key.read(root)?));
     }
-    let action =
-        action(&operator, &directories[0], members, requirements, &Peers::default()).await?;
+    let peers = Peers { auditor, ..Peers::default() };
+    let action = action(&operator, &directories[0], members, requirements, &peers).await?;
     let signed = anchor::of_adoption(&operator, action.adoption().context("no adoption")?).await?;
     directories.iter().try_for_each(|root| anchor::write(root, signed))?;
     let resolution = draft(&view, vec![action.clone()], LOCAL_ADOPTION_LASTS);

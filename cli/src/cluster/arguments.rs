@@ -83,6 +83,9 @@ pub struct UpArguments {
     /// Adopt a charter under which this many of the institutions must agree.
     #[arg(long, value_name = "N", requires = "institutions", conflicts_with = "old_rules")]
     pub charter: Option<u16>,
+    /// Also run an observer, which writes DIR/warehouse. An existing cluster gets one too, and keeps it.
+    #[arg(long)]
+    pub warehouse: bool,
 }
 
 impl UpArguments {

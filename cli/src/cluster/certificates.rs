@@ -75,11 +75,19 @@ pub fn renew(root: &Path, names: &[String], days: u32) -> anyhow::Result<()> {
     } else {
         identities.retain(|one| names.contains(&one.name));
     }
-    identities.iter().try_for_each(|identity| issue(&layout, &topology, identity, days))
+    identities.iter().try_for_each(|identity| issue(&layout, &topology, identity, days))?;
+    let observers = identities.iter().filter(|it| it.role == Role::Auditor);
+    observers.for_each(|it| _ = super::observer::ask_for_resolution(&layout, &topology, &it.name));
+    Ok(())
 }
 
 pub fn issue_for_node(layout: &Layout, topology: &Topology, name: &str) -> anyhow::Result<()> {
     issue(layout, topology, &Identity { role: Role::Node, name: name.to_owned() }, VALIDITY_DAYS)
+}
+
+pub fn issue_for_observer(layout: &Layout, topology: &Topology, name: &str) -> anyhow::Result<()> {
+    let identity = Identity { role: Role::Auditor, name: name.to_owned() };
+    issue(layout, topology, &identity, VALIDITY_DAYS)
 }
 
 /// The CAs for a holder that connects to all nodes. A local consortium has several before its charter.
@@ -110,6 +118,7 @@ pub fn process_identities(topology: &Topology) -> Vec<Identity> {
                 topology.router(&process.name).map_or(INSTITUTION, |it| it.institution),
             ),
             ProcessRole::Relay => Role::Relay,
+            ProcessRole::Observer => Role::Auditor,
         };
         Identity { role, name: process.name }
     };

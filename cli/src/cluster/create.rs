@@ -31,6 +31,8 @@ use super::ports::FreePorts;
 const ASSETS: [&str; 3] = ["GBP", "EUR", "USD"];
 /// Directory of a node's data, beside its configuration.
 pub(super) const DATA: &str = "data";
+/// On a local cluster, people wait for their rows.
+const WAREHOUSE_COMMIT_MS: i64 = 2_000;
 
 /// Creates the cluster in `root`, which must be empty or not exist.
 pub fn create(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
@@ -189,7 +191,8 @@ fn topology(arguments: &UpArguments, members: &[LocalMember]) -> anyhow::Result<
     let relays = (1..=arguments.relays)
         .map(|number| Ok(RelayEntry { name: format!("relay-{number}"), http: ports.next()? }))
         .collect::<anyhow::Result<_>>()?;
-    let topology = Topology { uses_bft: !arguments.engine.is_raft(), nodes, routers, relays };
+    let uses_bft = !arguments.engine.is_raft();
+    let topology = Topology { uses_bft, nodes, routers, relays, observers: Vec::new() };
     topology.validate()?;
     Ok(topology)
 }
@@ -232,6 +235,11 @@ pub(super) fn config(
         ProcessRole::Relay => {
             let rank = topology.relays.iter().position(|relay| relay.name == process.name);
             set("rank", i64::try_from(rank.unwrap_or(0))?.into());
+        }
+        ProcessRole::Observer => {
+            set("data_dir", DATA.into());
+            set("warehouse", Layout::new("..".as_ref()).warehouse().display().to_string().into());
+            set("warehouse_commit_ms", WAREHOUSE_COMMIT_MS.into());
         }
     }
     Ok(toml::to_string_pretty(&table)?)

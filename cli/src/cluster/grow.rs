@@ -39,7 +39,7 @@ impl LocalCluster {
         if !is_supervised(&layout) {
             return Ok(None);
         }
-        let lock = File::create(layout.run().join("change.lock"))?;
+        let lock = File::create(layout.change_lock())?;
         lock.try_lock().context("another command is changing the chains or validators here")?;
         let operator =
             LocalMember::all(&layout, &Topology::load(&layout.topology())?).into_iter().next();

@@ -7,6 +7,7 @@
 //! D/client.toml             the command line's configuration
 //! D/api-keys/               hashes of the keys of the HTTP API
 //! D/database/               the institution's SQLite, unless D/database.toml names PostgreSQL
+//! D/warehouse/              the observer's Parquet files, after `--warehouse`
 //! D/drains.json             the chains that an operator has begun to drain
 //! D/ca/                     the development CA; copies of its certificates in issued/
 //! D/keys/                   validators' and institutions' signing keys
@@ -43,6 +44,7 @@ fixed_paths! {
     drains = "drains.json",
     api_keys = "api-keys",
     webhooks = "webhooks",
+    warehouse = "warehouse",
     ca = "ca",
     ca_certificate = "ca/ca.pem",
     ca_key = "ca/ca.key.pem",
@@ -52,6 +54,7 @@ fixed_paths! {
     member = "member.json",
     logs = "logs",
     run = "run",
+    change_lock = "run/change.lock",
 }
 
 impl Layout {

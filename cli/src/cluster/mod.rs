@@ -7,6 +7,7 @@ pub mod files;
 pub mod grow;
 pub mod layout;
 mod members;
+mod observer;
 pub mod ports;
 mod processes;
 pub mod status;
@@ -75,15 +76,21 @@ pub async fn up(root: &Path, arguments: &UpArguments) -> anyhow::Result<()> {
     if exists && running(&layout)?.is_empty() {
         ports::replace_taken(&layout).await?;
     }
+    let lacks_resolution = arguments.warehouse && observer::add(&layout)?;
     supervise_until_ready(&layout).await?;
     if !exists && !arguments.old_rules {
         upgrade_rules(&root).await.context("the cluster runs, but needs `rules upgrade`")?;
     }
     if let Some(requirements) = charter {
-        let members = LocalMember::all(&layout, &Topology::load(&layout.topology())?);
+        let topology = Topology::load(&layout.topology())?;
+        let members = LocalMember::all(&layout, &topology);
         let directories: Vec<_> = members.iter().map(|member| member.directory(&layout)).collect();
-        let adopted = adopt_locally(&directories, requirements).await;
+        let auditors = topology.observers.iter().map(|it| observer::certificate(&layout, &it.name));
+        let adopted = adopt_locally(&directories, requirements, auditors.collect()).await;
         adopted.context("the cluster runs, but has no charter")?;
+    }
+    if !lacks_resolution {
+        observer::wait_until_ready(&layout).await?;
     }
     Ok(())
 }
@@ -102,7 +109,7 @@ async fn upgrade_rules(root: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Starts a supervisor if none runs, and waits until every process is ready.
+/// Starts a supervisor if none runs, and waits until every process that payments need is ready.
 async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
     let deadline = Instant::now() + READY_WAIT;
     let mut started: Option<Child> = None;
@@ -119,7 +126,7 @@ async fn supervise_until_ready(layout: &Layout) -> anyhow::Result<()> {
         // A node may leave the topology meanwhile.
         let topology = Topology::load(&layout.topology())?;
         let states = status::process_states(layout, &topology).await;
-        let waiting = states.iter().find(|state| !state.ready);
+        let waiting = states.iter().find(|it| !it.ready && topology.observer(&it.name).is_none());
         if waiting.is_none() && (started.is_some() || is_supervised(layout)) {
             return Ok(());
         }

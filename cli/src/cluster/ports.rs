@@ -44,6 +44,17 @@ impl FreePorts {
         bail!("no port is free for both TCP and UDP on the loopback interface")
     }
 
+    /// As [`FreePorts::next`], but none of a topology whose processes may not run.
+    pub fn next_beside(&mut self, topology: &Topology) -> anyhow::Result<SocketAddr> {
+        let mut topology = topology.clone();
+        loop {
+            let address = self.next()?;
+            if addresses(&mut topology).iter().all(|used| **used != address) {
+                return Ok(address);
+            }
+        }
+    }
+
     /// Binds a port. Returns whether it was free.
     fn hold(&mut self, address: SocketAddr) -> bool {
         let free = TcpListener::bind(address).and_then(|tcp| Ok((tcp, UdpSocket::bind(address)?)));
@@ -82,10 +93,12 @@ pub async fn replace_taken(layout: &Layout) -> anyhow::Result<()> {
 }
 
 fn addresses(topology: &mut Topology) -> Vec<&mut SocketAddr> {
-    let Topology { nodes, routers, relays, .. } = topology;
+    let Topology { nodes, routers, relays, observers, .. } = topology;
     let nodes = nodes.iter_mut().flat_map(|node| [&mut node.address, &mut node.http]);
     let routers = routers.iter_mut().flat_map(|router| [&mut router.address, &mut router.http]);
-    nodes.chain(routers).chain(relays.iter_mut().map(|relay| &mut relay.http)).collect()
+    let observers = observers.iter_mut().flat_map(|it| [&mut it.address, &mut it.http]);
+    let relays = relays.iter_mut().map(|relay| &mut relay.http);
+    nodes.chain(routers).chain(relays).chain(observers).collect()
 }
 
 /// Updates the files that repeat addresses of the topology. They are written before the topology:

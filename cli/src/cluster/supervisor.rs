@@ -83,10 +83,10 @@ async fn follow(watched: &mut Vec<Watched>, layout: &Layout, mut wanted: Vec<Pro
     watched.extend(wanted.into_iter().map(|process| Watched::adopt(layout, process)));
 }
 
-/// Stops routers and relays first, so that nodes have no work left when they stop.
+/// Stops the nodes last, so that they have no work left when they stop.
 async fn stop_all(watched: &mut [Watched], layout: &Layout) {
     let mut poll = tokio::time::interval(Duration::from_millis(STOP_POLL_MS));
-    let is_edge = |role| matches!(role, ProcessRole::Router | ProcessRole::Relay);
+    let is_edge = |role: ProcessRole| !role.is_node();
     for edge in [true, false] {
         let mut group: Vec<_> =
             watched.iter_mut().filter(|one| is_edge(one.process.role) == edge).collect();

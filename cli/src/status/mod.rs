@@ -56,6 +56,10 @@ pub async fn run(layout: &Layout, arguments: &StatusArguments, format: Format) -
     if format == Format::Table {
         print_line!("")?;
         print(format, &tables::chains(&view), &())?;
+        if let Some(observers) = tables::observers(&view) {
+            print_line!("")?;
+            print(format, &observers, &())?;
+        }
         // The urgent ones are among the findings.
         let calm: Vec<_> = forecasts.iter().filter(|it| !it.forecast.is_urgent()).collect();
         if !calm.is_empty() {

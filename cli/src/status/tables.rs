@@ -1,4 +1,4 @@
-//! The two tables of `status`.
+//! The tables of `status`.
 
 use tributary_reports::status::values::{bytes, day, fullest_disk, offset, plain, version};
 use tributary_reports::status::view::{ClusterView, State};
@@ -22,6 +22,8 @@ pub fn processes(view: &ClusterView) -> Rows {
         let (name, status) = (&process.name, process.status.as_ref());
         let replicas = view.chains.iter().flat_map(|chain| &chain.replicas);
         let lag = replicas.filter(|it| it.node == *name).filter_map(|it| it.lag).max();
+        let observed = status.and_then(|it| it.observer.as_ref());
+        let lag = lag.or_else(|| observed?.chains.values().map(|it| it.lag).max());
         let state = match process.state {
             State::Ready if process.is_drained() => "drained",
             State::Ready => "ready",
@@ -62,4 +64,19 @@ pub fn chains(view: &ClusterView) -> Rows {
         ]);
     }
     rows
+}
+
+/// `None` if no observer has answered.
+pub fn observers(view: &ClusterView) -> Option<Rows> {
+    let mut rows = Rows::new(&["observer", "chain", "state", "height", "lag"]);
+    let told = view.processes.iter();
+    let told = told.filter_map(|it| Some((&it.name, it.status.as_ref()?.observer.as_ref()?)));
+    let chains: Vec<_> =
+        told.flat_map(|(name, it)| it.chains.iter().map(move |chain| (name, chain))).collect();
+    for (name, (chain, it)) in &chains {
+        let state = if it.alarm.is_some() { "ALARM" } else { "follows" };
+        let (height, lag) = (it.height.to_string(), it.lag.to_string());
+        rows.push(cells![plain(name), chain.to_string(), state, height, lag]);
+    }
+    (!chains.is_empty()).then_some(rows)
 }

@@ -49,6 +49,8 @@ pub struct ProcessStatus {
     pub shared_cas: Vec<Vec<String>>,
     pub usage: Option<Usage>,
     pub node: Option<NodeStatus>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub observer: Option<ObserverStatus>,
     /// Of a router that signs batches.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub signer: Option<SignerStatus>,
@@ -66,6 +68,27 @@ pub struct ProcessStatus {
     pub certificates: BTreeMap<String, u64>,
     /// The limits of the process itself. Those of a chain are in its [`LedgerReport`].
     pub limits: Vec<LimitUse>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ObserverStatus {
+    pub chains: BTreeMap<ChainId, ObservedChain>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ObservedChain {
+    /// Of the last block that the observer has executed.
+    pub height: u64,
+    /// The blocks that a majority of the nodes have beyond it.
+    pub lag: u64,
+    /// The time since the observer last had all blocks. `None` while it has no state.
+    pub behind_ms: Option<u64>,
+    /// Executed since the start, or since a restore.
+    pub outcomes: u64,
+    /// Why the observer has stopped the chain.
+    pub alarm: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

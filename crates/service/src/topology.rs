@@ -21,7 +21,7 @@
 //! ```
 //!
 //! It has no keys and no secrets. A wrong topology can delay payments, but not forge them.
-//! `[[router]]` and `[[relay]]` are optional.
+//! `[[router]]`, `[[relay]]` and `[[observer]]` are optional.
 //!
 //! An address may have a host name instead of an IP address, such as `bravo.example:7001`. A process
 //! whose own address has a name listens on all addresses of its machine.
@@ -110,6 +110,17 @@ pub struct RelayEntry<A = SocketAddr> {
     pub http: A,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ObserverEntry<A = SocketAddr> {
+    /// The name in its certificate, which is an auditor's.
+    pub name: String,
+    /// Its address for the reads of front-ends (QUIC over UDP).
+    pub address: A,
+    /// Its address for probes and metrics (HTTP over TCP).
+    pub http: A,
+}
+
 /// `topology.toml` lists the processes of a cluster, and is the same on every machine. It has no
 /// secrets, and running processes follow changes of it. An address is an IPv4 address or a host
 /// name, with a port. Environment variables and `--set` do not apply to it.
@@ -129,6 +140,10 @@ pub struct Topology<A = SocketAddr> {
     /// The relays.
     #[serde(rename = "relay", default)]
     pub relays: Vec<RelayEntry<A>>,
+    /// The observers that `status` watches and `--observer` reads from. Nodes admit an observer by its
+    /// certificate alone. Releases 0.1 and 0.2 refuse this key.
+    #[serde(rename = "observer", default, skip_serializing_if = "Vec::is_empty")]
+    pub observers: Vec<ObserverEntry<A>>,
 }
 
 #[derive(Debug, Error)]
@@ -158,7 +173,8 @@ pub enum TopologyError {
 
 impl<A> Default for Topology<A> {
     fn default() -> Self {
-        Self { uses_bft: false, nodes: Vec::new(), routers: Vec::new(), relays: Vec::new() }
+        let (nodes, routers, relays, observers) = Default::default();
+        Self { uses_bft: false, nodes, routers, relays, observers }
     }
 }
 
@@ -228,11 +244,16 @@ impl Topology<Address> {
             http: resolve(&name, &http),
             name,
         };
+        let observer = |ObserverEntry { name, address, http }: ObserverEntry<Address>| {
+            let (address, http) = (resolve(&name, &address), resolve(&name, &http));
+            ObserverEntry { name, address, http }
+        };
         Topology {
             uses_bft: self.uses_bft,
             nodes: self.nodes.iter().cloned().map(node).collect(),
             routers: self.routers.iter().cloned().map(router).collect(),
             relays: self.relays.iter().cloned().map(relay).collect(),
+            observers: self.observers.iter().cloned().map(observer).collect(),
         }
     }
 }
@@ -271,6 +292,11 @@ impl<A: Clone + Into<Address>> Topology<A> {
         self.relays.iter().find(|relay| relay.name == name)
     }
 
+    #[must_use]
+    pub fn observer(&self, name: &str) -> Option<&ObserverEntry<A>> {
+        self.observers.iter().find(|observer| observer.name == name)
+    }
+
     /// The chains that any node hosts.
     #[must_use]
     pub fn chains(&self) -> BTreeSet<ChainId> {
@@ -301,14 +327,17 @@ impl<A: Clone + Into<Address>> Topology<A> {
     fn addresses(&self) -> impl Iterator<Item = (&A, &String)> {
         let nodes = self.nodes.iter().flat_map(|n| [(&n.address, &n.name), (&n.http, &n.name)]);
         let routers = self.routers.iter().flat_map(|r| [(&r.address, &r.name), (&r.http, &r.name)]);
-        nodes.chain(routers).chain(self.relays.iter().map(|r| (&r.http, &r.name)))
+        let observers =
+            self.observers.iter().flat_map(|o| [(&o.address, &o.name), (&o.http, &o.name)]);
+        nodes.chain(routers).chain(self.relays.iter().map(|r| (&r.http, &r.name))).chain(observers)
     }
 
     fn names(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let nodes = self.nodes.iter().map(|node| ("node", node.name.as_str()));
         let routers = self.routers.iter().map(|router| ("router", router.name.as_str()));
         let relays = self.relays.iter().map(|relay| ("relay", relay.name.as_str()));
-        nodes.chain(routers).chain(relays)
+        let observers = self.observers.iter().map(|observer| ("observer", observer.name.as_str()));
+        nodes.chain(routers).chain(relays).chain(observers)
     }
 
     /// QUIC uses UDP and HTTP uses TCP. But the same port number for both would be confusing, so it
@@ -316,7 +345,8 @@ impl<A: Clone + Into<Address>> Topology<A> {
     fn check_addresses(&self) -> Result<(), TopologyError> {
         let nodes = self.nodes.iter().map(|node| (&node.address, &node.name));
         let routers = self.routers.iter().map(|router| (&router.address, &router.name));
-        for (address, name) in nodes.chain(routers) {
+        let observers = self.observers.iter().map(|observer| (&observer.address, &observer.name));
+        for (address, name) in nodes.chain(routers).chain(observers) {
             if let Address::Ip(address @ SocketAddr::V6(_)) = address.clone().into() {
                 return Err(TopologyError::Ipv6 { name: name.clone(), address });
             }

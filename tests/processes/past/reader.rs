@@ -67,6 +67,7 @@ impl Reader {
         let config = ClientConfig {
             routers: vec![listener.local_addr().expect("an address")],
             named_routers: Vec::new(),
+            observer: None,
             credentials: issue(Role::Institution(BANK)),
             genesis,
             signing_key: None,

@@ -12,11 +12,12 @@ use crate::repository::Repository;
 use crate::source::Source;
 
 /// Heading and folder of each group of metrics.
-const GROUPS: [(&str, &str); 5] = [
+const GROUPS: [(&str, &str); 6] = [
     ("All processes", "crates/service/"),
     ("Nodes", "crates/host/"),
     ("Routers", "router/"),
     ("Relays", "relay/"),
+    ("Observers", "observer/"),
     ("Gateways", "gateway/"),
 ];
 

@@ -11,10 +11,11 @@ use super::{head, table};
 use crate::repository::Repository;
 
 /// Heading, crate root and struct of each configuration file.
-const FILES: [(&str, &str, &str); 8] = [
+const FILES: [(&str, &str, &str); 9] = [
     ("Node", "crates/host/src/lib.rs", "NodeConfig"),
     ("Router", "router/src/lib.rs", "RouterSettings"),
     ("Relay", "relay/src/lib.rs", "RelayConfig"),
+    ("Observer", "observer/src/lib.rs", "ObserverConfig"),
     ("Gateway", "gateway/src/lib.rs", "GatewaySettings"),
     ("Client", "crates/client/src/lib.rs", "ClientFile"),
     ("Database", "crates/database/src/lib.rs", "DatabaseFile"),
@@ -24,8 +25,8 @@ const FILES: [(&str, &str, &str); 8] = [
 
 const INTRODUCTION: &str = "\
 `tributary cluster up` and `tributary deploy join` write these files for you, except that of a
-gateway. To change a setting of a node, router, relay or gateway, edit its file and restart the
-process. An environment variable overrides the file, and `--set` overrides both:
+gateway. To change a setting of a node, router, relay, observer or gateway, edit its file and restart
+the process. An environment variable overrides the file, and `--set` overrides both:
 
 | where | a key outside of sections | a key in a section |
 | --- | --- | --- |

@@ -67,8 +67,9 @@ impl Routers {
             .map_err(|error| ConnectError::Endpoint(error.to_string()))?
             .with_typed_errors();
         // The router of another institution would refuse these payments, and could lie about them.
-        let router = match credentials.identity().role.router() {
-            Some(Role::Router(institution)) => Expected::router_of(institution),
+        let router = match (&config.observer, credentials.identity().role.router()) {
+            (Some(observer), _) => Expected::named(RoleKind::Auditor, observer),
+            (None, Some(Role::Router(institution))) => Expected::router_of(institution),
             _ => Expected::named(RoleKind::Auditor, &credentials.identity().name),
         };
         let connect = |address: SocketAddr| endpoint.connect(address, router.clone());

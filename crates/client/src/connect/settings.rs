@@ -36,6 +36,9 @@ pub struct ClientConfig {
     pub routers: Vec<SocketAddr>,
     /// Further routers, by host name. The client follows a name to its new address.
     pub named_routers: Vec<NamedRouter>,
+    /// If set, the addresses above are not of routers, but of the observer with this name in its
+    /// certificate. It answers reads, a moment later than the validators would, and refuses writes.
+    pub observer: Option<String>,
     /// The client's certificate and key. It is of a front-end, a merchant or an auditor.
     pub credentials: Credentials,
     /// The genesis of the cluster. The client verifies all proofs against it.
@@ -120,6 +123,7 @@ impl ClientConfig {
         Ok(Self {
             routers,
             named_routers,
+            observer: file.observer,
             credentials,
             genesis: load_genesis(&base.join(file.genesis))?,
             signing_key,
@@ -166,6 +170,9 @@ struct ClientFile {
     /// The addresses of your institution's routers. They are tried in this order, but those with a
     /// host name come last.
     routers: Vec<String>,
+    /// The name of an observer, to read from it instead of from the validators. `routers` then has its
+    /// address, and every write is refused.
+    observer: Option<String>,
     /// The cluster's `genesis.json`. The client verifies all proofs against it.
     genesis: PathBuf,
     /// The file with a key that is registered for the institution, for a client that signs batches

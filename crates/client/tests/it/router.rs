@@ -111,6 +111,7 @@ impl Setup {
         ClientConfig {
             routers: routers.iter().map(|router| router.local_addr().unwrap()).collect(),
             named_routers: Vec::new(),
+            observer: None,
             credentials: self.issue(Role::Institution(INSTITUTION), "front-end"),
             genesis: self.genesis.clone(),
             signing_key: None,

@@ -37,12 +37,14 @@ mod signing;
 mod snapshots;
 
 pub use driver::{ChainDriver, Outputs, Queues};
+pub use evaluate::evaluate;
 pub use evidence::EvidenceFile;
 pub use handle::{ChainHandle, OVERLOADED_RETRY_MS};
-pub use input::{AsOf, Completion, Found, MessageRange, PeerInput, StateRead, Turn};
+pub use input::{
+    AsOf, Completion, Found, MessageRange, PeerInput, PendingRead, ReplySender, Request, StateRead,
+    Turn,
+};
 pub use proof::ProofCapture;
-#[cfg(test)]
-pub use published::PublishedStatus;
-pub use published::{CertifiedView, Published};
+pub use published::{CertifiedView, Published, PublishedStatus};
 pub use signing::ChainKey;
 pub use snapshots::Snapshots;

@@ -15,6 +15,8 @@ pub enum ProcessRole {
     Router,
     /// Carries messages between chains.
     Relay,
+    /// Executes the certified blocks again, and answers reads.
+    Observer,
 }
 
 impl ProcessRole {
@@ -25,6 +27,7 @@ impl ProcessRole {
             Self::HfAggregator => "hf-aggregator",
             Self::Router => "router",
             Self::Relay => "relay",
+            Self::Observer => "observer",
         }
     }
 
@@ -68,5 +71,11 @@ pub fn processes<A: Clone>(topology: &Topology<A>) -> Vec<Process<A>> {
         address: None,
         http: relay.http.clone(),
     });
-    nodes.chain(routers).chain(relays).collect()
+    let observers = topology.observers.iter().map(|observer| Process {
+        name: observer.name.clone(),
+        role: ProcessRole::Observer,
+        address: Some(observer.address.clone()),
+        http: observer.http.clone(),
+    });
+    nodes.chain(routers).chain(relays).chain(observers).collect()
 }

@@ -1,0 +1,84 @@
+//! The observer of a local cluster, which `cluster up --warehouse` adds.
+
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::time::Instant;
+
+use anyhow::{Context as _, Result};
+use tributary_service::Topology;
+use tributary_service::topology::ObserverEntry;
+
+use super::files::{PUBLIC_MODE, read, replace};
+use super::layout::{Layout, ProcessRole, processes};
+use super::members::LocalMember;
+use super::ports::FreePorts;
+use super::processes::POLL;
+use super::{READY_WAIT, certificates, create, status};
+use crate::exit::tell;
+use crate::output::quoted;
+
+const NAME: &str = "observer";
+
+/// Writes its files, unless the cluster has an observer. The topology is the last one, so a running
+/// supervisor starts it then. Returns whether it needs a resolution first.
+pub fn add(layout: &Layout) -> Result<bool> {
+    let lock = File::create(layout.change_lock())?;
+    lock.lock().context("cannot wait for other changes of the topology")?;
+    let mut topology = Topology::load(&layout.topology())?;
+    if !topology.observers.is_empty() {
+        return Ok(false);
+    }
+    let mut ports = FreePorts::default();
+    let (address, http) = (ports.next_beside(&topology)?, ports.next_beside(&topology)?);
+    topology.observers.push(ObserverEntry { name: NAME.to_owned(), address, http });
+    topology.validate()?;
+    let first = topology.nodes.first().context("the topology has no node")?;
+    let of_node: toml::Table = read(&layout.config(&first.name))?.parse()?;
+    let shortcuts = of_node.get("shortcuts").and_then(toml::Value::as_bool).unwrap_or(true);
+    certificates::issue_for_observer(layout, &topology, NAME)?;
+    // A charter names an auditor together with the CA beside its certificate.
+    replace(&layout.process(NAME).join("ca.pem"), &read(&layout.ca_certificate())?, PUBLIC_MODE)?;
+    for process in processes(&topology).iter().filter(|it| it.role == ProcessRole::Observer) {
+        let config = create::config(layout, &topology, process, shortcuts)?;
+        replace(&layout.config(NAME), &config, PUBLIC_MODE)?;
+    }
+    fs::create_dir_all(layout.warehouse())?;
+    drop(ports);
+    replace(&layout.topology(), &toml::to_string_pretty(&topology)?, PUBLIC_MODE)?;
+    Ok(ask_for_resolution(layout, &topology, NAME))
+}
+
+pub fn certificate(layout: &Layout, name: &str) -> PathBuf {
+    layout.process(name).join("certificate.pem")
+}
+
+/// Under a charter, says how the observer's new key gets its rights. Returns whether there is one.
+pub fn ask_for_resolution(layout: &Layout, topology: &Topology, name: &str) -> bool {
+    let first = LocalMember::all(layout, topology).into_iter().next();
+    let own = first.map_or_else(|| layout.root().to_owned(), |it| it.directory(layout));
+    let has_charter = Layout::new(&own).member().exists();
+    if has_charter {
+        let (own, file) = (quoted(own), quoted(certificate(layout, name)));
+        tell(&format!(
+            "Under a charter, {name} needs: tributary --cluster {own} propose -- charter \
+             add-auditor {file}"
+        ));
+    }
+    has_charter
+}
+
+/// An observer may have years to catch up on, or an alarm. The cluster runs without it.
+pub async fn wait_until_ready(layout: &Layout) -> Result<()> {
+    let deadline = Instant::now() + READY_WAIT;
+    for ObserverEntry { name, http, .. } in Topology::load(&layout.topology())?.observers {
+        while let Some(reason) = status::probe(http).await {
+            if Instant::now() > deadline {
+                let last_line = status::last_line(&layout.log(&name));
+                tell(&format!("warning: {name} is not ready: {reason}. Its log says: {last_line}"));
+                break;
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,301 @@
+//! The blocks and states of all chains as one epoch has them, and the threads that extend them.
+//!
+//! ```text
+//! data_dir/blocks/EPOCH/           a database as that of a node; EPOCH is `first` before any restore
+//! data_dir/blocks/caught-up.json   after an orderly stop: the chains that may be read at once
+//! ```
+//!
+//! A restore replaces the whole history. Lost blocks have left traces in certificates, marks and
+//! sealed pages, and a new database has none of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use crossbeam_channel::{Receiver, bounded};
+use tokio::sync::{oneshot, watch};
+use tributary_chain::epoch::Epochs;
+use tributary_files::PUBLIC_MODE;
+use tributary_ledger::{Genesis, Ledger};
+use tributary_replica::store::BlockStore;
+use tributary_storage::{Checkpoints, Database, DatabaseLimits};
+use tributary_types::ChainId;
+use tributary_wire::witness::ReadPoint;
+
+use super::alarm::Alarm;
+use super::executor::Executor;
+use super::fetcher::Fetcher;
+use super::followed::{Followed, Progress};
+use super::state::State;
+use super::window::Tip;
+use super::{ObserverError, Shared, at, lock, read_if_present};
+use crate::archive::backfill::{Backfill, BackfillContext};
+use crate::archive::blocks::BlockReader;
+use crate::archive::marks::Marks;
+use crate::archive::marks::background::Background;
+use crate::archive::verify::{ChainRules, ValidatorSets};
+use crate::chain::{CertifiedView, ChainHandle, Request};
+use crate::sealed::ChainPages;
+use crate::stop::Stop;
+
+const FOLDER: &str = "blocks";
+const CAUGHT_UP: &str = "caught-up.json";
+/// How often added chains and restores are looked for.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+pub struct History {
+    pub epochs: Arc<Epochs>,
+    pub blocks: Arc<dyn BlockStore>,
+    pub checkpoints: Mutex<Checkpoints>,
+    /// Executors save their states if it stops, and not if it is killed.
+    pub stop: Stop,
+    database: Database,
+    marks: Arc<Marks>,
+    /// With the chains that the executed HF chain has added.
+    genesis: Mutex<Arc<Genesis>>,
+    chains: Mutex<BTreeMap<ChainId, Arc<Followed>>>,
+    /// The chains whose last checkpoint has all that front-ends have read.
+    caught_up: Mutex<BTreeSet<ChainId>>,
+}
+
+/// The threads of a history.
+#[derive(Default)]
+struct Threads {
+    chains: Vec<JoinHandle<()>>,
+    /// Those that work on the stored blocks of all chains. They begin anew when a chain is added.
+    upkeep: Vec<JoinHandle<()>>,
+    upkeep_stop: Arc<Stop>,
+}
+
+/// Follows one history after the other, until the observer stops.
+pub fn run(shared: &Arc<Shared>) -> Result<(), ObserverError> {
+    let folder = shared.data_dir.join(FOLDER);
+    loop {
+        let history = Arc::new(History::open(shared, &folder)?);
+        *lock(&shared.history) = Some(Arc::clone(&history));
+        let mut threads = Threads::default();
+        let is_restored = loop {
+            history.start_new_chains(shared, &mut threads)?;
+            let runs = shared.stop.pause(CHECK_INTERVAL);
+            if shared.restores.verified() != history.epochs || !runs {
+                break runs;
+            }
+        };
+        *lock(&shared.history) = None;
+        if is_restored {
+            history.stop.kill()
+        } else {
+            history.stop.stop()
+        };
+        threads.end_upkeep();
+        join(&mut threads.chains);
+        if !is_restored {
+            let (path, chains) = (folder.join(CAUGHT_UP), lock(&history.caught_up).clone());
+            let text = serde_json::to_string(&chains).map_err(at(&path))?;
+            return tributary_files::replace(&path, text, PUBLIC_MODE).map_err(at(&path));
+        }
+    }
+}
+
+impl History {
+    fn open(shared: &Shared, folder: &Path) -> Result<Self, ObserverError> {
+        let epochs = shared.restores.verified();
+        let own = folder.join(epochs.present().map_or("first".to_owned(), |id| id.to_string()));
+        let is_new = !own.try_exists().map_err(at(&own))?;
+        tributary_files::create_directory(folder).map_err(at(folder))?;
+        let others = entries(folder)?.into_iter().filter(|path| *path != own);
+        let others: Vec<_> = others.filter(|path| path.is_dir()).collect();
+        if !others.is_empty() {
+            Alarm::set_all_aside(&shared.data_dir)?;
+        }
+        let caught_up = take_caught_up(folder)?.filter(|_| !is_new).unwrap_or_default();
+        let database = Database::open(&own, DatabaseLimits::default())?;
+        others.iter().try_for_each(|path| std::fs::remove_dir_all(path).map_err(at(path)))?;
+        Ok(Self {
+            epochs,
+            blocks: Arc::new(database.blocks()),
+            checkpoints: Mutex::new(database.checkpoints()),
+            stop: Stop::default(),
+            marks: Arc::new(Marks::new(database.marks())),
+            database,
+            genesis: Mutex::new(Arc::clone(&shared.genesis)),
+            chains: Mutex::default(),
+            caught_up: Mutex::new(caught_up),
+        })
+    }
+
+    pub fn genesis(&self) -> Arc<Genesis> {
+        Arc::clone(&lock(&self.genesis))
+    }
+
+    pub fn chain(&self, chain: ChainId) -> Option<Arc<Followed>> {
+        lock(&self.chains).get(&chain).cloned()
+    }
+
+    /// Only the HF chain's ledger tells of them.
+    pub fn note_added_chains(&self, ledger: &Ledger) {
+        let mut genesis = lock(&self.genesis);
+        if let Some(shape) = ledger.shape().filter(|shape| shape.added != genesis.added) {
+            Arc::make_mut(&mut genesis).added = shape.added;
+        }
+    }
+
+    pub fn note_saved(&self, chain: ChainId, has_caught_up: bool) {
+        lock(&self.caught_up).extend(has_caught_up.then_some(chain));
+    }
+
+    fn start_new_chains(
+        self: &Arc<Self>,
+        shared: &Arc<Shared>,
+        threads: &mut Threads,
+    ) -> Result<(), ObserverError> {
+        let mut new = chains_of(&self.genesis());
+        new.retain(|chain| self.chain(*chain).is_none());
+        if new.is_empty() {
+            return Ok(());
+        }
+        for chain in new {
+            let (handle, requests, certified) = self.wire(shared, chain);
+            let alarm = Alarm::load(&shared.data_dir, chain)?;
+            let alarm = alarm.map(|alarm| alarm.sentence(&shared.data_dir));
+            let has_caught_up = lock(&self.caught_up).remove(&chain);
+            let progress = Progress { has_caught_up, alarm: alarm.clone(), ..Progress::default() };
+            let followed = Arc::new(Followed::new(handle, progress));
+            lock(&self.chains).insert(chain, Arc::clone(&followed));
+            if let Some(alarm) = alarm {
+                tracing::error!("ALARM: chain {chain} stays stopped: {alarm}");
+                continue;
+            }
+            let parts = (Arc::clone(shared), Arc::clone(self), followed);
+            let run = move || follow(parts, requests, certified);
+            threads.chains.push(shared.supervisor.thread(&format!("chain-{chain}"), run)?);
+        }
+        threads.end_upkeep();
+        let chains = lock(&self.chains).clone();
+        let marking = Background::new(&self.marks, chains.values().map(|it| &it.handle));
+        let stop = Arc::clone(&threads.upkeep_stop);
+        threads.upkeep.push(shared.supervisor.thread("marks", move || marking.run(&stop))?);
+        Ok(())
+    }
+
+    /// The handle through which the queries of nodes read a chain, and the executor's ends of it.
+    fn wire(
+        &self,
+        shared: &Shared,
+        chain: ChainId,
+    ) -> (ChainHandle, Receiver<Request>, watch::Sender<Option<Arc<CertifiedView>>>) {
+        let (request_sender, requests) = bounded(shared.limits.chain_inputs_max);
+        let (certified_sender, certified) = watch::channel(None);
+        let (blocks, cached_max) = (Arc::clone(&self.blocks), shared.limits.cached_payments_max);
+        // Nodes give sealed pages only to each other.
+        let (store, no_peers) = (self.database.sealed(), Box::new(Vec::new));
+        let sealed = ChainPages::new(chain, store, no_peers, Arc::default(), bounded(0).0);
+        let handle = ChainHandle {
+            chain,
+            validator: 0,
+            requests: request_sender,
+            peers: bounded(0).0,
+            shared_chain: Arc::default(),
+            published: Arc::default(),
+            certified,
+            reader: Arc::new(BlockReader::new(chain, blocks, cached_max)),
+            marks: Arc::clone(&self.marks),
+            missing: Arc::default(),
+            snapshots: Arc::default(),
+            sealed: Arc::new(sealed),
+            read_point: ReadPoint::NEWEST,
+        };
+        (handle, requests, certified_sender)
+    }
+}
+
+/// Ascending, with the added ones.
+pub fn chains_of(genesis: &Genesis) -> Vec<ChainId> {
+    let (first, added) = (genesis.chains.iter(), genesis.added.iter());
+    let all: BTreeSet<_> = first.map(|it| it.id).chain(added.map(|it| it.id)).collect();
+    all.into_iter().collect()
+}
+
+/// Loads a chain's state, starts its fetcher and the repair of its archive, and runs its executor.
+fn follow(
+    parts: (Arc<Shared>, Arc<History>, Arc<Followed>),
+    requests: Receiver<Request>,
+    certified: watch::Sender<Option<Arc<CertifiedView>>>,
+) -> Result<(), ObserverError> {
+    let (shared, history, followed) = parts.clone();
+    let (chain, sealed) = (followed.handle.chain, history.database.sealed());
+    let state = State::load(&history.genesis(), chain, &history.checkpoints, sealed)?;
+    let (header, set) = (state.ledger.header().clone(), state.ledger.validator_set().clone());
+    tracing::info!("following chain {chain} from block {}", header.height);
+    let (sender, fetched) = bounded(1);
+    let fetcher = Fetcher::new(parts, sender, Tip::new(shared.cluster, header, set));
+    let fetcher = shared.supervisor.thread(&format!("fetcher-{chain}"), move || fetcher.run())?;
+    let (validator_sets, unprovable) = (ValidatorSets::default(), Vec::new());
+    let _repairs = start_repairs(&shared, &followed.handle, validator_sets.clone());
+    let executor = Executor {
+        shared,
+        history,
+        followed,
+        state,
+        requests,
+        certified,
+        validator_sets,
+        unprovable,
+    };
+    executor.run(fetched)?;
+    join(&mut vec![fetcher]);
+    Ok(())
+}
+
+/// Fetches blocks again that readers find damaged, until the returned value is dropped.
+fn start_repairs(
+    shared: &Arc<Shared>,
+    handle: &ChainHandle,
+    validators: ValidatorSets,
+) -> oneshot::Sender<()> {
+    let (chain, own, (running, ended)) = (handle.chain, Arc::clone(shared), oneshot::channel());
+    let backfill = Backfill::new(BackfillContext {
+        rules: Arc::new(ChainRules { chain, cluster: shared.cluster, validators }),
+        reader: Arc::clone(&handle.reader),
+        missing: Arc::clone(&handle.missing),
+        peers: Box::new(move || own.nodes.of(chain)),
+        refusals: Arc::default(),
+    });
+    let _entered = shared.runtime.enter();
+    shared.supervisor.task(&format!("repairs-{chain}"), async {
+        tokio::select! {
+            result = backfill.run() => result,
+            _ = ended => Ok(()),
+        }
+    });
+    running
+}
+
+impl Threads {
+    fn end_upkeep(&mut self) {
+        std::mem::take(&mut self.upkeep_stop).stop();
+        join(&mut self.upkeep);
+    }
+}
+
+fn join(threads: &mut Vec<JoinHandle<()>>) {
+    if threads.drain(..).filter_map(|thread| thread.join().err()).count() > 0 {
+        tracing::error!("a thread panicked outside of its supervision");
+    }
+}
+
+/// Deletes the file durably, because the checkpoints are outdated from the next block on.
+fn take_caught_up(folder: &Path) -> Result<Option<BTreeSet<ChainId>>, ObserverError> {
+    let path = folder.join(CAUGHT_UP);
+    let Some(text) = read_if_present(&path)? else { return Ok(None) };
+    std::fs::remove_file(&path).map_err(at(&path))?;
+    tributary_files::sync_directory(folder).map_err(at(folder))?;
+    serde_json::from_str(&text).map_err(at(&path))
+}
+
+fn entries(folder: &Path) -> Result<Vec<PathBuf>, ObserverError> {
+    let paths = folder.read_dir().and_then(|all| all.map(|it| Ok(it?.path())).collect());
+    paths.map_err(at(folder))
+}

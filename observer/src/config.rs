@@ -1,0 +1,78 @@
+//! The configuration of an observer.
+//!
+//! ```toml
+//! name = "observer"
+//! genesis = "genesis.json"
+//! topology = "topology.toml"
+//! data_dir = "/var/lib/tributary/observer"
+//! warehouse = "/var/lib/tributary/warehouse"
+//!
+//! [tls]
+//! ca = "ca.pem"
+//! certificate = "certificate.pem"
+//! key = "key.pem"
+//! ```
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use tributary_objects::Location;
+use tributary_service::settings::{Settings, SettingsError, resolve};
+use tributary_service::tls::TlsPaths;
+
+/// The file of an observer, such as `/etc/tributary/observer.toml`. An observer that is not in the
+/// topology needs `listen` and `http`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ObserverConfig {
+    /// This observer's name in its certificate, and in the topology.
+    pub name: String,
+    /// The cluster's `genesis.json`.
+    pub genesis: PathBuf,
+    /// The cluster's `topology.toml`.
+    pub topology: PathBuf,
+    /// The directory for blocks, checkpoints and alarms. It is created if it is missing.
+    pub data_dir: PathBuf,
+    /// The address for front-ends, such as `0.0.0.0:7301`, if it is not the one in the topology.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub listen: Option<SocketAddr>,
+    /// The address for probes and metrics, if it is not the one in the topology.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub http: Option<SocketAddr>,
+    /// Whether a front-end that runs on the observer's machine, as the same user, may use UNIX
+    /// sockets instead of QUIC streams.
+    #[serde(default = "tributary_service::settings::yes")]
+    pub shortcuts: bool,
+    /// The directory or bucket (`s3://BUCKET/PREFIX`) of the warehouse. If it is not set, the
+    /// observer writes none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warehouse: Option<Location>,
+    /// New rows wait for at most this many milliseconds before they are written to the warehouse.
+    #[serde(default = "warehouse_commit_ms_default")]
+    pub warehouse_commit_ms: u64,
+    /// The certificates for mutual TLS with the rest of the cluster.
+    pub tls: TlsPaths,
+}
+
+const fn warehouse_commit_ms_default() -> u64 {
+    20_000
+}
+
+impl Settings for ObserverConfig {
+    fn resolve_paths(&mut self, base: &Path) {
+        for path in [&mut self.genesis, &mut self.topology, &mut self.data_dir] {
+            resolve(base, path);
+        }
+        self.warehouse = self.warehouse.as_ref().map(|store| store.relative_to(base));
+        self.tls.resolve_paths(base);
+    }
+
+    fn validate(&self) -> Result<(), SettingsError> {
+        if self.name.is_empty() {
+            let (key, reason) = ("name".to_owned(), "must not be empty".to_owned());
+            return Err(SettingsError::Invalid { key, reason });
+        }
+        self.tls.validate()
+    }
+}

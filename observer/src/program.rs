@@ -1,0 +1,100 @@
+//! What `tributary run observer` does with its arguments.
+
+use std::net::SocketAddr;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use anyhow::{Context as _, Result, bail, ensure};
+use tributary_client::load_genesis;
+use tributary_host::observer::{Running, Setup};
+use tributary_service::args::exit;
+use tributary_service::observe::Observer as Probes;
+use tributary_service::shutdown::stop_signal;
+use tributary_service::{
+    ServiceArgs, Supervisor, Topology, data_dir, runtime, settings, telemetry, with_causes,
+};
+use tributary_transport::{Credentials, Role, UnixSockets};
+
+use crate::{ObserverConfig, metric};
+
+/// Runs an observer until a signal stops it.
+#[must_use]
+pub fn main_of(arguments: &ServiceArgs) -> ExitCode {
+    exit("observer", run(arguments).map_err(|error| with_causes(error.as_ref())))
+}
+
+fn run(arguments: &ServiceArgs) -> Result<()> {
+    tributary_service::shutdown::survive_hangups()?;
+    telemetry::install_logs()?;
+    let config: ObserverConfig = settings::load(arguments)?;
+    let tls = &config.tls;
+    let credentials = Credentials::load(&tls.ca, &tls.certificate, &tls.key)?;
+    let identity = credentials.identity();
+    ensure!(identity.name == config.name, "the certificate is of {identity}, not {}", config.name);
+    let (setup, http) = match identity.role {
+        Role::Auditor => read_files(&config, credentials)?,
+        _ => bail!("the certificate is of {identity}, but an observer needs an auditor's"),
+    };
+    if arguments.check {
+        return Ok(());
+    }
+    settings::log_effective(&config);
+    runtime::builder().build()?.block_on(serve(&config, setup, http))
+}
+
+/// Also returns the address for probes and metrics.
+fn read_files(config: &ObserverConfig, credentials: Credentials) -> Result<(Setup, SocketAddr)> {
+    let genesis = load_genesis(&config.genesis)?;
+    data_dir::check_cluster(&config.data_dir, &genesis.hash())?;
+    let topology = Topology::load_as(&config.topology, &config.name)?;
+    let entry = topology.observer(&config.name);
+    let listen = config.listen.or(entry.map(|entry| entry.address));
+    let (listen, http) =
+        listen.zip(config.http.or(entry.map(|entry| entry.http))).with_context(|| {
+            format!("the topology has no observer named {}: set `listen` and `http`", config.name)
+        })?;
+    let setup = Setup {
+        genesis,
+        topology,
+        topology_file: config.topology.clone(),
+        credentials,
+        data_dir: config.data_dir.clone(),
+        listen,
+        shortcuts: UnixSockets::from_setting(config.shortcuts),
+    };
+    Ok((setup, http))
+}
+
+async fn serve(config: &ObserverConfig, setup: Setup, http: SocketAddr) -> Result<()> {
+    let metrics = telemetry::install_metrics()?;
+    telemetry::describe_metrics(metric::HELP);
+    let probes = Probes::bind(http).await?.named("observer", &config.name);
+    let (supervisor, mut failures) = Supervisor::new();
+    let running = Running::start(setup, &supervisor)?;
+    let (observed, endpoint) = (running.observed(), running.endpoint().clone());
+    let trust = endpoint.trust().clone();
+    let probes = probes.with_revocations(move || trust.to_text()).with_details(move |status| {
+        status.detours = endpoint.detours();
+        status.issuers = endpoint.issuers();
+        status.trust_list = endpoint.trust().list().map(|it| it.hash());
+        status.anchor = endpoint.trust().anchor().map(|it| it.to_string());
+        status.trust_serial = endpoint.trust().version().map(|it| it.serial);
+        status.certificate_ends_ms = Some(endpoint.certificate_ends_ms());
+        status.observer = Some(observed.status());
+    });
+    let observed = running.observed();
+    supervisor.task("http", probes.serve(Arc::new(move || observed.missing()), Some(metrics)));
+    let record = metric::record(running.observed());
+    supervisor.task("metrics", async { Err::<(), _>(record.await) });
+    tokio::select! {
+        signal = stop_signal() => {
+            tracing::info!(signal = signal?, "stopping");
+            tokio::select! {
+                biased;
+                failure = failures.first() => Err(failure.into()),
+                () = running.stop() => Ok(()),
+            }
+        }
+        failure = failures.first() => Err(failure.into()),
+    }
+}
