@@ -1,7 +1,7 @@
 //! A private SeaweedFS that serves one S3 bucket, with a temporary directory and free ports on loopback.
 
 use std::fs::{self, File};
-use std::io::{Read as _, Write as _};
+use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -20,6 +20,7 @@ const START_WAIT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(100);
 /// Each has a port for HTTP, and one for gRPC.
 const SERVICES: [&str; 4] = ["master", "volume", "filer", "s3"];
+const MASTER: usize = 0;
 const FILER: usize = 2;
 const S3: usize = 3;
 
@@ -114,7 +115,16 @@ impl S3Server {
         let Some(mut child) = self.server().take() else { return Ok(()) };
         child.kill()?;
         child.wait()?;
-        Ok(())
+        // It makes these sockets in a fixed place, and removes none.
+        for (service, [_, grpc]) in SERVICES.iter().zip(&self.addresses) {
+            if_there(fs::remove_file(format!(
+                "/tmp/seaweedfs-{service}-grpc-{}.sock",
+                grpc.port()
+            )))?;
+        }
+        // With the state of its master's consensus, the next start would wait for an election.
+        let master = format!("m{}", self.addresses[MASTER][0].port());
+        Ok(if_there(fs::remove_dir_all(self.folder.path().join(master)))?)
     }
 
     fn server(&self) -> MutexGuard<'_, Option<Child>> {
@@ -128,4 +138,8 @@ impl Drop for S3Server {
             eprintln!("SeaweedFS has not ended: {error:#}");
         }
     }
+}
+
+fn if_there(removed: io::Result<()>) -> io::Result<()> {
+    removed.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
