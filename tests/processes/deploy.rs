@@ -1,6 +1,7 @@
 //! The commands of deploy/README.md and docs/GROWTH.md work as written, and the example
 //! configuration is one that the programs take.
 
+mod bft;
 mod change_over;
 mod currencies;
 mod guide;

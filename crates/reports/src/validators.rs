@@ -36,6 +36,10 @@ pub fn check_plan(
     Ok(())
 }
 
+/// What operators must do before a switch.
+pub const DECLARE_BFT: &str = "every node's topology.toml must begin with `uses_bft = true`. \
+    Otherwise one liar can deceive an empty replica that hears no honest validator.";
+
 /// Checks the switch of a Raft chain that has this version of the rules, and says what it leads to.
 pub async fn plan_switch(client: &Client, engine: &ChainEngine, version: u64) -> Result<String> {
     let chain = engine.chain;

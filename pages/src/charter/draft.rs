@@ -10,7 +10,7 @@ use tributary_client::{
 };
 use tributary_reports::currencies::{self, DECIMALS_MAX};
 use tributary_reports::times::{parse_key_period, parse_period};
-use tributary_reports::validators::{check_plan, plan, plan_switch};
+use tributary_reports::validators::{DECLARE_BFT, check_plan, plan, plan_switch};
 use tributary_types::millis;
 
 use super::{failure, of_chain, patient_client};
@@ -170,7 +170,7 @@ async fn engine(visit: &Visit) -> Outcome<Draft> {
     Ok(Draft {
         actions: vec![AdminAction::ChangeValidators(ChangeValidators { chain, order })],
         command: format!("chain engine {chain} bft"),
-        warnings: vec![effect, routers.to_owned()],
+        warnings: vec![effect, routers.to_owned(), format!("Also, {DECLARE_BFT}")],
     })
 }
 

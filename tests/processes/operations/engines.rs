@@ -67,6 +67,7 @@ fn an_operator_switches_a_chain_and_replaces_a_double_signer() {
         printed.contains("1 down or lying") && printed.contains("the raft chains sign"),
         "{printed}"
     );
+    assert!(printed.contains("chain 2 uses bft, so every node's topology.toml"), "{printed}");
     cluster.says("chain engine 2 bft", 0, &["runs bft already"]);
     cluster.says("chain engine 2 raft", 1, &["no way back"]);
     cluster.says("validator remove 1 --chain 2", 1, &["use `validator replace`"]);
@@ -87,6 +88,7 @@ fn an_operator_switches_a_chain_and_replaces_a_double_signer() {
         findings.iter().all(|it| said.contains(it)) && said.matches("signed two").count() == 1
     });
     check_metrics(&cluster);
+    check_pages(&cluster);
     cluster.says(
         "evidence export --chain 2 --validator 0 none.json",
         1,
@@ -107,6 +109,26 @@ fn an_operator_switches_a_chain_and_replaces_a_double_signer() {
     let changed = fs::read_to_string(&file).expect("read").replace("\"round\": 0", "\"round\": 1");
     fs::write(&file, changed).expect("written");
     cluster.says(&format!("proofs verify {file}"), 1, &["does not hold"]);
+}
+
+/// The explorer lists the offence and gives its proof, and the operator's page names it.
+fn check_pages(cluster: &Cluster) {
+    let proof = "proofs/chains/2/evidence/1/prevote";
+    for path in ["explorer", "chains/2"] {
+        wait_until(path, SEEN_WITHIN, || {
+            let page = cluster.page(path);
+            ["Double signatures", "still votes", proof].iter().all(|part| page.contains(part))
+        });
+    }
+    let file = format!("{}/downloaded.json", cluster.dir());
+    wait_until("the proof", SEEN_WITHIN, || {
+        fs::write(&file, cluster.page(proof)).expect("written");
+        let output = cluster.run_raw(&["proofs", "verify", &file]);
+        text(&output.stdout).contains("verified: validator 1 of chain 2")
+    });
+    wait_until("the operator's page", SEEN_WITHIN, || {
+        cluster.page("cluster").contains("signed two prevotes at height 5")
+    });
 }
 
 fn check_metrics(cluster: &Cluster) {

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use serde_json::json;
 use tributary_client::{ChainEngine, ChainId, Client, EngineKind, EngineStage, ValidatorOrder};
-use tributary_reports::validators::plan_switch;
+use tributary_reports::validators::{DECLARE_BFT, plan_switch};
 
 use super::orders::{order_validators, watch};
 use crate::charter::in_use::topology;
@@ -18,9 +18,6 @@ use crate::confirm::confirm_signing;
 use crate::directory::Kind;
 use crate::exit::tell;
 use crate::output::{Format, Rows, print};
-
-const UNDECLARED: &str = "every node's topology.toml must begin with `uses_bft = true`. \
-    Otherwise one liar can deceive an empty replica that hears no honest validator.";
 
 #[derive(Debug, Args)]
 pub struct EngineArguments {
@@ -94,8 +91,8 @@ impl EngineArguments {
                 let effect = plan_switch(client, &now, version).await?;
                 if !topology(root)?.uses_bft {
                     // All nodes of a local cluster have one owner, and released programs may share its file.
-                    ensure!(Kind::of(Layout::of_whole(root).root()) == Kind::Local, UNDECLARED);
-                    tell(&format!("warning: {UNDECLARED}"));
+                    ensure!(Kind::of(Layout::of_whole(root).root()) == Kind::Local, DECLARE_BFT);
+                    tell(&format!("warning: {DECLARE_BFT}"));
                 }
                 confirm_signing(&effect, "order", self.yes || self.dry_run)?;
                 if !self.dry_run {

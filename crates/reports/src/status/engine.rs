@@ -18,6 +18,9 @@ pub struct EngineView {
     pub kind: EngineKind,
     /// Whether the switch from Raft is ordered and has not happened.
     pub awaits_bft: bool,
+    /// Whether the reader's topology says that the cluster uses BFT.
+    #[serde(skip)]
+    pub is_declared: bool,
     pub tolerated_crashes: usize,
     pub tolerated_liars: usize,
     /// How many validators each institution runs, as far as that is known. Empty for one platform.

@@ -206,7 +206,10 @@ impl ChainView {
         };
         let mut replicas: Vec<_> =
             nodes.iter().map(|(at, node)| replica(*at, &node.name)).collect();
-        let engine = EngineView::of(chain, &replicas, router);
+        let engine = EngineView {
+            is_declared: topology.uses_bft,
+            ..EngineView::of(chain, &replicas, router)
+        };
         let ledgers = replicas.iter_mut().filter_map(|replica| {
             let report = replica.report.as_mut()?;
             Some((report.height, report.ledger.take()?))

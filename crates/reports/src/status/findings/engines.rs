@@ -3,6 +3,7 @@
 use super::Finding;
 use crate::status::engine::OffenceView;
 use crate::status::view::ChainView;
+use crate::validators::DECLARE_BFT;
 
 pub fn of(view: &ChainView) -> Vec<Finding> {
     let (chain, engine) = (view.chain, &view.engine);
@@ -34,6 +35,11 @@ pub fn of(view: &ChainView) -> Vec<Finding> {
              engine {chain} raft` withdraws the order."
         );
         findings.push(Finding::warning(format!("switch {chain}"), text));
+    }
+    if !engine.is_declared && (engine.awaits_bft || !engine.kind.is_raft()) {
+        let text =
+            format!("chain {chain} uses bft, so {DECLARE_BFT} This machine's file does not.");
+        findings.push(Finding::warning(format!("topology {chain}"), text));
     }
     findings
 }
