@@ -44,6 +44,8 @@ pub const BATCH_TIMEOUT_MS: u64 = 15_000;
 pub const READ_TIMEOUT_MS: u64 = 5_000;
 /// How long one attempt waits for a reply before another replica is asked, in ms.
 const ATTEMPT_MS_MAX: u64 = 4_000;
+/// The pause before a read that was unavailable is repeated, in ms.
+const UNAVAILABLE_WAIT_MS: u64 = 100;
 
 /// The link to the node of each validator.
 pub type Replicas = BTreeMap<u16, PeerLink>;
@@ -233,7 +235,7 @@ impl ChainClient {
             }
             (None, None) => NodeRequest::Query { chain: self.id, query },
         }));
-        match self.ask_leader(&Request::Encoded(request), READ_TIMEOUT_MS).await {
+        match self.ask_leader(&Request::Read(request), READ_TIMEOUT_MS).await {
             Ok(NodeReply::Answer(answer)) if answer.chain == self.id => Ok(answer),
             Ok(_) => Err(self.unexpected_reply("it is of another type")),
             Err(error) => Err(error),
@@ -255,6 +257,13 @@ impl ChainClient {
                 continue;
             }
             let step = match self.attempt(validator, request, deadline).await {
+                // The leader may only lack old blocks. Payments would wait while it is sought again.
+                Ok(NodeReply::Error(error @ NodeError::Unavailable(_)))
+                    if matches!(request, Request::Read(_)) =>
+                {
+                    retry_state.handle_node_error(&error);
+                    NextStep::SameReplica { wait_ms: UNAVAILABLE_WAIT_MS }
+                }
                 Ok(NodeReply::Error(error)) => {
                     retry_state.handle_node_error(&released::node_error(error))
                 }
@@ -356,6 +365,7 @@ impl ChainClient {
 }
 
 enum Request<'a> {
+    Read(Bytes),
     Encoded(Bytes),
     Batch(&'a Batch, &'a EarlierBatches),
 }
@@ -371,7 +381,7 @@ impl Request<'_> {
 
     fn bytes(&self) -> Bytes {
         let (batch, after) = match self {
-            Self::Encoded(bytes) => return bytes.clone(),
+            Self::Read(bytes) | Self::Encoded(bytes) => return bytes.clone(),
             Self::Batch(batch, earlier) => (Canonical(BatchRef(*batch)), earlier.signatures()),
         };
         Bytes::from(encode(&match after.is_empty() {

@@ -37,6 +37,9 @@ impl Checked {
             let (expected, found) = (config.name, identity.to_string());
             return Err(StartError::OtherIdentity { expected, found });
         }
+        if let Some(packs) = &config.packs {
+            packs.open()?;
+        }
         credentials.trust().follow(&cluster.genesis);
         Ok(Self { config, cluster: Arc::new(cluster), node, hosted, credentials })
     }

@@ -34,6 +34,7 @@ use tributary_transport::limits::FRAME_BYTES_MAX;
 use tributary_types::ChainId;
 
 pub use crate::archive::old_blocks::OldBlocks;
+pub use crate::packs::PackSettings;
 
 /// The file of a `shard-node` or an `hf-aggregator`, such as `/etc/tributary/shard-node.toml`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +73,9 @@ pub struct NodeConfig {
     /// Moves old blocks to a cheaper disk. Without this section they stay in `data_dir`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub old_blocks: Option<OldBlocks>,
+    /// Uploads blocks to a directory or a bucket, and can remove old ones from the node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub packs: Option<PackSettings>,
     /// Lengths of queues, sizes of caches and numbers of threads. A request that finds a limit
     /// reached is answered `overloaded`.
     #[serde(default)]
@@ -200,6 +204,7 @@ impl Settings for NodeConfig {
         resolve(base, &mut self.topology);
         resolve(base, &mut self.data_dir);
         self.old_blocks.iter_mut().for_each(|it| resolve(base, &mut it.directory));
+        self.packs.iter_mut().for_each(|it| it.resolve_paths(base));
         self.tls.resolve_paths(base);
         for replica in &mut self.replicas {
             resolve_key(base, &mut replica.key);
@@ -220,6 +225,7 @@ impl Settings for NodeConfig {
                 return Err(invalid("replica.chain", &rule));
             }
         }
+        self.packs.iter().try_for_each(PackSettings::validate)?;
         self.limits.validate()?;
         self.tls.validate()
     }
@@ -274,6 +280,13 @@ mod tests {
         for (from, to, expected) in [
             ("chain_inputs_max", "chain_input_max", "limits.chain_input_max: unknown field"),
             ("= 16", "= 0", "setting limits.chain_inputs_max: must not be 0"),
+            ("[limits]", "[packs]\nstore = \"s\"\n[limits]", "missing field `key`"),
+            ("[limits]", "[packs]\nstore = \"ftp://s\"\n[limits]", "ftp:// is not supported"),
+            (
+                "[limits]",
+                "[packs]\nstore = \"s\"\nkey = \"k\"\npack_bytes = 64\n[limits]",
+                "setting packs.pack_bytes: must be from 1024 to 268435456",
+            ),
             ("\"node-1\"", "\"\"", "setting name: must not be empty"),
             ("\"key.pem\"", "\"other.pem\"", "other.pem is not a file"),
         ] {

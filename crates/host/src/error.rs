@@ -9,6 +9,7 @@ use tributary_transport::{BindError, CredentialsError, RevocationFileError};
 use tributary_types::{ChainId, Hash};
 
 use crate::cluster::ClusterError;
+use crate::packs::PacksError;
 
 /// Why a node does not start. The message is one sentence. Data on disk are unchanged.
 #[derive(Debug, Error)]
@@ -37,6 +38,8 @@ pub enum StartError {
     /// Log, checkpoints or archive.
     #[error("data: {0}")]
     Storage(#[from] StorageFault),
+    #[error(transparent)]
+    Packs(#[from] PacksError),
     /// A replica rejects its stored data.
     #[error("chain {chain}: {error}")]
     Replica { chain: ChainId, error: tributary_replica::StartError },

@@ -54,6 +54,7 @@ pub mod fuzzing {
     pub use crate::archive::frame;
     pub use crate::archive::id_times::{IdTimes, KnownTimes};
     pub use crate::archive::verify::{ChainRules, stored};
+    pub use crate::packs::fuzzing as packs;
 }
 
 /// The readers of an archive, for measurements in simulated time. It may change at any time.

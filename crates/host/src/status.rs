@@ -11,6 +11,7 @@ use tributary_transport::{Endpoint, FairLimit};
 
 use crate::config::NodeConfig;
 use crate::drain::Drain;
+use crate::packs::Packs;
 use crate::readiness::NodeReadiness;
 use crate::topology_follower::PeerNodes;
 
@@ -25,6 +26,7 @@ pub struct StatusSources {
     pub drain: Arc<Drain>,
     pub shared_limits: SharedLimits,
     pub devices: Vec<Arc<DeviceKey>>,
+    pub packs: Option<Arc<Packs>>,
 }
 
 impl StatusSources {
@@ -48,6 +50,7 @@ impl StatusSources {
             clock_offset_ms: self.readiness.clock_offset_ms(),
             peers: peers.iter().map(|(name, link)| (name.clone(), link.is_connected())).collect(),
             replicas: self.readiness.replicas(),
+            packs_problem: self.packs.as_ref().and_then(|packs| packs.problem()),
             memory: Memory::measure(),
             // The observer adds them: it has the history.
             forecasts: Vec::new(),

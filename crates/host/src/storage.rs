@@ -3,7 +3,7 @@
 //! ```text
 //! data_dir/log/      the raft log of all chains (raft-engine)
 //! data_dir/database/ checkpoints and archive of all chains (RocksDB, files of
-//!                    pages, sealed pages and bodies), and the marks of histories
+//!                    pages, sealed pages and bodies), the marks of histories, and the index of packs
 //! ```
 
 use std::collections::BTreeMap;
@@ -25,6 +25,7 @@ use crate::archive::marks::Marks;
 use crate::error::StartError;
 use crate::log::SharedLog;
 use crate::measure;
+use crate::packs::{self, Packs};
 
 /// How often the log's files are purged.
 const MAINTENANCE_INTERVAL_MS: u64 = 2_000;
@@ -39,6 +40,8 @@ pub struct Storage {
     pub checkpoints: Checkpoints,
     /// For the archive's thread and all readers.
     pub blocks: Arc<dyn BlockStore>,
+    /// Part of `blocks`, if the node has any.
+    pub packs: Option<Arc<Packs>>,
     /// For the thread that makes them, and all readers.
     pub marks: Arc<Marks>,
     /// For the thread that moves old blocks.
@@ -62,10 +65,17 @@ impl Storage {
             log: Arc::new(SharedLog::new(Box::new(log))),
             checkpoints: database.checkpoints(),
             blocks: Arc::new(database.blocks()),
+            packs: None,
             marks: Arc::new(Marks::new(database.marks())),
             database,
             data_dir: data_dir.to_owned(),
         })
+    }
+
+    /// Lets `blocks` read from these packs too.
+    #[must_use]
+    pub fn with_packs(self, packs: Option<Arc<Packs>>) -> Self {
+        Self { blocks: packs::archive(packs.as_ref(), &self.database), packs, ..self }
     }
 
     /// What is stored of one chain.

@@ -10,6 +10,8 @@
 //! | `maintenance` | purging of log files | until the stores have ended |
 //! | `marks` | the marks of accounts' histories | until stop |
 //! | `old-blocks` | moving them to another disk, if the configuration names one | until stop |
+//! | `packs` | uploading and removing old blocks, if the configuration names a store | until stop |
+//! | `store-call` | one call to that store | until it returns |
 //! | `snapshot-N` | the check of a fetched snapshot, or freeing the state that it replaces | until that is done |
 //! | `signatures-N` | the cache of verified signatures, together | until the process ends |
 //! | runtime workers | connections, admission, long polls, each chain's backfill and jobs on sealed pages | until the last reply is sent |
@@ -56,8 +58,10 @@ use crate::generation::Generations;
 use crate::host::Host;
 use crate::identity;
 use crate::log::{self, LogJob, SharedLog};
+use crate::packs::{Packs, Removal};
 use crate::readiness::NodeReadiness;
 use crate::sealed::{ChainPages, SEALED_THREADS, SealedJobs};
+use crate::server::archive_reads::STORE_READ_THREADS;
 use crate::server::duplicates::COMPARE_THREADS;
 use crate::server::receipts::RECEIPT_THREADS;
 use crate::server::refusals::Refusals;
@@ -82,7 +86,8 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let runtime = runtime(limits.archive_read_threads, checked.hosted.len())?;
     let entered = runtime.enter();
     let observer = runtime.block_on(observer(&checked))?;
-    let (storage, revocation_file) = open(&checked)?;
+    let (stop, refusals) = (Arc::new(Stop::default()), Arc::new(Refusals::default()));
+    let (storage, revocation_file) = open(&checked, &stop)?;
     let endpoint = Endpoint::client(&checked.credentials)?;
     let mut links = NodeLinks::new(endpoint.clone());
     let confirmation = identity::confirm(&checked, &storage, &mut links)?;
@@ -90,7 +95,6 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
 
     let (log_sender, log_jobs) = bounded(limits.log_writes_max);
     let (archive, archive_jobs) = bounded(limits.archive_writes_max);
-    let (stop, refusals) = (Arc::new(Stop::default()), Arc::new(Refusals::default()));
     let mut common = SharedParts {
         checked: &checked,
         storage: &storage,
@@ -113,13 +117,13 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     let peers = peers(&follower, &generations, &endpoint);
     let (cluster, pool) = (Arc::clone(&checked.cluster), Arc::clone(&signatures));
     let server = Server::new(cluster, peers, handles, limits, pool, refusals, Arc::clone(&stop));
-    let (listener, shared_limits) = listen(&checked, server)?;
+    let (listener, shared_limits) = listen(&checked, server.with_packs(storage.packs.clone()))?;
     let replicas = restore(&checked, &storage, &signatures)?;
 
     let (supervisor, failures) = Supervisor::new();
     let (address, http) = (listener.local_addr()?, observer.address());
-    let observer =
-        with_status(observer, &checked, &readiness, &endpoint, &follower, &drain, shared_limits);
+    let parts = (&readiness, &endpoint, &follower, &drain);
+    let observer = with_status(observer, &checked, &storage, parts, shared_limits);
     supervisor.task("drain", drain.follow());
     supervisor.task("http", observer.serve(Arc::new(readiness.clone()), metrics));
     supervisor.task("certificates", Renewal::new(&endpoint, Some(&listener)).run());
@@ -127,7 +131,7 @@ pub fn start(checked: Checked, metrics: Option<MetricsHandle>) -> Result<Host, S
     supervisor.task("genesis", confirmation);
     start_peer_checks(&supervisor, &checked, &wired, &follower, &endpoint, generations);
     supervisor.task("topology", follower.run(TopologyFile::new(checked.config.topology.clone())));
-    start_chain_tasks(&supervisor, &checked, &replicas, &wired);
+    start_chain_tasks(&supervisor, &checked, &storage, &replicas, &wired);
     drop(entered);
     let mut host = Host {
         stop,
@@ -187,10 +191,13 @@ async fn observer(checked: &Checked) -> Result<Observer, StartError> {
 fn with_status(
     observer: Observer,
     checked: &Checked,
-    readiness: &NodeReadiness,
-    endpoint: &Endpoint,
-    follower: &TopologyFollower,
-    drain: &Arc<Drain>,
+    storage: &Storage,
+    (readiness, endpoint, follower, drain): (
+        &NodeReadiness,
+        &Endpoint,
+        &TopologyFollower,
+        &Arc<Drain>,
+    ),
     shared_limits: SharedLimits,
 ) -> Observer {
     let sources = StatusSources {
@@ -201,18 +208,22 @@ fn with_status(
         config: checked.config.clone(),
         shared_limits,
         devices: checked.devices(),
+        packs: storage.packs.clone(),
     };
     let observer = observer.named(&checked.node.role.to_string(), &checked.node.name);
     observer.with_details(move |status| sources.complete(status))
 }
 
-fn open(checked: &Checked) -> Result<(Storage, RevocationFile), StartError> {
+fn open(checked: &Checked, stop: &Arc<Stop>) -> Result<(Storage, RevocationFile), StartError> {
     let data_dir = &checked.config.data_dir;
     data_dir::check(data_dir)?;
     let log_bytes = checked.config.limits.log_bytes(checked.hosted.len());
     let revocations = checked.credentials.trust();
     let revocation_file = RevocationFile::open(data_dir::revocations(data_dir), revocations)?;
-    Ok((Storage::open(data_dir, log_bytes)?, revocation_file))
+    let (storage, settings) = (Storage::open(data_dir, log_bytes)?, checked.config.packs.as_ref());
+    let genesis = &checked.cluster.genesis;
+    let packs = Packs::open(settings, &storage.database, genesis, Removal::AfterBackup, stop)?;
+    Ok((storage.with_packs(packs), revocation_file))
 }
 
 /// What the chains of a node share.
@@ -302,7 +313,9 @@ impl SharedParts<'_> {
 fn runtime(archive_read_threads: usize, chains: usize) -> Result<Runtime, StartError> {
     let mut builder = tributary_service::runtime::builder();
     let others = COMPARE_THREADS + RECEIPT_THREADS + PAGE_THREADS + chains * SEALED_THREADS;
-    let blocking = archive_read_threads.saturating_add(others);
+    // For queries, receipts and duplicates; and each chain's backfill can wait for the store.
+    let for_store = 3 * STORE_READ_THREADS + chains;
+    let blocking = archive_read_threads.saturating_add(others + for_store);
     builder.thread_name("runtime").max_blocking_threads(blocking);
     Ok(builder.build()?)
 }
@@ -356,6 +369,7 @@ fn restore(
 fn start_chain_tasks(
     supervisor: &Supervisor,
     checked: &Checked,
+    storage: &Storage,
     replicas: &[RestoredReplica],
     wired: &[WiredChain],
 ) {
@@ -370,13 +384,18 @@ fn start_chain_tasks(
         let (ledger, validators) = (replica.ledger(), wired.outputs.validator_sets.clone());
         validators.update(ledger.validator_sets());
         let rules = ChainRules { chain: ledger.chain(), cluster: checked.cluster.hash, validators };
+        let rules = Arc::new(rules);
+        if let Some(packs) = &storage.packs {
+            packs.add_chain(Arc::clone(&rules), Arc::clone(&wired.handle.missing));
+        }
         let backfill = Backfill::new(BackfillContext {
-            rules: Arc::new(rules),
+            rules,
             reader: Arc::clone(&wired.handle.reader),
             missing: Arc::clone(&wired.handle.missing),
             peers: Box::new(wired.outputs.network.archives()),
             refusals: Arc::clone(&wired.outputs.refusals),
         });
+        let backfill = backfill.with_packs(storage.packs.clone());
         supervisor.task(&format!("backfill-{}", wired.handle.chain), backfill.run());
         wired.outputs.sealed.start(supervisor, &wired.handle.sealed, &wired.outputs.completed);
     }
@@ -421,6 +440,10 @@ fn start_upkeep(
         let stop = Arc::clone(&host.stop);
         let run = move || settings.run(&name, &database, &stop);
         host.stores.push(supervisor.thread("old-blocks", run)?);
+    }
+    if let Some(packs) = storage.packs.clone() {
+        let marks = Arc::clone(&storage.marks);
+        host.stores.push(supervisor.thread("packs", move || packs.run(&marks))?);
     }
     Ok(())
 }

@@ -16,7 +16,8 @@ use tributary_chain::{Certificate, Header};
 use tributary_ledger::Page;
 use tributary_types::{BlockHeight, ChainId, TimeMs};
 
-/// Storage failed or contains wrong data. There is no retry: the process ends with this message.
+/// Storage failed or contains wrong data. Except for [`StorageFault::Unavailable`] there is no retry: the
+/// process ends with this message.
 #[derive(Debug, Error)]
 pub enum StorageFault {
     /// The operating system or the storage engine reported an error.
@@ -44,6 +45,9 @@ pub enum StorageFault {
         found: String,
         expected: u32,
     },
+    /// An old block is in a store outside of the node, and cannot be read from there now.
+    #[error("{0}")]
+    Unavailable(String),
 }
 
 /// One entry of a chain's raft log.

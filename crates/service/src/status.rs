@@ -120,6 +120,9 @@ pub struct NodeStatus {
     /// Whether it is connected to each node that shares a chain with it.
     pub peers: BTreeMap<String, bool>,
     pub replicas: BTreeMap<ChainId, ReplicaReport>,
+    /// Why old blocks cannot be uploaded, removed or read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub packs_problem: Option<String>,
     pub memory: Option<Memory>,
     /// How long its memory, its disks and the limits of its chains last.
     pub forecasts: Vec<Forecast>,

@@ -194,7 +194,7 @@ impl BlockStore for RocksBlocks {
     }
 }
 
-fn decode_header(key: &[u8], bytes: &[u8]) -> Result<Header, StorageFault> {
+pub(crate) fn decode_header(key: &[u8], bytes: &[u8]) -> Result<Header, StorageFault> {
     decode_exact(bytes).map_err(|error| undecodable(Family::Headers.describe(key), &error))
 }
 

@@ -25,7 +25,7 @@ use crate::family::Family;
 use crate::fault::{corrupt, io_fault, read_fault};
 use crate::keys::height_key;
 use crate::new_file::{FileReader, FileWriter};
-use crate::values;
+use crate::{old_bodies, values};
 
 /// Fewest bytes of a block that goes into a file. RocksDB stores smaller blocks together.
 const BLOCK_BYTES_MIN: usize = 4 << 10;
@@ -34,7 +34,7 @@ const BLOCK_BYTES_MIN: usize = 4 << 10;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct BodyPlace {
     /// Number of the file.
-    sequence: u64,
+    pub(crate) sequence: u64,
     /// Where the body begins in the file. The outcomes follow it.
     offset: u64,
     body_bytes: u64,
@@ -89,12 +89,30 @@ impl BodyFiles {
     pub(crate) fn finished(&self) -> Result<Vec<(ChainId, u64, PathBuf)>, StorageFault> {
         let mut finished = Vec::new();
         for chain in self.chains()? {
-            let next = self.lock().get(&chain).map_or(0, |files| files.synced_bodies.next);
+            let next = self.current(chain);
             let numbers = numbers_in(&self.of_chain(chain))?.into_iter().filter(|it| *it < next);
             finished.extend(numbers.map(|sequence| (chain, sequence, self.path(chain, sequence))));
         }
         finished.sort();
         Ok(finished)
+    }
+
+    /// The number of the file to which a chain's blocks go now.
+    pub(crate) fn current(&self, chain: ChainId) -> u64 {
+        self.lock().get(&chain).map_or(0, |files| files.synced_bodies.next)
+    }
+
+    /// Deletes a chain's files with a number below `end`, also those that have moved to another disk.
+    /// A failure does not keep the other files.
+    pub(crate) fn remove_below(&self, chain: ChainId, end: u64) -> Result<(), StorageFault> {
+        let mut result = Ok(());
+        for sequence in numbers_in(&self.of_chain(chain))?.into_iter().filter(|it| *it < end) {
+            let path = self.path(chain, sequence);
+            if let Err(error) = old_bodies::remove(&path) {
+                result = Err(io_fault(format!("remove {}", path.display()), &error));
+            }
+        }
+        result
     }
 
     /// Continues from the last checkpoints. Removes the files that were not synced before them; the

@@ -12,8 +12,8 @@ use std::sync::{Arc, Weak};
 use rocksdb::WriteBatch;
 use tributary_ledger::{Page, PageKey};
 use tributary_replica::store::{Checkpoint, CheckpointStore, StorageFault};
-use tributary_types::ChainId;
-use tributary_types::codec::{Encode, decode_exact};
+use tributary_types::codec::{Decode as _, Encode, Reader, decode_exact};
+use tributary_types::{BlockHeight, ChainId};
 
 use crate::body_files::{SyncedBodies, SyncedBodiesByChain};
 use crate::database::{Database, Scan, WriteAhead};
@@ -51,6 +51,19 @@ impl Checkpoints {
         let kept = Arc::new(KeptCheckpoint::new(chain, self.files.clone(), places));
         self.kept.push(Arc::downgrade(&kept));
         Ok(kept)
+    }
+
+    /// The height of the chain's last checkpoint; 0 if it has none.
+    ///
+    /// # Errors
+    /// [`StorageFault`].
+    pub fn height(&self, chain: ChainId) -> Result<BlockHeight, StorageFault> {
+        let key = chain_start(chain);
+        let record = self.database.get(Family::Checkpoints, &key, |bytes| {
+            CheckpointRecord::decode(&mut Reader::new(bytes))
+                .map_err(|error| undecodable(Family::Checkpoints.describe(&key), &error))
+        })?;
+        Ok(record.map(|record| record.header.height).unwrap_or_default())
     }
 
     fn saved(&self, chain: ChainId) -> Result<Option<Saved>, StorageFault> {

@@ -39,6 +39,7 @@ use crate::family::Family;
 use crate::fault::{corrupt, io_fault, rocksdb_fault, rocksdb_read_fault};
 use crate::keys::{chain_end, chain_start};
 use crate::marks::MarkStore;
+use crate::pack_index::PackIndex;
 use crate::page_files::PageFiles;
 use crate::sealed::SealedPages;
 use crate::values;
@@ -47,12 +48,15 @@ const ENGINE_DIRECTORY: &str = "rocksdb";
 const PAGES_DIRECTORY: &str = "pages";
 const BODIES_DIRECTORY: &str = "bodies";
 const MARKS_DIRECTORY: &str = "marks";
+const PACKS_DIRECTORY: &str = "packs";
 const SEALED_DIRECTORY: &str = "sealed";
 /// RocksDB's pointer to its current manifest. It exists in every complete database.
 const CURRENT_FILE: &str = "CURRENT";
 /// The format of column families, keys, values and files that this code reads and writes. Formats 1
 /// and 2 were never released.
 const FORMAT: u32 = 3;
+/// The same, once blocks are only in packs. Programs that know no packs refuse it.
+const FORMAT_WITH_REMOVED_BLOCKS: u32 = 4;
 
 const BACKGROUND_JOBS_MAX: i32 = 2;
 const OPEN_FILES_MAX: i32 = 256;
@@ -102,7 +106,7 @@ impl Database {
     /// [`StorageFault::OtherFormat`] if another version wrote it;
     /// [`StorageFault::Io`] if the system refuses.
     pub fn open(directory: &Path, limits: DatabaseLimits) -> Result<Self, StorageFault> {
-        let directory = LockedDirectory::hold(directory, FORMAT)?;
+        let directory = LockedDirectory::hold_any(directory, FORMAT..=FORMAT_WITH_REMOVED_BLOCKS)?;
         let path = directory.path().join(ENGINE_DIRECTORY);
         check_complete(directory.path(), &path)?;
         let cache = Cache::new_lru_cache(limits.cache_bytes);
@@ -142,6 +146,28 @@ impl Database {
     #[must_use]
     pub fn marks(&self) -> MarkStore {
         MarkStore::new(self.shared.directory.path().join(MARKS_DIRECTORY))
+    }
+
+    /// Opens the index of packs beside it, and creates it if it is missing.
+    ///
+    /// # Errors
+    /// [`StorageFault`], also if it is open already.
+    pub fn pack_index(&self) -> Result<PackIndex, StorageFault> {
+        PackIndex::open(self.shared.directory.path().join(PACKS_DIRECTORY))
+    }
+
+    /// Whether some of its blocks may be only in packs.
+    #[must_use]
+    pub fn lacks_removed_blocks(&self) -> bool {
+        self.shared.directory.format() == FORMAT_WITH_REMOVED_BLOCKS
+    }
+
+    /// Records durably that some blocks are about to be only in packs.
+    ///
+    /// # Errors
+    /// [`StorageFault::Io`].
+    pub fn note_removed_blocks(&self) -> Result<(), StorageFault> {
+        self.shared.directory.set_format(FORMAT_WITH_REMOVED_BLOCKS)
     }
 
     /// The sealed pages in it. Drop them before the database.
@@ -243,7 +269,11 @@ impl Database {
         visit_each(family, entries, || family.name().to_owned(), visit)
     }
 
-    fn handle(&self, family: Family) -> &ColumnFamily {
+    pub(crate) fn compact(&self, family: Family, start: &[u8], end: &[u8]) {
+        self.shared.rocksdb.compact_range_cf(self.handle(family), Some(start), Some(end));
+    }
+
+    pub(crate) fn handle(&self, family: Family) -> &ColumnFamily {
         self.shared
             .rocksdb
             .cf_handle(family.name())

@@ -9,7 +9,9 @@
 
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tributary_files::{PUBLIC_MODE, create_directory};
 use tributary_replica::store::StorageFault;
@@ -24,6 +26,7 @@ pub(crate) const FORMAT_FILE: &str = "format";
 pub struct LockedDirectory {
     path: PathBuf,
     lock: File,
+    format: Mutex<u32>,
 }
 
 impl LockedDirectory {
@@ -34,6 +37,14 @@ impl LockedDirectory {
     /// [`StorageFault::InUse`], [`StorageFault::OtherFormat`], or [`StorageFault::Io`] if it cannot
     /// be created.
     pub fn hold(path: &Path, format: u32) -> Result<Self, StorageFault> {
+        Self::hold_any(path, format..=format)
+    }
+
+    /// As [`LockedDirectory::hold`]. A new directory gets the first of the formats.
+    pub(crate) fn hold_any(
+        path: &Path,
+        formats: RangeInclusive<u32>,
+    ) -> Result<Self, StorageFault> {
         let failed = |error| io_fault(format!("open directory {}", path.display()), &error);
         create_directory(path).map_err(failed)?;
         let lock = OpenOptions::new()
@@ -44,8 +55,8 @@ impl LockedDirectory {
             .map_err(failed)?;
         match lock.try_lock() {
             Ok(()) => {
-                check_format(path, format, failed)?;
-                Ok(Self { path: path.to_owned(), lock })
+                let format = check_format(path, formats, failed)?.into();
+                Ok(Self { path: path.to_owned(), lock, format })
             }
             Err(TryLockError::WouldBlock) => Err(StorageFault::InUse(path.display().to_string())),
             Err(TryLockError::Error(error)) => Err(failed(error)),
@@ -54,6 +65,25 @@ impl LockedDirectory {
 
     pub fn path(&self) -> &Path {
         &self.path
+    }
+
+    pub(crate) fn format(&self) -> u32 {
+        *self.lock_format()
+    }
+
+    /// The new format is durable when this returns.
+    pub(crate) fn set_format(&self, format: u32) -> Result<(), StorageFault> {
+        let mut present = self.lock_format();
+        if *present != format {
+            let action = || format!("change the format of {}", self.path.display());
+            write_format(&self.path, format).map_err(|error| io_fault(action(), &error))?;
+            *present = format;
+        }
+        Ok(())
+    }
+
+    fn lock_format(&self) -> MutexGuard<'_, u32> {
+        self.format.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -68,20 +98,26 @@ impl Drop for LockedDirectory {
 
 fn check_format(
     directory: &Path,
-    format: u32,
+    mut formats: RangeInclusive<u32>,
     failed: impl Fn(io::Error) -> StorageFault,
-) -> Result<(), StorageFault> {
+) -> Result<u32, StorageFault> {
+    let first = *formats.start();
     match fs::read(directory.join(FORMAT_FILE)) {
-        Ok(content) if content == format!("{format}\n").into_bytes() => Ok(()),
-        Ok(content) => Err(StorageFault::OtherFormat {
-            directory: directory.display().to_string(),
-            found: String::from_utf8_lossy(&content).trim().to_owned(),
-            expected: format,
-        }),
+        Ok(content) => {
+            let known = formats.find(|format| content == format!("{format}\n").into_bytes());
+            known.ok_or_else(|| StorageFault::OtherFormat {
+                directory: directory.display().to_string(),
+                found: String::from_utf8_lossy(&content).trim().to_owned(),
+                expected: first,
+            })
+        }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
-            let path = directory.join(FORMAT_FILE);
-            tributary_files::replace(&path, format!("{format}\n"), PUBLIC_MODE).map_err(failed)
+            write_format(directory, first).map(|()| first).map_err(failed)
         }
         Err(error) => Err(failed(error)),
     }
+}
+
+fn write_format(directory: &Path, format: u32) -> io::Result<()> {
+    tributary_files::replace(&directory.join(FORMAT_FILE), format!("{format}\n"), PUBLIC_MODE)
 }

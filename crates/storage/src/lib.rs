@@ -7,7 +7,8 @@
 //! | `CheckpointStore` | [`Checkpoints`] | [`memory::MemoryCheckpoints`] | when `save` returns |
 //! | `BlockStore` | [`RocksBlocks`] | [`memory::MemoryBlocks`] | at the next `save` |
 //!
-//! [`SealedPages`] has the keys and refunded sums that have left the ledgers' memory.
+//! [`SealedPages`] has the keys and refunded sums that have left the ledgers' memory. [`PackIndex`] lists
+//! the packs of old blocks in an object store, after which [`Database::remove_blocks`] frees the disk.
 //!
 //! Guarantees after any crash:
 //! - Every acknowledged log write is there.
@@ -41,8 +42,10 @@ mod marks;
 pub mod memory;
 mod new_file;
 mod old_bodies;
+mod pack_index;
 mod page_files;
 mod page_table;
+mod removal;
 mod sealed;
 mod search;
 mod values;
@@ -66,5 +69,6 @@ pub use checkpoints::Checkpoints;
 pub use database::{Database, DatabaseLimits};
 pub use kept_checkpoint::KeptCheckpoint;
 pub use log::{LogLimits, LogMaintainer, RaftEngineLog};
-pub use marks::{MarkStore, StoredMark};
+pub use marks::{MarkStore, StoredMark, Thinning};
+pub use pack_index::{PackId, PackIndex};
 pub use sealed::{SealedFault, SealedPages};

@@ -1,12 +1,15 @@
 //! The marks of accounts' histories: values by chain, account and height, in a RocksDB of their own.
 //!
 //! ```text
-//! database/marks/    chain → the last marked height; chain, account, height → a mark
+//! database/marks/    chain → the last marked height; chain, account, height → a mark;
+//!                    chain, 0 → the last thinned height
 //! ```
 //!
 //! Marks are made from blocks and can be made again. So nothing is synced, and a damaged store is
 //! deleted. A crash loses the newest writes, each as a whole. Programs of earlier releases do not
 //! look into this directory, and would refuse a further column family in the main database.
+
+mod thinning;
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
@@ -17,6 +20,7 @@ use tributary_replica::store::StorageFault;
 use tributary_types::codec::{Encode as _, decode_exact};
 use tributary_types::{AccountId, BlockHeight, ChainId};
 
+pub use self::thinning::Thinning;
 use crate::database::{DatabaseLimits, options};
 use crate::family::table_options;
 use crate::fault::{corrupt, io_fault, rocksdb_fault, rocksdb_read_fault, undecodable};
@@ -108,10 +112,10 @@ impl MarkStore {
         let Some(rocksdb) = guard.as_ref() else { return Ok((BlockHeight::new(0), None)) };
         let marked = self.marked_in(rocksdb, chain)?;
         let mut options = ReadOptions::default();
-        let last = mark_key(chain, account, BlockHeight::new(u64::MAX));
+        let last = mark_key(chain, account.get(), BlockHeight::new(u64::MAX));
         options.set_iterate_upper_bound([&last[..], &[0]].concat());
         let mut entries = rocksdb.raw_iterator_opt(options);
-        entries.seek(mark_key(chain, account, height));
+        entries.seek(mark_key(chain, account.get(), height));
         entries.status().map_err(|error| rocksdb_read_fault(self.describe(), &error))?;
         let Some((key, stored)) = entries.item() else { return Ok((marked, None)) };
         let value = self.checked(key, stored)?.to_vec();
@@ -133,18 +137,21 @@ impl MarkStore {
     ) -> Result<(), StorageFault> {
         let mut batch = WriteBatch::default();
         for mark in marks {
-            let key = mark_key(chain, mark.account, mark.height);
+            let key = mark_key(chain, mark.account.get(), mark.height);
             batch.put(key, values::seal(&key, |out| out.extend_from_slice(&mark.value)));
         }
         let key = chain_start(chain);
         batch.put(key, values::seal(&key, |out| marked.encode(out)));
+        let (guard, reason) = (self.read(), "it is closed".to_owned());
+        let closed = || StorageFault::Io { action: format!("write {}", self.describe()), reason };
+        self.apply(guard.as_ref().ok_or_else(closed)?, batch)
+    }
+
+    fn apply(&self, rocksdb: &DB, batch: WriteBatch) -> Result<(), StorageFault> {
         let mut options = WriteOptions::default();
         options.disable_wal(true);
-        let action = || format!("write {}", self.describe());
-        let guard = self.read();
-        let closed = || StorageFault::Io { action: action(), reason: "it is closed".to_owned() };
-        let written = guard.as_ref().ok_or_else(closed)?.write_opt(batch, &options);
-        written.map_err(|error| rocksdb_fault(action(), &error))
+        let written = rocksdb.write_opt(batch, &options);
+        written.map_err(|error| rocksdb_fault(format!("write {}", self.describe()), &error))
     }
 
     fn marked_in(&self, rocksdb: &DB, chain: ChainId) -> Result<BlockHeight, StorageFault> {
@@ -168,14 +175,10 @@ impl MarkStore {
     }
 }
 
-fn mark_key(
-    chain: ChainId,
-    account: AccountId,
-    height: BlockHeight,
-) -> [u8; ACCOUNT_KEY_BYTES + 8] {
+fn mark_key(chain: ChainId, account: u128, height: BlockHeight) -> [u8; ACCOUNT_KEY_BYTES + 8] {
     let mut key = [0; ACCOUNT_KEY_BYTES + 8];
     key[..2].copy_from_slice(&chain_start(chain));
-    key[2..ACCOUNT_KEY_BYTES].copy_from_slice(&account.get().to_be_bytes());
+    key[2..ACCOUNT_KEY_BYTES].copy_from_slice(&account.to_be_bytes());
     key[ACCOUNT_KEY_BYTES..].copy_from_slice(&height.get().to_be_bytes());
     key
 }

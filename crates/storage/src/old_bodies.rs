@@ -38,11 +38,27 @@ impl Database {
             match move_if_old(&path, &target, before, go_on) {
                 Ok(bytes) => moved += bytes,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => break,
+                // Its blocks were removed meanwhile.
+                Err(_) if path.try_exists().is_ok_and(|exists| !exists) => {}
                 Err(error) => return Err(io_fault(action(), &error)),
             }
         }
         Ok(moved)
     }
+}
+
+/// Deletes a file of blocks, wherever it is. If its disk is not mounted, the link stays.
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
+    if path.is_symlink() {
+        let target = path.read_link()?;
+        match fs::remove_file(&target) {
+            Err(error)
+                if error.kind() == io::ErrorKind::NotFound
+                    && target.parent().is_some_and(Path::is_dir) => {}
+            removed => removed?,
+        }
+    }
+    fs::remove_file(path)
 }
 
 fn move_if_old(

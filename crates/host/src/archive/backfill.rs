@@ -2,7 +2,7 @@
 //! lacks them because a snapshot took the replica past them.
 //!
 //! The backfill looks for gaps below the checkpoint that the replica started from, and below every
-//! snapshot that it installs, down to [`SEARCH_BLOCKS_MAX`] blocks. Deeper gaps are found when a
+//! snapshot that it installs, down to [`search::SEARCH_BLOCKS_MAX`] blocks. Deeper gaps are found when a
 //! reader needs a block there, and so are blocks that the disk has damaged.
 //!
 //! A gap is filled from the top down, since each block is proved by the header above it
@@ -10,9 +10,14 @@
 //! the next one is asked. Forged blocks are refused and logged. Blocks lost in a crash are missing
 //! again and are found again.
 //!
+//! A node that removes old blocks first looks for [packs](crate::packs) in its store, and adopts them
+//! instead. Their blocks count as present.
+//!
 //! After every reply the backfill rests as long as the reply took, at most [`REST_MS_MAX`], since
 //! its peers have payments to execute. The network's round trips count as rest. A request of a reader
 //! ends the rest.
+
+mod search;
 
 use std::ops::RangeInclusive;
 use std::panic::resume_unwind;
@@ -26,18 +31,15 @@ use tributary_replica::store::StorageFault;
 use tributary_types::{BlockHeight, Hash};
 use tributary_wire::node::{ArchivedBlock, BLOCKS_PER_REPLY_MAX};
 
+use self::search::below;
 use crate::archive::blocks::BlockReader;
 use crate::archive::gaps::{GAPS_MAX, Gap, Gaps};
 use crate::archive::missing::{MissingBlocks, MissingRequest};
 use crate::archive::verify::{ChainRules, ForgedBlock};
 use crate::measure::BackfillMetrics;
+use crate::packs::{Adoption, Packs};
 use crate::server::refusals::Refusals;
 
-/// Blocks that are searched below a state: 13 hours at 90 blocks a second, which takes one thread
-/// some seconds. If the lowest one is missing, a disk was lost, and the search goes on below it.
-pub const SEARCH_BLOCKS_MAX: u64 = 1 << 22;
-/// Blocks that are searched at once.
-const WINDOW_BLOCKS: u64 = 1 << 16;
 const REPLY_WAIT_MS_MAX: u64 = 10_000;
 /// Longest rest after a reply.
 pub const REST_MS_MAX: u64 = 250;
@@ -83,6 +85,7 @@ pub struct BackfillContext<S> {
 /// The backfill of one chain; see the module head.
 pub struct Backfill<S> {
     context: BackfillContext<S>,
+    packs: Option<Arc<Packs>>,
     metrics: BackfillMetrics,
     /// Every block up to this one is wanted.
     state: Option<Header>,
@@ -102,6 +105,7 @@ impl<S: BlockSource> Backfill<S> {
         Self {
             metrics: BackfillMetrics::new(context.rules.chain),
             context,
+            packs: None,
             state: None,
             unsearched: None,
             gaps: Gaps::default(),
@@ -109,6 +113,11 @@ impl<S: BlockSource> Backfill<S> {
             failures: 0,
             retry_wait_ms: RETRY_WAIT_MS_MIN,
         }
+    }
+
+    #[must_use]
+    pub fn with_packs(self, packs: Option<Arc<Packs>>) -> Self {
+        Self { packs, ..self }
     }
 
     /// Runs until it is dropped.
@@ -181,52 +190,11 @@ impl<S: BlockSource> Backfill<S> {
     async fn damaged(&self, height: BlockHeight) -> Result<Option<Gap>, StorageFault> {
         let (reader, rules) = (Arc::clone(&self.context.reader), Arc::clone(&self.context.rules));
         blocking(move || {
-            let Some(header) = reader.header(height)? else { return Ok(None) };
+            let Some(header) = if_available(reader.header(height))? else { return Ok(None) };
             let gap = Gap { low: height, high: height, top: Some(rules.hash(&header)) };
-            Ok(reader.stored(height)?.is_none().then_some(gap))
+            Ok(if_available(reader.stored(height))?.is_none().then_some(gap))
         })
         .await
-    }
-
-    /// Searches the highest part of `heights` for gaps.
-    async fn search(&mut self, heights: RangeInclusive<BlockHeight>) -> Result<(), StorageFault> {
-        let (floor, high) = heights.into_inner();
-        let low = floor.max(BlockHeight::new(high.get().saturating_sub(WINDOW_BLOCKS - 1)));
-        let reader = Arc::clone(&self.context.reader);
-        let mut runs = blocking(move || {
-            let (mut runs, mut from) = (Vec::new(), low);
-            while from <= high {
-                let run = match reader.first_gap(from..=high) {
-                    Ok(Some(run)) => run,
-                    Ok(None) => break,
-                    Err(fault @ StorageFault::Corrupt { .. }) => {
-                        let chain = reader.chain();
-                        tracing::error!(%chain, "cannot tell which blocks from {from} to {high} \
-                            are missing: {fault}");
-                        break;
-                    }
-                    Err(fault) => return Err(fault),
-                };
-                from = run.end().next();
-                runs.push(run);
-            }
-            Ok(runs)
-        })
-        .await?;
-        let lacks_lowest = runs.first().is_some_and(|run| *run.start() == low);
-        while let Some(run) = runs.pop() {
-            self.gaps.push_last(Gap { low: *run.start(), high: *run.end(), top: None });
-        }
-        let rest = BlockHeight::new(low.get().saturating_sub(1));
-        self.unsearched = match low > floor {
-            true => Some(floor..=rest),
-            false => below(rest).filter(|_| lacks_lowest),
-        };
-        if self.unsearched.is_none() && !self.gaps.is_empty() {
-            let (chain, blocks) = (self.context.rules.chain, self.gaps.blocks());
-            tracing::info!(%chain, blocks, "blocks are missing and will be fetched");
-        }
-        Ok(())
     }
 
     async fn fill(&mut self, gap: Gap) -> Result<(), StorageFault> {
@@ -243,10 +211,21 @@ impl<S: BlockSource> Backfill<S> {
                 }
             },
         };
+        let lowest = match self.adopt(gap.high, top).await? {
+            Adoption::Adopted { first, parent } => {
+                if let Some(left) = gap.without(gap.high.get() - first.get() + 1, parent) {
+                    self.gaps.push_first(left);
+                }
+                self.context.missing.tell_fetched(first);
+                return Ok(());
+            }
+            Adoption::EndsAt(height) => gap.low.max(height.next()),
+            Adoption::Nothing => gap.low,
+        };
         let peers = (self.context.peers)();
         for _ in 0..peers.len() {
             let peer = &peers[self.next_peer % peers.len()];
-            if let Some(left) = self.ask(peer, gap, top).await? {
+            if let Some(left) = self.ask(peer, gap, lowest, top).await? {
                 self.failures = 0;
                 self.retry_wait_ms = RETRY_WAIT_MS_MIN;
                 if let Some(left) = left {
@@ -264,6 +243,14 @@ impl<S: BlockSource> Backfill<S> {
         Ok(())
     }
 
+    async fn adopt(&self, high: BlockHeight, top: Hash) -> Result<Adoption, StorageFault> {
+        let (Some(packs), Some(state)) = (self.packs.clone(), &self.state) else {
+            return Ok(Adoption::Nothing);
+        };
+        let (chain, now) = (state.chain, state.time);
+        blocking(move || packs.adopt(chain, (high, top), now)).await
+    }
+
     /// Narrows a gap to the blocks that are still missing, and finds the hash of its highest
     /// header.
     async fn find_gap_top(&mut self, gap: Gap) -> Result<GapTop, StorageFault> {
@@ -273,7 +260,7 @@ impl<S: BlockSource> Backfill<S> {
             let Some(run) = reader.first_gap(gap.low..=gap.high)? else { return Ok((None, None)) };
             let above = match state.filter(|state| state.height == *run.end()) {
                 Some(state) => Some(rules.hash(&state)),
-                None => reader.header(run.end().next())?.map(|above| above.parent),
+                None => if_available(reader.header(run.end().next()))?.map(|above| above.parent),
             };
             Ok((Some(run), above))
         })
@@ -286,16 +273,17 @@ impl<S: BlockSource> Backfill<S> {
         Ok(above.map_or(GapTop::Unknown, |top| GapTop::Known(narrowed, top)))
     }
 
-    /// Asks one peer for the upper end of a gap, and stores the blocks if they are valid. `None` if
-    /// the peer gave no valid blocks; else the rest of the gap.
+    /// Asks one peer for the upper end of a gap, down to `lowest` at most, and stores the blocks if they
+    /// are valid. `None` if the peer gave no valid blocks; else the rest of the gap.
     async fn ask(
         &self,
         peer: &S,
         gap: Gap,
+        lowest: BlockHeight,
         top: Hash,
     ) -> Result<Option<Option<Gap>>, StorageFault> {
         let most = BLOCKS_PER_REPLY_MAX as u64 - 1;
-        let low = gap.low.max(BlockHeight::new(gap.high.get().saturating_sub(most)));
+        let low = lowest.max(BlockHeight::new(gap.high.get().saturating_sub(most)));
         let reply = timeout(Duration::from_millis(REPLY_WAIT_MS_MAX), peer.blocks(low..=gap.high));
         let served = match reply.await {
             Ok(Ok(served)) => served,
@@ -354,10 +342,12 @@ enum GapTop {
     Known(Gap, Hash),
 }
 
-/// The heights to search, from `high` down.
-fn below(high: BlockHeight) -> Option<RangeInclusive<BlockHeight>> {
-    let low = high.get().saturating_sub(SEARCH_BLOCKS_MAX - 1).max(1);
-    (high.get() >= low).then(|| BlockHeight::new(low)..=high)
+/// A store of old blocks that fails is no reason to end. The gap stays, and is tried again.
+fn if_available<T>(read: Result<Option<T>, StorageFault>) -> Result<Option<T>, StorageFault> {
+    match read {
+        Err(StorageFault::Unavailable(_)) => Ok(None),
+        read => read,
+    }
 }
 
 /// Reads or writes the disk on a blocking thread. While the runtime shuts down, this never

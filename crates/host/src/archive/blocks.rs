@@ -138,6 +138,12 @@ impl BlockReader {
         }
     }
 
+    /// Whether this replica has the block, on its disk or in a pack. It reads no block.
+    pub fn has(&self, height: BlockHeight) -> Result<bool, StorageFault> {
+        let is_waiting = self.waiting().blocks.contains_key(&height);
+        Ok(is_waiting || self.first_gap(height..=height)?.is_none())
+    }
+
     /// The lowest certified header at `height` or above that this replica has.
     pub fn certificate_from(
         &self,

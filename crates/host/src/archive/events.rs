@@ -14,6 +14,7 @@ use tributary_wire::query::{Events, EventsFrom, HistoryEntry};
 use crate::archive::block::Block;
 use crate::archive::blocks::BlockReader;
 use crate::archive::history::{self, ReadError};
+use crate::packs::Downloads;
 
 /// A page ends after the block that reaches one of these, even if it has no event.
 const BLOCKS_PER_PAGE_MAX: u64 = 2_048;
@@ -49,7 +50,8 @@ pub fn page(
         let block = history::block(reader, page.next.height())?;
         let time = block.header.time;
         let blocks = page.next.height().get() - first.height().get();
-        if blocks >= BLOCKS_PER_PAGE_MAX || outcomes >= OUTCOMES_PER_PAGE_MAX {
+        let is_late = blocks > 0 && Downloads::are_late();
+        if blocks >= BLOCKS_PER_PAGE_MAX || outcomes >= OUTCOMES_PER_PAGE_MAX || is_late {
             return Ok(Events { more_from: Some(time), ..page });
         }
         for entry in events(&block, of, page.next.index()) {

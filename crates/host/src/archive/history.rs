@@ -11,9 +11,10 @@ use tributary_wire::query::HistoryEntry;
 
 use crate::archive::block::{Block, previous_entry};
 use crate::archive::blocks::BlockReader;
+use crate::packs::Downloads;
 
-/// Most blocks read for one page. A page that would need more is shorter. It is never empty while
-/// there are entries.
+/// Most blocks read for one page. A page that would need more, or whose downloads take too long, is
+/// shorter. It is never empty while there are entries.
 pub const BLOCKS_PER_PAGE_MAX: usize = 256;
 
 /// Why a read of the archive failed.
@@ -59,7 +60,7 @@ pub fn page(
     while entries.len() < limit && !next.is_none() {
         if height.replace(next.height()) != Some(next.height()) {
             blocks += 1;
-            if blocks > BLOCKS_PER_PAGE_MAX {
+            if blocks > BLOCKS_PER_PAGE_MAX || blocks > 1 && Downloads::are_late() {
                 break;
             }
         }

@@ -9,7 +9,8 @@
 //! | merchant | if that is its first block of an hour, or 32 entries have come since its last mark |
 //! | any other | for one outcome in 64. That takes no memory for each account |
 //!
-//! A merchant also has a *head*: its state after the last marked block.
+//! A merchant also has a *head*: its state after the last marked block. Where blocks have left the node,
+//! [`crate::packs`] thins their marks.
 //!
 //! Marks only shorten the way along the links. Where there is none, a read begins at the newest
 //! entry, so a missing mark never means that nothing moved.
@@ -26,11 +27,12 @@ pub mod marker;
 pub mod seek;
 pub mod totals;
 
+use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::{Deserialize, Serialize};
 use tributary_replica::store::StorageFault;
-use tributary_storage::{MarkStore, StoredMark};
+use tributary_storage::{MarkStore, StoredMark, Thinning};
 use tributary_types::{AccountId, BlockHeight, ChainId, Position};
 use tributary_wire::history::HistoryTotals;
 
@@ -90,6 +92,22 @@ impl Marks {
     #[must_use]
     pub const fn new(store: MarkStore) -> Self {
         Self { store, is_damaged: AtomicBool::new(false) }
+    }
+
+    /// The heights that are marked, and not thinned yet.
+    pub fn unthinned(&self, chain: ChainId) -> Result<RangeInclusive<BlockHeight>, StorageFault> {
+        let found =
+            self.store.thinned(chain).and_then(|it| Ok(it.next()..=self.store.marked(chain)?));
+        found.map_err(|fault| self.noted(fault))
+    }
+
+    /// See [`MarkStore::thin`].
+    pub fn thin(
+        &self,
+        thinning: Thinning,
+        period: &dyn Fn(u128, BlockHeight) -> Result<u64, StorageFault>,
+    ) -> Result<Option<Thinning>, StorageFault> {
+        self.store.thin(thinning, period).map_err(|fault| self.noted(fault))
     }
 
     /// Marks that cannot be read count as missing.

@@ -1,26 +1,45 @@
 //! Runs reads of the archive on threads of their own, with a bound on their number.
+//!
+//! A read that needs a download from the store of old blocks is repeated on further threads. So a store
+//! that hangs delays no read of recent blocks.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::sync::{Semaphore, watch};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
+use tributary_replica::store::StorageFault;
 use tributary_types::BlockHeight;
 use tributary_wire::node::NodeError;
 
 use crate::archive::history::ReadError;
 use crate::chain::{ChainHandle, OVERLOADED_RETRY_MS};
 use crate::measure;
+use crate::packs::Downloads;
 
 /// How long a read waits for a missing block to be fetched.
 pub const MISSING_WAIT_MS_MAX: u64 = 2_000;
 /// The retry delay suggested to the caller after that.
 pub const MISSING_RETRY_MS: u64 = 1_000;
+/// Threads for reads from the store, for each [`ArchiveReads`].
+pub const STORE_READ_THREADS: usize = 4;
+/// Such reads that wait or run. They leave most of `waiters_max` to the others.
+const STORE_READS_MAX: usize = 64;
+/// Shorter than routers wait for a reply. What was downloaded until then helps the next attempt.
+const STORE_WAIT: Duration = Duration::from_secs(3);
+/// After this time a page ends early.
+const STORE_PAGE_WAIT: Duration = Duration::from_secs(2);
 
 /// Bounds how many reads of the archive wait or run at once.
 #[derive(Debug)]
 pub struct ArchiveReads {
+    disk: Lane,
+    store: Lane,
+}
+
+#[derive(Debug)]
+struct Lane {
     permits: Arc<Semaphore>,
     /// One for each read that runs.
     threads: Arc<Semaphore>,
@@ -43,9 +62,8 @@ impl ArchiveReads {
     /// At most `reads_max` reads wait or run; `threads_max` of them run.
     #[must_use]
     pub fn new(reads_max: usize, threads_max: usize) -> Self {
-        let [permits, threads] =
-            [reads_max, threads_max].map(|count| Arc::new(Semaphore::new(count)));
-        Self { permits, threads }
+        let store = Lane::new(STORE_READS_MAX, STORE_READ_THREADS);
+        Self { disk: Lane::new(reads_max, threads_max), store }
     }
 
     /// Runs one read. If a block is missing, it is fetched from other replicas and the read is
@@ -86,15 +104,39 @@ impl ArchiveReads {
         chain: &ChainHandle,
         read: Arc<impl Fn(&Wanted) -> Result<T, ReadError> + Send + Sync + 'static>,
     ) -> Result<Result<T, ReadError>, NodeError> {
-        let permit = self.permits.clone().try_acquire_owned().map_err(|_| {
+        let overloaded = || {
             measure::overloaded(chain.chain);
             NodeError::Overloaded { retry_after_ms: OVERLOADED_RETRY_MS }
-        })?;
+        };
+        match self.disk.run(Arc::clone(&read), Downloads::Never, overloaded).await? {
+            Err(ReadError::Storage(StorageFault::Unavailable(_))) => {}
+            result => return Ok(result),
+        }
+        let slow = || NodeError::Unavailable("the store of old blocks is slow: retry".to_owned());
+        let downloads = Downloads::HurryAfter(std::time::Instant::now() + STORE_PAGE_WAIT);
+        timeout(STORE_WAIT, self.store.run(read, downloads, slow)).await.map_err(|_| slow())?
+    }
+}
+
+impl Lane {
+    fn new(reads_max: usize, threads_max: usize) -> Self {
+        let [permits, threads] =
+            [reads_max, threads_max].map(|count| Arc::new(Semaphore::new(count)));
+        Self { permits, threads }
+    }
+
+    async fn run<T: Send + 'static>(
+        &self,
+        read: Arc<impl Fn(&Wanted) -> T + Send + Sync + 'static>,
+        downloads: Downloads,
+        if_full: impl FnOnce() -> NodeError,
+    ) -> Result<T, NodeError> {
+        let permit = self.permits.clone().try_acquire_owned().map_err(|_| if_full())?;
         let thread = Arc::clone(&self.threads).acquire_owned().await;
         let cancel_on_drop = CancelOnDrop(Wanted::default());
         let wanted = cancel_on_drop.0.clone();
         let result = tokio::task::spawn_blocking(move || {
-            let result = read(&wanted);
+            let result = downloads.during(|| read(&wanted));
             drop((permit, thread));
             result
         });
@@ -120,6 +162,10 @@ fn refused(chain: &ChainHandle, error: &ReadError) -> NodeError {
     match error {
         ReadError::NotAnEntry { .. } | ReadError::NotYet(_) | ReadError::Uncertified { .. } => {
             NodeError::Refused(error.to_string())
+        }
+        // The packs have logged it.
+        ReadError::Storage(StorageFault::Unavailable(reason)) => {
+            NodeError::Unavailable(reason.clone())
         }
         ReadError::Storage(_) | ReadError::Missing { .. } | ReadError::Abandoned => {
             tracing::warn!(chain = %chain.chain, "archive: {error}");

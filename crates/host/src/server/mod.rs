@@ -45,6 +45,7 @@ use crate::cluster::Cluster;
 use crate::config::Limits;
 use crate::generation::Generations;
 use crate::measure;
+use crate::packs::Packs;
 use crate::server::archive_reads::ArchiveReads;
 use crate::server::outgoing::{ChannelCursor, outgoing};
 use crate::server::query::Queries;
@@ -74,6 +75,7 @@ pub struct Server {
     trust: Trust,
     endpoint: Endpoint,
     stop: Arc<Stop>,
+    packs: Option<Arc<Packs>>,
 }
 
 /// What decides whether another node is heard.
@@ -118,7 +120,14 @@ impl Server {
             trust: endpoint.trust().clone(),
             endpoint,
             stop,
+            packs: None,
         }
+    }
+
+    /// Tells these packs what the backups have.
+    #[must_use]
+    pub fn with_packs(self, packs: Option<Arc<Packs>>) -> Self {
+        Self { packs, ..self }
     }
 
     /// The limits that refuse batches.
@@ -184,7 +193,9 @@ impl Server {
                 Ok(NodeReply::Generation { known, clock: wall_clock() })
             }
             NodeRequest::Blocks { chain, from, to } => self.blocks(caller, chain, from, to).await,
-            NodeRequest::BackedUp { chain, .. } => self.chain(chain).map(|_| NodeReply::BackedUp),
+            NodeRequest::BackedUp { chain, height, header } => {
+                self.backed_up(chain, height, header).await
+            }
             NodeRequest::SealedPages { chain, pages } => self.sealed(caller, chain, pages).await,
         }
     }

@@ -1,11 +1,12 @@
-//! The requests with which other nodes and backups compare epochs, and fetch what they lack.
+//! The requests with which other nodes and backups compare epochs, fetch what they lack, and tell what
+//! they have.
 
 use std::sync::Arc;
 
 use tributary_chain::epoch::Epochs;
 use tributary_ledger::sealed::SealedInfo;
 use tributary_transport::{Identity, Role};
-use tributary_types::{BlockHeight, ChainId};
+use tributary_types::{BlockHeight, ChainId, Hash};
 use tributary_wire::Canonical;
 use tributary_wire::node::{NodeError, NodeReply, SealedRecords};
 
@@ -37,6 +38,29 @@ impl Server {
             return Err(query::denied(caller, "the blocks of a chain that it does not host"));
         }
         Ok(NodeReply::Blocks(blocks::blocks(reads, chain, from, to).await?))
+    }
+
+    /// A backup of another cluster or epoch has other headers, and must not let blocks be removed.
+    pub(super) async fn backed_up(
+        &self,
+        chain: ChainId,
+        height: BlockHeight,
+        hash: Hash,
+    ) -> Result<NodeReply, NodeError> {
+        let handle = self.chain(chain)?;
+        let Some(packs) = self.packs.as_ref().filter(|_| height.get() > 0) else {
+            return Ok(NodeReply::BackedUp);
+        };
+        let reader = Arc::clone(&handle.reader);
+        let own = self.queries.archive.run(handle, move |_| Ok(reader.header(height)?)).await?;
+        let lacking = || format!("block {height} of chain {chain} is not here yet");
+        let own = own.ok_or_else(|| NodeError::Unavailable(lacking()))?.hash(&self.cluster.hash);
+        if own != hash {
+            let reason = format!("block {height} of chain {chain} has the hash {own}, not {hash}");
+            return Err(NodeError::Refused(reason));
+        }
+        packs.note_backup(chain, height);
+        Ok(NodeReply::BackedUp)
     }
 
     pub(super) async fn sealed(

@@ -1,6 +1,7 @@
 //! A small cluster in this process: real nodes, storage and connections. Each node has its own
 //! loopback address, so that test processes do not clash.
 
+use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -8,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use tributary_chain::Batch;
-use tributary_host::config::{Limits, NodeConfig, ReplicaConfig};
+use tributary_host::config::{Limits, NodeConfig, PackSettings, ReplicaConfig};
 use tributary_host::{Checked, Host, StartError};
 use tributary_ledger::{Genesis, Parameters};
 use tributary_service::data_dir::{self, Origin};
@@ -42,6 +43,8 @@ pub struct Cluster {
     pub nodes: Vec<Option<Host>>,
     pub runtime: Runtime,
     pub limits: Limits,
+    /// By node.
+    pub packs: BTreeMap<usize, PackSettings>,
 }
 
 pub fn bank_key() -> SigningKey {
@@ -79,8 +82,8 @@ impl Cluster {
         keys::write_seed(&seed_path(&dir, HF_CHAIN, 0), &seed(0)).unwrap();
         let nodes = (0..=replicas).map(|_| None).collect();
         let runtime = Runtime::new().unwrap();
-        let limits = Limits::default();
-        let cluster = Self { dir, genesis, topology, authority, nodes, runtime, limits };
+        let (limits, packs) = (Limits::default(), BTreeMap::new());
+        let cluster = Self { dir, genesis, topology, authority, nodes, runtime, limits, packs };
         for (number, node) in cluster.topology.nodes.iter().enumerate() {
             cluster.issue(Role::Node, &node.name);
             data_dir::create(&cluster.config(number).data_dir, Origin::New, []).unwrap();
@@ -129,6 +132,7 @@ impl Cluster {
         NodeConfig {
             birth: None,
             old_blocks: None,
+            packs: self.packs.get(&node).cloned(),
             name: entry.name.clone(),
             genesis: path("genesis.json"),
             topology: path("topology.toml"),

@@ -174,6 +174,10 @@ fn of_machine(process: &ProcessView, now: TimeMs) -> Vec<Finding> {
         let drain = format!("tributary node drain {}", shlex::try_quote(name).unwrap_or_default());
         findings.push(Finding::warning(format!("disk {name}"), text).with_command(drain));
     }
+    if let Some(problem) = process.node().and_then(|node| node.packs_problem.as_ref()) {
+        let text = format!("{name} has a problem with its old blocks: {problem}.");
+        findings.push(Finding::warning(format!("packs {name}"), text));
+    }
     findings
 }
 

@@ -12,5 +12,6 @@ mod memory;
 mod model;
 mod open;
 mod released;
+mod removal;
 mod sealed;
 mod support;

@@ -9,10 +9,12 @@ use tributary_types::{AccountClass, AccountId, BlockHeight, Position, TimeMs};
 use tributary_wire::history::HistoryEnd;
 use tributary_wire::query::{HistoryEntry, PAGE_ENTRIES_MAX};
 
+use super::marker::ENTRIES_PER_MARK;
 use super::{Marks, Nearest};
 use crate::archive::block::Block;
 use crate::archive::blocks::BlockReader;
 use crate::archive::history::{self, BLOCKS_PER_PAGE_MAX, ReadError};
+use crate::packs::Downloads;
 
 /// The history of one account on one chain, as of one block.
 #[derive(Debug, Clone, Copy)]
@@ -72,20 +74,23 @@ impl History<'_> {
         if self.newest.height() < end {
             return Ok(self.newest);
         }
-        let (mut next, searched_max) =
-            match self.marks.nearest(self.reader.chain(), self.account, end) {
-                Nearest::After(mark) if mark.last.height() <= self.last => {
-                    (mark.last, u64::from(self.account.class() != AccountClass::Hf))
-                }
-                _ => (self.newest, u64::MAX),
-            };
-        for searched in 0..BLOCKS_PER_PAGE_MAX as u64 {
-            let height = BlockHeight::new(end.get() + searched);
-            if searched < searched_max && height < next.height() {
+        // The steps along the links at which a block after the period is searched too.
+        let (mut next, searching) = match self.marks.nearest(self.reader.chain(), self.account, end)
+        {
+            Nearest::After(mark) if mark.last.height() <= self.last => match self.account.class() {
+                // A merchant's mark is further away only where the marks are thinned.
+                AccountClass::Hf => (mark.last, ENTRIES_PER_MARK + 1..u64::MAX),
+                _ => (mark.last, 0..1),
+            },
+            _ => (self.newest, 0..u64::MAX),
+        };
+        for step in 0..BLOCKS_PER_PAGE_MAX as u64 {
+            let height = BlockHeight::new(end.get() + step.saturating_sub(searching.start));
+            if searching.contains(&step) && height < next.height() {
                 let block = self.reader.block(height)?;
                 next = block.and_then(|it| link_out_of(&it, self.account)).unwrap_or(next);
             }
-            if next.height() < end {
+            if next.height() < end || Downloads::are_late() {
                 break;
             }
             let height = next.height();

@@ -33,7 +33,7 @@ impl History<'_> {
             let end = self.reader.first_height_from(*time, last)?.unwrap_or(last.next());
             // The search passes over blocks that this replica lacks, and they can be of that time.
             if let Some(before @ 1..) = end.get().checked_sub(1)
-                && self.reader.header(BlockHeight::new(before))?.is_none()
+                && !self.reader.has(BlockHeight::new(before))?
             {
                 return Ok(None);
             }

@@ -1,0 +1,191 @@
+//! Decides the bounds of a chain's packs, and brings each into the store.
+//!
+//! A pack begins after the one before it. It ends with the block that fills it, or before the first block
+//! of another hour. So replicas with the same blocks choose the same bounds, and one upload serves all.
+
+use bytes::Bytes;
+use tributary_chain::certificate::DESCENDANTS_MAX;
+use tributary_chain::epoch::ShortId;
+use tributary_chain::{Body, Header};
+use tributary_replica::store::{BlockStore as _, StorageFault, StoredBlock};
+use tributary_storage::PackId;
+use tributary_types::{BlockHeight, ChainId};
+
+use super::format::{self, InMemory, PACK_BLOCKS_MAX, PackWriter, Source as _};
+use super::{HOUR_MS, PackedChain, Packs, PacksError, measure, names};
+
+/// Most blocks without a certificate in a row. Two such runs, in neighbouring packs, leave a proof in reach.
+const UNCERTIFIED_BLOCKS_MAX: u64 = DESCENDANTS_MAX as u64 / 2;
+const KEY_CHECK: &[u8] = b"packs";
+/// With nonce and tag.
+const KEY_CHECK_BYTES_MAX: u64 = 64;
+
+/// The blocks of the next pack that were measured so far.
+#[derive(Debug, Default)]
+pub struct Draft {
+    first: BlockHeight,
+    last: Option<Header>,
+    bytes: u64,
+}
+
+impl Packs {
+    /// Uploads and records the chain's next pack if it is complete. Returns whether more can be done now.
+    pub(super) fn pack(&self, of: &PackedChain, draft: &mut Draft) -> Result<bool, PacksError> {
+        let chain = of.rules.chain;
+        let packed = self.index.advance(chain)?;
+        measure::height(chain, "packed", packed);
+        let recorded = self.index.first_from(chain, packed.next())?.map(|pack| pack.first);
+        if recorded == Some(packed.next()) {
+            return Ok(true);
+        }
+        if draft.first != packed.next() {
+            *draft = Draft { first: packed.next(), ..Draft::default() };
+        }
+        let stored = self.extend(chain, draft, recorded).and_then(|last| {
+            let pack = last.map(|last| self.pack_id(chain, draft.first, last)).transpose()?;
+            pack.map(|pack| self.store(&pack).map(|()| pack)).transpose()
+        });
+        match stored {
+            Ok(None) => Ok(false),
+            Ok(Some(pack)) => {
+                // If a pack with other bounds was adopted meanwhile, the next draft ends before it.
+                self.index.record(&pack)?;
+                *draft = Draft::default();
+                Ok(true)
+            }
+            Err(PacksError::LacksBlock { height, .. }) => {
+                // The backfill does not know of deep gaps and of damaged blocks.
+                if !of.missing.may_lack_blocks() {
+                    of.missing.demand(height);
+                }
+                Ok(false)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Uploads a pack unless the store has it. Then reads it from there, and verifies all of it.
+    pub(super) fn store(&self, pack: &PackId) -> Result<(), PacksError> {
+        let name = names::of(&self.cluster, pack);
+        if self.remote.size(&name)?.is_none() {
+            self.check_store()?;
+            let place = format!("{} (not uploaded)", self.remote.place_of(&name));
+            let made = InMemory { place, start: 0, bytes: self.encode(pack, name.clone())? };
+            self.reader(pack, &made).verify()?;
+            self.remote.put_new(&name, made.bytes)?;
+        }
+        let reader = self.reader(pack, &self.remote);
+        let uncertified = longest_uncertified(pack, &reader.verify()?);
+        if uncertified > UNCERTIFIED_BLOCKS_MAX
+            && uncertified > longest_uncertified(pack, &self.certified_here(pack)?)
+        {
+            return Err(reader.damaged(format!("{uncertified} blocks in a row lack a certificate")));
+        }
+        Ok(())
+    }
+
+    /// Makes sure that this is the store of the recorded packs, and that its users have this key.
+    /// Otherwise a node would fill it with packs that the others cannot read.
+    pub(super) fn check_store(&self) -> Result<(), PacksError> {
+        let name = names::key_check(&self.cluster);
+        let mut size = self.remote.size(&name)?;
+        if size.is_none() && self.index.is_empty()? {
+            self.remote.put_new(&name, self.key.encrypt(&name, KEY_CHECK).into())?;
+            size = self.remote.size(&name)?;
+        }
+        let size = size.ok_or_else(|| PacksError::OtherStore(self.remote.place_of(&name)))?;
+        let found = self.remote.read(&name, 0..size.min(KEY_CHECK_BYTES_MAX))?;
+        let decrypted = self.key.decrypt(&name, &found);
+        decrypted.map(drop).map_err(|_| PacksError::OtherKey(self.remote.place_of(&name)))
+    }
+
+    /// Measures further blocks, and returns the pack's last height once it is known. `recorded` is
+    /// where another pack begins.
+    fn extend(
+        &self,
+        chain: ChainId,
+        draft: &mut Draft,
+        recorded: Option<BlockHeight>,
+    ) -> Result<Option<BlockHeight>, PacksError> {
+        // Later blocks may still get certificates.
+        let Some((certified, _)) = self.local.last_certificate(chain)? else { return Ok(None) };
+        loop {
+            let last = draft.last.as_ref().map(|header| header.height);
+            let next = last.map_or(draft.first, BlockHeight::next);
+            if let Some(recorded) = recorded.filter(|recorded| next >= *recorded) {
+                return Ok(Some(BlockHeight::new(recorded.get() - 1)));
+            }
+            if draft.bytes >= self.pack_bytes || next.get() - draft.first.get() >= PACK_BLOCKS_MAX {
+                return Ok(last);
+            }
+            if next > certified.height {
+                return Ok(None);
+            }
+            let block = self.own_block(chain, next)?;
+            let hour = |header: &Header| header.time.get() / HOUR_MS;
+            if draft.last.as_ref().is_some_and(|last| hour(last) != hour(&block.header)) {
+                return Ok(last);
+            }
+            draft.bytes += format::weight(&block);
+            draft.last = Some(block.header);
+        }
+    }
+
+    fn pack_id(
+        &self,
+        chain: ChainId,
+        first: BlockHeight,
+        last: BlockHeight,
+    ) -> Result<PackId, PacksError> {
+        let StoredBlock { header, body, .. } = self.own_block(chain, last)?;
+        // After a restore, the epoch's id replaces the first bytes of the body's root.
+        let is_restored = header.body_root != Body::root_of_bytes(&body);
+        let epoch = if is_restored { ShortId::of(&header.body_root).0 } else { 0 };
+        Ok(PackId {
+            chain,
+            first,
+            last,
+            time: header.time,
+            epoch,
+            hash: header.hash(&self.cluster),
+        })
+    }
+
+    fn encode(&self, pack: &PackId, name: String) -> Result<Bytes, PacksError> {
+        let mut writer = PackWriter::new(&self.key, name, self.pack_bytes);
+        for height in (pack.first.get()..=pack.last.get()).map(BlockHeight::new) {
+            let block = self.own_block(pack.chain, height)?;
+            let certified = self.local.certificate_from(pack.chain, height)?;
+            let certified = certified.filter(|(header, _)| *header == block.header);
+            writer.push(block, certified.map(|(_, certificate)| certificate));
+        }
+        Ok(writer.finish())
+    }
+
+    fn own_block(&self, chain: ChainId, height: BlockHeight) -> Result<StoredBlock, PacksError> {
+        let lacking = PacksError::LacksBlock { chain, height };
+        match self.local.block(chain, height) {
+            Err(StorageFault::Corrupt { .. }) if self.local.header(chain, height).is_ok() => {
+                Err(lacking)
+            }
+            found => found?.ok_or(lacking),
+        }
+    }
+
+    fn certified_here(&self, pack: &PackId) -> Result<Vec<BlockHeight>, StorageFault> {
+        let (mut heights, mut next) = (Vec::new(), pack.first);
+        while let Some((header, _)) = self.local.certificate_from(pack.chain, next)?
+            && header.height <= pack.last
+        {
+            heights.push(header.height);
+            next = header.height.next();
+        }
+        Ok(heights)
+    }
+}
+
+fn longest_uncertified(pack: &PackId, certified: &[BlockHeight]) -> u64 {
+    let starts = [pack.first].into_iter().chain(certified.iter().map(|height| height.next()));
+    let ends = certified.iter().copied().chain([pack.last.next()]);
+    starts.zip(ends).map(|(start, end)| end.get() - start.get()).max().unwrap_or(0)
+}
