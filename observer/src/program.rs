@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use tributary_client::load_genesis;
@@ -16,6 +17,9 @@ use tributary_service::{
 use tributary_transport::{Credentials, Role, UnixSockets};
 
 use crate::{ObserverConfig, metric};
+
+/// How long the other threads may take to end after one has failed.
+const STOP_WAIT: Duration = Duration::from_secs(20);
 
 /// Runs an observer until a signal stops it.
 #[must_use]
@@ -95,6 +99,10 @@ async fn serve(config: &ObserverConfig, setup: Setup, http: SocketAddr) -> Resul
                 () = running.stop() => Ok(()),
             }
         }
-        failure = failures.first() => Err(failure.into()),
+        failure = failures.first() => {
+            // The chains that are well save their states.
+            drop(tokio::time::timeout(STOP_WAIT, running.stop()).await);
+            Err(failure.into())
+        }
     }
 }

@@ -147,7 +147,7 @@ impl Running {
         }
         credentials.trust().follow(&genesis);
         let revoked = RevocationFile::open(data_dir::revocations(&data_dir), credentials.trust())?;
-        let endpoint = Endpoint::client(&credentials)?;
+        let endpoint = Endpoint::client(&credentials)?.with_typed_errors();
         let shared = Arc::new(Shared {
             restores: Restores::load(&data_dir, &genesis)?,
             genesis: Arc::new(genesis),

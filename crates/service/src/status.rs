@@ -74,6 +74,8 @@ pub struct ProcessStatus {
 #[serde(default)]
 pub struct ObserverStatus {
     pub chains: BTreeMap<ChainId, ObservedChain>,
+    /// That of its data directory.
+    pub disk: Option<Disk>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

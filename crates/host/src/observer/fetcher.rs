@@ -36,6 +36,8 @@ const WINDOW_BLOCKS_MAX: u64 = 4_096;
 /// How long a node is passed over after its first failure. It doubles with each further one.
 const PENALTY_MIN: Duration = Duration::from_millis(250);
 const PENALTY_MAX: Duration = Duration::from_secs(30);
+/// A node may report a block a moment after it has signed it.
+const ROUNDS_AHEAD_MAX: usize = 1;
 /// For so long the HF chain must deny a restore before blocks of an unknown epoch raise the alarm.
 const EPOCH_WAIT: Duration = Duration::from_secs(30);
 
@@ -57,6 +59,8 @@ pub struct Fetcher {
     /// The height that a majority of the nodes had not passed at a time.
     goal: Option<(BlockHeight, TimeMs)>,
     rounds: usize,
+    /// In so many rounds in a row a majority of the nodes lacked the tip.
+    rounds_ahead: usize,
     /// By the node's name: when it failed last, for how long it is passed over, and why.
     penalties: BTreeMap<String, (Instant, Duration, String)>,
     log: RefusalLog,
@@ -74,7 +78,7 @@ impl Fetcher {
         executor: Sender<Fetched>,
         tip: Tip,
     ) -> Self {
-        let (goal, rounds, penalties, log) = Default::default();
+        let (goal, rounds, rounds_ahead, penalties, log) = Default::default();
         let window_blocks = SIGNED_HEIGHTS;
         Self {
             shared,
@@ -85,6 +89,7 @@ impl Fetcher {
             window_blocks,
             goal,
             rounds,
+            rounds_ahead,
             penalties,
             log,
         }
@@ -153,13 +158,8 @@ impl Fetcher {
         }
         let told: Vec<_> = reports.iter().map(|(_, report)| *report).collect();
         let reached = reached_by_majority(&told, nodes.len());
-        if let Some(height) = reached.filter(|it| self.goal.is_none_or(|(goal, _)| *it <= goal)) {
-            self.goal = Some((height, asked));
-        }
-        self.followed.update(|it| {
-            it.reported = reached.unwrap_or(it.reported);
-            it.problems = problems;
-        });
+        self.followed.update(|it| it.problems = problems);
+        reached.into_iter().for_each(|height| self.note_majority(height, asked));
         let mut has_left_blocks = false;
         for (node, certified) in self.sources(reports) {
             match self.take_turn(node, certified).await? {
@@ -175,6 +175,17 @@ impl Fetcher {
             self.send(Fetched::AllUntil(time))?;
         }
         Ok(has_left_blocks)
+    }
+
+    /// A majority of the nodes had not passed this height at this time.
+    fn note_majority(&mut self, height: BlockHeight, time: TimeMs) {
+        let is_ahead = height < self.tip.header.height;
+        self.rounds_ahead = if is_ahead { self.rounds_ahead + 1 } else { 0 };
+        if !is_ahead && self.goal.is_none_or(|(goal, _)| height <= goal) {
+            self.goal = Some((height, time));
+        }
+        let is_ahead = self.rounds_ahead > ROUNDS_AHEAD_MAX;
+        self.followed.update(|it| (it.reported, it.is_ahead) = (height, is_ahead));
     }
 
     /// The nodes that have new blocks, with their certified heights. The best comes first.

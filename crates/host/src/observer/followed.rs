@@ -40,6 +40,8 @@ pub struct Progress {
     pub has_caught_up: bool,
     /// The height of a majority of the nodes.
     pub reported: BlockHeight,
+    /// Whether that is below the observer's, as after a restore that is not proved yet.
+    pub is_ahead: bool,
     /// Why nodes give no blocks.
     pub problems: Vec<String>,
     /// Certified blocks show that the cluster was restored.
@@ -86,6 +88,10 @@ impl Followed {
         }
         if progress.has_unknown_epoch {
             return Err(format!("chain {chain} was restored, and the HF chain has not proved it"));
+        }
+        if progress.is_ahead {
+            let last = progress.reported;
+            return Err(format!("most nodes of chain {chain} have lost their blocks after {last}"));
         }
         progress.head.clone().ok_or_else(|| format!("the state of chain {chain} is being loaded"))
     }

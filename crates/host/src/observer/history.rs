@@ -69,6 +69,12 @@ struct Threads {
     upkeep_stop: Arc<Stop>,
 }
 
+#[derive(PartialEq, Eq)]
+enum End {
+    Stopped,
+    Restored,
+}
+
 /// Follows one history after the other, until the observer stops.
 pub fn run(shared: &Arc<Shared>) -> Result<(), ObserverError> {
     let folder = shared.data_dir.join(FOLDER);
@@ -76,22 +82,15 @@ pub fn run(shared: &Arc<Shared>) -> Result<(), ObserverError> {
         let history = Arc::new(History::open(shared, &folder)?);
         *lock(&shared.history) = Some(Arc::clone(&history));
         let mut threads = Threads::default();
-        let is_restored = loop {
-            history.start_new_chains(shared, &mut threads)?;
-            let runs = shared.stop.pause(CHECK_INTERVAL);
-            if shared.restores.verified() != history.epochs || !runs {
-                break runs;
-            }
-        };
+        let ended = history.follow_chains(shared, &mut threads);
         *lock(&shared.history) = None;
-        if is_restored {
-            history.stop.kill()
-        } else {
-            history.stop.stop()
-        };
+        match ended {
+            Ok(End::Stopped) => history.stop.stop(),
+            Ok(End::Restored) | Err(_) => history.stop.kill(),
+        }
         threads.end_upkeep();
         join(&mut threads.chains);
-        if !is_restored {
+        if ended? == End::Stopped {
             let (path, chains) = (folder.join(CAUGHT_UP), lock(&history.caught_up).clone());
             let text = serde_json::to_string(&chains).map_err(at(&path))?;
             return tributary_files::replace(&path, text, PUBLIC_MODE).map_err(at(&path));
@@ -144,6 +143,20 @@ impl History {
 
     pub fn note_saved(&self, chain: ChainId, has_caught_up: bool) {
         lock(&self.caught_up).extend(has_caught_up.then_some(chain));
+    }
+
+    fn follow_chains(
+        self: &Arc<Self>,
+        shared: &Arc<Shared>,
+        threads: &mut Threads,
+    ) -> Result<End, ObserverError> {
+        while shared.restores.verified() == self.epochs {
+            self.start_new_chains(shared, threads)?;
+            if !shared.stop.pause(CHECK_INTERVAL) {
+                return Ok(End::Stopped);
+            }
+        }
+        Ok(End::Restored)
     }
 
     fn start_new_chains(

@@ -85,7 +85,9 @@ impl Node {
 
     /// Whether it runs release 0.2 or older.
     pub fn is_old(&self) -> bool {
-        self.link.is_connected() && !self.link.is_after_second_release()
+        // Asked twice, because the connection may begin or end in between.
+        let may_be_old = || !self.link.is_after_second_release();
+        may_be_old() && self.link.is_connected() && may_be_old()
     }
 
     /// As [`Node::query`], but it waits for no connection, and briefly for the reply.

@@ -12,7 +12,7 @@ use tributary_chain::{Body, Certificate, Header};
 use tributary_decisions::rights::Reader;
 use tributary_ledger::shape::ChainStatus;
 use tributary_ledger::{BlockOutcomes, Genesis};
-use tributary_service::status::ObserverStatus;
+use tributary_service::status::{Disk, ObserverStatus};
 use tributary_service::wall_clock;
 use tributary_types::{BlockHeight, ChainId};
 use tributary_wire::node::NodeError;
@@ -124,7 +124,8 @@ impl Observed {
     pub fn status(&self) -> ObserverStatus {
         let (history, now) = (lock(&self.0.history).clone(), wall_clock());
         let report = |chain| Some((chain, history.as_ref()?.chain(chain)?.report(now)));
-        ObserverStatus { chains: self.chains().into_iter().filter_map(report).collect() }
+        let chains = self.chains().into_iter().filter_map(report).collect();
+        ObserverStatus { chains, disk: Disk::measure(&self.0.data_dir) }
     }
 
     pub(super) fn followed(&self, chain: ChainId) -> Result<Arc<Followed>, String> {

@@ -18,7 +18,7 @@ use tributary_service::status::Disk;
 pub use self::payments::frozen_channel;
 pub(super) use self::payments::of_process_limits;
 use super::forecasts::{self, span};
-use super::values::{bytes, day, offset, plain, version};
+use super::values::{bytes, day, disks, offset, plain, version};
 use super::view::{ChainView, ClusterView, ProcessView, State};
 use crate::word;
 
@@ -164,15 +164,15 @@ fn of_machine(process: &ProcessView, now: TimeMs) -> Vec<Finding> {
         let text = format!("the clock of {name} is off by {offset}: set it by NTP.");
         findings.push(Finding::warning(format!("clock {name}"), text));
     }
-    let is_low = |disk: &&Disk| {
+    let is_low = |disk: &Disk| {
         disk.free_bytes < DISK_FREE_BYTES_MIN.max(disk.size_bytes / 100 * DISK_FREE_PERCENT_MIN)
     };
-    let disks = process.node().into_iter().flat_map(|node| node.disks.values());
-    if let Some(disk) = disks.filter(is_low).min_by_key(|disk| disk.free_bytes) {
+    if let Some(disk) = disks(process).filter(is_low).min_by_key(|disk| disk.free_bytes) {
         let (free, size) = (bytes(disk.free_bytes), bytes(disk.size_bytes));
         let text = format!("the disk of {name} has {free} of {size} free: add space.");
         let drain = format!("tributary node drain {}", shlex::try_quote(name).unwrap_or_default());
-        findings.push(Finding::warning(format!("disk {name}"), text).with_command(drain));
+        let command = process.node().map(|_| drain);
+        findings.push(Finding { command, ..Finding::warning(format!("disk {name}"), text) });
     }
     if let Some(problem) = process.node().and_then(|node| node.packs_problem.as_ref()) {
         let text = format!("{name} has a problem with its old blocks: {problem}.");

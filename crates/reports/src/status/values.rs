@@ -22,7 +22,13 @@ pub fn version(process: &ProcessView) -> Option<String> {
 pub fn fullest_disk(process: &ProcessView) -> Option<Disk> {
     let free_share =
         |it: &Disk| u128::from(it.free_bytes) * 1_000 / u128::from(it.size_bytes.max(1));
-    process.node()?.disks.values().copied().min_by_key(free_share)
+    disks(process).min_by_key(free_share)
+}
+
+/// Those of a node or an observer.
+pub fn disks(process: &ProcessView) -> impl Iterator<Item = Disk> {
+    let of_node = process.node().into_iter().flat_map(|node| node.disks.values().copied());
+    of_node.chain(process.status.as_ref().and_then(|it| it.observer.as_ref()?.disk))
 }
 
 pub fn bytes(count: u64) -> String {
