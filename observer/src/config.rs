@@ -17,6 +17,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use tributary_host::config::PackSettings;
 use tributary_objects::Location;
 use tributary_service::settings::{Settings, SettingsError, resolve};
 use tributary_service::tls::TlsPaths;
@@ -53,6 +54,10 @@ pub struct ObserverConfig {
     pub warehouse_commit_ms: u64,
     /// The certificates for mutual TLS with the rest of the cluster.
     pub tls: TlsPaths,
+    /// Uploads blocks to a directory or a bucket, and can remove old ones from the observer. It does
+    /// not wait for a backup, because the nodes have the same blocks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub packs: Option<PackSettings>,
 }
 
 const fn warehouse_commit_ms_default() -> u64 {
@@ -65,6 +70,7 @@ impl Settings for ObserverConfig {
             resolve(base, path);
         }
         self.warehouse = self.warehouse.as_ref().map(|store| store.relative_to(base));
+        self.packs.iter_mut().for_each(|packs| packs.resolve_paths(base));
         self.tls.resolve_paths(base);
     }
 
@@ -73,6 +79,7 @@ impl Settings for ObserverConfig {
             let (key, reason) = ("name".to_owned(), "must not be empty".to_owned());
             return Err(SettingsError::Invalid { key, reason });
         }
+        self.packs.iter().try_for_each(PackSettings::validate)?;
         self.tls.validate()
     }
 }

@@ -50,6 +50,7 @@ fn run(arguments: &ServiceArgs) -> Result<()> {
 fn read_files(config: &ObserverConfig, credentials: Credentials) -> Result<(Setup, SocketAddr)> {
     let genesis = load_genesis(&config.genesis)?;
     data_dir::check_cluster(&config.data_dir, &genesis.hash())?;
+    config.packs.iter().try_for_each(|packs| packs.open().map(drop))?;
     let topology = Topology::load_as(&config.topology, &config.name)?;
     let entry = topology.observer(&config.name);
     let listen = config.listen.or(entry.map(|entry| entry.address));
@@ -65,6 +66,7 @@ fn read_files(config: &ObserverConfig, credentials: Credentials) -> Result<(Setu
         data_dir: config.data_dir.clone(),
         listen,
         shortcuts: UnixSockets::from_setting(config.shortcuts),
+        packs: config.packs.clone(),
     };
     Ok((setup, http))
 }

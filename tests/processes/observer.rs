@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use serde_json::Value;
-use tributary_client::{Client, ClientConfig};
+use tributary_client::{AssetId, Client, ClientConfig};
 use tributary_service::Topology;
 
 use crate::backup::Vault;
@@ -56,7 +56,7 @@ fn proved_balance(cluster: &Cluster, name: &str, wait: Duration) -> Result<Strin
     let config = ClientConfig::load(&file("reports.toml")).expect("valid");
     tokio::runtime::Runtime::new().expect("threads").block_on(async {
         let client = Client::connect(config).await.expect("connected").with_own_checks();
-        let account = client.account_id(&name.parse().expect("a name"));
+        let account = client.place_user(&name.parse().expect("a name"), AssetId::new(1));
         let read = client.with_deadline(wait).account(account).await;
         Ok(read.map_err(|error| error.to_string())?.expect("it is open").value.balance.to_string())
     })

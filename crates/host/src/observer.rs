@@ -61,6 +61,7 @@ use self::restores::Restores;
 use self::server::Server;
 use crate::archive::search::IdWindow;
 use crate::config::Limits;
+use crate::packs::{PackSettings, PacksError};
 use crate::server::archive_reads::ArchiveReads;
 use crate::server::query::Queries;
 use crate::server::receipts::ReceiptProofs;
@@ -81,6 +82,8 @@ pub struct Setup {
     /// For front-ends.
     pub listen: SocketAddr,
     pub shortcuts: UnixSockets,
+    /// Where old blocks go.
+    pub packs: Option<PackSettings>,
 }
 
 /// Why an observer does not start, or ends.
@@ -94,6 +97,8 @@ pub enum ObserverError {
     Revocations(#[from] RevocationFileError),
     #[error("{}: {reason}", path.display())]
     File { path: PathBuf, reason: String },
+    #[error(transparent)]
+    Packs(#[from] PacksError),
     #[error("data: {0}")]
     Storage(#[from] StorageFault),
     #[error(
@@ -122,6 +127,7 @@ struct Shared {
     cluster: Hash,
     data_dir: PathBuf,
     limits: Limits,
+    packs: Option<PackSettings>,
     nodes: Nodes,
     restores: Restores,
     /// `None` while its data are opened or closed.
@@ -165,6 +171,7 @@ impl Running {
             },
             signatures: SignaturePool::new(limits.signature_threads, 0)?,
             limits,
+            packs: setup.packs,
             runtime: Handle::current(),
             supervisor: supervisor.clone(),
             stop: Stop::default(),

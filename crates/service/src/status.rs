@@ -76,6 +76,8 @@ pub struct ObserverStatus {
     pub chains: BTreeMap<ChainId, ObservedChain>,
     /// That of its data directory.
     pub disk: Option<Disk>,
+    /// Why old blocks cannot be uploaded, removed or read.
+    pub packs_problem: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

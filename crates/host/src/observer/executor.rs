@@ -39,7 +39,7 @@ pub struct Executor {
     pub state: State,
     pub requests: Receiver<Request>,
     pub certified: watch::Sender<Option<Arc<CertifiedView>>>,
-    /// For the repair of damaged blocks.
+    /// For the check of packs and of repaired blocks.
     pub validator_sets: ValidatorSets,
     /// Proofs that wait for a state root. The limit on readers bounds them.
     pub unprovable: Vec<(Instant, PendingRead)>,

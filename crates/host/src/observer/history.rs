@@ -37,6 +37,7 @@ use crate::archive::marks::Marks;
 use crate::archive::marks::background::Background;
 use crate::archive::verify::{ChainRules, ValidatorSets};
 use crate::chain::{CertifiedView, ChainHandle, Request};
+use crate::packs::{self, Packs, Removal};
 use crate::sealed::ChainPages;
 use crate::stop::Stop;
 
@@ -50,7 +51,8 @@ pub struct History {
     pub blocks: Arc<dyn BlockStore>,
     pub checkpoints: Mutex<Checkpoints>,
     /// Executors save their states if it stops, and not if it is killed.
-    pub stop: Stop,
+    pub stop: Arc<Stop>,
+    pub packs: Option<Arc<Packs>>,
     database: Database,
     marks: Arc<Marks>,
     /// With the chains that the executed HF chain has added.
@@ -63,10 +65,9 @@ pub struct History {
 /// The threads of a history.
 #[derive(Default)]
 struct Threads {
-    chains: Vec<JoinHandle<()>>,
-    /// Those that work on the stored blocks of all chains. They begin anew when a chain is added.
-    upkeep: Vec<JoinHandle<()>>,
-    upkeep_stop: Arc<Stop>,
+    /// It begins anew when a chain is added.
+    marks: Option<(JoinHandle<()>, Arc<Stop>)>,
+    others: Vec<JoinHandle<()>>,
 }
 
 #[derive(PartialEq, Eq)]
@@ -88,8 +89,8 @@ pub fn run(shared: &Arc<Shared>) -> Result<(), ObserverError> {
             Ok(End::Stopped) => history.stop.stop(),
             Ok(End::Restored) | Err(_) => history.stop.kill(),
         }
-        threads.end_upkeep();
-        join(&mut threads.chains);
+        threads.end_marks();
+        join(&mut threads.others);
         if ended? == End::Stopped {
             let (path, chains) = (folder.join(CAUGHT_UP), lock(&history.caught_up).clone());
             let text = serde_json::to_string(&chains).map_err(at(&path))?;
@@ -112,11 +113,15 @@ impl History {
         let caught_up = take_caught_up(folder)?.filter(|_| !is_new).unwrap_or_default();
         let database = Database::open(&own, DatabaseLimits::default())?;
         others.iter().try_for_each(|path| std::fs::remove_dir_all(path).map_err(at(path)))?;
+        let (stop, settings) = (Arc::default(), shared.packs.as_ref());
+        let packs =
+            Packs::open(settings, &database, &shared.genesis, Removal::WithoutBackup, &stop)?;
         Ok(Self {
             epochs,
-            blocks: Arc::new(database.blocks()),
+            blocks: packs::archive(packs.as_ref(), &database),
             checkpoints: Mutex::new(database.checkpoints()),
-            stop: Stop::default(),
+            stop,
+            packs,
             marks: Arc::new(Marks::new(database.marks())),
             database,
             genesis: Mutex::new(Arc::clone(&shared.genesis)),
@@ -150,6 +155,10 @@ impl History {
         shared: &Arc<Shared>,
         threads: &mut Threads,
     ) -> Result<End, ObserverError> {
+        if let Some(packs) = self.packs.clone() {
+            let marks = Arc::clone(&self.marks);
+            threads.others.push(shared.supervisor.thread("packs", move || packs.run(&marks))?);
+        }
         while shared.restores.verified() == self.epochs {
             self.start_new_chains(shared, threads)?;
             if !shared.stop.pause(CHECK_INTERVAL) {
@@ -183,13 +192,14 @@ impl History {
             }
             let parts = (Arc::clone(shared), Arc::clone(self), followed);
             let run = move || follow(parts, requests, certified);
-            threads.chains.push(shared.supervisor.thread(&format!("chain-{chain}"), run)?);
+            threads.others.push(shared.supervisor.thread(&format!("chain-{chain}"), run)?);
         }
-        threads.end_upkeep();
+        threads.end_marks();
         let chains = lock(&self.chains).clone();
         let marking = Background::new(&self.marks, chains.values().map(|it| &it.handle));
-        let stop = Arc::clone(&threads.upkeep_stop);
-        threads.upkeep.push(shared.supervisor.thread("marks", move || marking.run(&stop))?);
+        let stop = Arc::new(Stop::default());
+        let own = Arc::clone(&stop);
+        threads.marks = Some((shared.supervisor.thread("marks", move || marking.run(&own))?, stop));
         Ok(())
     }
 
@@ -231,7 +241,7 @@ pub fn chains_of(genesis: &Genesis) -> Vec<ChainId> {
     all.into_iter().collect()
 }
 
-/// Loads a chain's state, starts its fetcher and the repair of its archive, and runs its executor.
+/// Loads a chain's state, starts its fetcher and the upkeep of its archive, and runs its executor.
 fn follow(
     parts: (Arc<Shared>, Arc<History>, Arc<Followed>),
     requests: Receiver<Request>,
@@ -246,7 +256,8 @@ fn follow(
     let fetcher = Fetcher::new(parts, sender, Tip::new(shared.cluster, header, set));
     let fetcher = shared.supervisor.thread(&format!("fetcher-{chain}"), move || fetcher.run())?;
     let (validator_sets, unprovable) = (ValidatorSets::default(), Vec::new());
-    let _repairs = start_repairs(&shared, &followed.handle, validator_sets.clone());
+    validator_sets.update(state.ledger.validator_sets());
+    let _upkeep = start_upkeep(&shared, &history, &followed.handle, validator_sets.clone());
     let executor = Executor {
         shared,
         history,
@@ -262,15 +273,21 @@ fn follow(
     Ok(())
 }
 
-/// Fetches blocks again that readers find damaged, until the returned value is dropped.
-fn start_repairs(
+/// Has the chain's blocks packed. Until the returned value is dropped, it also fetches those again that
+/// are found damaged.
+fn start_upkeep(
     shared: &Arc<Shared>,
+    history: &History,
     handle: &ChainHandle,
     validators: ValidatorSets,
 ) -> oneshot::Sender<()> {
     let (chain, own, (running, ended)) = (handle.chain, Arc::clone(shared), oneshot::channel());
+    let rules = Arc::new(ChainRules { chain, cluster: shared.cluster, validators });
+    if let Some(packs) = &history.packs {
+        packs.add_chain(Arc::clone(&rules), Arc::clone(&handle.missing));
+    }
     let backfill = Backfill::new(BackfillContext {
-        rules: Arc::new(ChainRules { chain, cluster: shared.cluster, validators }),
+        rules,
         reader: Arc::clone(&handle.reader),
         missing: Arc::clone(&handle.missing),
         peers: Box::new(move || own.nodes.of(chain)),
@@ -287,9 +304,11 @@ fn start_repairs(
 }
 
 impl Threads {
-    fn end_upkeep(&mut self) {
-        std::mem::take(&mut self.upkeep_stop).stop();
-        join(&mut self.upkeep);
+    fn end_marks(&mut self) {
+        if let Some((thread, stop)) = self.marks.take() {
+            stop.stop();
+            join(&mut vec![thread]);
+        }
     }
 }
 

@@ -125,7 +125,8 @@ impl Observed {
         let (history, now) = (lock(&self.0.history).clone(), wall_clock());
         let report = |chain| Some((chain, history.as_ref()?.chain(chain)?.report(now)));
         let chains = self.chains().into_iter().filter_map(report).collect();
-        ObserverStatus { chains, disk: Disk::measure(&self.0.data_dir) }
+        let packs_problem = history.and_then(|it| it.packs.as_ref()?.problem());
+        ObserverStatus { chains, packs_problem, disk: Disk::measure(&self.0.data_dir) }
     }
 
     pub(super) fn followed(&self, chain: ChainId) -> Result<Arc<Followed>, String> {

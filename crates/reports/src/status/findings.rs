@@ -174,7 +174,8 @@ fn of_machine(process: &ProcessView, now: TimeMs) -> Vec<Finding> {
         let command = process.node().map(|_| drain);
         findings.push(Finding { command, ..Finding::warning(format!("disk {name}"), text) });
     }
-    if let Some(problem) = process.node().and_then(|node| node.packs_problem.as_ref()) {
+    let of_observer = || process.status.as_ref()?.observer.as_ref()?.packs_problem.as_ref();
+    if let Some(problem) = process.node().map_or_else(of_observer, |it| it.packs_problem.as_ref()) {
         let text = format!("{name} has a problem with its old blocks: {problem}.");
         findings.push(Finding::warning(format!("packs {name}"), text));
     }
